@@ -293,7 +293,11 @@ impl Metrics {
             m.stale_assignments,
         );
         registry.register("targets", "Targets assigned to this ingester", m.targets);
-        registry.register("open_streams", "Select calls in progress", m.open_selects);
+        registry.register(
+            "open_streams",
+            "Selections that queries have open",
+            m.open_selects,
+        );
         registry.register_with_unit(
             "sent",
             "Size of the series sent in responses to Select",

@@ -4,7 +4,7 @@ use std::{num::NonZeroUsize, sync::Arc};
 use cluster::{IngesterError, LocalIngester, TakeGroup};
 use coverage::Coverage;
 use futures::future::BoxFuture;
-use model::{Damage, Labels, Matcher, SeriesQuery, TimeRange};
+use model::{Changes, Damage, DataVersion, Labels, Matcher, SeriesQuery, TimeRange};
 use parking_lot::Mutex;
 use runtime::Chain;
 use tsdb::{ErrorKind, TsdbError};
@@ -73,6 +73,10 @@ impl LocalIngester for Reader {
             }
         });
         errors.into_inner().into_damage().map_err(local_error)
+    }
+
+    fn changes_since(&self, version: DataVersion) -> Changes {
+        self.0.db.changes_since(version)
     }
 
     fn is_small_select(&self, matchers: &[Matcher], range: TimeRange) -> bool {

@@ -4,6 +4,7 @@ mod chunks;
 mod exemplars;
 mod export;
 mod metadata;
+mod pushdown;
 mod select;
 mod stats;
 mod write;
@@ -41,14 +42,16 @@ pub(crate) fn serve(tasks: &mut Tasks, shared: &Arc<Shared>, listener: Box<dyn L
     let service = IngesterServer::new(Service(Arc::clone(shared)))
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    let pushdown = pushdown::server(shared);
     let shared = Arc::clone(shared);
     // With an empty disk, an answer would be taken for that of the ingester whose disk was lost.
     let check_number = move |request| match shared.node() {
         NodeId(0) => Err(Status::unavailable("this ingester has not joined yet")),
         _ => Ok(request),
     };
+    let pushdown = InterceptedService::new(pushdown, check_number.clone());
     let service = InterceptedService::new(service, check_number);
-    let routes = tonic::service::Routes::new(service);
+    let routes = tonic::service::Routes::new(service).add_service(pushdown);
     tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));
 }
 

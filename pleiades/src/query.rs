@@ -1,4 +1,5 @@
 //! `pleiades query`: queries a Prometheus HTTP API and prints the result as promtool does.
+mod explain;
 mod print;
 mod time;
 
@@ -32,6 +33,8 @@ pub(crate) enum Command {
     Instant(Instant),
     /// Run a range query.
     Range(Range),
+    /// Run a query, and show its plan and what each ingester did for it.
+    Explain(Explain),
     /// Run a series query.
     Series(Series),
     /// Run a label values query.
@@ -76,6 +79,17 @@ pub(crate) struct Range {
     /// Query step size (duration).
     #[arg(long, value_parser = model::parse_duration)]
     step: Option<Millis>,
+}
+
+/// A query to explain.
+#[derive(Debug, Args)]
+#[command(mut_arg("start", |arg| arg.help("Start time (RFC3339 or Unix timestamp) of a range query. Without it, the query is an instant query at --end")))]
+pub(crate) struct Explain {
+    #[command(flatten)]
+    query: Range,
+    /// How the query gets its data: pushdown, one-copy or all-replicas.
+    #[arg(long)]
+    strategy: Option<String>,
 }
 
 /// A series query.
@@ -123,21 +137,29 @@ pub(crate) async fn run(command: Command) -> anyhow::Result<()> {
             print_result(&args.server, &data)
         }
         Command::Range(args) => {
-            let (start, end) = time::range(args.start.as_deref(), args.end.as_deref())?;
-            if end < start {
-                bail!("start time is not before end time");
-            }
-            let step = match args.step {
-                Some(step) => format_duration(step),
-                None => time::default_step(start, end).to_string(),
-            };
-            let mut form = Form::default();
-            form.add("query", &args.expr);
-            form.add("start", &start.to_string());
-            form.add("end", &end.to_string());
-            form.add("step", &step);
+            let form = Form::for_range(&args)?;
             let data = form.post(&args.server, "query_range").await?;
             print_result(&args.server, &data)
+        }
+        Command::Explain(Explain { query, strategy }) => {
+            let mut form = Form::for_range(&query)?;
+            form.add("explain", "true");
+            form.add_some("time", query.end.as_deref());
+            form.add_some("strategy", strategy.as_deref());
+            let path = if query.start.is_some() {
+                "query_range"
+            } else {
+                "query"
+            };
+            let data = form.post(&query.server, path).await?;
+            let explanation = data.get("explanation").context(
+                "the response has no explanation: use the address of a Pleiades querier",
+            )?;
+            crate::print(&match query.server.format {
+                Format::Promql => explain::text(&query.expr, explanation),
+                Format::Json => explanation.to_string(),
+            });
+            Ok(())
         }
         Command::Series(args) => {
             let form =
@@ -184,6 +206,24 @@ fn print_list(
 struct Form(Vec<(&'static str, String)>);
 
 impl Form {
+    /// Returns the parameters of a range query.
+    fn for_range(args: &Range) -> anyhow::Result<Self> {
+        let (start, end) = time::range(args.start.as_deref(), args.end.as_deref())?;
+        if end < start {
+            bail!("start time is not before end time");
+        }
+        let step = match args.step {
+            Some(step) => format_duration(step),
+            None => time::default_step(start, end).to_string(),
+        };
+        let mut form = Self::default();
+        form.add("query", &args.expr);
+        form.add("start", &start.to_string());
+        form.add("end", &end.to_string());
+        form.add("step", &step);
+        Ok(form)
+    }
+
     /// Returns the parameters of a request for series or label values.
     fn for_selectors(matches: &[String], start: Option<&str>, end: Option<&str>) -> Self {
         let mut form = Self::default();

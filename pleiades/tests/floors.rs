@@ -14,7 +14,7 @@ const LAYERS: &[&[&str]] = &[
         "coverage",
         "template",
     ],
-    &["proto", "config", "kv"],
+    &["proto", "config", "kv", "merge"],
     &["runtime"],
     &["web"],
     &["cluster", "fetch", "operator"],

@@ -5,7 +5,9 @@
 mod convert;
 mod coverage;
 mod extras;
+mod packed;
 mod slice;
+mod summary;
 
 pub use convert::{WireError, metric_type};
 pub use extras::{SampleExtras, histogram, sample_extras, sample_extras_message};

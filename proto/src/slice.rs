@@ -3,25 +3,36 @@ use std::borrow::Cow;
 
 use column::{EncodedRun, Values};
 use model::{
-    GroupKey, GroupSlice, NodeId, Outcome, Presence, RowHeader, SeriesSlice, Stamp, Timestamp,
+    GroupKey, GroupSlice, Labels, NodeId, Outcome, Presence, RowHeader, SeriesSlice, Stamp,
+    Timestamp,
 };
 
 use crate::{SampleExtras, WireError, sample_extras, sample_extras_message, v1};
 
 impl From<&GroupSlice> for v1::GroupSlice {
     fn from(slice: &GroupSlice) -> Self {
-        let n_rows = slice.rows.len();
-        Self {
-            group: slice.group.0,
-            slots: encode_times(slice.rows.iter().map(|row| row.slot)),
-            times: encode_times(slice.rows.iter().map(|row| row.at)),
-            stamps: stamp_runs(&slice.rows),
-            series: slice
-                .series
-                .iter()
-                .map(|s| series_message(s, n_rows))
-                .collect(),
+        let mut message = without_labels(slice);
+        for (message, series) in message.series.iter_mut().zip(&slice.series) {
+            message.labels = Some((&series.labels).into());
         }
+        message
+    }
+}
+
+/// Returns the message of `slice` without the labels of its series.
+pub(crate) fn without_labels(slice: &GroupSlice) -> v1::GroupSlice {
+    let series = slice.series.iter();
+    let stamps = slice.rows.chunk_by(|a, b| a.stamp == b.stamp);
+    v1::GroupSlice {
+        group: slice.group.0,
+        slots: encode_times(slice.rows.iter().map(|row| row.slot)),
+        times: encode_times(slice.rows.iter().map(|row| row.at)),
+        stamps: stamps
+            .map(|run| stamp_run(run[0].stamp, run.len() as u32))
+            .collect(),
+        series: series
+            .map(|s| series_message(s, slice.rows.len()))
+            .collect(),
     }
 }
 
@@ -49,6 +60,7 @@ impl TryFrom<&v1::GroupSlice> for GroupSlice {
             .zip(stamps)
             .map(|((slot, at), stamp)| RowHeader { slot, at, stamp })
             .collect();
+        let no_labels = Labels::empty();
         let series = |series: &v1::SeriesSlice| {
             let rows = present_rows(&series.presence, rows.len())
                 .ok_or_else(|| error("presence reaches past the rows"))?;
@@ -69,7 +81,10 @@ impl TryFrom<&v1::GroupSlice> for GroupSlice {
             let SampleExtras { histograms, starts } =
                 sample_extras(series.beside.as_ref(), &sums).ok_or_else(|| error("extras"))?;
             Ok(SeriesSlice {
-                labels: series.labels.as_ref().map(Into::into).unwrap_or_default(),
+                labels: series
+                    .labels
+                    .as_ref()
+                    .map_or_else(|| no_labels.clone(), Into::into),
                 rows,
                 values,
                 times,
@@ -92,7 +107,7 @@ impl TryFrom<&v1::GroupSlice> for GroupSlice {
 
 fn series_message(series: &SeriesSlice, n_rows: usize) -> v1::SeriesSlice {
     v1::SeriesSlice {
-        labels: Some((&series.labels).into()),
+        labels: None,
         presence: presence_runs(&series.rows, n_rows),
         packs: series.values.runs().iter().map(run_message).collect(),
         values: encode_numbers(series.values.tail()),
@@ -143,27 +158,22 @@ fn present_rows(runs: &[u32], n_rows: usize) -> Option<Presence> {
     Some(rows)
 }
 
-fn stamp_runs(rows: &[RowHeader]) -> Vec<v1::StampRun> {
-    rows.chunk_by(|a, b| a.stamp == b.stamp)
-        .map(|run| {
-            let stamp = run[0].stamp;
-            let outcome = match stamp.outcome {
-                Outcome::End => v1::stamp_run::Outcome::End,
-                Outcome::Failed => v1::stamp_run::Outcome::Failed,
-                Outcome::Success => v1::stamp_run::Outcome::Success,
-            };
-            v1::StampRun {
-                n_rows: run.len() as u32,
-                outcome: outcome.into(),
-                epoch: stamp.epoch,
-                rank: u32::from(stamp.rank),
-                node: stamp.node.0,
-            }
-        })
-        .collect()
+pub(crate) fn stamp_run(stamp: Stamp, n_rows: u32) -> v1::StampRun {
+    let outcome = match stamp.outcome {
+        Outcome::End => v1::stamp_run::Outcome::End,
+        Outcome::Failed => v1::stamp_run::Outcome::Failed,
+        Outcome::Success => v1::stamp_run::Outcome::Success,
+    };
+    v1::StampRun {
+        n_rows,
+        outcome: outcome.into(),
+        epoch: stamp.epoch,
+        rank: u32::from(stamp.rank),
+        node: stamp.node.0,
+    }
 }
 
-fn stamp(run: &v1::StampRun) -> Stamp {
+pub(crate) fn stamp(run: &v1::StampRun) -> Stamp {
     Stamp {
         outcome: match run.outcome() {
             v1::stamp_run::Outcome::End => Outcome::End,
@@ -225,7 +235,7 @@ fn decode_numbers(bytes: &[u8]) -> Option<Vec<f64>> {
 mod tests {
     use std::sync::Arc;
 
-    use model::{Histogram, Labels, ResetHint, STALE_NAN, histogram::Buckets};
+    use model::{Histogram, ResetHint, STALE_NAN, histogram::Buckets};
     use proptest::prelude::*;
 
     use super::*;

@@ -7,7 +7,7 @@ use config::parse_size;
 use model::{Millis, parse_duration};
 use proto::v1::Role;
 
-use crate::{QuerySettings, Settings};
+use crate::{QuerySettings, Settings, Strategy};
 
 /// Flags of a querier. Each can also be set by an environment variable.
 #[derive(Clone, Debug, ClapArgs)]
@@ -88,6 +88,18 @@ pub struct QueryArgs {
         value_parser = at_least_one
     )]
     pub query_max_concurrency: usize,
+    /// How queries get their data from ingesters in other processes.
+    #[arg(
+        long = "query.strategy",
+        env = "PLEIADES_QUERY_STRATEGY",
+        value_enum,
+        default_value_t
+    )]
+    pub query_strategy: Strategy,
+    /// Memory for the results of recent range queries; 0B disables the cache. Defaults to a sixteenth of --query.max-total-memory, at most
+    /// 256MB.
+    #[arg(long = "query.cache-size", env = "PLEIADES_QUERY_CACHE_SIZE", value_parser = parse_size)]
+    pub query_cache_size: Option<u64>,
     /// Features that are not stable yet.
     #[command(flatten)]
     pub features: FeatureArgs,
@@ -132,6 +144,8 @@ impl From<QueryArgs> for QuerySettings {
             max_total_memory: args.query_max_total_memory,
             lookback_delta: args.query_lookback_delta,
             max_concurrency: args.query_max_concurrency,
+            strategy: args.query_strategy,
+            cache_size: args.query_cache_size,
             language: args.features.language(),
             start_timestamps: args.features.has(Feature::UseStartTimestamps),
             metadata_labels: args.features.has(Feature::TypeAndUnitLabels),

@@ -79,6 +79,8 @@ impl Embedded {
             lookback_delta: None,
             per_step_stats: false,
             is_explained: false,
+            strategy: crate::Strategy::default(),
+            may_use_cache: false,
             completeness: Completeness::Required,
         };
         let answer = self.engine.answer(query).await;

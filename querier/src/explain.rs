@@ -1,16 +1,28 @@
-//! How a query was answered: what its parts cost, which ingesters answered, and for which times data is missing.
-use std::time::Duration;
+//! How a query was answered: what its parts cost, what each ingester did, and for which times data is missing.
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use model::NodeId;
-use promql::{Part, PartCost};
+use cluster::Cluster;
+use model::{GroupKey, NodeId, Shard};
+use promql::{Part, PartCost, ast::Span};
 
-use crate::{completeness::Gap, fanout::Answers};
+use crate::{Strategy, completeness::Gap, distribute::Handling, fanout::Answers};
 
 /// The explanation of an answer, for people who write queries.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Explanation {
     /// The parts of the expression, each before those inside it.
     pub(crate) parts: Vec<(Part, PartCost)>,
+    /// The aggregations of which ingesters have computed a share.
+    pub(crate) cuts: Vec<Span>,
+    /// The strategy that gave the result.
+    pub(crate) strategy: Strategy,
+    /// Why the strategies before it did not.
+    pub(crate) fallbacks: Vec<String>,
+    /// The number of groups by how they were read. Empty if all replicas were read.
+    pub(crate) groups: BTreeMap<Handling, usize>,
     /// The ingesters that were asked, sorted by name.
     pub(crate) ingesters: Vec<AskedIngester>,
     /// The times for which data is missing.
@@ -21,16 +33,48 @@ pub(crate) struct Explanation {
 #[derive(Clone, Debug)]
 pub(crate) struct AskedIngester {
     pub(crate) id: String,
-    /// The time until its answer was complete, or why there is none.
-    pub(crate) outcome: Result<Duration, String>,
+    pub(crate) work: Work,
+}
+
+/// What an ingester has done for a query.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Work {
+    /// The shards of the groups that it has sent or aggregated.
+    pub(crate) shards: BTreeSet<Shard>,
+    pub(crate) n_series: u64,
+    pub(crate) n_samples: u64,
+    /// The size of its responses.
+    pub(crate) n_bytes: u64,
+    /// The time until its last response was complete.
+    pub(crate) time: Duration,
+    /// Whether other replicas have finished some of its work before it.
+    pub(crate) is_hedged: bool,
+    /// Why it did not answer.
+    pub(crate) error: Option<String>,
+}
+
+impl Work {
+    pub(crate) fn add(&mut self, groups: &[GroupKey], n_series: u64, n_samples: u64) {
+        self.shards.extend(groups.iter().map(|key| key.shard()));
+        self.n_series += n_series;
+        self.n_samples += n_samples;
+    }
 }
 
 impl Explanation {
-    /// Returns the explanation of the `answers` to a query. `name` returns the name of an ingester.
-    pub(crate) fn of_answers<T>(answers: &Answers<T>, name: impl Fn(NodeId) -> String) -> Self {
-        let answered = answers.times.iter().map(|(node, time)| AskedIngester {
-            id: name(*node),
-            outcome: Ok(*time),
+    /// Returns the explanation of the `answers` to a query.
+    pub(crate) fn of_answers<T>(
+        cluster: &Cluster,
+        answers: &Answers<T>,
+        mut work: BTreeMap<NodeId, Work>,
+    ) -> Self {
+        let answered = answers.times.iter().map(|(node, time)| {
+            let mut work = work.remove(node).unwrap_or_default();
+            work.time = work.time.max(*time);
+            AskedIngester {
+                id: id_of(cluster, *node),
+                work,
+            }
         });
         let failed = answers.failures.iter().map(|failure| AskedIngester {
             // The address follows the name.
@@ -40,14 +84,24 @@ impl Explanation {
                 .next()
                 .unwrap_or_default()
                 .to_owned(),
-            outcome: Err(failure.error.to_string()),
+            work: Work {
+                error: Some(failure.error.to_string()),
+                ..Work::default()
+            },
         });
         let mut ingesters: Vec<_> = answered.chain(failed).collect();
         ingesters.sort_by(|a, b| a.id.cmp(&b.id));
         Self {
-            parts: Vec::new(),
             ingesters,
             gaps: answers.gaps.clone(),
+            ..Self::default()
         }
     }
+}
+
+/// Returns the name of a member.
+pub(crate) fn id_of(cluster: &Cluster, node: NodeId) -> String {
+    cluster
+        .member(node)
+        .map_or_else(String::new, |member| member.id.clone())
 }

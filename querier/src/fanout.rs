@@ -36,7 +36,7 @@ use crate::{
 };
 
 /// The error of an ingester that did not answer by the deadline.
-const LATE: &str = "no answer in time";
+pub(crate) const LATE: &str = "no answer in time";
 /// How long after a failure an ingester is called only if the others cannot have all data.
 const SKIPPED: Duration = Duration::from_secs(1);
 /// How long after a failure a query does not wait for an ingester if the others have all data.
@@ -44,7 +44,9 @@ const SUSPECTED: Duration = Duration::from_secs(10);
 /// How long a complete query waits if only suspected ingesters have not answered.
 const GRACE_FOR_SUSPECTS: Duration = Duration::from_millis(50);
 /// How long a complete query waits for other ingesters, in addition to the time it has taken so far.
-const GRACE: Duration = Duration::from_secs(2);
+pub(crate) const GRACE: Duration = Duration::from_secs(2);
+/// How long a slow ingester reads only the groups that no other replica can provide.
+const AVOIDED: Duration = Duration::from_secs(30);
 /// How long a query waits for a state of the cluster that an ingester knows already.
 const STATE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -54,6 +56,8 @@ pub(crate) struct Ingesters {
     components: Components,
     /// The time of each ingester's last failure, by node.
     failures: Arc<Mutex<HashMap<u32, Instant>>>,
+    /// When another replica last finished the work of each ingester before it.
+    overtaken: Arc<Mutex<HashMap<NodeId, Instant>>>,
     coverages: CoverageCache,
     cluster: watch::Receiver<Arc<Cluster>>,
     /// The version of the cluster's state for which a query has waited in vain.
@@ -107,6 +111,8 @@ pub(crate) enum Stop {
     Timeout,
     /// The cluster has other ingesters or deletions than the caller knew. The query must be repeated with the current state.
     Outdated,
+    /// An ingester declines or does not know an optional call. The caller does without it.
+    Declined,
 }
 
 impl<E: Into<IngesterError>> From<E> for AskError {
@@ -145,6 +151,7 @@ impl Ingesters {
         Self {
             components: components.clone(),
             failures: Arc::default(),
+            overtaken: Arc::default(),
             coverages: CoverageCache::default(),
             cluster,
             late_state: Arc::default(),
@@ -372,6 +379,29 @@ impl Ingesters {
         Ok(client?)
     }
 
+    /// Returns true if all ingesters run in this process.
+    pub(crate) fn are_local(&self, cluster: &Cluster) -> bool {
+        let mut members = cluster.members_of(v1::Role::Ingester);
+        members.all(|member| {
+            self.client(cluster, member)
+                .is_ok_and(|client| client.is_local())
+        })
+    }
+
+    /// Records that other replicas have finished the work of an ingester before it.
+    pub(crate) fn record_slow(&self, node: NodeId) {
+        self.metrics.hedged_reads.inc();
+        self.overtaken.lock().insert(node, Instant::now());
+    }
+
+    /// Returns true if an ingester was slow a short time ago.
+    pub(crate) fn is_slow(&self, node: NodeId) -> bool {
+        self.overtaken
+            .lock()
+            .get(&node)
+            .is_some_and(|at| at.elapsed() < AVOIDED)
+    }
+
     fn is_suspect(&self, member: &v1::Member) -> bool {
         member.state() == v1::MemberState::Unhealthy || self.failed_within(member.node, SUSPECTED)
     }
@@ -385,7 +415,8 @@ impl Ingesters {
         failed.is_some_and(|at| at.elapsed() < time)
     }
 
-    fn failed(&self, node: u32, member: String, error: IngesterError) -> Failure {
+    /// Records the failure of a call.
+    pub(crate) fn failed(&self, node: u32, member: String, error: IngesterError) -> Failure {
         // While queries keep failing on the same ingester, only some of the failures are logged.
         if !self.failed_within(node, SKIPPED) {
             tracing::warn!(ingester = %member, %error, "ingester did not answer");
@@ -407,7 +438,7 @@ struct Pending {
 }
 
 /// Waits for a task, which is aborted if the caller stops waiting.
-async fn join<T>(task: AbortOnDropHandle<T>) -> T {
+pub(crate) async fn join<T>(task: AbortOnDropHandle<T>) -> T {
     match task.await {
         Ok(ended) => ended,
         // The task is not aborted while this function waits, so it panicked; the panic continues here.
@@ -437,6 +468,13 @@ fn name(member: &v1::Member) -> String {
 }
 
 impl<T> Answers<T> {
+    /// Returns true if the answers are complete, and lack no more data without those of `nodes`.
+    pub(crate) fn are_complete_without(&self, nodes: &[NodeId], needed: Needed<'_>) -> bool {
+        let answered = self.coverages.iter().map(|(node, c)| (*node, &**c));
+        let others: Vec<_> = answered.filter(|(node, _)| !nodes.contains(node)).collect();
+        is_complete(self.missing) && needed.missing_from(&others) == self.missing
+    }
+
     fn are_complete(&self, needed: Needed<'_>) -> bool {
         is_complete(self.missing_of(needed))
     }

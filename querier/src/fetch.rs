@@ -1,5 +1,6 @@
 //! Collects the series that a query needs from all ingesters.
 use std::{
+    collections::BTreeMap,
     num::NonZeroUsize,
     sync::{
         Arc,
@@ -10,15 +11,16 @@ use std::{
 use cluster::IngesterClient;
 use coverage::Coverage;
 use futures::future::try_join_all;
-use model::{Damage, GroupSlice};
+use merge::{Slices, n_bytes, n_samples};
+use model::{Damage, GroupSlice, NodeId};
 use parking_lot::Mutex;
 use promql::source::Selection;
 use runtime::RequestMemory;
 use tokio::{sync::Semaphore, time::Instant};
 
 use crate::{
+    explain::Work,
     fanout::{AskError, Stop},
-    merge::{Slices, n_bytes, n_samples},
 };
 
 /// The maximum number of fetched samples per sample that the evaluation may load: encoded, a sample takes half the
@@ -34,7 +36,9 @@ const MAX_CALLS: usize = 16;
 #[derive(Debug)]
 pub(crate) struct Fetch {
     selections: Vec<FetchedSelection>,
-    deadline: Instant,
+    pub(crate) deadline: Instant,
+    /// What each ingester has done for the query.
+    pub(crate) work: Mutex<BTreeMap<NodeId, Work>>,
     /// The number of samples that may still be held; below zero, the query is over its limit.
     remaining: AtomicI64,
     memory: Arc<RequestMemory>,
@@ -68,6 +72,7 @@ impl Fetch {
         Self {
             selections: selections.iter().map(empty).collect(),
             deadline,
+            work: Mutex::default(),
             remaining: AtomicI64::new(max_samples.saturating_mul(FETCHED_PER_EVALUATED)),
             memory,
             n_threads,
@@ -78,6 +83,7 @@ impl Fetch {
     /// Adds the data of `ingester` for all selections. Returns the coverage of the ingester and the data that it cannot read.
     pub(crate) async fn add_from(
         self: Arc<Self>,
+        node: NodeId,
         ingester: IngesterClient,
     ) -> Result<(Arc<Coverage>, Vec<Damage>), AskError> {
         let (fetch, calls) = (&self, &Semaphore::new(MAX_CALLS));
@@ -86,7 +92,7 @@ impl Fetch {
             async move {
                 let _call = calls.acquire().await;
                 let Selection { matchers, range } = &fetch.selections[i].selection;
-                let take = move |slice| shared.add(i, slice);
+                let take = move |slice| shared.receive(node, i, slice);
                 let select =
                     ingester.select(matchers, *range, fetch.deadline, fetch.n_threads, take);
                 let answer = select.await?;
@@ -98,6 +104,7 @@ impl Fetch {
         });
         let (coverages, damage): (Vec<_>, Vec<_>) =
             try_join_all(selects).await?.into_iter().unzip();
+        self.record(node, |work| work.n_bytes = ingester.n_received());
         let mut damage = damage.concat();
         damage.sort_by(|a, b| (a.group, &a.text).cmp(&(b.group, &b.text)));
         damage.dedup();
@@ -113,20 +120,39 @@ impl Fetch {
         Ok((coverage.unwrap_or_default(), damage))
     }
 
+    /// Updates what an ingester has done.
+    pub(crate) fn record(&self, node: NodeId, update: impl FnOnce(&mut Work)) {
+        update(self.work.lock().entry(node).or_default());
+    }
+
+    /// Adds `slice` like [`Self::add`], as the work of an ingester.
+    pub(crate) fn receive(&self, node: NodeId, selection: usize, slice: GroupSlice) -> bool {
+        let (n_series, n_samples) = (slice.series.len() as u64, n_samples(&slice) as u64);
+        self.record(node, |work| work.add(&[slice.group], n_series, n_samples));
+        self.add(selection, slice)
+    }
+
     /// Adds `slice` to a selection; returns false if the query is over its limit.
-    fn add(&self, selection: usize, slice: GroupSlice) -> bool {
+    pub(crate) fn add(&self, selection: usize, slice: GroupSlice) -> bool {
         let n_new = n_samples(&slice);
         self.n_fetched.fetch_add(n_new as u64, Ordering::Relaxed);
         let new_bytes = n_bytes(&slice);
         let dropped = self.selections[selection].slices.lock().add(slice);
-        let change = dropped.n_samples as i64 - n_new as i64;
-        self.remaining.fetch_add(change, Ordering::Relaxed);
-        self.memory.add(new_bytes as i64 - dropped.n_bytes as i64);
+        self.count(
+            n_new as i64 - dropped.n_samples as i64,
+            new_bytes as i64 - dropped.n_bytes as i64,
+        )
+    }
+
+    /// Counts samples and bytes that the query holds, or has dropped if they are negative. Returns false if it is over its limit.
+    pub(crate) fn count(&self, n_samples: i64, n_bytes: i64) -> bool {
+        self.remaining.fetch_sub(n_samples, Ordering::Relaxed);
+        self.memory.add(n_bytes);
         self.exceeded_limit().is_none()
     }
 
     /// Returns the limit that the data exceeds, if any.
-    fn exceeded_limit(&self) -> Option<Stop> {
+    pub(crate) fn exceeded_limit(&self) -> Option<Stop> {
         if self.remaining.load(Ordering::Relaxed) < 0 {
             Some(Stop::TooManySamples)
         } else {

@@ -23,6 +23,8 @@ impl Querier for Service {
             lookback_delta: None,
             per_step_stats: false,
             is_explained: false,
+            strategy: crate::Strategy::default(),
+            may_use_cache: false,
             completeness: if request.complete {
                 Completeness::Required
             } else {

@@ -1,27 +1,26 @@
 //! The querier: Prometheus' HTTP API over a cluster of ingesters.
 //!
 //! ```text
-//! request -> parameters -> plan -> fan-out to every ingester -> merge -> evaluation -> JSON
+//! request -> parameters -> plan -> samples or aggregates from the ingesters -> merge -> evaluation -> JSON
 //! ```
 //!
-//! A querier has no state of its own: membership comes from the discoverers, samples from the ingesters, rules from the
+//! A querier has no state of its own but a cache: membership comes from the discoverers, samples from the ingesters, rules from the
 //! rulers.
 
 mod api;
 mod args;
-mod cancel;
+mod cache;
 mod completeness;
 mod configuration;
 mod damage;
 mod delete;
+mod distribute;
 mod embedded;
 mod explain;
 mod fanout;
 mod fetch;
 mod grpc;
 mod json;
-mod memory;
-mod merge;
 mod metrics;
 mod number;
 mod page;
@@ -34,8 +33,7 @@ mod write;
 
 pub use args::{Args, QueryArgs};
 pub use embedded::{Answered, Embedded};
-pub use merge::merge;
-pub use settings::{QuerySettings, Settings};
+pub use settings::{QuerySettings, Settings, Strategy};
 
 use std::{sync::Arc, time::Duration};
 

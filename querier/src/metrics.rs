@@ -102,6 +102,12 @@ pub(crate) struct Metrics {
     pub(crate) fetched_samples: Counter,
     /// Failed calls to ingesters.
     pub(crate) ingester_failures: Counter,
+    /// Reads that another replica finished before the ingester that was asked first.
+    pub(crate) hedged_reads: Counter,
+    /// Queries that were repeated with the next strategy.
+    pub(crate) fallbacks: Counter,
+    /// Steps of range queries that came from the cache.
+    pub(crate) cached_steps: Counter,
     /// Metrics under the names of Prometheus' engine.
     pub(crate) engine: EngineMetrics,
 }
@@ -121,7 +127,25 @@ impl Metrics {
             queries_active,
             fetched_samples: Counter::default(),
             ingester_failures: Counter::default(),
+            hedged_reads: Counter::default(),
+            fallbacks: Counter::default(),
+            cached_steps: Counter::default(),
         };
+        registry.register(
+            "pleiades_querier_hedged_reads",
+            "Reads that another replica finished before the ingester that was asked first",
+            metrics.hedged_reads.clone(),
+        );
+        registry.register(
+            "pleiades_querier_strategy_fallbacks",
+            "Queries that were repeated with the next strategy",
+            metrics.fallbacks.clone(),
+        );
+        registry.register(
+            "pleiades_querier_cached_steps",
+            "Steps of range queries that came from the cache",
+            metrics.cached_steps.clone(),
+        );
         registry.register(
             "pleiades_querier_queries",
             "Queries by outcome",

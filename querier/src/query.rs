@@ -1,23 +1,18 @@
 //! Evaluates a query over the data of all ingesters.
 //!
 //! ```text
-//! text -> Expr -> Plan -> Select on every ingester -> merge -> evaluate
+//! text -> Expr -> Plan -> data from the ingesters --> merge -> evaluate
 //!         └─ on the reactor ──────────────────────┘   └─ off it ──────┘
 //! ```
-use std::{
-    num::NonZeroUsize,
-    sync::{Arc, atomic::Ordering},
-    thread::available_parallelism,
-    time::Duration,
-};
+mod cached;
+pub(crate) mod evaluate;
+mod execution;
+
+use std::{num::NonZeroUsize, sync::Arc, thread::available_parallelism, time::Duration};
 
 use cluster::Cluster;
-use model::{Matcher, Millis, Steps, TimeRange};
-use promql::{
-    Check, EvalError, Evaluation, ParseError, Plan, QueryOptions, SampleCounts,
-    ast::Expr,
-    source::{Selection, SelectionSize, SeriesVisitor, Source},
-};
+use model::{Matcher, Millis, NodeId, Steps};
+use promql::{EvalError, ParseError, Plan, QueryOptions, SampleCounts, ast::Expr};
 use runtime::{Components, MemoryLimits, Offload, RequestMemory, available_memory};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
@@ -26,16 +21,13 @@ use tokio::{
 
 use tracing::Instrument as _;
 
+use self::execution::Execution;
 use crate::{
-    QuerySettings,
-    cancel::Canceled,
+    QuerySettings, Strategy,
+    cache::Cache,
     configuration::Configuration,
-    damage,
     explain::Explanation,
     fanout::{Ingesters, Stop},
-    fetch::Fetch,
-    memory::AllocationCounter,
-    merge::{Merged, Slices},
     metrics::{ByOutcome, Metrics, Outcome},
 };
 
@@ -54,6 +46,10 @@ pub(crate) struct Query {
     pub(crate) per_step_stats: bool,
     /// Whether the answer has an explanation.
     pub(crate) is_explained: bool,
+    /// The first strategy to try, unless the configured one is a later one.
+    pub(crate) strategy: Strategy,
+    /// Whether steps may come from the cache.
+    pub(crate) may_use_cache: bool,
     /// Whether missing data is an error.
     pub(crate) completeness: Completeness,
 }
@@ -65,24 +61,6 @@ pub(crate) enum Completeness {
     Warn,
     /// The query fails: rules must not act on incomplete data.
     Required,
-}
-
-/// What the fetched data lacks.
-struct Incomplete {
-    /// The warning.
-    text: String,
-    /// Whether only lost disks had the data. No later query will find it, so rules do not wait for it.
-    is_lost: bool,
-}
-
-/// The data that a query needs.
-#[derive(Default)]
-struct Data {
-    /// The slices of each selection.
-    slices: Vec<Slices>,
-    /// What is missing.
-    incomplete: Option<Incomplete>,
-    explanation: Explanation,
 }
 
 /// The result of a query.
@@ -100,6 +78,10 @@ pub(crate) struct Answer {
     pub(crate) memory: Arc<RequestMemory>,
     /// How it was computed, if the query asks for that.
     pub(crate) explanation: Option<Explanation>,
+    /// Whether no data is missing.
+    is_complete: bool,
+    /// The ingesters all of whose data counts, ascending.
+    sources: Vec<NodeId>,
 }
 
 /// The resources that a query took.
@@ -140,6 +122,7 @@ impl From<Stop> for QueryError {
             Stop::TooManySamples => Self::Eval(EvalError::TooManySamples),
             Stop::TooMuchMemory => Self::Eval(EvalError::TooMuchMemory),
             Stop::Timeout => Self::Timeout(EVALUATION),
+            Stop::Declined => Self::Unavailable("an ingester declined the request".to_owned()),
             Stop::Outdated => {
                 Self::Unavailable("the members of the cluster have changed".to_owned())
             }
@@ -147,10 +130,8 @@ impl From<Stop> for QueryError {
     }
 }
 
-/// Instant queries of at most this many samples and bytes of text take tens of microseconds, and are evaluated on the
-/// reactor.
-const SMALL_SAMPLES: usize = 256;
-const SMALL_TEXT: usize = 1024;
+/// The largest default size of the cache in bytes.
+const MAX_DEFAULT_CACHE: u64 = 256 << 20;
 
 /// Prometheus' name for the phase of fetching and evaluating.
 const EVALUATION: &str = "expression evaluation";
@@ -176,6 +157,9 @@ pub(crate) struct Engine {
     /// Limits the number of expensive texts that are parsed at once: each can take 100 MB before its size is known.
     parsers: Arc<Semaphore>,
     memory: Arc<MemoryLimits>,
+    /// The memory that one query may take in bytes.
+    max_memory: u64,
+    cache: Arc<Cache>,
     /// The number of threads per query.
     threads: NonZeroUsize,
     metrics: Arc<Metrics>,
@@ -197,6 +181,9 @@ impl Engine {
         let max_total = settings
             .max_total_memory
             .unwrap_or_else(|| available_memory() / 2);
+        let cache_size = settings
+            .cache_size
+            .unwrap_or((max_total / 16).min(MAX_DEFAULT_CACHE));
         metrics.engine.set_max_concurrency(settings.max_concurrency);
         Self {
             ingesters: Ingesters::new(&components, view.cluster.clone(), Arc::clone(&metrics)),
@@ -206,6 +193,8 @@ impl Engine {
             permits: Arc::new(Semaphore::new(settings.max_concurrency)),
             parsers: Arc::new(Semaphore::new(threads.get().div_ceil(4))),
             memory: MemoryLimits::new(settings.max_memory, max_total),
+            max_memory: settings.max_memory.unwrap_or(max_total).min(max_total),
+            cache: Arc::new(Cache::new(cache_size as usize)),
             threads,
             metrics,
         }
@@ -250,102 +239,45 @@ impl Engine {
         let span = tracing::info_span!("query", text = %query.text, steps = query.steps.count());
         let answer = self.answer_within(query, begun).instrument(span).await;
         record.outcome = match &answer {
-            Ok((_, true)) => Outcome::Success,
-            Ok((_, false)) => Outcome::Partial,
+            Ok(answer) if answer.is_complete => Outcome::Success,
+            Ok(_) => Outcome::Partial,
             Err(QueryError::Parse(_)) => Outcome::Invalid,
             Err(QueryError::Eval(_)) => Outcome::Execution,
             Err(QueryError::Timeout(_)) => Outcome::Timeout,
             Err(QueryError::Unavailable(_)) => Outcome::Unavailable,
         };
-        answer.map(|(answer, _)| answer)
+        answer
     }
 
-    /// Returns the answer, and whether it is complete.
-    async fn answer_within(
-        &self,
-        query: Query,
-        begun: Instant,
-    ) -> Result<(Answer, bool), QueryError> {
+    async fn answer_within(&self, query: Query, begun: Instant) -> Result<Answer, QueryError> {
         let limit = self.settings.timeout;
         let deadline = begun + query.timeout.map_or(limit, |asked| asked.min(limit));
         let (options, language, steps) =
             (self.options(&query), self.settings.language, query.steps);
-        let plan = move |text: &str| -> Result<Plan, QueryError> {
+        let plan = move |text: &str| -> Result<(Plan, Expr), QueryError> {
             let expr = promql::parse_with(text, language)?;
-            Ok(promql::plan(&expr, steps, &options)?)
+            Ok((promql::plan(&expr, steps, &options)?, expr))
         };
-        let plan = self.parse_by(&query.text, deadline, plan).await??;
-        let memory = self.new_request();
-        let reserved = memory.reserve(plan.n_pattern_bytes);
+        let (plan, expr) = self.parse_by(&query.text, deadline, plan).await??;
+        let patterns = self.new_request();
+        let reserved = patterns.reserve(plan.n_pattern_bytes);
         reserved.map_err(|_| EvalError::TooMuchMemory)?;
-        let permit = acquire(&self.permits, deadline).await?;
-        let queued = begun.elapsed();
-        let mut costs = Costs {
-            queued,
-            fetching: Duration::ZERO,
-            evaluating: Duration::ZERO,
-            samples: SampleCounts::default(),
-            steps: query.steps,
+        let execution = Execution {
+            engine: self,
+            query: &query,
+            permit: Arc::new(acquire(&self.permits, deadline).await?),
+            queued: begun.elapsed(),
+            deadline,
         };
-        let fetched = self.fetch(&plan.selections, deadline, Arc::clone(&memory));
-        let Data {
-            slices,
-            incomplete,
-            mut explanation,
-        } = fetched.await?;
-        costs.fetching = begun.elapsed() - costs.queued;
-        let is_complete = incomplete.is_none();
-        if query.completeness == Completeness::Required
-            && let Some(Incomplete {
-                text,
-                is_lost: false,
-            }) = incomplete
-        {
-            return Err(QueryError::Unavailable(text));
-        }
-        let canceled = Canceled::default();
-        let guard = canceled.on_drop();
-        let is_small = is_small(&query.text, &plan, &slices);
-        let parts = plan.parts.clone();
-        let work = self.components.offload.unless(is_small).run({
-            let memory = Arc::clone(&memory);
-            move || {
-                // Released when the work ends, even if the caller is gone.
-                let _permit = permit;
-                evaluate(&plan, slices, &canceled, &memory)
-            }
-        });
-        let evaluation = tokio::time::timeout_at(deadline, work)
-            .await
-            .map_err(|_| QueryError::Timeout(EVALUATION))??;
-        drop(guard);
-        costs.evaluating = begun.elapsed() - costs.queued - costs.fetching;
-        let Evaluation {
-            value,
-            annotations,
-            samples,
-            costs: part_costs,
-        } = evaluation;
-        explanation.parts = parts.into_iter().zip(part_costs).collect();
-        costs.samples = samples;
+        let answer = execution.run_with_cache(plan, expr).await?;
+        let costs = &answer.costs;
         self.metrics.engine.observe(
             costs.queued,
             costs.fetching,
             costs.evaluating,
             costs.samples.total,
         );
-        let mut warnings = annotations.warnings(&query.text);
-        warnings.extend(incomplete.map(|incomplete| incomplete.text));
-        let infos = annotations.infos(&query.text);
-        let answer = Answer {
-            value,
-            warnings,
-            infos,
-            costs,
-            memory,
-            explanation: query.is_explained.then_some(explanation),
-        };
-        Ok((answer, is_complete))
+        Ok(answer)
     }
 
     /// Begins to count the memory of a request.
@@ -422,57 +354,6 @@ impl Engine {
             subquery_step: self.configuration().evaluation_interval,
         }
     }
-
-    /// Returns the data of each selection from all ingesters.
-    async fn fetch(
-        &self,
-        selections: &[Selection],
-        deadline: Instant,
-        memory: Arc<RequestMemory>,
-    ) -> Result<Data, QueryError> {
-        let Some(range) = selections.iter().map(|s| s.range).reduce(TimeRange::union) else {
-            return Ok(Data::default());
-        };
-        let (cluster, fetch, asked) = loop {
-            let cluster = self.cluster()?;
-            let fetch = Fetch::new(
-                selections,
-                deadline,
-                self.settings.max_samples,
-                memory.clone(),
-                self.threads,
-            );
-            let fetch = Arc::new(fetch);
-            let asked = self
-                .ingesters
-                .ask(&cluster, range, deadline, |_, ingester| {
-                    let fetch = Arc::clone(&fetch);
-                    fetch.add_from(ingester)
-                });
-            let asked = asked.await;
-            let n_fetched = fetch.n_fetched.load(Ordering::Relaxed);
-            self.metrics.fetched_samples.inc_by(n_fetched);
-            match asked {
-                Err(Stop::Outdated) => {}
-                asked => break (cluster, fetch, asked?),
-            }
-        };
-        let damage = damage::warning(&cluster, range, &asked);
-        let is_lost = asked.missing.is_none_or(|missing| missing.is_lost) && damage.is_none();
-        let text = match (asked.warning(), damage) {
-            (Some(missing), Some(damage)) => Some(format!("{missing}; {damage}")),
-            (missing, damage) => missing.or(damage),
-        };
-        let name = |node| {
-            let member = cluster.member(node);
-            member.map_or_else(String::new, |member| member.id.clone())
-        };
-        Ok(Data {
-            slices: fetch.take(),
-            incomplete: text.map(|text| Incomplete { text, is_lost }),
-            explanation: Explanation::of_answers(&asked, name),
-        })
-    }
 }
 
 /// Waits for one of `permits`.
@@ -483,72 +364,6 @@ async fn acquire(
     let permit = tokio::time::timeout_at(deadline, Arc::clone(permits).acquire_owned()).await;
     let permit = permit.map_err(|_| QueryError::Timeout("query queue"))?;
     Ok(permit.expect("the semaphore is never closed"))
-}
-
-/// Returns true if the evaluation takes less time than waking another thread.
-fn is_small(text: &str, plan: &Plan, slices: &[Slices]) -> bool {
-    let n_samples: usize = slices.iter().map(Slices::n_samples).sum();
-    // Nested calls of `label_join` and `label_replace` make huge values from a short text.
-    let is_simple = text.len() <= SMALL_TEXT && !text.contains("label_");
-    is_simple
-        && matches!(plan.steps, Steps::Instant(_))
-        && !plan.has_subquery
-        && n_samples <= SMALL_SAMPLES
-}
-
-/// Merges the slices and evaluates the plan.
-fn evaluate(
-    plan: &Plan,
-    slices: Vec<Slices>,
-    canceled: &Canceled,
-    memory: &RequestMemory,
-) -> Result<Evaluation, EvalError> {
-    let allocations = AllocationCounter::start(memory);
-    let check = |n_bytes| {
-        if canceled.get() {
-            Err(EvalError::Canceled)
-        } else if allocations.check(n_bytes) {
-            Ok(())
-        } else {
-            Err(EvalError::TooMuchMemory)
-        }
-    };
-    let mut selections = Vec::with_capacity(slices.len());
-    for (selection, slices) in plan.selections.iter().zip(slices) {
-        check(0)?;
-        selections.push(Merged::new(slices, selection.range));
-    }
-    let fetched = Fetched {
-        selections,
-        check: &check,
-    };
-    let begun = Instant::now();
-    let clock = || begun.elapsed();
-    let clock: Option<&promql::Clock<'_>> = (!plan.parts.is_empty()).then_some(&clock);
-    promql::evaluate_with(plan, &fetched, &check, clock)
-}
-
-/// The merged data, which is expanded series by series during the evaluation.
-struct Fetched<'c> {
-    selections: Vec<Merged>,
-    check: &'c Check<'c>,
-}
-
-impl Source for Fetched<'_> {
-    fn size(&self, selection: usize) -> SelectionSize {
-        self.selections[selection].size()
-    }
-
-    fn visit_part(
-        &self,
-        selection: usize,
-        part: usize,
-        each: &mut SeriesVisitor<'_>,
-    ) -> Result<(), EvalError> {
-        let selection = &self.selections[selection];
-        (self.check)(selection.part_bytes(part))?;
-        selection.part(part, each)
-    }
 }
 
 /// Records a query when it ends or is dropped because its client is gone.

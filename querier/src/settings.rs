@@ -19,6 +19,29 @@ pub struct Settings {
     pub query: QuerySettings,
 }
 
+/// How a query gets its data from ingesters in other processes. The result is the same; where a strategy cannot guarantee that, the
+/// next one is used.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
+pub enum Strategy {
+    /// Ingesters aggregate their series.
+    #[default]
+    Pushdown,
+    /// One replica sends each sample.
+    OneCopy,
+    /// All replicas send their samples.
+    AllReplicas,
+}
+
+impl Strategy {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Pushdown => "pushdown",
+            Self::OneCopy => "one-copy",
+            Self::AllReplicas => "all-replicas",
+        }
+    }
+}
+
 /// Limits and options of queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuerySettings {
@@ -34,6 +57,10 @@ pub struct QuerySettings {
     pub lookback_delta: Millis,
     /// The maximum number of concurrent queries.
     pub max_concurrency: usize,
+    /// The first strategy that a query tries.
+    pub strategy: Strategy,
+    /// The size of the cache for range queries in bytes; by default, a sixteenth of `max_total_memory`, at most 256 MiB.
+    pub cache_size: Option<u64>,
     /// The experimental parts of PromQL that queries may use.
     pub language: promql::Options,
     /// `--enable-feature=promql-delayed-name-removal`
@@ -56,6 +83,8 @@ impl Default for QuerySettings {
             max_total_memory: None,
             lookback_delta: Millis::from_seconds(300),
             max_concurrency: 20,
+            strategy: Strategy::default(),
+            cache_size: None,
             language: promql::Options::default(),
             delayed_name_removal: false,
             start_timestamps: false,

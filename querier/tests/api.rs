@@ -129,7 +129,7 @@ async fn instant_queries() {
 #[tokio::test(start_paused = true)]
 async fn statistics_are_returned_if_requested() {
     let cluster = pair().await;
-    let path = "/api/v1/query?query=count(n_total)&stats=all";
+    let path = "/api/v1/query?query=count(n_total)&stats=true";
     check(
         cluster.get(path).await,
         expect![[
@@ -161,15 +161,16 @@ async fn samples_per_step_are_returned_if_enabled() {
     let ask = async |stats: &str| {
         let path = "/api/v1/query_range?query=count_over_time(n_total[1m])&start=1699999970&end=NOW&step=30&stats=";
         let (_, answer) = cluster.get(&at(&format!("{path}{stats}"))).await;
-        answer.split_once(r#""samples":"#).unwrap().1.to_owned()
+        let (_, samples) = answer.split_once(r#""samples":"#).unwrap();
+        samples.split_inclusive('}').next().unwrap().to_owned()
     };
     assert_eq!(
         ask("all").await,
-        r#"{"totalQueryableSamplesPerStep":[[1699999970,3],[1700000000,4]],"totalQueryableSamples":7,"peakSamples":4}}}}"#
+        r#"{"totalQueryableSamplesPerStep":[[1699999970,3],[1700000000,4]],"totalQueryableSamples":7,"peakSamples":4}"#
     );
     assert_eq!(
         ask("true").await,
-        r#"{"totalQueryableSamples":7,"peakSamples":4}}}}"#
+        r#"{"totalQueryableSamples":7,"peakSamples":4}"#
     );
 }
 
@@ -750,7 +751,7 @@ async fn an_explained_answer_names_its_parts_and_ingesters() {
     check(
         cluster.get(&path).await,
         expect![[
-            r#"200 {"status":"success","data":{"resultType":"vector","result":[{"metric":{},"value":[1700000000,"1"]}],"explanation":{"parts":[{"start":0,"end":7,"depth":0,"series":1,"samples":0,"seconds":0},{"start":4,"end":6,"depth":1,"series":2,"samples":2,"seconds":0}],"ingesters":[{"id":"ingester-1","seconds":0},{"id":"ingester-2","seconds":0}],"missing":[],"fetchSeconds":0,"totalSeconds":0}}}"#
+            r#"200 {"status":"success","data":{"resultType":"vector","result":[{"metric":{},"value":[1700000000,"1"]}],"explanation":{"parts":[{"start":0,"end":7,"depth":0,"series":1,"samples":0,"seconds":0,"pushedDown":false},{"start":4,"end":6,"depth":1,"series":2,"samples":2,"seconds":0,"pushedDown":false}],"ingesters":[{"id":"ingester-1","seconds":0,"shards":2,"series":2,"samples":10,"bytes":390,"hedged":false},{"id":"ingester-2","seconds":0,"shards":2,"series":2,"samples":10,"bytes":390,"hedged":false}],"strategy":"all-replicas","fallbacks":["ingester-1: it runs an older release"],"groups":[],"missing":[],"fetchSeconds":0,"totalSeconds":0}}}"#
         ]],
     );
 }

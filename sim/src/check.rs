@@ -66,6 +66,7 @@ impl Evidence<'_> {
                 }
             }
         }
+        violations.extend(seen.differences.iter().cloned());
         violations.extend(pushes::check_writes(self));
         violations.extend(pushes::check_copies(self));
         if let Some(last) = seen.queries.last().filter(|query| !query.is_healed) {

@@ -101,7 +101,41 @@ pub(crate) async fn query(
         .append_pair("time", &time.to_string())
         .append_pair("timeout", QUERY_TIMEOUT)
         .finish();
-    let request = Request::get(format!("/api/v1/query?{parameters}")).body(Full::default());
+    get_matrix(network, querier, format!("/api/v1/query?{parameters}")).await
+}
+
+/// Evaluates `expression` at each second from `from` to `to`, with a `strategy` of the querier, which may be empty.
+///
+/// # Errors
+/// As [`query`].
+pub(crate) async fn query_range(
+    network: &HostNetwork,
+    querier: Host,
+    expression: &str,
+    (from, to): (i64, i64),
+    strategy: &str,
+) -> Result<Answer, String> {
+    let [start, end] = [from, to].map(|time| (EPOCH + Millis::new(time)).as_seconds().to_string());
+    let parameters = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs([
+            ("query", expression),
+            ("start", &start),
+            ("end", &end),
+            ("step", "1"),
+            ("strategy", strategy),
+            ("timeout", QUERY_TIMEOUT),
+        ])
+        .finish();
+    get_matrix(
+        network,
+        querier,
+        format!("/api/v1/query_range?{parameters}"),
+    )
+    .await
+}
+
+async fn get_matrix(network: &HostNetwork, querier: Host, path: String) -> Result<Answer, String> {
+    let request = Request::get(path).body(Full::default());
     let request = request.map_err(|error| error.to_string())?;
     let (_, body) = send(network, querier, request).await?;
     parse(&body)

@@ -1,6 +1,7 @@
 //! Uses the cluster during a run: asks queries, pushes and deletes samples, tells ingesters to leave, and audits them.
 mod admin;
 mod audit;
+mod dashboard;
 mod push;
 mod query;
 
@@ -40,6 +41,8 @@ pub(crate) struct Observations {
     pub(crate) pushes: Vec<Push>,
     pub(crate) deletions: Vec<Deletion>,
     pub(crate) audits: Vec<Audit>,
+    /// How aggregations differed from their evaluation over all replicas.
+    pub(crate) differences: Vec<String>,
     /// The keys of all targets that an ingester has stored.
     pub(crate) keys: BTreeMap<Target, GroupKey>,
     /// The ingesters that were told to leave, and have neither left nor been told to stay.
@@ -114,6 +117,7 @@ impl User {
             tasks.spawn_until_stopped("push", push::run(session.clone(), series));
         }
         tasks.spawn_until_stopped("audit", audit::run(session.clone(), channels));
+        tasks.spawn_until_stopped("dashboard", dashboard::run(session.clone()));
         tasks.spawn_until_stopped("query", query::run(session, network, seed));
         let ended = tasks.run(Duration::ZERO).await;
         ended.map_err(|error| runtime::Chain(&error).to_string())

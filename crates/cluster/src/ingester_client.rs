@@ -1,5 +1,14 @@
 //! A client of one ingester, in this process or in another.
-use std::{num::NonZeroUsize, sync::Arc, time::Duration};
+mod pushdown;
+
+use std::{
+    num::NonZeroUsize,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use coverage::Coverage;
 use model::{Damage, GroupSlice, Labels, Matcher, SeriesQuery, TimeRange};
@@ -9,6 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status, Streaming};
 
+pub use self::pushdown::{Pin, ReadBatch, SummaryBatch};
 use crate::{CoverageCache, LocalIngester};
 
 /// The generated gRPC client.
@@ -21,6 +31,8 @@ pub type IngesterRpc = v1::ingester_client::IngesterClient<TracedChannel>;
 #[derive(Clone)]
 pub struct IngesterClient {
     rpc: IngesterRpc,
+    channel: TracedChannel,
+    n_received: Arc<AtomicU64>,
     local: Option<Arc<dyn LocalIngester>>,
     offload: Offload,
     address: String,
@@ -64,8 +76,11 @@ impl IngesterClient {
         address: &str,
         last_deletion: u64,
     ) -> Result<Self, Status> {
-        let rpc = IngesterRpc::new(components.channels.to(address)?);
+        let channel = components.channels.to(address)?;
+        let rpc = IngesterRpc::new(channel.clone());
         Ok(Self {
+            channel,
+            n_received: Arc::default(),
             rpc: rpc.max_decoding_message_size(MAX_MESSAGE_BYTES),
             local: components.local.get(address),
             offload: components.offload,
@@ -93,6 +108,16 @@ impl IngesterClient {
     /// Returns true if the ingester runs in this process.
     pub fn is_local(&self) -> bool {
         self.local.is_some()
+    }
+
+    /// Returns the bytes of samples, summaries and aggregates that this client and its clones have received by gRPC.
+    pub fn n_received(&self) -> u64 {
+        self.n_received.load(Ordering::Relaxed)
+    }
+
+    fn count(&self, message: &impl prost::Message) {
+        self.n_received
+            .fetch_add(message.encoded_len() as u64, Ordering::Relaxed);
     }
 
     /// Returns the gRPC client, for calls whose answers need not be complete.
@@ -152,6 +177,7 @@ impl IngesterClient {
         let coverage = self.coverage_of(&answer).await?;
         let (mut batches, mut damage) = (answer.into_inner(), Vec::new());
         while let Some(batch) = batches.message().await? {
+            self.count(&batch);
             for group in &batch.groups {
                 let slice = GroupSlice::try_from(group)
                     .map_err(|error| IngesterError::Failed(error.to_string()))?;

@@ -16,6 +16,7 @@ mod identity;
 mod ingester_client;
 mod local_ingester;
 mod membership;
+pub mod partial;
 mod role;
 mod state;
 mod watch;
@@ -28,7 +29,9 @@ pub use discoverers::{DiscovererClient, Discoverers};
 pub use disk::Disk;
 pub use features::{Feature, FeatureArgs};
 pub use identity::{Identity, Listeners, MemberSettings};
-pub use ingester_client::{IngesterClient, IngesterError, IngesterRpc};
+pub use ingester_client::{
+    IngesterClient, IngesterError, IngesterRpc, Pin, ReadBatch, SummaryBatch,
+};
 pub use local_ingester::{LocalIngester, TakeGroup};
 pub use membership::{LEASE, Load, Membership};
 pub use role::role_name;

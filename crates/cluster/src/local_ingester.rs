@@ -4,7 +4,7 @@ use std::{num::NonZeroUsize, sync::Arc};
 
 use coverage::Coverage;
 use futures::future::BoxFuture;
-use model::{Damage, GroupSlice, Labels, Matcher, SeriesQuery, TimeRange};
+use model::{Changes, Damage, DataVersion, GroupSlice, Labels, Matcher, SeriesQuery, TimeRange};
 
 use crate::IngesterError;
 
@@ -40,6 +40,9 @@ pub trait LocalIngester: Send + Sync {
         n_threads: NonZeroUsize,
         take: &TakeGroup<'_>,
     ) -> Result<Vec<Damage>, IngesterError>;
+
+    /// Returns what the ingester has written since `version`.
+    fn changes_since(&self, version: DataVersion) -> Changes;
 
     /// Returns true if `select` would take only tens of microseconds.
     fn is_small_select(&self, matchers: &[Matcher], range: TimeRange) -> bool;

@@ -34,6 +34,17 @@ impl KahanSum {
         Self { sum, compensation }
     }
 
+    /// Returns the sum of both sums.
+    #[must_use]
+    pub fn merged(self, other: Self) -> Self {
+        let compensation = self.compensation + other.compensation;
+        Self {
+            compensation,
+            ..self
+        }
+        .plus(other.sum)
+    }
+
     /// Applies a linear `f` to both parts.
     #[must_use]
     pub fn map(self, f: impl Fn(f64) -> f64) -> Self {

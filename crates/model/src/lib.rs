@@ -23,6 +23,7 @@ mod sample;
 mod shard;
 mod shrink;
 mod sparse;
+mod summary;
 mod target;
 mod time;
 
@@ -40,7 +41,7 @@ pub use matcher::{MatchOp, Matcher, MatcherError};
 pub use metadata::{Metadata, MetricType};
 pub use name::NameValidation;
 pub use presence::{Presence, Rows};
-pub use query::{Damage, SeriesQuery};
+pub use query::{Changes, Damage, DataVersion, SeriesQuery};
 pub use relabel::{
     RelabelAction, RelabelError, RelabelRule, relabel, relabel_builder, relabel_steps,
 };
@@ -52,5 +53,6 @@ pub use sample::{
 pub use shard::{GroupKey, N_SHARDS, ReplicationFactor, Shard};
 pub use shrink::shrink_to_len;
 pub use sparse::SparseColumn;
+pub use summary::{GroupContent, GroupSummary, InstanceHash, RowRun};
 pub use target::{Target, TargetOverrides, TargetSettings};
 pub use time::{EmptyTimeRange, Millis, Steps, TimeRange, Timestamp};

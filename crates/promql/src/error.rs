@@ -56,6 +56,9 @@ pub enum EvalError {
     /// The caller canceled the query.
     #[error("query was canceled in expression evaluation")]
     Canceled,
+    /// The result of an aggregation would depend on how its series are divided. The caller must evaluate it in one place.
+    #[error("the aggregation cannot be divided: {0}")]
+    Indivisible(&'static str),
     /// Two series of a result have the same labels.
     #[error("vector cannot contain metrics with the same labelset")]
     DuplicateLabelset,

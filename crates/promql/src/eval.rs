@@ -39,10 +39,11 @@ use crate::{
     value::QueryValue,
 };
 use column::{Column, EvalSeries};
-use grid::Grid;
+pub(crate) use grid::Grid;
 use profile::Profile;
 use sample_stats::SampleStats;
 
+pub use aggregate::evaluate_cut;
 pub use profile::{Clock, PartCost};
 pub use sample_stats::SampleCounts;
 
@@ -95,18 +96,8 @@ pub fn evaluate_with<'a>(
     check: &'a Check<'a>,
     clock: Option<&'a Clock<'a>>,
 ) -> Result<Evaluation, EvalError> {
-    let grid = plan.grid();
-    let evaluator = Evaluator {
-        source,
-        options: &plan.options,
-        check,
-        largest_column: Cell::new(0),
-        current_samples: Cell::new(0),
-        peak_samples: Cell::new(0),
-        sample_stats: SampleStats::new(grid),
-        profile: clock.map(|clock| Profile::new(&plan.parts, clock)),
-        annotations: RefCell::default(),
-    };
+    let grid = Grid::of(plan.steps, &plan.options);
+    let evaluator = Evaluator::new(plan, grid, source, check, clock);
     let value = evaluator.root(plan, grid)?;
     let peak = evaluator.peak_samples.get();
     Ok(Evaluation {
@@ -136,7 +127,27 @@ struct Evaluator<'a> {
     annotations: RefCell<Annotations>,
 }
 
-impl Evaluator<'_> {
+impl<'a> Evaluator<'a> {
+    fn new(
+        plan: &'a Plan,
+        grid: Grid,
+        source: &'a dyn Source,
+        check: &'a Check<'a>,
+        clock: Option<&'a Clock<'a>>,
+    ) -> Self {
+        Self {
+            source,
+            options: &plan.options,
+            check,
+            largest_column: Cell::new(0),
+            current_samples: Cell::new(0),
+            peak_samples: Cell::new(0),
+            sample_stats: SampleStats::new(grid),
+            profile: clock.map(|clock| Profile::new(&plan.parts, clock)),
+            annotations: RefCell::default(),
+        }
+    }
+
     /// Evaluates `op` and sends the resulting series to `sink`.
     ///
     /// The label sets of the series are unique, and each series has a value at one step or more.

@@ -16,6 +16,7 @@ mod eval;
 pub mod functions;
 mod lexer;
 mod parser;
+pub mod partial;
 mod plan;
 mod position;
 mod printer;
@@ -27,12 +28,14 @@ mod value;
 pub(crate) use model::number;
 
 pub use error::{ErrorKind, EvalError, Side};
-pub use eval::{Check, Clock, Evaluation, PartCost, SampleCounts, evaluate, evaluate_with};
+pub use eval::{
+    Check, Clock, Evaluation, PartCost, SampleCounts, evaluate, evaluate_cut, evaluate_with,
+};
 pub use lexer::token::Keyword;
 pub use parser::{
     MAX_HEIGHT, MAX_PATTERN_BYTES, Options, ParseError, ParseErrorKind, parse, parse_selector,
     parse_with, parses_quickly,
 };
-pub use plan::{Part, Plan, QueryOptions, plan};
+pub use plan::{Cut, Part, Plan, QueryOptions, plan};
 pub use position::Position;
 pub use value::{QueryValue, VectorSample};

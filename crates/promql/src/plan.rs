@@ -10,6 +10,7 @@ mod aggregate;
 mod binary;
 pub(crate) mod calls;
 mod context;
+mod cut;
 mod duration;
 mod edges;
 mod invariant;
@@ -27,6 +28,7 @@ use crate::{
     error::EvalError,
     source::Selection,
 };
+pub use cut::Cut;
 use planner::Planner;
 use tree::Root;
 
@@ -94,7 +96,14 @@ pub struct Plan {
     pub n_pattern_bytes: usize,
     /// The parts whose costs can be measured, each before those inside it. Empty unless the options ask for them.
     pub parts: Vec<Part>,
-    pub(crate) options: QueryOptions,
+    /// The aggregations that can be evaluated where their series are stored.
+    pub cuts: Vec<Cut>,
+    /// True if the result at a step depends only on samples up to that step, and not on the range of the query.
+    pub has_independent_steps: bool,
+    /// The settings.
+    pub options: QueryOptions,
+    /// The number of selectors that read each selection.
+    n_selectors: Vec<usize>,
     pub(crate) root: Root,
 }
 
@@ -112,7 +121,14 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
     let root = planner.root(expr)?;
     let matchers = planner.selections.list.iter().flat_map(|s| &s.matchers);
     let n_matcher_bytes: usize = matchers.map(|matcher| matcher.n_bytes()).sum();
+    let looks_ahead = (planner.selections.list.iter()).any(|s| s.range.end() > steps.last());
     Ok(Plan {
+        cuts: planner.cuts,
+        // With delayed name removal, a series at one step can remove the name of its group at all steps.
+        has_independent_steps: !(looks_ahead
+            || planner.uses_range.get()
+            || options.delayed_name_removal),
+        n_selectors: planner.selections.n_selectors,
         selections: planner.selections.list,
         steps,
         value_type,

@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use model::{Matcher, Series, TimeRange};
 
-use crate::EvalError;
+use crate::{EvalError, partial::Partial};
 
 /// The series and the time range that a selector of a plan needs, which the caller fetches before evaluation.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,6 +49,11 @@ pub trait Source: Sync {
         part: usize,
         visit: &mut SeriesVisitor<'_>,
     ) -> Result<(), EvalError>;
+
+    /// Returns the states of a [cut](crate::Plan::cuts) after the series of its selection that are not in this source.
+    fn partials(&self, _cut: usize) -> &[Partial] {
+        &[]
+    }
 }
 
 /// A source of series in memory.

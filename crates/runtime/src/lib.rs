@@ -4,7 +4,9 @@
 //! so that a simulation can replace them. This crate contains what at least two roles use and what is independent of the
 //! cluster; the rest is in the crate `cluster`.
 
+mod allocations;
 mod args;
+mod cancel;
 mod chain;
 mod channel;
 mod clock;
@@ -26,7 +28,9 @@ mod telemetry;
 mod tls;
 mod trace;
 
+pub use allocations::AllocationCounter;
 pub use args::{Format, TelemetryArgs};
+pub use cancel::{CancelOnDrop, Canceled};
 pub use chain::Chain;
 pub use channel::{Channels, TracedChannel};
 pub use clock::{Clock, SystemClock, TokioClock};

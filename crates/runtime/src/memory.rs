@@ -95,6 +95,11 @@ impl RequestMemory {
         self.limits.total.fetch_add(n_bytes, Relaxed);
     }
 
+    /// Returns the bytes that are counted.
+    pub fn n_bytes(&self) -> u64 {
+        self.used.load(Relaxed).try_into().unwrap_or(0)
+    }
+
     /// Returns true if the request takes more memory than it may.
     pub fn is_exceeded(&self) -> bool {
         self.reserve(0).is_err()

@@ -2,6 +2,7 @@
 mod append;
 mod arrivals;
 mod blocks;
+mod changes;
 mod clock;
 mod compact;
 mod damage;
@@ -18,6 +19,7 @@ mod import;
 mod label_queries;
 mod load;
 mod maintain;
+mod pinned;
 mod pushed;
 mod read_slots;
 mod repair;
@@ -52,6 +54,7 @@ use crate::{
 pub use append::{AppendOutcome, SeriesOrdinals};
 pub use arrivals::Arrival;
 use arrivals::Arrivals;
+use changes::ChangeLog;
 use clock::RetentionClock;
 use damage::Damage;
 pub use days::StoredDay;
@@ -62,6 +65,7 @@ use generations::Generations;
 pub use import::ImportOutcome;
 use maintain::Maintenance;
 pub use maintain::MaintenanceStats;
+pub use pinned::PinnedSelection;
 pub use pushed::{PushOutcome, PushedSamples, RejectReason, RejectedSample};
 pub use repair::DamagedRange;
 pub use select::{Selection, TakeSlice};
@@ -149,6 +153,7 @@ struct Inner {
     max_time: AtomicI64,
     /// A lower bound of the slots in the head and in segments; `i64::MAX` if there are none.
     active_since: AtomicI64,
+    changes: Mutex<ChangeLog>,
     counters: Counters,
     damage: Damage,
     tombstones: Tombstones,
@@ -192,6 +197,7 @@ impl Tsdb {
             min_time: AtomicI64::new(i64::MAX),
             max_time: AtomicI64::new(i64::MIN),
             active_since: AtomicI64::new(i64::MAX),
+            changes: Mutex::new(ChangeLog::new(now)),
             counters: Counters::default(),
             damage: Damage::default(),
             tombstones,

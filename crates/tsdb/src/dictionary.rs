@@ -4,7 +4,7 @@ mod label_sets;
 use std::collections::{BTreeMap, HashMap};
 
 use foldhash::fast::FixedState;
-use model::{GroupKey, Labels, shrink_to_len};
+use model::{GroupKey, InstanceHash, Labels, shrink_to_len};
 use store::Batch;
 
 use crate::{
@@ -80,6 +80,33 @@ impl Dictionary {
     /// Returns the name and value of the label pair `number`.
     pub(crate) fn pair(&self, number: u32) -> (&str, &str) {
         self.label_sets.pair(number)
+    }
+
+    /// Appends the instances of `ordinals` to `instances`, some of them more than once.
+    pub(crate) fn instances(
+        &self,
+        ordinals: impl Iterator<Item = u32>,
+        instances: &mut Vec<InstanceHash>,
+    ) {
+        let mut last = [None; 2];
+        for pairs in ordinals.filter_map(|ordinal| self.pairs(ordinal as usize).next()) {
+            // Most series have the instance of the one before, which shows without comparing texts.
+            if last
+                .iter()
+                .all(|pair| pair.is_some_and(|pair| pairs.contains(&pair)))
+            {
+                continue;
+            }
+            let find = |name| {
+                pairs
+                    .iter()
+                    .copied()
+                    .find(|pair| self.pair(*pair).0 == name)
+            };
+            last = InstanceHash::LABELS.map(find);
+            let values = last.map(|pair| pair.map_or("", |pair| self.pair(pair).1));
+            instances.push(InstanceHash::new(values));
+        }
     }
 
     /// Returns the ordinals sorted by their label sets.

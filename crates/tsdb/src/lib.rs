@@ -33,8 +33,8 @@ mod tombstone;
 pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, Export, ImportOutcome, MaintenanceStats, Options,
-    PushOutcome, PushedSamples, RejectReason, RejectedSample, Retention, Selection, SeriesOrdinals,
-    Stats, StoredDay, TakeSlice, Tsdb, VerifyReport,
+    PinnedSelection, PushOutcome, PushedSamples, RejectReason, RejectedSample, Retention,
+    Selection, SeriesOrdinals, Stats, StoredDay, TakeSlice, Tsdb, VerifyReport,
 };
 pub use error::{ErrorKind, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

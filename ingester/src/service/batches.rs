@@ -33,7 +33,7 @@ pub(super) fn series(series: Vec<Labels>) -> Messages<v1::SeriesResponse> {
 }
 
 /// Splits `items` into batches. A batch ends with the item with which it reaches `min_bytes`.
-fn batches<T>(
+pub(super) fn batches<T>(
     items: impl IntoIterator<Item = T>,
     min_bytes: usize,
     n_bytes: impl Fn(&T) -> usize,

@@ -12,10 +12,14 @@ const INDEX_BYTES: usize = 8;
 /// The estimated size of a sample without extras in bytes.
 const SAMPLE_BYTES: usize = 8 + INDEX_BYTES;
 
+/// Returns true if [`split`] would split `group`.
+pub(super) fn is_too_large(group: &GroupSlice, max_bytes: usize) -> bool {
+    group.group.is_pushed() && group.series.iter().map(n_bytes).sum::<usize>() > max_bytes
+}
+
 /// Splits `group` into chunks of about `max_bytes` or less. A chunk has at least one sample.
 pub(super) fn split(group: GroupSlice, max_bytes: usize) -> Vec<GroupSlice> {
-    let total: usize = group.series.iter().map(n_bytes).sum();
-    if !group.group.is_pushed() || total <= max_bytes {
+    if !is_too_large(&group, max_bytes) {
         return vec![group];
     }
     let GroupSlice {

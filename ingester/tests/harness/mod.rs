@@ -34,7 +34,7 @@ pub(crate) const CONFIG: &str = "scrape_configs: [{job_name: a}]";
 /// The number of the ingester.
 const NODE: NodeId = NodeId(7);
 const DISCOVERER: &str = "discoverer.inside:1";
-const INGESTER: &str = "ingester.inside:1";
+pub(crate) const INGESTER: &str = "ingester.inside:1";
 
 /// Advances the clock.
 pub(crate) async fn seconds(n: u64) {

@@ -1,5 +1,6 @@
 //! Sends some hours of samples to all systems by remote write before they are measured.
 mod corpus;
+mod targets;
 
 use std::time::Instant;
 

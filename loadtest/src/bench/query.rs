@@ -6,12 +6,14 @@
 //!
 //! The queries start when all systems have processed the samples. The systems alternate within each query, so that other
 //! load on the machine affects all of them. The memory peak is reset before the queries.
+mod cluster;
 mod queries;
 
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use model::{Millis, Timestamp};
+use serde_json::Value;
 use tokio::time::sleep;
 
 use self::queries::{DashboardQuery, QUERIES};
@@ -44,6 +46,12 @@ pub struct Args {
     /// Run only queries whose name contains this text.
     #[arg(long, default_value = "")]
     only: String,
+    /// Compare a cluster of three ingesters with `pleiades all`, with and without pushdown. Other systems only load a dashboard.
+    #[arg(long)]
+    cluster: bool,
+    /// Let Pleiades scrape the series for the time of --span, instead of pushing them.
+    #[arg(long, requires = "cluster")]
+    scrape: bool,
     #[command(flatten)]
     systems: SystemArgs,
 }
@@ -69,6 +77,9 @@ impl Measurement {
 
 pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     ensure!(args.repeat > 0, "--repeat must not be zero");
+    if args.cluster {
+        return cluster::run(args).await;
+    }
     let installed = args.systems.find().await?;
     let work = args.systems.work_dir()?;
     let mut systems = Vec::new();
@@ -88,7 +99,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         .iter()
         .filter(|query| query.name.contains(&args.only));
     for query in selected {
-        measure(query, &mut systems, end, args.repeat, &mut table).await?;
+        measure(query, &systems, end, args.repeat, &mut table).await?;
     }
     let mut memory = Table::new(["system", "RSS before, MiB", "peak during queries, MiB"]);
     let mebibytes = |bytes: u64| format_number(bytes as f64 / f64::from(1 << 20));
@@ -127,49 +138,66 @@ async fn wait_until_idle(systems: &mut [Receiver]) -> anyhow::Result<()> {
 /// Measures a query on all systems and adds a row for each.
 async fn measure(
     query: &DashboardQuery,
-    systems: &mut [Receiver],
+    systems: &[Receiver],
     end: Timestamp,
     repeat: usize,
     table: &mut Table,
 ) -> anyhow::Result<()> {
     let path = query.path_and_query(end);
-    let (mut answers, mut measured) = (Vec::new(), Vec::new());
-    for system in systems.iter() {
-        answers.push(system.client.get(&path).await?);
-        measured.push(Measurement {
-            times: Vec::with_capacity(repeat),
-            cpu_seconds: 0.0,
-        });
-    }
-    while measured[0].times.len() < repeat {
-        for (system, measured) in systems.iter_mut().zip(&mut measured) {
-            let before = system.usage()?.cpu_seconds;
-            for _ in 0..QUERIES_PER_TURN.min(repeat - measured.times.len()) {
-                let started = Instant::now();
-                system.client.body(&path).await?;
-                measured.times.push(started.elapsed());
-            }
-            measured.cpu_seconds += system.usage()?.cpu_seconds - before;
-        }
-    }
-    for one in &mut measured {
-        one.times.sort();
-    }
+    let requests: Vec<_> = systems
+        .iter()
+        .map(|system| (system, path.clone()))
+        .collect();
+    let (answers, measured) = measure_in_turns(&requests, repeat).await?;
     let first = &measured[0];
     for ((system, one), answer) in systems.iter().zip(&measured).zip(&answers) {
-        let agrees = match agreement::distance(&answers[0], answer) {
-            Ok(distance) if distance <= ROUNDING => "equal".to_owned(),
-            Ok(distance) => format!("differ by {distance:.1e}"),
-            Err(why) => why,
-        };
         table.push([
             query.name.to_owned(),
             system.name.clone(),
             with_ratio(one.quantile(0.5), first.quantile(0.5)),
             with_ratio(one.quantile(0.95), first.quantile(0.95)),
             with_ratio(one.cpu_millis(), first.cpu_millis()),
-            agrees,
+            compare(&answers[0], answer),
         ]);
     }
     Ok(())
+}
+
+/// Sends each request to its system `repeat` times. Also returns the responses.
+async fn measure_in_turns(
+    requests: &[(&Receiver, String)],
+    repeat: usize,
+) -> anyhow::Result<(Vec<Value>, Vec<Measurement>)> {
+    let (mut answers, mut measured) = (Vec::new(), Vec::new());
+    for (system, path) in requests {
+        answers.push(system.client.get(path).await?);
+        measured.push(Measurement {
+            times: Vec::with_capacity(repeat),
+            cpu_seconds: 0.0,
+        });
+    }
+    while measured[0].times.len() < repeat {
+        for ((system, path), measured) in requests.iter().zip(&mut measured) {
+            let before = system.cpu_seconds()?;
+            for _ in 0..QUERIES_PER_TURN.min(repeat - measured.times.len()) {
+                let started = Instant::now();
+                system.client.body(path).await?;
+                measured.times.push(started.elapsed());
+            }
+            measured.cpu_seconds += system.cpu_seconds()? - before;
+        }
+    }
+    for one in &mut measured {
+        one.times.sort();
+    }
+    Ok((answers, measured))
+}
+
+/// Describes how two results differ.
+fn compare(first: &Value, answer: &Value) -> String {
+    match agreement::distance(first, answer) {
+        Ok(distance) if distance <= ROUNDING => "equal".to_owned(),
+        Ok(distance) => format!("differ by {distance:.1e}"),
+        Err(why) => why,
+    }
 }

@@ -1,5 +1,6 @@
 //! A system that receives samples by remote write.
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
@@ -7,6 +8,8 @@ use std::{
 use anyhow::{Context as _, bail};
 use bytes::Bytes;
 use model::Timestamp;
+use serde_json::Value;
+use tokio::process::Command;
 
 use super::system::{Installation, System};
 use crate::{api, compare::Client, process::Process, usage::Usage};
@@ -20,6 +23,9 @@ const MAX_BUSY_SECONDS: usize = 60;
 /// A system that uses less CPU time per second than this is idle.
 const IDLE_CPU_SECONDS: f64 = 0.03;
 
+/// A configuration without targets.
+pub(super) const NO_TARGETS: &str = "scrape_configs: []\n";
+
 /// A running system.
 #[derive(Debug)]
 pub(super) struct Receiver {
@@ -27,16 +33,76 @@ pub(super) struct Receiver {
     pub(super) client: Client,
     data: PathBuf,
     process: Process,
+    /// The IDs of the processes that it has started, by name.
+    pub(super) members: BTreeMap<String, u32>,
 }
 
 impl Receiver {
     /// Starts a system in a subdirectory of `work` and waits until it is ready.
     pub(super) async fn start(installed: &Installation, work: &Path) -> anyhow::Result<Self> {
+        // Repeated queries must not be answered from a cache.
+        let flags: &[&str] = match installed.system {
+            System::Pleiades => &["--query.cache-size=0B"],
+            System::Prometheus => &[],
+            System::VictoriaMetrics => &["-search.disableCache"],
+        };
+        Self::start_with(installed, work, NO_TARGETS, flags).await
+    }
+
+    /// Starts a cluster of three ingesters with two replicas and the configuration `text`.
+    pub(super) async fn start_cluster(
+        pleiades: &Installation,
+        work: &Path,
+        text: &str,
+    ) -> anyhow::Result<Self> {
+        let (config, data) = (work.join("cluster.yml"), work.join("cluster"));
+        std::fs::write(&config, text)?;
+        let listen = runtime::free_listener()?.local_addr()?;
+        let mut command = Command::new(pleiades.binary());
+        command.args([
+            "local",
+            "up",
+            "--discoverers=1",
+            "--ingesters=3",
+            "--replication-factor=2",
+            "--rulers=0",
+            "--querier-arg=--web.enable-remote-write-receiver",
+            &format!("--data-dir={}", data.display()),
+            &format!("--config.file={}", config.display()),
+            &format!("--web.listen-address={listen}"),
+        ]);
+        let process = Process::start(command, &work.join("cluster.log"))?
+            .wait_for("ready", TIMEOUT)
+            .await?;
+        let members: Vec<Value> =
+            serde_json::from_slice(&std::fs::read(data.join("cluster.json"))?)?;
+        let member = |member: &Value| {
+            Some((
+                member["id"].as_str()?.to_owned(),
+                member["pid"].as_u64()? as u32,
+            ))
+        };
+        Ok(Self {
+            name: "cluster".to_owned(),
+            client: api::client(listen)?,
+            data,
+            process,
+            members: members.iter().filter_map(member).collect(),
+        })
+    }
+
+    /// Starts a system with the configuration `text` and more `flags`.
+    pub(super) async fn start_with(
+        installed: &Installation,
+        work: &Path,
+        text: &str,
+        flags: &[&str],
+    ) -> anyhow::Result<Self> {
         let name = installed.system.to_string();
         let folder = work.join(&name);
         std::fs::create_dir(&folder).with_context(|| format!("create {}", folder.display()))?;
         let config = folder.join("prometheus.yml");
-        std::fs::write(&config, "scrape_configs: []\n")?;
+        std::fs::write(&config, text)?;
         let listen = runtime::free_listener()?.local_addr()?;
         let data = folder.join("data");
         let mut command = installed.command(&config, &data, listen);
@@ -48,18 +114,16 @@ impl Receiver {
                 ]);
                 "/-/ready"
             }
-            System::VictoriaMetrics => {
-                // Repeated queries must not be answered from a cache.
-                command.arg("-search.disableCache");
-                "/health"
-            }
+            System::VictoriaMetrics => "/health",
         };
+        command.args(flags);
         let process = Process::start(command, &folder.join("log"))?;
         let mut receiver = Self {
             client: api::client(listen)?,
             data,
             process,
             name,
+            members: BTreeMap::new(),
         };
         let started = Instant::now();
         while let Err(error) = receiver.client.body(ready).await {
@@ -108,13 +172,22 @@ impl Receiver {
     /// Waits until the system is idle, at most for [`MAX_BUSY_SECONDS`].
     pub(super) async fn wait_until_idle(&self) -> anyhow::Result<()> {
         for _ in 0..MAX_BUSY_SECONDS {
-            let before = self.process.usage()?.cpu_seconds;
+            let before = self.cpu_seconds()?;
             tokio::time::sleep(Duration::from_secs(1)).await;
-            if self.process.usage()?.cpu_seconds - before < IDLE_CPU_SECONDS {
+            if self.cpu_seconds()? - before < IDLE_CPU_SECONDS {
                 break;
             }
         }
         Ok(())
+    }
+
+    /// Returns the CPU time of all its processes so far.
+    pub(super) fn cpu_seconds(&self) -> anyhow::Result<f64> {
+        let members = self.members.values().map(|pid| Usage::of(*pid));
+        members
+            .chain([self.process.usage()])
+            .map(|usage| Ok(usage?.cpu_seconds))
+            .sum()
     }
 
     /// Returns the resource usage so far.

@@ -101,7 +101,7 @@ impl Database {
     fn series(&self, matchers: &[Matcher], range: TimeRange) -> anyhow::Result<Vec<Arc<Series>>> {
         let slices = self.tsdb.select(matchers, range)?;
         let slices = slices.collect::<Result<Vec<_>, _>>()?;
-        let series = querier::merge(slices, range);
+        let series = merge::merge(slices, range);
         Ok(series.into_iter().map(Arc::new).collect())
     }
 }

@@ -10,6 +10,7 @@ mod deletions;
 mod full;
 mod grafana;
 mod killed;
+mod pushdown;
 mod refusals;
 mod release;
 mod remote_write;

@@ -130,9 +130,12 @@ async fn a_query_is_one_trace_through_querier_and_ingester() {
             .spans("pleiades-ingester", "rpc")
             .iter()
             .any(|rpc| {
-                let method = "/pleiades.v1.Ingester/Select";
+                let method = "/pleiades.v1.Pushdown/Summarize";
                 let ask = collector.parent(rpc, "pleiades-querier", "ask");
-                let query = ask.and_then(|ask| collector.parent(&ask, "pleiades-querier", "query"));
+                let attempt =
+                    ask.and_then(|ask| collector.parent(&ask, "pleiades-querier", "attempt"));
+                let query =
+                    attempt.and_then(|span| collector.parent(&span, "pleiades-querier", "query"));
                 attribute(rpc, "method") == method && query.is_some()
             });
         if has_all {

@@ -20,18 +20,39 @@ pub(super) fn write(fields: &mut Fields<'_>, explanation: &Explanation, text: &s
                 .integer("series", cost.n_series as i64)
                 .integer("samples", cost.n_samples as i64)
                 .number("seconds", cost.time.as_secs_f64());
+            fields
+                .key("pushedDown")
+                .boolean(explanation.cuts.contains(&part.span));
         });
     });
     let ingesters = fields.key("ingesters");
     ingesters.array(&explanation.ingesters, |json, ingester| {
         json.object(|fields| {
             fields.string("id", &ingester.id);
-            match &ingester.outcome {
-                Ok(time) => fields.number("seconds", time.as_secs_f64()),
-                Err(why) => fields.string("error", why),
+            let work = &ingester.work;
+            match &work.error {
+                None => fields.number("seconds", work.time.as_secs_f64()),
+                Some(why) => fields.string("error", why),
             };
+            fields
+                .integer("shards", work.shards.len() as i64)
+                .integer("series", work.n_series as i64)
+                .integer("samples", work.n_samples as i64)
+                .integer("bytes", work.n_bytes as i64);
+            fields.key("hedged").boolean(work.is_hedged);
         });
     });
+    fields.string("strategy", explanation.strategy.as_str());
+    fields.key("fallbacks").strings(&explanation.fallbacks);
+    fields
+        .key("groups")
+        .array(&explanation.groups, |json, (handling, n)| {
+            json.object(|fields| {
+                fields
+                    .string("handling", handling.as_str())
+                    .integer("count", *n as i64);
+            });
+        });
     fields.key("missing").array(&explanation.gaps, |json, gap| {
         json.object(|fields| {
             fields

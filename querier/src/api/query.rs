@@ -2,11 +2,13 @@
 use std::{num::NonZeroU64, sync::Arc};
 
 use axum::extract::State;
+use clap::ValueEnum as _;
 use model::{Steps, TimeRange};
 use promql::QueryValue;
 
 use super::{Answered, Api, ApiError, Params, Reply, explanation, result::Items};
 use crate::{
+    Strategy,
     json::{Fields, Json},
     query::{Answer, Completeness, Costs, Query},
 };
@@ -55,13 +57,24 @@ async fn answer(api: &Api, params: &Params, steps: Steps, limit: Option<usize>) 
     let lookback_delta = params.duration("lookback_delta").map_err(|why| {
         ApiError::bad_data(format!("error parsing lookback delta duration: {why}"))
     })?;
+    let strategy = match params.get("strategy") {
+        "" => Strategy::default(),
+        name => Strategy::from_str(name, false).map_err(|_| {
+            ApiError::bad_parameter("strategy", "use pushdown, one-copy or all-replicas")
+        })?,
+    };
     let query = Query {
+        strategy,
+        // These parameters are about the evaluation, so there must be one.
+        may_use_cache: ["stats", "explain", "strategy"]
+            .iter()
+            .all(|name| params.get(name).is_empty()),
         text: params.get("query").to_owned(),
         steps,
         timeout: timeout.map(model::Millis::to_std),
         lookback_delta,
         per_step_stats: params.get("stats") == "all",
-        is_explained: params.get("explain") == "true",
+        is_explained: params.get("explain") == "true" || params.get("stats") == "all",
         completeness: Completeness::Warn,
     };
     let text = params.get("query");
@@ -78,6 +91,7 @@ fn reply(answer: Answer, limit: Option<usize>, text: &str, stats: &str) -> Reply
         costs,
         memory,
         explanation,
+        ..
     } = answer;
     let limit = limit.unwrap_or(usize::MAX);
     let n_series = match &mut value {

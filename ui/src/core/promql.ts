@@ -32,7 +32,11 @@ export type Value =
 export interface Explanation {
   /** The vectors in the expression, each before its operands. */
   parts: Part[];
-  ingesters: { id: string; seconds?: number; error?: string }[];
+  ingesters: { id: string; seconds?: number; error?: string; shards: number; series: number; samples: number; bytes: number; hedged: boolean }[];
+  /** The number of targets by how their samples were read. */
+  groups: { handling: string; count: number }[];
+  /** Why the query was repeated with less work in the ingesters. */
+  fallbacks: string[];
   /** The times for which data is missing, with the share of all series. */
   missing: { start: number; end: number; share: number }[];
   fetchSeconds: number;
@@ -40,7 +44,7 @@ export interface Explanation {
 }
 
 /** Returns what is missing in words, if the server has explained it: from when to when, how much, and who did not answer. */
-export function gapOf({ missing, ingesters }: Explanation): string | undefined {
+export function gapOf({ missing, ingesters }: Pick<Explanation, "missing"> & { ingesters: { id: string; error?: string }[] }): string | undefined {
   const [first] = missing;
   if (!first) return undefined;
   const largest = missing.reduce((a, b) => (b.end - b.start > a.end - a.start ? b : a));
@@ -57,6 +61,8 @@ export interface Part {
   start: number;
   end: number;
   depth: number;
+  /** Whether ingesters have computed it, with its operands. */
+  pushedDown?: boolean;
   series: number;
   /** The samples that it read itself. */
   samples: number;

@@ -80,6 +80,8 @@ pub enum Note {
     },
     /// A warning from outside of the evaluation.
     Other(String),
+    /// An info from outside of the evaluation.
+    OtherInfo(String),
 }
 
 /// An operation on histograms.
@@ -146,13 +148,14 @@ impl Note {
             | Self::QuantileNan(_)
             | Self::QuantileSkewed(_)
             | Self::FractionNan(_)
+            | Self::OtherInfo(_)
             | Self::BoundsReconciled(_) => Severity::Info,
             _ => Severity::Warning,
         }
     }
 
     /// Returns the text without details. Annotations with the same text are merged.
-    pub(super) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let for_metric = |metric: &str| match metric {
             "" => String::new(),
             name => format!(" for metric name {}", quote(name)),
@@ -262,12 +265,12 @@ impl Note {
                  for metric {}",
                 quote(metric)
             ),
-            Self::Other(text) => text.clone(),
+            Self::Other(text) | Self::OtherInfo(text) => text.clone(),
         }
     }
 
     /// Returns the details, which are merged.
-    pub(super) fn details(&self) -> String {
+    pub(crate) fn details(&self) -> String {
         match self {
             Self::ForcedMonotonicity { fixes, .. } => format!(
                 ", from buckets {} to {}, with a max diff of {}, over {} samples from {} to {}",

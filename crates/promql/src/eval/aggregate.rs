@@ -7,7 +7,9 @@ mod count_values;
 mod group_accumulator;
 mod groups;
 mod limit_ratio;
+mod mergeable;
 mod params;
+mod partial;
 mod quantile;
 mod topk;
 
@@ -22,9 +24,14 @@ use crate::{
     error::EvalError,
     plan::tree::{AggregateCall, AggregateKind, Fold, VectorOp},
 };
-use accumulator::Accumulator;
+use accumulator::{Accumulator, HistogramPolicy};
 use group_accumulator::GroupAccumulator;
 use groups::{Groups, group_labels, ignores_metadata};
+use mergeable::Mergeable;
+pub use partial::evaluate_cut;
+
+/// No sum of values up to this size overflows.
+const MAX_SUMMAND: f64 = 1e290;
 
 impl Evaluator<'_> {
     /// Evaluates an aggregation.
@@ -36,12 +43,12 @@ impl Evaluator<'_> {
     ) -> EvalResult {
         match &call.kind {
             AggregateKind::Fold(fold) => match fold {
-                Fold::Sum => self.accumulate::<accumulator::Sum>(call, grid, sink),
-                Fold::Avg => self.accumulate::<accumulator::Avg>(call, grid, sink),
-                Fold::Count => self.accumulate::<accumulator::Count>(call, grid, sink),
-                Fold::Min => self.accumulate::<accumulator::Min>(call, grid, sink),
-                Fold::Max => self.accumulate::<accumulator::Max>(call, grid, sink),
-                Fold::Group => self.accumulate::<accumulator::Group>(call, grid, sink),
+                Fold::Sum => self.accumulate_and_merge::<accumulator::Sum>(call, grid, sink),
+                Fold::Avg => self.accumulate_and_merge::<accumulator::Avg>(call, grid, sink),
+                Fold::Count => self.accumulate_and_merge::<accumulator::Count>(call, grid, sink),
+                Fold::Min => self.accumulate_and_merge::<accumulator::Min>(call, grid, sink),
+                Fold::Max => self.accumulate_and_merge::<accumulator::Max>(call, grid, sink),
+                Fold::Group => self.accumulate_and_merge::<accumulator::Group>(call, grid, sink),
                 Fold::Stdvar => self.accumulate::<accumulator::Stdvar>(call, grid, sink),
                 Fold::Stddev => self.accumulate::<accumulator::Stddev>(call, grid, sink),
             },
@@ -60,15 +67,45 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
+        let groups = self.accumulators::<A>(call, grid, false)?;
+        self.send_groups(call, groups, baseline, GroupAccumulator::into_column, sink)
+    }
+
+    /// Evaluates an aggregation like [`Self::accumulate`], and adds the series that were aggregated elsewhere.
+    fn accumulate_and_merge<A: Mergeable>(
+        &self,
+        call: &AggregateCall,
+        grid: Grid,
+        sink: &mut Sink<'_>,
+    ) -> EvalResult {
+        let baseline = self.current_samples.get();
+        let mut groups = self.accumulators::<A>(call, grid, !self.partials(call).is_empty())?;
+        self.merge_accumulators(call, grid, &mut groups)?;
+        self.send_groups(call, groups, baseline, GroupAccumulator::into_column, sink)
+    }
+
+    /// Adds the series of the source to accumulators. `is_divided` states that other series are added elsewhere.
+    fn accumulators<A: Accumulator>(
+        &self,
+        call: &AggregateCall,
+        grid: Grid,
+        is_divided: bool,
+    ) -> Result<Groups<GroupAccumulator<A>>, EvalError> {
+        let is_sum = matches!(A::HISTOGRAMS, HistogramPolicy::Sum | HistogramPolicy::Avg);
+        let mut may_overflow = false;
         let new = || GroupAccumulator::<A>::new(grid.len);
         let add = |group: &mut GroupAccumulator<A>, series: &EvalSeries, notes: &mut Notes| {
             // With `NameRemoval::Optional`, a series may still have a name that annotations must not mention.
             let has_name = self.options.delayed_name_removal || !series.drop_name;
             let name = has_name.then(|| series.labels.metric_name());
             group.add(&series.column, name.unwrap_or_default(), notes);
+            may_overflow |= is_divided && is_sum && series.column.has_finite_above(MAX_SUMMAND);
         };
         let groups = self.collect_groups(call, grid, new, add)?;
-        self.send_groups(call, groups, baseline, GroupAccumulator::into_column, sink)
+        if may_overflow {
+            return Err(EvalError::Indivisible("the sum may overflow"));
+        }
+        Ok(groups)
     }
 
     /// Evaluates the argument and adds each series to the state of its group.
@@ -111,7 +148,7 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         self.set_samples(baseline)?;
-        for group in groups.list {
+        for group in groups.into_sorted() {
             let mut notes = Notes::default();
             let column = into_column(group.state, &mut notes);
             self.annotate_all(notes, &call.arg_span);

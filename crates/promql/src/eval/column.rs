@@ -146,6 +146,16 @@ impl Column {
             .filter_map(|(i, histogram)| Some((i, histogram.as_ref()?)))
     }
 
+    /// Returns whether a finite float has a greater magnitude than `limit`.
+    pub(crate) fn has_finite_above(&self, limit: f64) -> bool {
+        let is_above = |value: f64| (value.abs() > limit) & value.is_finite();
+        // The first pass includes steps without a value, which allows vectorization.
+        self.floats
+            .iter()
+            .fold(false, |any, value| any | is_above(*value))
+            && self.floats().any(|(_, value)| is_above(value))
+    }
+
     /// Returns whether any step has a histogram.
     pub(crate) fn has_histograms(&self) -> bool {
         self.histograms.is_some()

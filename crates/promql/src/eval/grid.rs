@@ -1,5 +1,8 @@
 //! The instants at which an expression is evaluated.
+use model::{Millis, Steps};
+
 use super::sample_stats::StepAccounting;
+use crate::plan::{QueryOptions, selections::next_multiple, tree::ReferenceTime};
 
 /// Evenly spaced instants, in milliseconds since the epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,6 +16,46 @@ pub(crate) struct Grid {
 }
 
 impl Grid {
+    /// Returns the instants of the result of a query.
+    pub(crate) fn of(steps: Steps, options: &QueryOptions) -> Self {
+        let step = match steps {
+            Steps::Instant(_) => 1,
+            Steps::Range { step, .. } => i64::try_from(step.get()).unwrap_or(i64::MAX),
+        };
+        Self {
+            start: steps.start().as_millis(),
+            step,
+            len: steps.count(),
+            accounting: if options.per_step_stats {
+                StepAccounting::PerStep
+            } else {
+                StepAccounting::Total
+            },
+        }
+    }
+
+    /// Returns the points that a subquery needs for windows of `range` at these steps, or `None` if there are none.
+    pub(crate) fn subquery(
+        self,
+        reference: ReferenceTime,
+        range: Millis,
+        step: i64,
+    ) -> Option<Self> {
+        let range_start = reference
+            .at_step(self.start)
+            .saturating_sub(range.as_millis());
+        let range_end = reference.at_step(self.time(self.len.checked_sub(1)?));
+        let start = next_multiple(range_start, step);
+        let span = range_end.checked_sub(start)?;
+        let len = usize::try_from(span).ok()? / step as usize + 1;
+        Some(Self {
+            start,
+            step,
+            len,
+            ..self
+        })
+    }
+
     /// Returns the time of step `i`.
     pub(crate) fn time(self, i: usize) -> i64 {
         self.start + self.step * i as i64

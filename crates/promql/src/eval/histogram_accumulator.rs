@@ -7,6 +7,8 @@ use model::{
     histogram::{IncompatibleBuckets, Reconciliation},
 };
 
+use crate::partial::HistogramSum;
+
 /// A running sum or mean of histograms.
 ///
 /// Like [`Mean`](super::mean::Mean), a mean is computed from the sum until that overflows.
@@ -17,6 +19,8 @@ pub(crate) struct HistogramAccumulator {
     count: f64,
     is_mean: bool,
     incremental: bool,
+    /// Whether all histograms have the same bucket bounds.
+    is_uniform: bool,
     /// Whether any histogram has the hint [`ResetHint::Reset`].
     has_reset: bool,
     /// Whether any histogram has the hint [`ResetHint::NotReset`].
@@ -31,6 +35,7 @@ impl HistogramAccumulator {
             count: 1.0,
             is_mean,
             incremental: false,
+            is_uniform: true,
             has_reset: false,
             has_not_reset: false,
         };
@@ -44,6 +49,7 @@ impl HistogramAccumulator {
         histogram: &Histogram,
     ) -> Result<Reconciliation, IncompatibleBuckets> {
         self.record_hint(histogram);
+        self.compare_bounds(histogram);
         self.count += 1.0;
         if !self.is_mean {
             return self.value.add(histogram);
@@ -78,6 +84,49 @@ impl HistogramAccumulator {
         } else {
             self.value.total()
         }
+    }
+
+    /// Returns true if the result does not depend on the order of the histograms.
+    pub(crate) fn is_mergeable(&self) -> bool {
+        self.is_uniform && !self.incremental && !self.value.has_overflow()
+    }
+
+    /// Returns the state, which must be mergeable, as that of `step`.
+    pub(crate) fn state(&self, step: u32) -> HistogramSum {
+        HistogramSum {
+            step,
+            sum: self.value.map(|n| n.sum),
+            compensation: self.value.map(|n| n.compensation),
+            count: self.count,
+            has_reset: self.has_reset,
+            has_not_reset: self.has_not_reset,
+        }
+    }
+
+    /// Returns the sum or mean of no histograms, into which `state` can be merged.
+    pub(crate) fn empty_like(state: &HistogramSum, is_mean: bool) -> Self {
+        Self {
+            count: 0.0,
+            ..Self::new(&state.sum.map(|_| 0.0), is_mean)
+        }
+    }
+
+    /// Adds the histograms of `state`. The result is valid only if it is mergeable.
+    pub(crate) fn merge(&mut self, state: &HistogramSum) {
+        self.compare_bounds(&state.sum);
+        for part in [&state.sum, &state.compensation] {
+            self.is_uniform &= self.value.add(part).is_ok();
+        }
+        self.count += state.count;
+        self.has_reset |= state.has_reset;
+        self.has_not_reset |= state.has_not_reset;
+    }
+
+    fn compare_bounds(&mut self, other: &Histogram) {
+        let own = &self.value;
+        self.is_uniform &= own.schema == other.schema
+            && own.zero_threshold == other.zero_threshold
+            && own.custom_values == other.custom_values;
     }
 
     fn record_hint(&mut self, histogram: &Histogram) {

@@ -40,6 +40,20 @@ impl Mean {
         self.value = weighted.plus(value / self.count);
     }
 
+    /// Returns the mean of `count` values with the sum `value`.
+    pub(crate) const fn of_sum(value: KahanSum, count: f64) -> Self {
+        Self {
+            value,
+            count,
+            incremental: false,
+        }
+    }
+
+    /// Returns the sum and the number of the values, provided that no sum of finite values has overflowed.
+    pub(crate) const fn sum_and_count(self) -> (KahanSum, f64) {
+        (self.value, self.count)
+    }
+
     /// Returns the mean of the values added so far.
     pub(crate) fn get(self) -> f64 {
         if self.incremental {

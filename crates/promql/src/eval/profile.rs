@@ -60,6 +60,17 @@ impl<'c> Profile<'c> {
         before
     }
 
+    /// Adds the `costs` of an evaluation elsewhere, of whose samples `n_read` were just counted as read.
+    pub(super) fn add(&self, costs: &[PartCost], n_read: u64) {
+        let mut state = self.state.borrow_mut();
+        state.since.1 += n_read;
+        for (cost, other) in state.costs.iter_mut().zip(costs) {
+            cost.n_series += other.n_series;
+            cost.n_samples += other.n_samples;
+            cost.time += other.time;
+        }
+    }
+
     pub(super) fn into_costs(self) -> Vec<PartCost> {
         self.state.into_inner().costs
     }

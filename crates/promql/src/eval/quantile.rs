@@ -22,7 +22,8 @@ pub(crate) fn quantile(q: f64, values: &mut [f64]) -> f64 {
     if q > 1.0 {
         return f64::INFINITY;
     }
-    values.sort_unstable_by(|a, b| compare_nan_first(*a, *b));
+    // The order of 0 and -0 must not depend on that of the input.
+    values.sort_unstable_by(|a, b| compare_nan_first(*a, *b).then_with(|| a.total_cmp(b)));
     let rank = q * (values.len() - 1) as f64;
     let lower = rank.floor() as usize;
     let upper = (lower + 1).min(values.len() - 1);

@@ -1,5 +1,5 @@
 //! Converts the evaluated root of a plan into the result of the query.
-use std::{num::NonZeroU64, sync::Arc};
+use std::sync::Arc;
 
 use model::{Histogram, HistogramSample, Labels, Sample, Series, Steps, Timestamp};
 
@@ -22,24 +22,6 @@ use crate::{
 };
 
 impl Plan {
-    /// Returns the instants of the result.
-    pub(super) fn grid(&self) -> Grid {
-        let step = match self.steps {
-            Steps::Instant(_) => 1,
-            Steps::Range { step, .. } => i64::try_from(NonZeroU64::get(step)).unwrap_or(i64::MAX),
-        };
-        Grid {
-            start: self.steps.start().as_millis(),
-            step,
-            len: self.steps.count(),
-            accounting: if self.options.per_step_stats {
-                StepAccounting::PerStep
-            } else {
-                StepAccounting::Total
-            },
-        }
-    }
-
     const fn is_instant(&self) -> bool {
         matches!(self.steps, Steps::Instant(_))
     }

@@ -102,14 +102,19 @@ impl SampleStats {
 
     /// Counts the samples of the windows of one series.
     pub(super) fn add_windows(&self, grid: Grid, sizes: &WindowSizes) {
+        self.add_counts(grid, sizes.total, &sizes.by_step);
+    }
+
+    /// Counts `total` samples that were read at the steps of `grid`.
+    pub(super) fn add_counts(&self, grid: Grid, total: u64, by_step: &[u64]) {
         if grid.accounting == StepAccounting::PerStep {
             let mut counts = self.counts.borrow_mut();
-            counts.total += sizes.total;
-            for (sum, size) in counts.by_step.iter_mut().zip(&sizes.by_step) {
+            counts.total += total;
+            for (sum, size) in counts.by_step.iter_mut().zip(by_step) {
                 *sum += size;
             }
         } else {
-            self.add(grid.accounting, sizes.total);
+            self.add(grid.accounting, total);
         }
     }
 

@@ -1,5 +1,6 @@
 //! Plans aggregations.
 use super::{
+    Cut,
     context::Context,
     planner::{Planner, string},
     tree::{AggregateCall, AggregateKind, Fold, Param, Ranking},
@@ -42,13 +43,19 @@ impl Planner<'_> {
                 AggregateKind::CountValues(label)
             }
         };
-        Ok(AggregateCall {
+        let mut call = AggregateCall {
             kind,
             grouping: call.grouping.clone(),
             arg: Box::new(self.vector(&call.expr, context)?),
             arg_span: call.expr.unparenthesized().span.clone(),
             span: span.clone(),
-        })
+            cut: None,
+        };
+        if let Some(cut) = context.grid.and_then(|grid| Cut::of(&call, grid)) {
+            call.cut = Some(self.cuts.len());
+            self.cuts.push(cut);
+        }
+        Ok(call)
     }
 
     fn param(&mut self, call: &Aggregate, context: Context) -> Result<Param, EvalError> {

@@ -1,12 +1,14 @@
 //! The context in which an expression is evaluated: when, how often, and with which part of its histograms.
 use super::{invariant::is_step_invariant, selections::TimeBounds};
-use crate::{ast::Expr, functions::Function};
+use crate::{ast::Expr, eval::Grid, functions::Function};
 
 /// The context of an expression, which follows from the expressions around it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Context {
     /// The first and the last evaluation time.
     pub(super) bounds: TimeBounds,
+    /// The evaluation times; `None` in a subquery without steps.
+    pub(super) grid: Option<Grid>,
     /// True inside a step-invariant expression, which is evaluated only once.
     pub(super) step_invariant: bool,
     /// The required part of native histograms.
@@ -33,6 +35,7 @@ impl Context {
         let mut inner = self;
         if once {
             inner.step_invariant = true;
+            inner.grid = self.grid.map(Grid::first_step);
             inner.bounds.last = self.bounds.first;
         }
         (inner, once)

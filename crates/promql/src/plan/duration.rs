@@ -48,7 +48,7 @@ impl Planner<'_> {
         };
         Ok(match &expr.node {
             DurationNode::Number(seconds) | DurationNode::Duration(seconds) => *seconds,
-            DurationNode::Step => match self.steps {
+            DurationNode::Step => match self.steps() {
                 Steps::Instant(_) => 0.0,
                 Steps::Range { step, .. } => step.get() as f64 / 1000.0,
             },

@@ -1,8 +1,10 @@
 //! Plans expressions by the type of their value.
+use std::cell::Cell;
+
 use model::{Millis, Steps};
 
 use super::{
-    Part, QueryOptions,
+    Cut, Part, QueryOptions,
     context::{Context, HistogramDetail},
     selections::{Selections, TimeBounds},
     tree::{MatrixOp, Root, ScalarOp, VectorOp},
@@ -10,12 +12,15 @@ use super::{
 use crate::{
     ast::{Expr, Node, Sign, ValueType},
     error::EvalError,
-    eval::arithmetic::scalar_operator,
+    eval::{Grid, arithmetic::scalar_operator},
 };
 
 /// The state of planning.
 pub(crate) struct Planner<'a> {
-    pub(super) steps: Steps,
+    steps: Steps,
+    /// Whether the result at a step may depend on the range of the query.
+    pub(super) uses_range: Cell<bool>,
+    pub(super) cuts: Vec<Cut>,
     pub(super) options: &'a QueryOptions,
     pub(super) selections: Selections,
     pub(super) has_subquery: bool,
@@ -31,6 +36,8 @@ impl<'a> Planner<'a> {
     pub(super) fn new(steps: Steps, options: &'a QueryOptions) -> Self {
         Self {
             steps,
+            uses_range: Cell::new(false),
+            cuts: Vec::new(),
             options,
             selections: Selections::default(),
             has_subquery: false,
@@ -46,6 +53,7 @@ impl<'a> Planner<'a> {
                 first: self.steps.start().as_millis(),
                 last: self.steps.last().as_millis(),
             },
+            grid: Some(Grid::of(self.steps, self.options)),
             step_invariant: false,
             histograms: HistogramDetail::Default,
         };
@@ -146,9 +154,15 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// Returns the steps of the query, for an expression whose value depends on them.
+    pub(super) fn steps(&self) -> Steps {
+        self.uses_range.set(true);
+        self.steps
+    }
+
     /// Returns the end of the query in milliseconds, which may be later than the last step.
     pub(super) fn end(&self) -> i64 {
-        match self.steps {
+        match self.steps() {
             Steps::Instant(at) => at.as_millis(),
             Steps::Range { range, .. } => range.end().as_millis(),
         }
@@ -162,7 +176,7 @@ impl<'a> Planner<'a> {
 
     /// Returns the step of the query in seconds, or zero if it has a single evaluation time.
     pub(super) fn step_seconds(&self) -> f64 {
-        match self.steps {
+        match self.steps() {
             Steps::Range { range, step } if range.start() != range.end() => {
                 Millis::new(i64::try_from(step.get()).unwrap_or(i64::MAX)).as_seconds()
             }

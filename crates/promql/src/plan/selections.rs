@@ -46,6 +46,8 @@ pub(crate) fn next_multiple(time: i64, step: i64) -> i64 {
 #[derive(Debug, Default)]
 pub(super) struct Selections {
     pub(super) list: Vec<Selection>,
+    /// The number of selectors that read each selection.
+    pub(super) n_selectors: Vec<usize>,
 }
 
 impl Selections {
@@ -60,8 +62,10 @@ impl Selections {
             .unwrap_or_else(|_| TimeRange::at(last));
         let is_same = |s: &Selection| s.matchers == matchers && s.range == range;
         if let Some(index) = self.list.iter().position(is_same) {
+            self.n_selectors[index] += 1;
             return index;
         }
+        self.n_selectors.push(1);
         self.list.push(Selection {
             matchers: matchers.to_vec(),
             range,

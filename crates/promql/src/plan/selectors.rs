@@ -105,6 +105,9 @@ impl Planner<'_> {
         let times = context.bounds.shifted(reference);
         let inner = Context {
             bounds: times.subquery(range.as_millis(), step),
+            grid: context
+                .grid
+                .and_then(|grid| grid.subquery(reference, range, step)),
             step_invariant: false,
             // Functions over windows detect counter resets by the buckets.
             histograms: HistogramDetail::Buckets,
@@ -125,10 +128,13 @@ impl Planner<'_> {
     }
 
     pub(super) fn reference(&self, time: &TimeModifiers) -> Result<ReferenceTime, EvalError> {
+        if time.at.is_some() {
+            self.uses_range.set(true);
+        }
         Ok(ReferenceTime {
             at: time.at.map(|at| match at {
                 At::Instant(at) => at.as_millis(),
-                At::Start => self.steps.start().as_millis(),
+                At::Start => self.steps().start().as_millis(),
                 At::End => self.end(),
             }),
             offset: self.offset(&time.offset)?.as_millis(),

@@ -262,6 +262,7 @@ impl Inner {
         }
         self.extend_time_range(row.header.at);
         self.note_active_row(row.header.slot);
+        self.record_row(&row);
         self.counters.rows.fetch_add(1, Relaxed);
         let n_samples = row.values.len() as u64;
         self.counters.samples.fetch_add(n_samples, Relaxed);

@@ -11,7 +11,7 @@ use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, Stamp, TimeRan
 use roaring::RoaringBitmap;
 use store::Batch;
 
-use super::{Inner, Tsdb, arrivals::Arrival, blocks::BlockId, compact::MAX_ROWS};
+use super::{EXPLICIT_BEFORE, Inner, Tsdb, arrivals::Arrival, blocks::BlockId, compact::MAX_ROWS};
 use crate::{
     block::BlockBuilder,
     dictionary::Dictionary,
@@ -57,8 +57,13 @@ impl Tsdb {
         let outcome = {
             // Nothing else may add to an index, delete samples or drop days meanwhile.
             let _maintenance = inner.maintenance.lock();
+            let slots = slices.iter().filter_map(|slice| slice.rows.first());
+            let first = slots.map(|row| row.slot).min();
             let outcome = inner.import(slices, arrivals, deletion);
             inner.dictionary_ids.lock().end_import();
+            if let Some(first) = first {
+                inner.record_change(first - EXPLICIT_BEFORE);
+            }
             outcome?
         };
         // Rows that were skipped must be durable, too.

@@ -35,6 +35,7 @@ impl Inner {
             for span in self.spans(kind) {
                 if kind.start(span + 1) <= oldest {
                     self.drop_family(&kind.family(span))?;
+                    self.record_change(Timestamp::MIN);
                     n_dropped += 1;
                 }
             }
@@ -74,6 +75,7 @@ impl Inner {
             };
             for family in families {
                 self.drop_family(&family)?;
+                self.record_change(Timestamp::MIN);
                 n_dropped += 1;
             }
             total -= size;

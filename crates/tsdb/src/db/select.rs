@@ -70,18 +70,18 @@ const SERIES_PER_THREAD: u64 = 256;
 /// The groups selected by [`Tsdb::select`]. They are read during the iteration.
 #[derive(Debug)]
 pub struct Selection {
-    inner: Arc<Inner>,
-    groups: vec::IntoIter<(GroupKey, GroupSelection)>,
-    range: TimeRange,
-    view: ReadView,
-    errors: Vec<TsdbError>,
+    pub(super) inner: Arc<Inner>,
+    pub(super) groups: vec::IntoIter<(GroupKey, GroupSelection)>,
+    pub(super) range: TimeRange,
+    pub(super) view: ReadView,
+    pub(super) errors: Vec<TsdbError>,
 }
 
 /// What existed when a selection began.
 #[derive(Debug)]
-struct ReadView {
+pub(super) struct ReadView {
     tombstones: TombstoneSet,
-    dictionaries: KnownDictionaries,
+    pub(super) dictionaries: KnownDictionaries,
 }
 
 impl Selection {
@@ -196,7 +196,7 @@ impl Inner {
     }
 
     /// Reads the selected series of one group. Appends an error to `errors` for each damaged entry, which is skipped.
-    fn read_group(
+    pub(super) fn read_group(
         &self,
         group: GroupKey,
         selection: &GroupSelection,

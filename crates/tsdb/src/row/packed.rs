@@ -175,6 +175,13 @@ impl PackedRow {
         !self.times.is_empty()
     }
 
+    /// Returns the oldest explicit timestamp.
+    pub(crate) fn oldest_time(&self) -> Option<Timestamp> {
+        (0..self.times.len())
+            .filter_map(|index| self.explicit_time(index))
+            .min()
+    }
+
     /// Returns the explicit timestamp at `index`, if there is one.
     pub(crate) fn explicit_time(&self, index: usize) -> Option<Timestamp> {
         match self.times.get(index) {

@@ -103,6 +103,23 @@ pub(super) const QUERIES: [DashboardQuery; 15] = [
     query("values of one label", "pod", Values),
 ];
 
+/// Returns the requests of a dashboard with 20 panels of the six hours up to `end`.
+pub(super) fn dashboard(end: Timestamp) -> Vec<String> {
+    let panels = [
+        "sum by (code) (rate(http_requests_total{job='JOB'}[5m]))",
+        "histogram_quantile(0.9, sum by (le) (rate(http_request_duration_seconds_bucket{job='JOB'}[5m])))",
+        "sum by (mode) (rate(cpu_seconds_total{job='JOB'}[5m]))",
+        "max by (namespace) (container_memory_bytes{job='JOB'})",
+    ];
+    let paths = panels.map(|text| query("", text, Range(6 * 3600, 60)).path_and_query(end));
+    let of_job = |job| {
+        paths
+            .iter()
+            .map(move |path| path.replace("JOB", &format!("service-{job}")))
+    };
+    (0..5).flat_map(of_job).collect()
+}
+
 impl DashboardQuery {
     /// Returns the path and the parameters of the API request at `end`.
     pub(super) fn path_and_query(&self, end: Timestamp) -> String {

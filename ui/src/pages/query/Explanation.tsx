@@ -1,9 +1,9 @@
-// How the result was computed: the parts of the expression with their costs, and the ingesters that answered.
+// How the result was computed: the parts of the expression with their costs, and what each ingester did.
 import type { Explanation as Data, Part } from "../../core/promql";
-import { duration, short } from "../../core/format";
+import { bytes, count, duration, short } from "../../core/format";
 
 export function Explanation({ label, explanation, expression }: { label: string; explanation: Data; expression: string }) {
-  const { parts, ingesters, totalSeconds, fetchSeconds } = explanation;
+  const { parts, ingesters, groups, fallbacks, totalSeconds, fetchSeconds } = explanation;
   const most = parts.reduce((a, { seconds }) => Math.max(a, seconds), 0);
   const answered = ingesters.filter(({ error }) => !error);
   return (
@@ -22,6 +22,7 @@ export function Explanation({ label, explanation, expression }: { label: string;
             <li key={i}>
               <code class="cut" style={{ "--d": part.depth }} title={expression.slice(part.start, part.end)}>
                 {brief(expression, part, parts.slice(i + 1))}
+                {part.pushedDown && <span class="quiet"> · in ingesters</span>}
               </code>
               <span class="num">{short(part.series)}</span>
               <span class="num quiet">{part.samples > 0 ? short(part.samples) : ""}</span>
@@ -42,17 +43,32 @@ export function Explanation({ label, explanation, expression }: { label: string;
             · {duration(totalSeconds)} in total, {duration(fetchSeconds)} of it to fetch
           </span>
           <ol>
-            {ingesters.map(({ id, seconds, error }) => (
-              <li key={id} class={error ? "away" : ""} title={error ?? id}>
-                {id.replace(/^ingester-/, "")}
-                <small>{error ? "failed" : seconds === undefined ? "–" : duration(seconds)}</small>
+            {ingesters.map((ingester) => (
+              <li key={ingester.id} class={ingester.error || ingester.hedged ? "away" : ""} title={ingester.error ?? workOf(ingester)}>
+                {ingester.id.replace(/^ingester-/, "")}
+                <small>{ingester.error ? "failed" : ingester.hedged ? "slow" : ingester.seconds === undefined ? "–" : duration(ingester.seconds)}</small>
+                {ingester.bytes > 0 && <small>{bytes(ingester.bytes)}</small>}
               </li>
             ))}
           </ol>
+          {groups.map((group) => (
+            <p key={group.handling} class="quiet">
+              {count(group.count, "group")} {group.handling}
+            </p>
+          ))}
+          {fallbacks.map((why) => (
+            <p key={why} class="quiet">
+              Fallback: {why}
+            </p>
+          ))}
         </div>
       )}
     </aside>
   );
+}
+
+function workOf({ id, shards, series, samples }: Data["ingesters"][number]): string {
+  return `${id}: ${count(shards, "shard")}, ${count(series, "series", "series")}, ${count(samples, "sample")}`;
 }
 
 /** Returns the text of a part with dots in place of its operands. */

@@ -31,7 +31,7 @@ pub(super) trait Accumulator: Clone {
 }
 
 #[derive(Clone)]
-pub(super) struct Sum(KahanSum);
+pub(super) struct Sum(pub(super) KahanSum);
 
 impl Accumulator for Sum {
     const HISTOGRAMS: HistogramPolicy = HistogramPolicy::Sum;
@@ -48,7 +48,7 @@ impl Accumulator for Sum {
 }
 
 #[derive(Clone)]
-pub(super) struct Avg(Mean);
+pub(super) struct Avg(pub(super) Mean);
 
 impl Accumulator for Avg {
     const HISTOGRAMS: HistogramPolicy = HistogramPolicy::Avg;
@@ -65,7 +65,7 @@ impl Accumulator for Avg {
 }
 
 #[derive(Clone)]
-pub(super) struct Count(u64);
+pub(super) struct Count(pub(super) u64);
 
 impl Accumulator for Count {
     const HISTOGRAMS: HistogramPolicy = HistogramPolicy::Count;
@@ -96,7 +96,7 @@ impl Accumulator for Group {
     }
 }
 
-/// The minimum, which is NaN only if all values are.
+/// The minimum, which is NaN only if all values are. -0 is less than 0, so that the order of the values does not matter.
 #[derive(Clone)]
 pub(super) struct Min(f64);
 
@@ -107,7 +107,7 @@ impl Accumulator for Min {
         Self(value)
     }
     fn add(&mut self, value: f64) {
-        if self.0 > value || self.0.is_nan() {
+        if self.0 > value || (self.0 == value && value.is_sign_negative()) || self.0.is_nan() {
             self.0 = value;
         }
     }
@@ -127,7 +127,7 @@ impl Accumulator for Max {
         Self(value)
     }
     fn add(&mut self, value: f64) {
-        if self.0 < value || self.0.is_nan() {
+        if self.0 < value || (self.0 == value && value.is_sign_positive()) || self.0.is_nan() {
             self.0 = value;
         }
     }

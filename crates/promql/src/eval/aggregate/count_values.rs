@@ -21,6 +21,18 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
+        let mut groups = self.value_counts(call, label, grid)?;
+        self.merge_accumulators(call, grid, &mut groups)?;
+        self.send_groups(call, groups, baseline, GroupAccumulator::into_column, sink)
+    }
+
+    /// Counts the values of the series of the source.
+    pub(super) fn value_counts(
+        &self,
+        call: &AggregateCall,
+        label: &str,
+        grid: Grid,
+    ) -> Result<Groups<GroupAccumulator<Count>>, EvalError> {
         let mut grouping = call.grouping.clone();
         if let Grouping::By(names) = &mut grouping {
             names.push(label.to_owned());
@@ -35,7 +47,7 @@ impl Evaluator<'_> {
             }
             Ok(())
         })?;
-        self.send_groups(call, groups, baseline, GroupAccumulator::into_column, sink)
+        Ok(groups)
     }
 
     /// Returns the distinct values of a column as text, each with a column of the steps that have it.

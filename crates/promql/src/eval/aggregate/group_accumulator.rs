@@ -3,10 +3,17 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use model::Histogram;
 
-use super::accumulator::{Accumulator, HistogramPolicy};
+use super::{
+    accumulator::{Accumulator, HistogramPolicy},
+    mergeable::Mergeable,
+};
 use crate::{
     annotations::{HistogramOperation, Note, Notes},
-    eval::{column::Column, histogram_accumulator::HistogramAccumulator, step_set::StepSet},
+    error::EvalError,
+    eval::{
+        EvalResult, column::Column, histogram_accumulator::HistogramAccumulator, step_set::StepSet,
+    },
+    partial::PartialSeries,
 };
 
 /// Aggregates the series of one group.
@@ -132,5 +139,61 @@ impl<A: Accumulator> GroupAccumulator<A> {
         }
         column.remove(&invalid);
         column
+    }
+}
+
+impl<A: Mergeable> GroupAccumulator<A> {
+    /// Writes the state into `series`.
+    pub(super) fn write(&self, series: &mut PartialSeries) -> EvalResult {
+        self.check_mergeable()?;
+        for i in self.float_steps.iter() {
+            series.steps.push(i as u32);
+            self.floats[i].write(&mut series.numbers);
+        }
+        for (i, state) in &self.histograms {
+            if let HistogramState::Accumulator(accumulator) = state {
+                series.histograms.push(accumulator.state(*i as u32));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the series whose state is `series`.
+    pub(super) fn merge(&mut self, series: &PartialSeries) -> EvalResult {
+        for (i, state) in series.states(A::WIDTH) {
+            if self.float_steps.contains(i) {
+                self.floats[i].merge(A::read(state));
+            } else {
+                self.floats[i] = A::read(state);
+                self.float_steps.insert(i);
+            }
+        }
+        for sum in &series.histograms {
+            let is_mean = A::HISTOGRAMS == HistogramPolicy::Avg;
+            let empty = || {
+                HistogramState::Accumulator(Box::new(HistogramAccumulator::empty_like(
+                    sum, is_mean,
+                )))
+            };
+            let state = self
+                .histograms
+                .entry(sum.step as usize)
+                .or_insert_with(empty);
+            if let HistogramState::Accumulator(accumulator) = state {
+                accumulator.merge(sum);
+            }
+        }
+        self.check_mergeable()
+    }
+
+    /// Fails if the result or its annotations depend on the order of the histograms.
+    fn check_mergeable(&self) -> EvalResult {
+        let is_mergeable = self.histograms.iter().all(|(i, state)| {
+            matches!(state, HistogramState::Accumulator(sum) if sum.is_mergeable())
+                && !self.float_steps.contains(*i)
+        });
+        let error =
+            EvalError::Indivisible("histograms have different buckets or are mixed with floats");
+        is_mergeable.then_some(()).ok_or(error)
     }
 }

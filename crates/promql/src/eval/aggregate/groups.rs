@@ -86,6 +86,12 @@ impl<G> Groups<G> {
         )
     }
 
+    /// Returns the groups sorted by labels, so that their order does not depend on where their series are stored.
+    pub(super) fn into_sorted(mut self) -> Vec<Group<G>> {
+        self.list.sort_by(|a, b| a.labels.cmp(&b.labels));
+        self.list
+    }
+
     fn find_or_insert(
         &mut self,
         mut hash: u64,

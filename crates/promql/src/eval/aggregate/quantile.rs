@@ -1,6 +1,8 @@
 //! `quantile`, which keeps the values of each group and step.
+use super::Groups;
 use crate::{
     annotations::{Note, Notes},
+    error::EvalError,
     eval::{
         EvalResult, Evaluator, Sink,
         column::{Column, EvalSeries},
@@ -30,15 +32,16 @@ impl Evaluator<'_> {
         if quantiles.min() < 0.0 {
             self.annotate(Note::InvalidQuantile(quantiles.min()), &param.span);
         }
-        let new = || vec![Vec::new(); grid.len];
-        let add = |group: &mut Vec<Vec<f64>>, series: &EvalSeries, notes: &mut Notes| {
-            let floats = series.column.floats();
-            floats.for_each(|(i, value)| group[i].push(value));
-            if series.column.has_histograms() {
-                notes.add(Note::IgnoredInAggregation("quantile"));
-            }
-        };
-        let groups = self.collect_groups(call, grid, new, add)?;
+        let mut groups = self.group_values(call, grid)?;
+        self.visit_partials(call, grid, 1, |series| {
+            let group = groups.of_labels(series.labels.clone(), series.drop_name, || {
+                vec![Vec::new(); grid.len]
+            });
+            series
+                .states(1)
+                .for_each(|(i, value)| group[i].extend(value));
+            Ok(())
+        })?;
         let into_column = |mut group: Vec<Vec<f64>>, _: &mut Notes| {
             let mut column = Column::empty(grid.len);
             for (i, values) in group.iter_mut().enumerate() {
@@ -49,5 +52,22 @@ impl Evaluator<'_> {
             column
         };
         self.send_groups(call, groups, baseline, into_column, sink)
+    }
+
+    /// Returns the values of the series of the source, by group and step.
+    pub(super) fn group_values(
+        &self,
+        call: &AggregateCall,
+        grid: Grid,
+    ) -> Result<Groups<Vec<Vec<f64>>>, EvalError> {
+        let new = || vec![Vec::new(); grid.len];
+        let add = |group: &mut Vec<Vec<f64>>, series: &EvalSeries, notes: &mut Notes| {
+            let floats = series.column.floats();
+            floats.for_each(|(i, value)| group[i].push(value));
+            if series.column.has_histograms() {
+                notes.add(Note::IgnoredInAggregation("quantile"));
+            }
+        };
+        self.collect_groups(call, grid, new, add)
     }
 }

@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 
 use model::{Labels, Value};
 
-use super::{Groups, group_labels};
+use super::{Groups, group_labels, groups::Group};
 use crate::{
     annotations::Note,
     eval::{
@@ -93,7 +93,7 @@ impl Evaluator<'_> {
         let baseline = self.current_samples.get();
         let mut candidates: Vec<Candidate> = Vec::new();
         let mut groups: Groups<Vec<BestValues>> = Groups::new();
-        self.vector(&call.arg, grid, &mut |series| {
+        let mut add = |series: EvalSeries| {
             let labels = group_labels(&call.grouping, &series.labels);
             let group = groups.of_labels(labels, false, || vec![BestValues::default(); grid.len]);
             let mut values: Vec<(usize, f64)> = series.column.floats().collect();
@@ -134,9 +134,22 @@ impl Evaluator<'_> {
                 candidates.pop();
             }
             Ok(())
+        };
+        self.vector(&call.arg, grid, &mut add)?;
+        self.visit_partials(call, grid, 1, |series| {
+            let mut column = Column::empty(grid.len);
+            series
+                .states(1)
+                .for_each(|(i, value)| column.set_float(i, value[0]));
+            add(EvalSeries {
+                labels: series.labels.clone(),
+                drop_name: series.drop_name,
+                column,
+            })
         })?;
+        let mut groups = groups.into_sorted();
         let compare = |a: &RankedValue, b: &RankedValue| ranking.compare(&candidates, a, b);
-        for group in &mut groups.list {
+        for group in &mut groups {
             for (best_values, limit) in group.state.iter_mut().zip(&limits) {
                 best_values.truncate((*limit).max(1), compare);
                 best_values.list.sort_unstable_by(compare);
@@ -150,13 +163,13 @@ impl Evaluator<'_> {
     fn send_best(
         &self,
         candidates: &[Candidate],
-        groups: &Groups<Vec<BestValues>>,
+        groups: &[Group<Vec<BestValues>>],
         grid: Grid,
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let mut columns: Vec<Option<Column>> = vec![None; candidates.len()];
         let mut order = Vec::new();
-        for group in &groups.list {
+        for group in groups {
             for (i, best_values) in group.state.iter().enumerate() {
                 for RankedValue { value, candidate } in &best_values.list {
                     let column = columns[*candidate].get_or_insert_with(|| {

@@ -9,10 +9,7 @@ use crate::{
         EvalResult, Evaluator, column::EvalSeries, grid::Grid, histogram_stats::without_buckets,
         result, sample_stats::StepAccounting,
     },
-    plan::{
-        selections::next_multiple,
-        tree::{MatrixOp, SampleSource},
-    },
+    plan::tree::{MatrixOp, SampleSource},
 };
 
 /// The samples of a series in order, without staleness markers.
@@ -77,9 +74,10 @@ impl Evaluator<'_> {
                 })
             }
             SampleSource::Subquery { expr, step } => {
-                let Some(grid) = subquery_grid(op, *step, grid, accounting) else {
+                let Some(grid) = grid.subquery(op.reference, op.range, *step) else {
                     return Ok(());
                 };
+                let grid = Grid { accounting, ..grid };
                 // Fail before the points of the first series are allocated.
                 if grid.len > self.options.max_samples {
                     return Err(EvalError::TooManySamples);
@@ -107,19 +105,4 @@ fn forget_resets(series: &mut EvalSeries) {
             ResetHint::Unknown | ResetHint::Gauge => histogram,
         }
     });
-}
-
-/// Returns the points that a subquery needs for windows at the steps of `grid`, or `None` if there are none.
-fn subquery_grid(op: &MatrixOp, step: i64, grid: Grid, accounting: StepAccounting) -> Option<Grid> {
-    let (range_start, _) = op.window(grid.start);
-    let (_, range_end) = op.window(grid.time(grid.len.checked_sub(1)?));
-    let start = next_multiple(range_start, step);
-    let span = range_end.checked_sub(start)?;
-    let len = usize::try_from(span).ok()? / step as usize + 1;
-    Some(Grid {
-        start,
-        step,
-        len,
-        accounting,
-    })
 }

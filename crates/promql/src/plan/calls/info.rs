@@ -17,6 +17,8 @@ use crate::{
 const TARGET_INFO: &str = "target_info";
 
 pub(crate) fn info(args: &mut Arguments<'_, '_>) -> Result<VectorOp, EvalError> {
+    // Which info series apply depends on the series of all steps.
+    args.planner.uses_range.set(true);
     let arg = *args.vector(0)?;
     let matchers: &[Matcher] = match args.call.args.get(1).map(|arg| &arg.unparenthesized().node) {
         Some(Node::VectorSelector(selector)) => &selector.matchers,

@@ -17,7 +17,7 @@ pub(crate) fn pi(_: &mut Arguments<'_, '_>) -> PlanResult {
 }
 
 pub(crate) fn start(args: &mut Arguments<'_, '_>) -> PlanResult {
-    let start = args.planner.steps.start();
+    let start = args.planner.steps().start();
     Ok(ScalarOp::Number(start.as_seconds()))
 }
 

@@ -218,6 +218,7 @@ impl Inner {
             self.extend_time_range(points[0].at);
             self.extend_time_range(points[points.len() - 1].at);
             self.note_active_row(points[0].at);
+            self.record_change(points[0].at);
             let n_rows = points.chunk_by(|a, b| a.at == b.at).count();
             self.counters.rows.fetch_add(n_rows as u64, Relaxed);
         }

@@ -4,21 +4,22 @@ use std::{
     sync::atomic::{AtomicI64, Ordering::Relaxed},
 };
 
-use runtime::RequestMemory;
+use crate::RequestMemory;
 use tikv_jemalloc_ctl::thread::{ThreadLocal, allocatedp, deallocatedp};
 
 /// What a thread has allocated is added to the memory of its request when it exceeds this.
 const GRANULARITY: i64 = 1 << 20;
 
 /// Adds the allocations of the current thread, and of the threads that it starts, to the memory of a request.
-pub(crate) struct AllocationCounter<'m> {
+pub struct AllocationCounter<'m> {
     memory: &'m RequestMemory,
     /// The bytes that the last check reserved, so that concurrent queries do not count on the same free memory.
     reserved: AtomicI64,
 }
 
 impl<'m> AllocationCounter<'m> {
-    pub(crate) fn start(memory: &'m RequestMemory) -> Self {
+    /// Begins to count on the current thread.
+    pub fn start(memory: &'m RequestMemory) -> Self {
         COUNTED.set(allocated_by_thread());
         Self {
             memory,
@@ -27,7 +28,7 @@ impl<'m> AllocationCounter<'m> {
     }
 
     /// Counts what this thread has allocated and freed. Returns whether it may allocate `n_bytes` more.
-    pub(crate) fn check(&self, n_bytes: usize) -> bool {
+    pub fn check(&self, n_bytes: usize) -> bool {
         let new = allocated_by_thread() - COUNTED.get();
         if new.abs() < GRANULARITY && n_bytes < GRANULARITY as usize {
             return true;
@@ -74,7 +75,7 @@ fn allocated_by_thread() -> i64 {
 mod tests {
     use std::hint::black_box;
 
-    use runtime::MemoryLimits;
+    use crate::MemoryLimits;
 
     use super::*;
 

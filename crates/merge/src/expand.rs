@@ -1,10 +1,12 @@
 //! Expands the series of a group that arrived as a single slice. Every row is chosen, so columns become samples directly.
 use column::DecodeBuffer;
 use model::{
-    GroupSlice, STALE_NAN, Sample, Series, SeriesSlice, TimeRange, Timestamp, is_deleted_nan,
+    GroupSlice, Labels, STALE_NAN, Sample, Series, SeriesSlice, TimeRange, Timestamp,
+    is_deleted_nan,
 };
+use promql::{EvalError, source::SeriesVisitor};
 
-use super::sample::{FullSample, clear};
+use super::sample::{FullSample, clear, finish};
 
 /// The times of a slice's rows, prepared for expanding its series.
 #[derive(Debug)]
@@ -34,14 +36,28 @@ impl Rows {
         }
     }
 
+    /// Calls `each` with the series of `columns` that have samples in the range.
+    pub(super) fn visit<'c>(
+        &self,
+        columns: impl Iterator<Item = &'c SeriesSlice>,
+        each: &mut SeriesVisitor<'_>,
+    ) -> Result<(), EvalError> {
+        let mut series = Series::from_samples(Labels::empty(), Vec::new());
+        let mut buffer = DecodeBuffer::default();
+        for column in columns {
+            self.expand(column, &mut buffer, &mut series);
+            if !series.is_empty() {
+                finish(&mut series);
+                series.labels.clone_from(&column.labels);
+                each(&series)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Replaces the samples of `expanded` by those of `series` in the range, in strictly ascending order and with staleness
     /// markers. `buffer` is scratch space for decoding.
-    pub(super) fn expand(
-        &self,
-        series: &SeriesSlice,
-        buffer: &mut DecodeBuffer,
-        expanded: &mut Series,
-    ) {
+    fn expand(&self, series: &SeriesSlice, buffer: &mut DecodeBuffer, expanded: &mut Series) {
         clear(expanded);
         let values = series.values.numbers(buffer);
         // Without an early exit, the compiler checks many values at once.

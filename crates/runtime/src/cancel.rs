@@ -6,23 +6,23 @@ use std::sync::{
 
 /// Whether work was canceled. Clones share the state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Canceled(Arc<AtomicBool>);
+pub struct Canceled(Arc<AtomicBool>);
 
 impl Canceled {
     /// Returns true once the work was canceled.
-    pub(crate) fn get(&self) -> bool {
+    pub fn get(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 
     /// Returns a guard for the caller, which cancels the work when it is dropped.
-    pub(crate) fn on_drop(&self) -> CancelOnDrop {
+    pub fn on_drop(&self) -> CancelOnDrop {
         CancelOnDrop(self.clone())
     }
 }
 
 /// Cancels work when it is dropped.
 #[derive(Debug)]
-pub(crate) struct CancelOnDrop(Canceled);
+pub struct CancelOnDrop(Canceled);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {

@@ -20,7 +20,8 @@
 //! would only end a sample before the range.
 //!
 //! [`Slices`] collects what arrives and drops duplicates. [`Merged`] expands it to samples, group by group, when the evaluation
-//! asks for it.
+//! asks for it. An ingester whose replica of a group is the result of the merge can [`aggregate()`] the group itself.
+mod aggregate;
 mod expand;
 mod group;
 mod pushed;
@@ -30,7 +31,6 @@ mod tests;
 
 use std::{collections::BTreeMap, hash::BuildHasher as _, ops::Range};
 
-use column::DecodeBuffer;
 use foldhash::{HashMap, HashMapExt as _, HashSet, fast::FixedState};
 use model::{GroupKey, GroupSlice, Labels, Sample, Series, SeriesSlice, TimeRange};
 use promql::{
@@ -38,6 +38,7 @@ use promql::{
     source::{SelectionSize, SeriesVisitor},
 };
 
+pub use aggregate::{Aggregated, Groups, aggregate};
 use expand::Rows;
 use sample::{FullSample, finish};
 
@@ -102,18 +103,18 @@ pub fn merge(slices: impl IntoIterator<Item = GroupSlice>, range: TimeRange) -> 
 
 /// The slices of one selection, from all ingesters.
 #[derive(Debug, Default)]
-pub(crate) struct Slices {
+pub struct Slices {
     groups: BTreeMap<GroupKey, Vec<GroupSlice>>,
 }
 
 impl Slices {
     /// Returns the number of samples, counting every replica.
-    pub(crate) fn n_samples(&self) -> usize {
+    pub fn n_samples(&self) -> usize {
         self.groups.values().flatten().map(n_samples).sum()
     }
 
     /// Adds a slice, and drops it or others if their samples are duplicates.
-    pub(crate) fn add(&mut self, slice: GroupSlice) -> Dropped {
+    pub fn add(&mut self, slice: GroupSlice) -> Dropped {
         let slices = self.groups.entry(slice.group).or_default();
         let adds_nothing = if slice.group.is_pushed() {
             pushed::adds_nothing
@@ -140,9 +141,11 @@ impl Slices {
 
 /// The size of slices that were dropped.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Dropped {
-    pub(crate) n_samples: usize,
-    pub(crate) n_bytes: usize,
+pub struct Dropped {
+    /// The number of samples.
+    pub n_samples: usize,
+    /// The size in bytes.
+    pub n_bytes: usize,
 }
 
 impl Dropped {
@@ -153,7 +156,7 @@ impl Dropped {
 }
 
 /// Returns the approximate size of a slice in bytes. Its labels may be shared.
-pub(crate) fn n_bytes(slice: &GroupSlice) -> usize {
+pub fn n_bytes(slice: &GroupSlice) -> usize {
     let of_series = |series: &SeriesSlice| {
         let histograms: usize = series.histograms.iter().map(|(_, h)| h.n_bytes()).sum();
         let times = size_of_val(&series.times[..]);
@@ -163,13 +166,13 @@ pub(crate) fn n_bytes(slice: &GroupSlice) -> usize {
 }
 
 /// Returns the number of samples in a slice.
-pub(crate) fn n_samples(slice: &GroupSlice) -> usize {
+pub fn n_samples(slice: &GroupSlice) -> usize {
     slice.series.iter().map(|series| series.values.len()).sum()
 }
 
 /// The series of one selection, which are merged when a part is read.
 #[derive(Debug)]
-pub(crate) struct Merged {
+pub struct Merged {
     /// The slices of each group, sorted by group key.
     groups: Vec<Vec<GroupSlice>>,
     range: TimeRange,
@@ -194,7 +197,7 @@ const PART_SERIES: usize = 64;
 
 impl Merged {
     /// Prepares the merge of `slices`, cut to `range`.
-    pub(crate) fn new(slices: Slices, range: TimeRange) -> Self {
+    pub fn new(slices: Slices, range: TimeRange) -> Self {
         let groups: Vec<Vec<GroupSlice>> = slices.groups.into_values().collect();
         let shared = shared(&groups);
         let mut parts = Vec::new();
@@ -222,7 +225,7 @@ impl Merged {
     }
 
     /// Returns the size of the data.
-    pub(crate) fn size(&self) -> SelectionSize {
+    pub fn size(&self) -> SelectionSize {
         let slices = self.groups.iter().flatten();
         SelectionSize {
             n_parts: self.parts.len(),
@@ -232,7 +235,7 @@ impl Merged {
     }
 
     /// Returns the approximate memory that [`Self::part`] allocates at once for part `part`, in bytes.
-    pub(crate) fn part_bytes(&self, part: usize) -> usize {
+    pub fn part_bytes(&self, part: usize) -> usize {
         let replicas = match &self.parts[part] {
             Part::Series { .. } => return 0,
             Part::Group(group) => &self.groups[*group..=*group],
@@ -245,25 +248,15 @@ impl Merged {
     }
 
     /// Calls `each` with the series of part `part`. Parts are sorted by group key; series of several groups come last.
-    pub(crate) fn part(&self, part: usize, each: &mut SeriesVisitor<'_>) -> Result<(), EvalError> {
+    pub fn part(&self, part: usize, each: &mut SeriesVisitor<'_>) -> Result<(), EvalError> {
         let is_own =
             |labels: &Labels| self.shared.is_empty() || !self.shared.contains(&hash(labels));
         match &self.parts[part] {
             Part::Series { group, indexes } => {
                 let slice = &self.groups[*group][0];
-                let rows = Rows::of(slice, self.range);
-                let mut series = Series::from_samples(Labels::empty(), Vec::new());
-                let mut buffer = DecodeBuffer::default();
                 let columns = slice.series[indexes.clone()].iter();
-                for column in columns.filter(|column| is_own(&column.labels)) {
-                    rows.expand(column, &mut buffer, &mut series);
-                    if !series.is_empty() {
-                        finish(&mut series);
-                        series.labels.clone_from(&column.labels);
-                        each(&series)?;
-                    }
-                }
-                Ok(())
+                let columns = columns.filter(|column| is_own(&column.labels));
+                Rows::of(slice, self.range).visit(columns, each)
             }
             Part::Group(group) => {
                 let mut series = group_series(&self.groups[*group], self.range, is_own);

@@ -1,0 +1,127 @@
+//! Aggregates groups that need no merge. Each is read when the evaluation reaches it, so that only a few are in memory.
+use std::{borrow::Cow, sync::OnceLock};
+
+use model::{GroupKey, GroupSlice, TimeRange};
+use promql::{
+    Check, Clock, EvalError, Plan,
+    partial::Partial,
+    source::{SelectionSize, SeriesVisitor, Source},
+};
+
+use crate::{expand::Rows, n_samples};
+
+/// Reading a series takes about as long as evaluating this many samples.
+const SAMPLES_PER_READ: usize = 32;
+
+/// Some groups of a selection, which have no instance in common with any other group.
+pub struct Groups<'g, R> {
+    /// The index of the selection in the plan.
+    pub selection: usize,
+    /// The groups.
+    pub keys: &'g [GroupKey],
+    /// The approximate number of their series.
+    pub n_series: usize,
+    /// Reads a group; returns `None` if it has no selected sample.
+    pub read: R,
+}
+
+/// The result of [`aggregate`].
+#[derive(Debug)]
+pub struct Aggregated {
+    /// The index and the state of each cut of the selection.
+    pub partials: Vec<(usize, Partial)>,
+    /// The groups without a selected sample.
+    pub empty: Vec<GroupKey>,
+    /// The number of series that were read.
+    pub n_series: u64,
+    /// The number of their samples.
+    pub n_samples: u64,
+}
+
+/// Evaluates the cuts of a selection over `groups`.
+///
+/// # Errors
+/// Those of [`promql::evaluate_cut`] and of reading a group.
+pub fn aggregate<'g, R>(
+    plan: &Plan,
+    groups: &Groups<'g, R>,
+    check: &Check<'_>,
+    clock: Option<&Clock<'_>>,
+) -> Result<Aggregated, EvalError>
+where
+    R: Fn(GroupKey) -> Result<Option<Cow<'g, GroupSlice>>, EvalError> + Sync,
+{
+    let cuts = plan.cuts_of(groups.selection);
+    let source = GroupSource {
+        groups,
+        range: plan.selections[groups.selection].range,
+        check,
+        sizes: vec![OnceLock::new(); groups.keys.len()],
+        kept: (cuts.len() > 1).then(|| vec![OnceLock::new(); groups.keys.len()]),
+    };
+    let evaluate = |cut| Ok((cut, promql::evaluate_cut(plan, cut, &source, check, clock)?));
+    let partials = cuts
+        .into_iter()
+        .map(evaluate)
+        .collect::<Result<_, EvalError>>()?;
+    let sizes = (groups.keys.iter().zip(&source.sizes))
+        .filter_map(|(key, size)| Some((*key, *size.get()?)));
+    Ok(Aggregated {
+        partials,
+        n_series: sizes
+            .clone()
+            .map(|(_, (n_series, _))| n_series as u64)
+            .sum(),
+        n_samples: sizes
+            .clone()
+            .map(|(_, (_, n_samples))| n_samples as u64)
+            .sum(),
+        empty: sizes
+            .filter_map(|(key, (n_series, _))| (n_series == 0).then_some(key))
+            .collect(),
+    })
+}
+
+/// A source with one part for each group.
+struct GroupSource<'s, 'g, R> {
+    groups: &'s Groups<'g, R>,
+    range: TimeRange,
+    check: &'s Check<'s>,
+    /// The numbers of series and samples of the groups that were read.
+    sizes: Vec<OnceLock<(usize, usize)>>,
+    /// The groups that were read, if there are several cuts: `sum(x) / count(x)` must see the same rows twice.
+    kept: Option<Vec<OnceLock<ReadResult<'g>>>>,
+}
+
+type ReadResult<'g> = Result<Option<Cow<'g, GroupSlice>>, EvalError>;
+
+impl<'g, R: Fn(GroupKey) -> ReadResult<'g> + Sync> Source for GroupSource<'_, 'g, R> {
+    fn size(&self, _: usize) -> SelectionSize {
+        SelectionSize {
+            n_parts: self.groups.keys.len(),
+            n_series: self.groups.n_series,
+            n_samples: self.groups.n_series * SAMPLES_PER_READ,
+        }
+    }
+
+    fn visit_part(
+        &self,
+        _: usize,
+        part: usize,
+        visit: &mut SeriesVisitor<'_>,
+    ) -> Result<(), EvalError> {
+        let temporary = OnceLock::new();
+        let place = self.kept.as_ref().map_or(&temporary, |kept| &kept[part]);
+        let read = place.get_or_init(|| (self.groups.read)(self.groups.keys[part]));
+        let slice = read.as_ref().map_err(Clone::clone)?.as_deref();
+        self.sizes[part]
+            .get_or_init(|| slice.map_or((0, 0), |slice| (slice.series.len(), n_samples(slice))));
+        let Some(slice) = slice else {
+            return Ok(());
+        };
+        Rows::of(slice, self.range).visit(slice.series.iter(), &mut |series| {
+            (self.check)(0)?;
+            visit(series)
+        })
+    }
+}

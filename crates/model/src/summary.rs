@@ -1,0 +1,123 @@
+//! Summaries of what an ingester has of a group. They show which replica has the result of merging all replicas.
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use crate::{
+    GroupKey, INSTANCE_LABEL, JOB_LABEL, Labels, Millis, RowHeader, Stamp, TimeRange, Timestamp,
+};
+
+/// What one ingester has of one group for a selection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupSummary {
+    /// The group.
+    pub group: GroupKey,
+    /// The number of series that match, including those without a sample in the range.
+    pub n_series: u64,
+    /// The instances of these series, if they were requested.
+    pub instances: Vec<InstanceHash>,
+    /// The identity of their samples.
+    pub content: GroupContent,
+}
+
+/// The hash of the labels `job` and `instance`, which is the same in all processes and releases.
+///
+/// Groups without a common instance have no label set in common, with or without the name of the metric.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct InstanceHash(pub u64);
+
+impl InstanceHash {
+    /// The labels that are hashed.
+    pub const LABELS: [&str; 2] = [JOB_LABEL, INSTANCE_LABEL];
+
+    /// Hashes the values of [`Self::LABELS`].
+    pub fn new([job, instance]: [&str; 2]) -> Self {
+        Self(xxh3_64_with_seed(
+            instance.as_bytes(),
+            xxh3_64(job.as_bytes()),
+        ))
+    }
+
+    /// Returns the instance of a series.
+    pub fn of(labels: &Labels) -> Self {
+        Self::new(Self::LABELS.map(|name| labels.value(name)))
+    }
+}
+
+/// Identifies the selected samples of a group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum GroupContent {
+    /// The rows of a scraped group, ascending by slot. Rows with the same slot and stamp are copies of one scrape.
+    Rows(Vec<RowRun>),
+    /// A hash of the samples of a pushed group, whose stamps say nothing about them.
+    Digest(u64),
+}
+
+/// Evenly spaced rows with the same stamp.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RowRun {
+    /// The slot of the first row.
+    pub first: Timestamp,
+    /// The time between two slots.
+    pub interval: Millis,
+    /// The number of rows.
+    pub n_rows: u32,
+    /// The stamp of all rows.
+    pub stamp: Stamp,
+    /// Whether the times of the rows are in the selected range. Other rows may have explicit timestamps in it.
+    pub is_in_range: bool,
+}
+
+impl RowRun {
+    fn slot(&self, i: u32) -> Timestamp {
+        self.first + Millis::new(self.interval.as_millis().saturating_mul(i.into()))
+    }
+}
+
+impl GroupContent {
+    /// Summarizes `rows`, which ascend by slot, for a selection of `range`.
+    pub fn of_rows(rows: &[RowHeader], range: TimeRange) -> Self {
+        let mut runs: Vec<RowRun> = Vec::new();
+        for row in rows {
+            let is_in_range = range.contains(row.at);
+            let last = runs.last_mut();
+            match last.filter(|run| (run.stamp, run.is_in_range) == (row.stamp, is_in_range)) {
+                Some(run) if run.n_rows == 1 => {
+                    (run.interval, run.n_rows) = (row.slot - run.first, 2)
+                }
+                Some(run) if run.slot(run.n_rows) == row.slot => run.n_rows += 1,
+                _ => runs.push(RowRun {
+                    first: row.slot,
+                    interval: Millis::ZERO,
+                    n_rows: 1,
+                    stamp: row.stamp,
+                    is_in_range,
+                }),
+            }
+        }
+        Self::Rows(runs)
+    }
+
+    /// Returns true if a merge with `other` would change nothing.
+    pub fn includes(&self, other: &Self) -> bool {
+        if self == other {
+            return true;
+        }
+        let (Self::Rows(own), Self::Rows(others)) = (self, other) else {
+            return false;
+        };
+        let mut own = rows(own);
+        rows(others).all(|(slot, other)| {
+            own.find(|(own_slot, _)| *own_slot >= slot)
+                .is_some_and(|(own_slot, own)| {
+                    own_slot == slot
+                        && !other.stamp.supersedes(&own.stamp)
+                        && (own.is_in_range || !other.is_in_range)
+                })
+        })
+    }
+}
+
+/// Iterates over the slots of all rows, each with its run.
+fn rows(runs: &[RowRun]) -> impl Iterator<Item = (Timestamp, &RowRun)> {
+    runs.iter()
+        .flat_map(|run| (0..run.n_rows).map(move |i| (run.slot(i), run)))
+}

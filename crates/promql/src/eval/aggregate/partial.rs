@@ -1,0 +1,204 @@
+//! Evaluates an aggregation over some of its series, and merges the resulting [states](crate::partial).
+use super::{
+    Groups,
+    accumulator::{Avg, Count, Group, Max, Min, Sum},
+    group_accumulator::GroupAccumulator,
+    mergeable::Mergeable,
+};
+use crate::{
+    annotations::Annotation,
+    error::EvalError,
+    eval::{Check, Clock, EvalResult, Evaluator, Grid, profile::Profile},
+    partial::{Partial, PartialSeries},
+    plan::{
+        Cut, Plan,
+        tree::{AggregateCall, AggregateKind, Fold},
+    },
+    source::Source,
+};
+
+/// The maximum number of values of `quantile` in one [`PartialSeries`], which must fit into a message.
+const MAX_VALUES: usize = 1 << 16;
+
+type States = Result<Vec<PartialSeries>, EvalError>;
+
+/// Returns the state of the cut with the index `cut` after the series of `source`.
+///
+/// # Errors
+/// [`EvalError::Indivisible`], and those of [`evaluate`](crate::evaluate).
+pub fn evaluate_cut<'a>(
+    plan: &'a Plan,
+    cut: usize,
+    source: &'a dyn Source,
+    check: &'a Check<'a>,
+    clock: Option<&'a Clock<'a>>,
+) -> Result<Partial, EvalError> {
+    let Cut { call, grid, .. } = &plan.cuts[cut];
+    // How often the samples count in a subquery or a step-invariant expression is decided when the state is merged.
+    let accounting = Grid::of(plan.steps, &plan.options).accounting;
+    let grid = Grid {
+        accounting,
+        ..*grid
+    };
+    let evaluator = Evaluator::new(plan, grid, source, check, clock);
+    evaluator.begin(grid)?;
+    let series = evaluator.states(call, grid)?;
+    let annotations: Vec<Annotation> = evaluator.annotations.borrow().iter().cloned().collect();
+    if annotations.iter().any(|a| !a.note.details().is_empty()) {
+        return Err(EvalError::Indivisible("an annotation counts samples"));
+    }
+    Ok(Partial {
+        series,
+        annotations,
+        samples: evaluator
+            .sample_stats
+            .into_counts(evaluator.peak_samples.get()),
+        costs: evaluator
+            .profile
+            .map(Profile::into_costs)
+            .unwrap_or_default(),
+    })
+}
+
+impl Evaluator<'_> {
+    fn states(&self, call: &AggregateCall, grid: Grid) -> States {
+        match &call.kind {
+            AggregateKind::Fold(Fold::Sum) => self.fold_states::<Sum>(call, grid),
+            AggregateKind::Fold(Fold::Avg) => self.fold_states::<Avg>(call, grid),
+            AggregateKind::Fold(Fold::Count) => self.fold_states::<Count>(call, grid),
+            AggregateKind::Fold(Fold::Min) => self.fold_states::<Min>(call, grid),
+            AggregateKind::Fold(Fold::Max) => self.fold_states::<Max>(call, grid),
+            AggregateKind::Fold(Fold::Group) => self.fold_states::<Group>(call, grid),
+            AggregateKind::CountValues(label) => {
+                self.write_accumulators(self.value_counts(call, label, grid)?)
+            }
+            AggregateKind::Quantile(_) => self.quantile_states(call, grid),
+            AggregateKind::Limit(..) => self.candidates(call, grid),
+            AggregateKind::Fold(Fold::Stddev | Fold::Stdvar) | AggregateKind::LimitRatio(_) => {
+                Err(EvalError::Indivisible("it has no mergeable state"))
+            }
+        }
+    }
+
+    fn fold_states<A: Mergeable>(&self, call: &AggregateCall, grid: Grid) -> States {
+        self.write_accumulators(self.accumulators::<A>(call, grid, true)?)
+    }
+
+    fn write_accumulators<A: Mergeable>(&self, groups: Groups<GroupAccumulator<A>>) -> States {
+        let states = groups.list.into_iter().map(|group| {
+            self.check()?;
+            let mut series = PartialSeries {
+                labels: group.labels,
+                drop_name: group.drop_name,
+                ..PartialSeries::default()
+            };
+            group.state.write(&mut series)?;
+            Ok(series)
+        });
+        states.collect()
+    }
+
+    fn quantile_states(&self, call: &AggregateCall, grid: Grid) -> States {
+        let mut states = Vec::new();
+        for group in self.group_values(call, grid)?.list {
+            let by_step = (0_u32..).zip(group.state);
+            let mut values = by_step
+                .flat_map(|(i, values)| values.into_iter().map(move |value| (i, value)))
+                .peekable();
+            while values.peek().is_some() {
+                self.check()?;
+                let (steps, numbers) = values.by_ref().take(MAX_VALUES).unzip();
+                states.push(PartialSeries {
+                    labels: group.labels.clone(),
+                    drop_name: group.drop_name,
+                    steps,
+                    numbers,
+                    histograms: Vec::new(),
+                });
+            }
+        }
+        Ok(states)
+    }
+
+    /// Returns the best series of the source. The best of all series are among them or in another place.
+    fn candidates(&self, call: &AggregateCall, grid: Grid) -> States {
+        let mut states = Vec::new();
+        self.aggregate(call, grid, &mut |series| {
+            self.check()?;
+            if series.column.has_histograms() {
+                return Err(EvalError::Indivisible("limitk returns histograms"));
+            }
+            let (steps, numbers) = series
+                .column
+                .floats()
+                .map(|(i, value)| (i as u32, value))
+                .unzip();
+            states.push(PartialSeries {
+                labels: series.labels,
+                drop_name: series.drop_name,
+                steps,
+                numbers,
+                histograms: Vec::new(),
+            });
+            Ok(())
+        })?;
+        Ok(states)
+    }
+
+    /// Returns the states of `call` after the series that are not in the source.
+    pub(super) fn partials(&self, call: &AggregateCall) -> &[Partial] {
+        call.cut.map_or(&[], |cut| self.source.partials(cut))
+    }
+
+    /// Merges the states of `call` into `groups`.
+    pub(super) fn merge_accumulators<A: Mergeable>(
+        &self,
+        call: &AggregateCall,
+        grid: Grid,
+        groups: &mut Groups<GroupAccumulator<A>>,
+    ) -> EvalResult {
+        self.visit_partials(call, grid, A::WIDTH, |series| {
+            let new = || GroupAccumulator::new(grid.len);
+            groups
+                .of_labels(series.labels.clone(), series.drop_name, new)
+                .merge(series)
+        })
+    }
+
+    /// Calls `visit` with the states of `call`, which have `width` numbers for each step. Their samples, annotations and costs
+    /// count as those of this evaluation.
+    pub(super) fn visit_partials(
+        &self,
+        call: &AggregateCall,
+        grid: Grid,
+        width: usize,
+        mut visit: impl FnMut(&PartialSeries) -> EvalResult,
+    ) -> EvalResult {
+        for Partial {
+            series,
+            annotations,
+            samples,
+            costs,
+        } in self.partials(call)
+        {
+            self.add_samples(samples.peak)?;
+            let n_read = self.sample_stats.total();
+            self.sample_stats
+                .add_counts(grid, samples.total, &samples.by_step);
+            if let Some(profile) = &self.profile {
+                profile.add(costs, self.sample_stats.total() - n_read);
+            }
+            for Annotation { note, span } in annotations.iter().cloned() {
+                self.annotations.borrow_mut().add(note, span);
+            }
+            for series in series {
+                self.check()?;
+                if !series.is_valid(width, grid.len) {
+                    return Err(EvalError::Indivisible("a state is invalid"));
+                }
+                visit(series)?;
+            }
+        }
+        Ok(())
+    }
+}

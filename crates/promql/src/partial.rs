@@ -1,0 +1,86 @@
+//! The state of an aggregation after some of its series.
+//!
+//! ```text
+//! series of ingester A ──evaluate_cut──> Partial ─┐
+//! series of ingester B ──evaluate_cut──> Partial ─┼──evaluate──> the result over all series
+//! other series ───────────────────────────────────┘
+//! ```
+//!
+//! All series with the same [`model::InstanceHash`] must be in the same place: operators merge or reject series whose labels
+//! become equal.
+use model::{Histogram, Labels};
+
+use crate::{PartCost, SampleCounts, annotations::Annotation};
+
+/// Changes whenever another build would cut a plan elsewhere, or compute or read a [`Partial`] differently.
+pub const VERSION: u32 = 1;
+
+/// The state of a [`Cut`](crate::Cut) after some of its series.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Partial {
+    /// The groups of the aggregation, or the candidates of `topk` and the like.
+    pub series: Vec<PartialSeries>,
+    /// Warnings and infos, which have no details.
+    pub annotations: Vec<Annotation>,
+    /// The samples that were read.
+    pub samples: SampleCounts,
+    /// The cost of each part of the plan, if they were measured.
+    pub costs: Vec<PartCost>,
+}
+
+/// The state of one group or candidate.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct PartialSeries {
+    /// The labels.
+    pub labels: Labels,
+    /// With delayed name removal, whether the result drops the metric name.
+    pub drop_name: bool,
+    /// The indexes of the steps that have a state of floats. For `quantile`, each value is a state.
+    pub steps: Vec<u32>,
+    /// Their states, one after the other. The aggregation defines how many numbers a state has.
+    pub numbers: Vec<f64>,
+    /// The sums of native histograms.
+    pub histograms: Vec<HistogramSum>,
+}
+
+/// The sum of native histograms with the same bucket bounds.
+#[derive(Clone, Debug, PartialEq)]
+pub struct HistogramSum {
+    /// The index of the step.
+    pub step: u32,
+    /// The rounded sum.
+    pub sum: Histogram,
+    /// Its rounding errors.
+    pub compensation: Histogram,
+    /// The number of histograms.
+    pub count: f64,
+    /// Whether one of them follows a counter reset.
+    pub has_reset: bool,
+    /// Whether one of them is known to follow none.
+    pub has_not_reset: bool,
+}
+
+impl PartialSeries {
+    /// Returns the approximate size in bytes.
+    pub fn n_bytes(&self) -> usize {
+        let histograms: usize = self.histograms.iter().map(|h| 2 * h.sum.n_bytes()).sum();
+        let floats = size_of_val(&self.steps[..]) + size_of_val(&self.numbers[..]);
+        size_of::<Self>() + self.labels.n_bytes() + floats + histograms
+    }
+
+    /// Iterates over the steps with their states of `width` numbers.
+    pub(crate) fn states(&self, width: usize) -> impl Iterator<Item = (usize, &[f64])> {
+        let steps = self.steps.iter().map(|step| *step as usize);
+        steps.zip(self.numbers.chunks_exact(width))
+    }
+
+    /// Returns true if all states have `width` numbers and belong to one of `n_steps` steps.
+    pub(crate) fn is_valid(&self, width: usize, n_steps: usize) -> bool {
+        let mut steps = self
+            .steps
+            .iter()
+            .chain(self.histograms.iter().map(|h| &h.step));
+        self.numbers.len() == self.steps.len() * width
+            && steps.all(|step| (*step as usize) < n_steps)
+    }
+}

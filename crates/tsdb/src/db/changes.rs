@@ -1,0 +1,134 @@
+//! Remembers how far into the past recent writes have reached, so that callers know which cached results are still valid.
+use std::collections::VecDeque;
+
+use model::{Changes, DataVersion, Millis, Timestamp};
+
+use super::{Inner, Tsdb};
+use crate::group::HeadRow;
+
+/// Slots are rounded down to multiples of this many milliseconds.
+const RESOLUTION: i64 = 1000;
+/// The maximum number of entries, which is sufficient for four hours. Older entries are merged.
+const MAX_ENTRIES: usize = 1 << 14;
+
+/// The oldest slot that was written since each version.
+#[derive(Debug)]
+pub(super) struct ChangeLog {
+    version: DataVersion,
+    /// The numbers and slots of the writes after which only later slots were written. Both ascend.
+    entries: VecDeque<(u64, Timestamp)>,
+    max_lag: Millis,
+}
+
+impl ChangeLog {
+    pub(super) fn new(now: Timestamp) -> Self {
+        Self {
+            version: DataVersion {
+                opened: now.as_millis(),
+                n_writes: 0,
+            },
+            entries: VecDeque::new(),
+            max_lag: Millis::ZERO,
+        }
+    }
+
+    fn record(&mut self, slot: Timestamp) {
+        let slot = slot
+            .as_millis()
+            .div_euclid(RESOLUTION)
+            .saturating_mul(RESOLUTION);
+        let slot = Timestamp::from_millis(slot);
+        while self.entries.back().is_some_and(|(_, last)| *last >= slot) {
+            self.entries.pop_back();
+        }
+        if self.entries.len() == MAX_ENTRIES {
+            self.entries[1].1 = self.entries[0].1;
+            self.entries.pop_front();
+        }
+        self.version.n_writes += 1;
+        self.entries.push_back((self.version.n_writes, slot));
+    }
+
+    fn since(&self, version: DataVersion) -> Changes {
+        let first_slot = if version.opened == self.version.opened {
+            let next = self
+                .entries
+                .partition_point(|(n, _)| *n <= version.n_writes);
+            self.entries
+                .get(next)
+                .map_or(Timestamp::MAX, |(_, slot)| *slot)
+        } else {
+            Timestamp::MIN
+        };
+        Changes {
+            version: self.version,
+            first_slot,
+            max_lag: self.max_lag,
+        }
+    }
+}
+
+impl Tsdb {
+    /// Returns what was appended, imported or dropped since `version`. Deletions are not included.
+    ///
+    /// A later selection has all writes up to the version in the result.
+    pub fn changes_since(&self, version: DataVersion) -> Changes {
+        self.inner.changes.lock().since(version)
+    }
+}
+
+/// The callers have made the change visible, or hold the lock of its group.
+impl Inner {
+    /// Records a change of the rows from `slot` on.
+    pub(super) fn record_change(&self, slot: Timestamp) {
+        self.changes.lock().record(slot);
+    }
+
+    /// Records a new row of a scraped group.
+    pub(super) fn record_row(&self, HeadRow { header, values, .. }: &HeadRow) {
+        let oldest = values
+            .oldest_time()
+            .map_or(header.at, |time| time.min(header.at));
+        let mut changes = self.changes.lock();
+        changes.max_lag = changes.max_lag.max(header.slot - oldest);
+        changes.record(header.slot);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn second(n: i64) -> Timestamp {
+        Timestamp::from_millis(n * 1000)
+    }
+
+    proptest! {
+        #[test]
+        fn the_oldest_slot_since_each_version_is_known(slots in prop::collection::vec(-9..9_i64, 0..20)) {
+            let (mut log, mut versions) = (ChangeLog::new(second(1)), Vec::new());
+            for slot in &slots {
+                versions.push(log.version);
+                log.record(second(*slot) + Millis::new(999));
+            }
+            for (i, version) in versions.into_iter().enumerate() {
+                prop_assert_eq!(log.since(version).first_slot, second(*slots[i..].iter().min().unwrap()));
+            }
+            prop_assert_eq!(log.since(log.version).first_slot, Timestamp::MAX);
+            prop_assert_eq!(ChangeLog::new(second(2)).since(log.version).first_slot, Timestamp::MIN);
+        }
+    }
+
+    #[test]
+    fn a_full_log_forgets_no_change() {
+        let mut log = ChangeLog::new(second(1));
+        let first = log.version;
+        (0..2 * MAX_ENTRIES as i64).for_each(|slot| log.record(second(slot)));
+        assert_eq!(
+            (log.entries.len(), log.since(first).first_slot),
+            (MAX_ENTRIES, second(0))
+        );
+    }
+}

@@ -1,0 +1,215 @@
+//! Selections whose groups are summarized first, and read later if the caller needs them.
+mod digest;
+
+use std::{
+    borrow::Cow,
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
+
+use model::{GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, RowHeader, TimeRange};
+use roaring::RoaringBitmap;
+
+use super::{
+    EXPLICIT_AFTER, EXPLICIT_BEFORE, Inner, Selection,
+    blocks::ReadPurpose,
+    select::{GroupSelection, ReadView},
+};
+use crate::{error::TsdbError, keys::FamilyKind};
+
+/// The series that a selection has found. Its groups can be read in any order, repeatedly and from any thread.
+///
+/// A group that is read has the rows of its summary or better ones. Damaged data is an error of every method.
+#[derive(Debug)]
+pub struct PinnedSelection {
+    inner: Arc<Inner>,
+    groups: BTreeMap<GroupKey, PinnedGroup>,
+    range: TimeRange,
+    view: ReadView,
+}
+
+#[derive(Debug)]
+struct PinnedGroup {
+    series: GroupSelection,
+    /// The samples of a pushed group, which were read for its summary.
+    slice: OnceLock<GroupSlice>,
+}
+
+impl Selection {
+    /// Keeps the selected series for later reads.
+    ///
+    /// # Errors
+    /// If an index is damaged, or selected data is lost.
+    pub fn pin(mut self) -> Result<PinnedSelection, TsdbError> {
+        if let Some(error) = self.errors.pop() {
+            return Err(error);
+        }
+        let pin = |(key, series)| {
+            (
+                key,
+                PinnedGroup {
+                    series,
+                    slice: OnceLock::new(),
+                },
+            )
+        };
+        Ok(PinnedSelection {
+            inner: self.inner,
+            groups: self.groups.map(pin).collect(),
+            range: self.range,
+            view: self.view,
+        })
+    }
+}
+
+impl PinnedSelection {
+    /// Iterates over the groups with selected series, ascending.
+    pub fn groups(&self) -> impl Iterator<Item = GroupKey> {
+        self.groups.keys().copied()
+    }
+
+    /// Returns the number of selected series of a group.
+    pub fn n_series(&self, key: GroupKey) -> u64 {
+        let series = self
+            .groups
+            .get(&key)
+            .into_iter()
+            .flat_map(|group| group.series.values());
+        series.map(RoaringBitmap::len).sum()
+    }
+
+    /// Returns the summary of a group, or `None` if it certainly has no selected sample.
+    ///
+    /// Of a scraped group, neither values nor labels are read. A pushed group is read, and stays in memory.
+    ///
+    /// # Errors
+    /// An error of the store, or damaged data.
+    pub fn summarize(
+        &self,
+        key: GroupKey,
+        with_instances: bool,
+    ) -> Result<Option<GroupSummary>, TsdbError> {
+        let Some(group) = self.groups.get(&key) else {
+            return Ok(None);
+        };
+        let content = if key.is_pushed() {
+            let slice = self
+                .read(key)?
+                .map(|slice| group.slice.get_or_init(|| slice.into_owned()));
+            slice.map(|slice| GroupContent::Digest(digest::of(slice)))
+        } else {
+            let rows = intact(|errors| self.rows(key, errors))?;
+            (!rows.is_empty()).then(|| GroupContent::of_rows(&rows, self.range))
+        };
+        let Some(content) = content else {
+            return Ok(None);
+        };
+        let instances =
+            with_instances.then(|| intact(|errors| self.instances(key, &group.series, errors)));
+        Ok(Some(GroupSummary {
+            group: key,
+            n_series: self.n_series(key),
+            instances: instances.transpose()?.unwrap_or_default(),
+            content,
+        }))
+    }
+
+    /// Returns a group as [`Tsdb::select`](super::Tsdb::select) does, or `None` if it has no selected sample.
+    ///
+    /// # Errors
+    /// An error of the store, or damaged data.
+    pub fn read(&self, key: GroupKey) -> Result<Option<Cow<'_, GroupSlice>>, TsdbError> {
+        let Some(PinnedGroup { series, slice }) = self.groups.get(&key) else {
+            return Ok(None);
+        };
+        if let Some(slice) = slice.get() {
+            return Ok(Some(Cow::Borrowed(slice)));
+        }
+        let slice = intact(|errors| {
+            self.inner
+                .read_group(key, series, self.range, &self.view, errors)
+        })?;
+        Ok(slice.map(Cow::Owned))
+    }
+
+    /// Returns the best row of each slot of a scraped group that may have a sample in the range.
+    fn rows(
+        &self,
+        key: GroupKey,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<Vec<RowHeader>, TsdbError> {
+        let (inner, range, known) = (&self.inner, self.range, &self.view.dictionaries);
+        let slots = TimeRange::at(range.start() - EXPLICIT_AFTER)
+            .union(TimeRange::at(range.end() + EXPLICIT_BEFORE));
+        let mut rows = Vec::new();
+        if let Some(group) = inner.group(key) {
+            let group = group.lock();
+            let head = group
+                .rows
+                .iter()
+                .filter(|row| known.contains(row.values.dictionary()));
+            rows.extend(head.map(|row| row.header));
+        }
+        let times = range.union(TimeRange::at(slots.start()));
+        let on_damage = &mut |error| errors.push(error);
+        for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
+            for span in inner.spans_in(kind, range) {
+                let heads = inner.block_heads(
+                    ReadPurpose::Query,
+                    &kind.family(span),
+                    key,
+                    times,
+                    on_damage,
+                )?;
+                let heads = heads
+                    .into_iter()
+                    .filter(|(id, _)| known.contains(id.dictionary));
+                rows.extend(heads.flat_map(|(_, head)| head.rows));
+            }
+        }
+        rows.sort_by_key(|row| row.slot);
+        rows.dedup_by(|row, best| {
+            if row.slot == best.slot && row.stamp.supersedes(&best.stamp) {
+                *best = *row;
+            }
+            row.slot == best.slot
+        });
+        rows.retain(|row| slots.contains(row.slot) || range.contains(row.at));
+        Ok(rows)
+    }
+
+    /// Returns the instances of `series`, ascending.
+    fn instances(
+        &self,
+        key: GroupKey,
+        series: &GroupSelection,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<Vec<InstanceHash>, TsdbError> {
+        let (mut instances, mut in_memory) = (Vec::new(), Vec::new());
+        self.inner.for_each_dictionary(key, |dictionary| {
+            if let Some(ordinals) = series.get(&dictionary.id) {
+                dictionary.instances(ordinals.iter(), &mut instances);
+                in_memory.push(dictionary.id);
+            }
+        });
+        let on_damage = &mut |error| errors.push(error);
+        for (id, ordinals) in series.iter().filter(|(id, _)| !in_memory.contains(id)) {
+            let dictionary = self
+                .inner
+                .load_dictionary(key, *id, self.range, on_damage)?;
+            dictionary.instances(ordinals.iter(), &mut instances);
+        }
+        instances.sort_unstable();
+        instances.dedup();
+        Ok(instances)
+    }
+}
+
+/// Returns the result of `read`, unless it appends errors for damaged data to its argument.
+fn intact<T>(
+    read: impl FnOnce(&mut Vec<TsdbError>) -> Result<T, TsdbError>,
+) -> Result<T, TsdbError> {
+    let mut errors = Vec::new();
+    let result = read(&mut errors);
+    errors.pop().map_or(result, Err)
+}

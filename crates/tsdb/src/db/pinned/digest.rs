@@ -1,0 +1,63 @@
+//! Hashes the samples of a pushed group, whatever their encoding, their stamps and the order of their series.
+//!
+//! Two builds may have different digests for the same samples. A query then reads both replicas.
+use std::hash::{BuildHasher as _, Hash as _, Hasher};
+
+use column::DecodeBuffer;
+use foldhash::quality::FixedState;
+use model::{GroupSlice, Histogram};
+
+/// Returns the digest of `slice`.
+pub(super) fn of(slice: &GroupSlice) -> u64 {
+    let (state, mut buffer) = (FixedState::default(), DecodeBuffer::default());
+    let mut rows = state.build_hasher();
+    slice.rows.iter().for_each(|row| row.at.hash(&mut rows));
+    let series = slice.series.iter().map(|series| {
+        let mut hasher = state.build_hasher();
+        series.labels.hash(&mut hasher);
+        series.rows.runs().for_each(|run| run.hash(&mut hasher));
+        hash_floats(series.values.numbers(&mut buffer), &mut hasher);
+        series
+            .starts
+            .iter()
+            .for_each(|start| start.hash(&mut hasher));
+        for (index, histogram) in series.histograms.iter() {
+            index.hash(&mut hasher);
+            hash_histogram(histogram, &mut hasher);
+        }
+        hasher.finish()
+    });
+    series.fold(rows.finish(), u64::wrapping_add)
+}
+
+fn hash_histogram(histogram: &Histogram, hasher: &mut impl Hasher) {
+    let Histogram {
+        reset_hint,
+        schema,
+        zero_threshold,
+        zero_count,
+        count,
+        sum,
+        positive,
+        negative,
+        custom_values,
+    } = histogram;
+    (reset_hint, schema).hash(hasher);
+    hash_floats(&[*zero_threshold, *zero_count, *count, *sum], hasher);
+    hash_floats(custom_values, hasher);
+    for buckets in [positive, negative] {
+        buckets
+            .spans()
+            .for_each(|span| (span.offset, span.length).hash(hasher));
+        hash_floats(buckets.counts(), hasher);
+    }
+}
+
+fn hash_floats(floats: &[f64], hasher: &mut impl Hasher) {
+    floats.len().hash(hasher);
+    let (pairs, rest) = floats.as_chunks();
+    for [a, b] in pairs {
+        hasher.write_u128(u128::from(a.to_bits()) << 64 | u128::from(b.to_bits()));
+    }
+    rest.iter().for_each(|float| float.to_bits().hash(hasher));
+}

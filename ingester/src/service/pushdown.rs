@@ -1,0 +1,114 @@
+//! The service with which queriers divide a query among the ingesters; see `docs/queries.md`.
+mod pins;
+mod read;
+mod summarize;
+
+use std::{num::NonZeroUsize, sync::Arc, thread::available_parallelism};
+
+use futures::{Stream, StreamExt as _, TryStreamExt as _};
+use prost::Message;
+use proto::{
+    MAX_MESSAGE_BYTES,
+    v1::{
+        self,
+        pushdown_server::{Pushdown, PushdownServer},
+    },
+};
+use runtime::{MemoryLimits, Offload};
+use tokio::sync::Semaphore;
+use tonic::{Request, Response, Status};
+
+use self::pins::Pins;
+use super::{Service, batches::Messages};
+use crate::shared::Shared;
+
+/// Queries may take one of this many parts of the memory.
+const MEMORY_PARTS: u64 = 4;
+/// The number of aggregations that run at once. Each uses all cores, so more would only delay scrapes.
+const MAX_AGGREGATIONS: usize = 4;
+
+pub(super) struct PushdownService {
+    service: Service,
+    pins: Arc<Pins>,
+    memory: Arc<MemoryLimits>,
+    aggregations: Arc<Semaphore>,
+    /// The number of threads per aggregation.
+    threads: NonZeroUsize,
+}
+
+pub(super) fn server(shared: &Arc<Shared>) -> PushdownServer<PushdownService> {
+    let service = PushdownService {
+        service: Service(Arc::clone(shared)),
+        pins: Pins::new(shared),
+        memory: MemoryLimits::new(None, runtime::available_memory() / MEMORY_PARTS),
+        aggregations: Arc::new(Semaphore::new(MAX_AGGREGATIONS)),
+        threads: match shared.offload() {
+            Offload::Threads => available_parallelism().unwrap_or(NonZeroUsize::MIN),
+            Offload::Inline => NonZeroUsize::MIN,
+        },
+    };
+    PushdownServer::new(service)
+        .max_decoding_message_size(MAX_MESSAGE_BYTES)
+        .max_encoding_message_size(MAX_MESSAGE_BYTES)
+}
+
+impl PushdownService {
+    fn shared(&self) -> &Shared {
+        &self.service.0
+    }
+
+    /// Counts the bytes of `messages` when they are sent.
+    fn counted<M: Message + 'static>(
+        &self,
+        messages: impl Stream<Item = Result<M, Status>> + Send + 'static,
+    ) -> Messages<M> {
+        let sent_bytes = self.shared().metrics.sent_bytes.clone();
+        let count = move |message: &M| {
+            sent_bytes.inc_by(message.encoded_len() as u64);
+        };
+        messages.inspect_ok(count).boxed()
+    }
+}
+
+#[tonic::async_trait]
+impl Pushdown for PushdownService {
+    type SummarizeStream = Messages<v1::SummarizeResponse>;
+    type ReadStream = Messages<v1::ReadResponse>;
+
+    async fn summarize(
+        &self,
+        request: Request<v1::SummarizeRequest>,
+    ) -> Result<Response<Self::SummarizeStream>, Status> {
+        let shared = self.shared();
+        shared.metrics.count_call("Summarize");
+        self.service.wait_for_deletion(request.metadata()).await?;
+        let (version, _) = shared.coverage.current(shared.now());
+        let messages = self.summaries(request.into_inner()).await?;
+        Ok(self.service.with_version(messages, version))
+    }
+
+    async fn read(
+        &self,
+        request: Request<v1::ReadRequest>,
+    ) -> Result<Response<Self::ReadStream>, Status> {
+        self.shared().metrics.count_call("Read");
+        self.groups(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn changes(
+        &self,
+        request: Request<v1::DataVersion>,
+    ) -> Result<Response<v1::ChangesResponse>, Status> {
+        let shared = self.shared();
+        shared.metrics.count_call("Changes");
+        self.service.wait_for_deletion(request.metadata()).await?;
+        let (version, _) = shared.coverage.current(shared.now());
+        let changes = shared.db.changes_since(request.into_inner().into());
+        Ok(self.service.with_version(changes.into(), version))
+    }
+}
+
+/// Returns the status that makes the querier get the data in another way.
+fn decline(reason: impl ToString) -> Status {
+    Status::aborted(reason.to_string())
+}

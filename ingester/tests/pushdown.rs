@@ -1,0 +1,81 @@
+//! The work that an ingester does for queries: pins, aggregations and their limits.
+#[allow(dead_code, reason = "each test uses a part of the harness")]
+mod harness;
+
+use std::num::NonZeroU64;
+
+use cluster::{CoverageCache, IngesterClient, IngesterError, Pin, ReadBatch, SummaryBatch};
+use harness::{CONFIG, Harness, INGESTER, seconds, target};
+use model::{Millis, Steps, TimeRange};
+use proto::v1;
+
+/// Starts an ingester with 100 series of the metric `m`, each with the value 2.
+async fn ingester() -> Harness {
+    let harness = Harness::running(CONFIG, vec![target("a", "/metrics")]).await;
+    let page: String = (0..100).map(|i| format!("m{{i=\"{i}\"}} 2\n")).collect();
+    harness.exporter.page("/metrics", page);
+    seconds(45).await;
+    harness
+}
+
+/// Evaluates the aggregation in `text` at 10,000 steps with 4 MiB of memory. Returns the pin, and the state at the first step.
+async fn aggregate(harness: &Harness, text: &str) -> (Pin, Result<f64, IngesterError>) {
+    let range = TimeRange::new(harness.now(), harness.now() + Millis::new(9_999)).unwrap();
+    let steps = Steps::Range {
+        range,
+        step: NonZeroU64::MIN,
+    };
+    let plan = promql::plan(
+        &promql::parse(text).unwrap(),
+        steps,
+        &promql::QueryOptions::default(),
+    )
+    .unwrap();
+    let request = v1::SummarizeRequest {
+        selections: vec![v1::summarize_request::Selection {
+            selector: Some(plan.selections[0].matchers[..].into()),
+            range: Some(plan.selections[0].range.into()),
+            with_instances: true,
+        }],
+        max_memory: 4 << 20,
+    };
+    let client =
+        IngesterClient::new(&harness.components, &CoverageCache::default(), INGESTER, 0).unwrap();
+    let (mut groups, mut states) = (Vec::new(), Vec::new());
+    let take = |batch: SummaryBatch| {
+        groups.extend(batch.summaries.iter().map(|summary| summary.group));
+        true
+    };
+    let pin = client.summarize(request, take).await.unwrap().1.unwrap();
+    let take = |batch: ReadBatch| {
+        states.extend(batch.partial);
+        true
+    };
+    let query = cluster::partial::query_message(text, &plan);
+    let read = pin.read(0, &groups, Some(query), take).await;
+    (pin, read.map(|()| states[0].1.series[0].numbers[0]))
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pin_exists_until_the_querier_drops_it() {
+    let harness = ingester().await;
+    let has_pins = async |n| {
+        harness
+            .page("/metrics")
+            .await
+            .contains(&format!("_open_streams {n}\n"))
+    };
+    let (pin, sum) = aggregate(&harness, "sum(m)").await;
+    assert_eq!(sum, Ok(200.0));
+    assert!(has_pins(1).await);
+    drop(pin);
+    seconds(1).await;
+    assert!(has_pins(0).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_aggregation_ends_at_the_memory_limit_of_its_query() {
+    let (_, sum) = aggregate(&ingester().await, "sum by (i) (m)").await;
+    let too_much = promql::EvalError::TooMuchMemory.to_string();
+    assert_eq!(sum, Err(IngesterError::Rejected(too_much)));
+}

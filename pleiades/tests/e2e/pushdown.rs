@@ -1,0 +1,46 @@
+//! Ingesters aggregate their series, and `pleiades query explain` shows it.
+use std::time::Duration;
+
+use crate::support::{Cluster, equal, pleiades, turn, until};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
+    let _turn = turn().await;
+    let dir = tempfile::tempdir().unwrap();
+    // Targets that are down have the series `up`, too.
+    let targets: Vec<_> = (1..=8).map(|port| format!("127.0.0.1:{port}")).collect();
+    let config = format!(
+        "scrape_configs: [{{job_name: a, scrape_interval: 2s, static_configs: [{{targets: {targets:?}}}]}}]"
+    );
+    std::fs::write(dir.path().join("prometheus.yml"), config).unwrap();
+    let cluster = Cluster::up(
+        dir.path(),
+        &["--discoverers=1", "--ingesters=2", "--rulers=0"],
+    )
+    .await;
+    let api = cluster.api();
+    for (expr, value, lines) in [
+        (
+            "count(up{job=~'a'})",
+            8.0,
+            ["\ningesters ", "groups aggregated by one replica"],
+        ),
+        (
+            "sum(up{job=~'a'} + 1e300)",
+            8e300,
+            ["the strategy one-copy", "the sum may overflow"],
+        ),
+    ] {
+        until(expr, Duration::from_secs(40), async || {
+            equal(api.value(expr).await?, value)?;
+            let output = pleiades(&["query", "explain", api.url(), expr]).await;
+            let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            lines
+                .iter()
+                .all(|line| text.contains(line))
+                .then_some(())
+                .ok_or(text)
+        })
+        .await;
+    }
+}

@@ -1,0 +1,87 @@
+//! Converts group slices to and from messages in which each label occurs once.
+use foldhash::HashMap;
+use model::{GroupSlice, Labels};
+
+use crate::{WireError, slice::without_labels, v1};
+
+impl From<&GroupSlice> for v1::PackedSlice {
+    fn from(slice: &GroupSlice) -> Self {
+        let (mut labels, mut label_sets) = (Vec::new(), Vec::new());
+        let mut indexes = HashMap::default();
+        for series in &slice.series {
+            label_sets.push(series.labels.len() as u32);
+            label_sets.extend(series.labels.iter().map(|(name, value)| {
+                *indexes.entry((name, value)).or_insert_with(|| {
+                    labels.push(v1::Label {
+                        name: name.to_owned(),
+                        value: value.to_owned(),
+                    });
+                    labels.len() as u32 - 1
+                })
+            }));
+        }
+        Self {
+            slice: Some(without_labels(slice)),
+            labels,
+            label_sets,
+        }
+    }
+}
+
+impl TryFrom<&v1::PackedSlice> for GroupSlice {
+    type Error = WireError;
+
+    fn try_from(message: &v1::PackedSlice) -> Result<Self, WireError> {
+        let mut slice = Self::try_from(
+            message
+                .slice
+                .as_ref()
+                .ok_or(WireError::Missing("a slice"))?,
+        )?;
+        let (mut numbers, mut pairs) = (message.label_sets.iter(), Vec::new());
+        let mut next = || {
+            pairs.clear();
+            for _ in 0..*numbers.next()? {
+                let label = message.labels.get(*numbers.next()? as usize)?;
+                pairs.push((label.name.as_str(), label.value.as_str()));
+            }
+            let is_valid = pairs.is_sorted_by(|a, b| a.0 < b.0)
+                && pairs.iter().all(|(_, value)| !value.is_empty());
+            is_valid.then(|| Labels::from_sorted(pairs.iter().copied()))
+        };
+        for series in &mut slice.series {
+            series.labels = next().ok_or_else(|| WireError::Column {
+                group: slice.group.0,
+                what: "labels".to_owned(),
+            })?;
+        }
+        Ok(slice)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{GroupKey, SeriesSlice};
+
+    use super::*;
+
+    #[test]
+    fn labels_are_sent_once_and_checked() {
+        let series = |value| SeriesSlice {
+            labels: Labels::from_pairs([("a", value), ("job", "j")]),
+            ..SeriesSlice::default()
+        };
+        let slice = GroupSlice {
+            group: GroupKey(1),
+            rows: Vec::new(),
+            series: vec![series("1"), series("2")],
+        };
+        let mut sent = v1::PackedSlice::from(&slice);
+        assert_eq!(sent.label_sets, [2, 0, 1, 2, 2, 1]);
+        assert_eq!(GroupSlice::try_from(&sent).unwrap(), slice);
+        for invalid in [&[2, 0, 1][..], &[2, 1, 0, 0], &[2, 0, 2, 0], &[1, 3, 0]] {
+            sent.label_sets = invalid.to_vec();
+            assert!(GroupSlice::try_from(&sent).is_err(), "{invalid:?}");
+        }
+    }
+}

@@ -1,0 +1,239 @@
+//! Keeps the results of range queries, so that a dashboard that refreshes evaluates only its new steps.
+//!
+//! An entry names the version of each ingester's data from before its evaluation. Before it is used, the same ingesters report the
+//! oldest slot that they have written since. The steps before that slot are what an evaluation would return now.
+use std::{collections::BTreeMap, num::NonZeroU64, sync::Arc};
+
+use model::{Changes, DataVersion, Millis, NodeId, Series, Steps, TimeRange, Timestamp};
+use parking_lot::Mutex;
+use promql::Plan;
+
+/// An entry may take one of this many parts of the cache.
+const PARTS: usize = 16;
+/// The memory of an entry without its text and series.
+const ENTRY_BYTES: usize = 1024;
+
+/// All that the result at a step depends on, apart from the data and the flags.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Key {
+    text: Arc<str>,
+    pub(crate) step: NonZeroU64,
+    /// The remainder of the steps' times.
+    phase: i64,
+    lookback_delta: Millis,
+    subquery_step: Millis,
+}
+
+impl Key {
+    /// Returns the key of a query, if its steps can be cached.
+    pub(crate) fn of(text: &str, plan: &Plan) -> Option<Self> {
+        let Steps::Range { range, step } = plan.steps else {
+            return None;
+        };
+        let phase = range
+            .start()
+            .as_millis()
+            .rem_euclid(step.get().try_into().ok()?);
+        (plan.has_independent_steps && !plan.selections.is_empty()).then(|| Self {
+            text: text.into(),
+            step,
+            phase,
+            lookback_delta: plan.options.lookback_delta,
+            subquery_step: plan.options.subquery_step,
+        })
+    }
+}
+
+/// The state of the data in a cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct DataState {
+    pub(crate) last_deletion: u64,
+    /// The reports of the ingesters that answered, which together cover all data.
+    pub(crate) changes: BTreeMap<NodeId, Changes>,
+}
+
+/// A complete result without annotations.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    state: DataState,
+    steps: Steps,
+    series: Vec<Series>,
+    pub(crate) n_bytes: usize,
+}
+
+impl Entry {
+    /// Returns the version of an ingester's data that the result includes.
+    pub(crate) fn version(&self, node: NodeId) -> Option<DataVersion> {
+        self.state.changes.get(&node).map(|changes| changes.version)
+    }
+
+    /// Returns how many of `steps`, from the first on, the entry has. `state` has the changes since its versions.
+    pub(crate) fn n_valid(&self, steps: Steps, state: &DataState) -> usize {
+        let is_comparable = self.state.last_deletion == state.last_deletion
+            && self.state.changes.keys().eq(state.changes.keys());
+        if !is_comparable || steps.start() < self.steps.start() {
+            return 0;
+        }
+        let changes = state.changes.values();
+        let first_slot = changes.clone().map(|changes| changes.first_slot).min();
+        // A new row replaces that of another replica, whose samples may be older.
+        let max_lag = changes.map(|changes| changes.max_lag).max();
+        let changed = first_slot
+            .zip(max_lag)
+            .map_or(Timestamp::MIN, |(slot, lag)| slot - lag);
+        let last = self.steps.last();
+        steps
+            .iter()
+            .take_while(|at| *at <= last && *at < changed)
+            .count()
+    }
+
+    /// Returns the result in `range`, followed by the `later` one.
+    pub(crate) fn joined(&self, range: TimeRange, later: Vec<Series>) -> Vec<Series> {
+        let in_range = |series: &Series| Series {
+            labels: series.labels.clone(),
+            samples: within(&series.samples, range, |sample| sample.at),
+            histograms: within(&series.histograms, range, |sample| sample.at),
+            starts: Vec::new(),
+        };
+        let mut all: Vec<Series> = self
+            .series
+            .iter()
+            .map(in_range)
+            .filter(|series| !series.is_empty())
+            .chain(later)
+            .collect();
+        all.sort_by(|a, b| a.labels.cmp(&b.labels));
+        all.dedup_by(|later, earlier| {
+            let is_same = later.labels == earlier.labels;
+            if is_same {
+                earlier.samples.append(&mut later.samples);
+                earlier.histograms.append(&mut later.histograms);
+            }
+            is_same
+        });
+        all
+    }
+}
+
+fn within<S: Clone>(samples: &[S], range: TimeRange, at: fn(&S) -> Timestamp) -> Vec<S> {
+    let first = samples.partition_point(|sample| at(sample) < range.start());
+    let end = samples.partition_point(|sample| at(sample) <= range.end());
+    samples[first..end].to_vec()
+}
+
+/// The results that were used last.
+#[derive(Debug)]
+pub(crate) struct Cache {
+    max_bytes: usize,
+    entries: Mutex<Entries>,
+}
+
+#[derive(Debug, Default)]
+struct Entries {
+    /// Each entry with the number of its last use.
+    by_key: BTreeMap<Key, (u64, Arc<Entry>)>,
+    by_use: BTreeMap<u64, Key>,
+    n_bytes: usize,
+}
+
+impl Cache {
+    pub(crate) fn new(max_bytes: usize) -> Self {
+        Self {
+            max_bytes,
+            entries: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.max_bytes > 0
+    }
+
+    pub(crate) fn get(&self, key: &Key) -> Option<Arc<Entry>> {
+        let mut entries = self.entries.lock();
+        let entry = entries.remove(key)?;
+        entries.insert(key.clone(), Arc::clone(&entry));
+        Some(entry)
+    }
+
+    /// Stores the result at `steps`, which was evaluated after the data had `state`, unless it is too large.
+    pub(crate) fn insert(&self, key: Key, state: DataState, steps: Steps, series: &[Series]) {
+        let n_bytes = ENTRY_BYTES + key.text.len() + series.iter().map(n_bytes).sum::<usize>();
+        if n_bytes > self.max_bytes / PARTS {
+            return;
+        }
+        let entry = Arc::new(Entry {
+            state,
+            steps,
+            series: series.to_vec(),
+            n_bytes,
+        });
+        let mut entries = self.entries.lock();
+        entries.remove(&key);
+        entries.insert(key, entry);
+        while entries.n_bytes > self.max_bytes
+            && let Some((_, oldest)) = entries.by_use.pop_first()
+        {
+            entries.remove(&oldest);
+        }
+    }
+}
+
+impl Entries {
+    fn insert(&mut self, key: Key, entry: Arc<Entry>) {
+        let number = self.by_use.last_key_value().map_or(0, |(last, _)| last + 1);
+        self.n_bytes += entry.n_bytes;
+        self.by_use.insert(number, key.clone());
+        self.by_key.insert(key, (number, entry));
+    }
+
+    fn remove(&mut self, key: &Key) -> Option<Arc<Entry>> {
+        let (number, entry) = self.by_key.remove(key)?;
+        self.by_use.remove(&number);
+        self.n_bytes -= entry.n_bytes;
+        Some(entry)
+    }
+}
+
+fn n_bytes(series: &Series) -> usize {
+    let histograms: usize = series
+        .histograms
+        .iter()
+        .map(|h| size_of_val(h) + h.histogram.n_bytes())
+        .sum();
+    size_of_val(series) + series.labels.n_bytes() + size_of_val(&series.samples[..]) + histograms
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_least_recently_used_entry_is_evicted() {
+        let cache = Cache::new(PARTS * ENTRY_BYTES);
+        let key = |phase| Key {
+            text: "".into(),
+            step: NonZeroU64::MAX,
+            phase,
+            lookback_delta: Millis::ZERO,
+            subquery_step: Millis::ZERO,
+        };
+        let insert = |phase, series: &[Series]| {
+            let state = DataState {
+                last_deletion: 0,
+                changes: BTreeMap::new(),
+            };
+            cache.insert(key(phase), state, Steps::Instant(Timestamp::MIN), series);
+        };
+        for phase in 0..=PARTS as i64 {
+            insert(phase, &[]);
+            assert!(cache.get(&key(0)).is_some());
+        }
+        let too_large = Series::from_samples(model::Labels::empty(), Vec::new());
+        insert(-1, &[too_large]);
+        assert_eq!(
+            [-1, 1, 2].map(|phase| cache.get(&key(phase)).is_some()),
+            [false, false, true]
+        );
+    }
+}

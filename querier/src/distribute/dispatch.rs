@@ -1,0 +1,158 @@
+//! Runs the jobs of a selection, and repeats those of slow or failed ingesters on other replicas.
+//!
+//! A job counts as a whole or not at all: its own output is used, or that of the jobs that replace it. So no group is aggregated twice.
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    pin::pin,
+    time::Duration,
+};
+
+use cluster::IngesterError;
+use futures::future::{BoxFuture, Either, select, try_join_all};
+use model::{GroupKey, NodeId};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
+
+use super::assign::{Group, Job, assign};
+use crate::fanout::{AskError, GRACE, LATE};
+
+/// A job is repeated when it has taken this much longer than twice the time of most ingesters.
+pub(super) const HEDGE: Duration = Duration::from_millis(50);
+
+/// The ingesters that have pinned a selection.
+pub(super) trait Replicas: Sync {
+    type Output: Send;
+
+    /// Runs a job. Also returns the groups that have no selected sample.
+    fn read(
+        &self,
+        job: &Job,
+    ) -> impl Future<Output = Result<(Self::Output, BTreeSet<GroupKey>), AskError>> + Send;
+
+    /// Returns true if the other ingesters cover all data.
+    fn are_complete_without(&self, nodes: &[NodeId]) -> bool;
+
+    fn is_slow(&self, node: NodeId) -> bool;
+
+    fn record_slow(&self, node: NodeId);
+
+    fn record_failure(&self, node: NodeId, error: &str);
+}
+
+/// Reads `groups`, from which the replicas of `excluded` were removed. The order of the outputs does not depend on when they arrive.
+///
+/// # Errors
+/// If an ingester declines, or fails and cannot be replaced.
+pub(super) fn dispatch<'a, R: Replicas>(
+    replicas: &'a R,
+    groups: Vec<Group>,
+    excluded: &'a [NodeId],
+) -> BoxFuture<'a, Result<Vec<R::Output>, AskError>> {
+    Box::pin(async move {
+        let jobs = assign(groups, |node| replicas.is_slow(node));
+        let progress = &Progress::new(&jobs);
+        let runs = jobs.iter().map(|job| async move {
+            let outputs = run(replicas, job, excluded, progress).await;
+            progress.finish(job);
+            outputs
+        });
+        Ok(try_join_all(runs).await?.into_iter().flatten().collect())
+    })
+}
+
+async fn run<R: Replicas>(
+    replicas: &R,
+    job: &Job,
+    excluded: &[NodeId],
+    progress: &Progress,
+) -> Result<Vec<R::Output>, AskError> {
+    let node = job.node;
+    let mut replacement = pin!(replace(replicas, job, excluded));
+    let (result, is_replacement_over) = {
+        let hedge = pin!(async {
+            progress.overdue(job).await;
+            replacement.as_mut().await
+        });
+        match select(pin!(replicas.read(job)), hedge).await {
+            Either::Left((result, _)) => (result, false),
+            Either::Right((None, read)) => (read.await, true),
+            Either::Right((Some(outputs), _)) => {
+                if job.is_replaceable {
+                    replicas.record_slow(node);
+                } else {
+                    replicas.record_failure(node, LATE);
+                }
+                return Ok(outputs);
+            }
+        }
+    };
+    if let Err(AskError::Failed(IngesterError::Failed(error))) = &result {
+        replicas.record_failure(node, error);
+        if !is_replacement_over && let Some(outputs) = replacement.await {
+            return Ok(outputs);
+        }
+    }
+    let (output, empty) = result?;
+    // A replica without a selected sample takes no part in a merge, so its rows do not replace those of others.
+    let empty = job.groups.iter().filter(|group| empty.contains(&group.key));
+    let others = empty.map(|group| group.without_copies(node)).collect();
+    let mut outputs = dispatch(replicas, others, excluded).await?;
+    outputs.push(output);
+    Ok(outputs)
+}
+
+/// Reads the groups of `job` from other replicas. Returns `None` if that fails, or if data may be missing then.
+async fn replace<R: Replicas>(
+    replicas: &R,
+    job: &Job,
+    excluded: &[NodeId],
+) -> Option<Vec<R::Output>> {
+    let excluded = [excluded, &[job.node]].concat();
+    if !job.is_replaceable && !replicas.are_complete_without(&excluded) {
+        return None;
+    }
+    let groups = job
+        .groups
+        .iter()
+        .map(|group| group.without(job.node))
+        .collect();
+    dispatch(replicas, groups, &excluded).await.ok()
+}
+
+/// Shows which ingesters are slower than the others.
+struct Progress {
+    begun: Instant,
+    /// The number of unfinished jobs of each ingester.
+    n_running: watch::Sender<BTreeMap<NodeId, usize>>,
+}
+
+impl Progress {
+    fn new(jobs: &[Job]) -> Self {
+        let mut n_running = BTreeMap::new();
+        for job in jobs {
+            *n_running.entry(job.node).or_default() += 1;
+        }
+        Self {
+            begun: Instant::now(),
+            n_running: watch::Sender::new(n_running),
+        }
+    }
+
+    fn finish(&self, job: &Job) {
+        self.n_running.send_modify(|n_running| {
+            n_running.entry(job.node).and_modify(|n| *n -= 1);
+        });
+    }
+
+    /// Waits until `job` should be repeated elsewhere. If that would give other samples, it has as much time as any call.
+    async fn overdue(&self, job: &Job) {
+        let few_remain = |n_running: &BTreeMap<NodeId, usize>| {
+            n_running.values().filter(|n| **n > 0).count() <= (n_running.len() / 2).max(1)
+        };
+        // Cannot fail, since the sender exists.
+        let _ = self.n_running.subscribe().wait_for(few_remain).await;
+        sleep(self.begun.elapsed() + if job.is_replaceable { HEDGE } else { GRACE }).await;
+    }
+}

@@ -1,0 +1,166 @@
+//! Runs jobs on ingesters by gRPC.
+use std::{collections::BTreeSet, sync::Arc};
+
+use cluster::{IngesterError, Pin, ReadBatch};
+use model::{GroupKey, NodeId};
+use promql::partial::{Partial, PartialSeries};
+use proto::v1;
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+use tracing::{Instrument as _, field::Empty};
+
+use super::{Distribution, Pinned, assign::Job, dispatch::Replicas};
+use crate::{
+    explain::id_of,
+    fanout::{Answers, AskError, Stop, join},
+    fetch::Fetch,
+};
+
+/// One selection on the ingesters that have answered.
+pub(super) struct RemoteReplicas<'a> {
+    pub(super) distribution: &'a Distribution<'a>,
+    pub(super) answers: &'a Answers<Pinned>,
+    pub(super) selection: usize,
+    pub(super) query: Option<&'a v1::PlannedQuery>,
+    pub(super) begun: Instant,
+}
+
+/// The response to a job, which counts towards the limits of the query until it is dropped.
+pub(super) struct Output {
+    fetch: Arc<Fetch>,
+    batches: Vec<ReadBatch>,
+    n_samples: i64,
+    n_bytes: i64,
+}
+
+impl Output {
+    /// Adds a batch; returns false if the query is over its limit.
+    fn add(&mut self, batch: ReadBatch) -> bool {
+        let n_samples = batch.slices.iter().map(merge::n_samples).sum::<usize>() as i64;
+        let n_bytes =
+            batch.slices.iter().map(merge::n_bytes).sum::<usize>() as i64 + state_bytes(&batch);
+        self.batches.push(batch);
+        self.n_samples += n_samples;
+        self.n_bytes += n_bytes;
+        self.fetch.count(n_samples, n_bytes)
+    }
+
+    /// Makes the response part of the result: adds its slices to a selection, and returns its states.
+    pub(super) fn commit(mut self, selection: usize) -> Vec<(usize, Partial)> {
+        let (fetch, batches) = (Arc::clone(&self.fetch), std::mem::take(&mut self.batches));
+        drop(self);
+        let commit = |batch: ReadBatch| {
+            fetch.count(0, state_bytes(&batch));
+            for slice in batch.slices {
+                fetch.add(selection, slice);
+            }
+            batch.partial
+        };
+        batches.into_iter().filter_map(commit).collect()
+    }
+}
+
+impl Drop for Output {
+    fn drop(&mut self) {
+        self.fetch.count(-self.n_samples, -self.n_bytes);
+    }
+}
+
+fn state_bytes(batch: &ReadBatch) -> i64 {
+    let series = batch
+        .partial
+        .iter()
+        .flat_map(|(_, partial)| &partial.series);
+    series.map(PartialSeries::n_bytes).sum::<usize>() as i64
+}
+
+impl RemoteReplicas<'_> {
+    fn pin(&self, node: NodeId) -> Result<Arc<Pin>, IngesterError> {
+        let answer = self
+            .answers
+            .answers
+            .iter()
+            .find(|(other, _)| *other == node);
+        let pin = answer.and_then(|(_, pinned)| pinned.pin.clone());
+        pin.ok_or_else(|| IngesterError::Failed("its summaries have no pin".to_owned()))
+    }
+}
+
+impl Replicas for RemoteReplicas<'_> {
+    type Output = Output;
+
+    async fn read(&self, job: &Job) -> Result<(Output, BTreeSet<GroupKey>), AskError> {
+        let (pin, selection, fetch) =
+            (self.pin(job.node)?, self.selection, self.distribution.fetch);
+        let keys: Vec<GroupKey> = job.groups.iter().map(|group| group.key).collect();
+        let query = self.query.filter(|_| job.is_aggregated).cloned();
+        let id = id_of(self.distribution.needed.cluster, job.node);
+        let span = tracing::info_span!("read", ingester = %id, selection, aggregated = job.is_aggregated, groups = keys.len(), series = Empty, samples = Empty);
+        let mut output = Output {
+            fetch: Arc::clone(fetch),
+            batches: Vec::new(),
+            n_samples: 0,
+            n_bytes: 0,
+        };
+        let call = async move {
+            let mut stop = None;
+            let take = |batch| {
+                if !output.add(batch) {
+                    stop = output.fetch.exceeded_limit().or(Some(Stop::TooMuchMemory));
+                }
+                stop.is_none()
+            };
+            pin.read(selection, &keys, query, take).await?;
+            stop.map_or(Ok((output, keys)), |stop| Err(AskError::Stop(stop)))
+        };
+        // In a task of its own, any core can decode the response.
+        let task = AbortOnDropHandle::new(tokio::spawn(call.instrument(span.clone())));
+        let (output, keys) = join(task).await.map_err(|error| match error {
+            AskError::Failed(IngesterError::Rejected(why)) => {
+                IngesterError::Rejected(format!("{id}: {why}")).into()
+            }
+            other => other,
+        })?;
+        let batches = output.batches.iter();
+        let n_series: u64 = batches.clone().map(|batch| batch.n_series).sum();
+        let n_samples: u64 = batches.clone().map(|batch| batch.n_samples).sum();
+        span.record("series", n_series).record("samples", n_samples);
+        fetch.record(job.node, |work| {
+            work.add(&keys, n_series, n_samples);
+            work.time = self.begun.elapsed();
+        });
+        let empty = batches.flat_map(|batch| &batch.empty).copied().collect();
+        Ok((output, empty))
+    }
+
+    fn are_complete_without(&self, nodes: &[NodeId]) -> bool {
+        self.answers
+            .are_complete_without(nodes, self.distribution.needed)
+    }
+
+    fn is_slow(&self, node: NodeId) -> bool {
+        self.distribution.ingesters.is_slow(node)
+    }
+
+    fn record_slow(&self, node: NodeId) {
+        self.distribution.ingesters.record_slow(node);
+        self.distribution
+            .fetch
+            .record(node, |work| work.is_hedged = true);
+    }
+
+    fn record_failure(&self, node: NodeId, error: &str) {
+        let Distribution {
+            ingesters,
+            needed,
+            fetch,
+            ..
+        } = self.distribution;
+        ingesters.failed(
+            node.0,
+            id_of(needed.cluster, node),
+            IngesterError::Failed(error.to_owned()),
+        );
+        fetch.record(node, |work| work.error = Some(error.to_owned()));
+    }
+}

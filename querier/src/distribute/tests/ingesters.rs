@@ -1,0 +1,158 @@
+//! Ingesters in memory, which run jobs late or not at all.
+use std::{collections::BTreeSet, num::NonZeroUsize, time::Duration};
+
+use cluster::{IngesterError, partial};
+use merge::{Groups, Slices};
+use model::{GroupKey, GroupSlice, NodeId};
+use promql::{Plan, partial::Partial};
+use tsdb::{PinnedSelection, Tsdb};
+
+use crate::{
+    distribute::{
+        assign::{Job, Survey},
+        dispatch::{Replicas, dispatch},
+    },
+    fanout::AskError,
+    query::evaluate::Data,
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Behaviour {
+    /// Finishes each job after this many milliseconds.
+    Takes(u64),
+    /// Fails each job after this many milliseconds.
+    Fails(u64),
+    /// Sends its samples in place of summaries.
+    SendsAtOnce,
+}
+
+/// A query to some ingesters.
+pub(super) struct Trial<'a> {
+    pub(super) databases: &'a [Tsdb],
+    pub(super) behaviours: &'a [Behaviour],
+    /// The number of ingesters without which the others cover all data.
+    pub(super) n_dispensable: usize,
+    pub(super) text: &'a str,
+    pub(super) plan: &'a Plan,
+}
+
+struct Selection<'a> {
+    trial: &'a Trial<'a>,
+    index: usize,
+    pins: Vec<PinnedSelection>,
+}
+
+impl Trial<'_> {
+    /// Gets the data of the query.
+    pub(super) async fn data(&self, may_aggregate: bool) -> Result<Data, AskError> {
+        let mut data = Data::default();
+        for (index, selection) in self.plan.selections.iter().enumerate() {
+            let pin = |db: &Tsdb| {
+                db.select(&selection.matchers, selection.range)
+                    .unwrap()
+                    .pin()
+                    .unwrap()
+            };
+            let pins: Vec<_> = self.databases.iter().map(pin).collect();
+            let is_aggregated = may_aggregate && !self.plan.cuts_of(index).is_empty();
+            let (mut survey, mut slices) = (Survey::default(), Slices::default());
+            for (node, pin) in pins.iter().enumerate() {
+                for key in pin.groups() {
+                    if self.behaviours[node] != Behaviour::SendsAtOnce {
+                        let sent = pin
+                            .summarize(key, is_aggregated)
+                            .unwrap()
+                            .map(proto::v1::GroupSummary::from);
+                        sent.into_iter()
+                            .for_each(|sent| survey.add_summary(NodeId(node as u32), sent.into()));
+                    } else if let Some(slice) = pin.read(key).unwrap() {
+                        survey.add_slice(&slice);
+                        slices.add(slice.into_owned());
+                    }
+                }
+            }
+            let replicas = Selection {
+                trial: self,
+                index,
+                pins,
+            };
+            for (read, partials) in
+                dispatch(&replicas, survey.into_groups(is_aggregated, |_| true), &[]).await?
+            {
+                for slice in read {
+                    slices.add(slice);
+                }
+                for (cut, partial) in partials {
+                    data.partials.entry(cut).or_default().push(partial);
+                }
+            }
+            data.slices.push(slices);
+        }
+        Ok(data)
+    }
+}
+
+impl Replicas for Selection<'_> {
+    type Output = (Vec<GroupSlice>, Vec<(usize, Partial)>);
+
+    async fn read(&self, job: &Job) -> Result<(Self::Output, BTreeSet<GroupKey>), AskError> {
+        let (pin, behaviour) = (
+            &self.pins[job.node.0 as usize],
+            self.trial.behaviours[job.node.0 as usize],
+        );
+        if let Behaviour::Takes(millis) | Behaviour::Fails(millis) = behaviour {
+            tokio::time::sleep(Duration::from_millis(millis)).await;
+        }
+        if let Behaviour::Fails(_) = behaviour {
+            return Err(IngesterError::Failed("crashed".to_owned()).into());
+        }
+        let keys: Vec<_> = job.groups.iter().map(|group| group.key).collect();
+        if !job.is_aggregated {
+            let slices: Vec<_> = keys
+                .iter()
+                .filter_map(|key| Some(pin.read(*key).unwrap()?.into_owned()))
+                .collect();
+            let empty = keys
+                .into_iter()
+                .filter(|key| slices.iter().all(|slice| slice.group != *key))
+                .collect();
+            return Ok(((slices, Vec::new()), empty));
+        }
+        let plan = partial::plan(
+            &partial::query_message(self.trial.text, self.trial.plan),
+            NonZeroUsize::MIN,
+        )
+        .unwrap();
+        let groups = Groups {
+            selection: self.index,
+            keys: &keys,
+            n_series: 0,
+            read: |key| Ok(pin.read(key).unwrap()),
+        };
+        let aggregated = merge::aggregate(&plan, &groups, &|_| Ok(()), None);
+        let aggregated = aggregated.map_err(|error| IngesterError::Rejected(error.to_string()))?;
+        let sent = aggregated
+            .partials
+            .into_iter()
+            .flat_map(|(cut, state)| partial::messages(cut, state));
+        let partials = sent
+            .map(|message| partial::from_message(message).unwrap())
+            .collect();
+        Ok((
+            (Vec::new(), partials),
+            aggregated.empty.into_iter().collect(),
+        ))
+    }
+
+    fn are_complete_without(&self, nodes: &[NodeId]) -> bool {
+        nodes.len() <= self.trial.n_dispensable
+    }
+
+    fn is_slow(&self, _: NodeId) -> bool {
+        false
+    }
+
+    fn record_slow(&self, _: NodeId) {}
+
+    fn record_failure(&self, _: NodeId, _: &str) {}
+}

@@ -1,0 +1,141 @@
+//! Takes the first steps of a range query from the [cache](crate::cache), and evaluates the rest.
+use std::{sync::Arc, time::Duration};
+
+use cluster::{IngesterClient, IngesterError};
+use model::{Steps, TimeRange};
+use promql::{EvalError, Plan, QueryValue, SampleCounts, ast::Expr};
+
+use super::{
+    Answer, Costs, QueryError,
+    execution::{Execution, range_of},
+};
+use crate::{
+    cache::{DataState, Entry, Key},
+    fanout::{AskError, Stop},
+};
+
+impl Execution<'_> {
+    /// Returns the result of the `plan` of `expr`.
+    pub(super) async fn run_with_cache(
+        &self,
+        plan: Plan,
+        expr: Expr,
+    ) -> Result<Answer, QueryError> {
+        let (cache, steps) = (&self.engine.cache, plan.steps);
+        let key = Key::of(&self.query.text, &plan)
+            .filter(|_| self.query.may_use_cache && cache.is_enabled());
+        let Some(key) = key else {
+            drop(expr);
+            return self.run(plan).await;
+        };
+        let entry = cache.get(&key);
+        let Some(state) = self.data_state(&plan, entry.as_deref()).await else {
+            return self.run(plan).await;
+        };
+        let n_cached = entry
+            .as_ref()
+            .map_or(0, |entry| entry.n_valid(steps, &state));
+        self.engine.metrics.cached_steps.inc_by(n_cached as u64);
+        let times = || steps.iter().map(TimeRange::at);
+        let cached = times().take(n_cached).reduce(TimeRange::union);
+        let rest = times().skip(n_cached).reduce(TimeRange::union);
+        let mut answer = match rest {
+            Some(_) if cached.is_none() => self.run(plan).await?,
+            Some(range) => {
+                self.run(
+                    self.plan_for(
+                        Steps::Range {
+                            range,
+                            step: key.step,
+                        },
+                        plan,
+                        expr,
+                    )
+                    .await?,
+                )
+                .await?
+            }
+            None => self.empty_answer(),
+        };
+        if let QueryValue::Matrix(series) = &mut answer.value {
+            if let Some((entry, range)) = entry.zip(cached) {
+                answer
+                    .memory
+                    .reserve(entry.n_bytes)
+                    .map_err(|_| EvalError::TooMuchMemory)?;
+                *series = entry.joined(range, std::mem::take(series));
+            }
+            // Annotations do not say to which steps they apply.
+            let is_plain = answer.warnings.is_empty() && answer.infos.is_empty();
+            if rest.is_some() && is_plain && answer.sources.iter().eq(state.changes.keys()) {
+                cache.insert(key, state, steps, series);
+            }
+        }
+        Ok(answer)
+    }
+
+    /// Asks the ingesters what has changed since `entry` was evaluated. Returns `None` if that remains unknown for some data.
+    async fn data_state(&self, plan: &Plan, entry: Option<&Entry>) -> Option<DataState> {
+        let cluster = self.engine.cluster().ok()?;
+        let ask = |node, ingester: IngesterClient| {
+            let version = entry
+                .and_then(|entry| entry.version(node))
+                .unwrap_or_default();
+            async move {
+                ingester
+                    .changes_since(version)
+                    .await
+                    .map_err(|error| match error {
+                        IngesterError::Rejected(_) => AskError::Stop(Stop::Declined),
+                        error => error.into(),
+                    })
+            }
+        };
+        let answers = self
+            .engine
+            .ingesters
+            .ask(&cluster, range_of(plan)?, self.deadline, ask)
+            .await
+            .ok()?;
+        answers.missing.is_none().then(|| DataState {
+            last_deletion: cluster.last_deletion,
+            changes: answers.answers.into_iter().collect(),
+        })
+    }
+
+    /// Plans `expr` for other steps than those of its `plan`.
+    async fn plan_for(&self, steps: Steps, plan: Plan, expr: Expr) -> Result<Plan, EvalError> {
+        let (options, permit) = (plan.options, Arc::clone(&self.permit));
+        drop(plan);
+        let offload = self
+            .engine
+            .components
+            .offload
+            .unless(promql::parses_quickly(&self.query.text));
+        let work = move || {
+            let _permit = permit;
+            promql::plan(&expr, steps, &options)
+        };
+        offload.run(work).await
+    }
+
+    /// Returns the answer for no steps.
+    fn empty_answer(&self) -> Answer {
+        Answer {
+            value: QueryValue::Matrix(Vec::new()),
+            warnings: Vec::new(),
+            infos: Vec::new(),
+            costs: Costs {
+                queued: self.queued,
+                fetching: Duration::ZERO,
+                evaluating: Duration::ZERO,
+                samples: SampleCounts::default(),
+                steps: self.query.steps,
+            },
+            memory: self.engine.new_request(),
+            explanation: None,
+            is_complete: true,
+            sources: Vec::new(),
+        }
+    }
+}
