@@ -12,7 +12,7 @@ mod updates;
 
 use std::{sync::Arc, time::Duration};
 
-use model::NodeId;
+use model::{NodeId, Timestamp};
 use proto::{
     LEADER_KEY, MAX_MESSAGE_BYTES,
     v1::{self, cluster_server},
@@ -158,11 +158,15 @@ impl cluster_server::Cluster for Service {
     ) -> Result<Response<v1::LeaveResponse>, Status> {
         access::check_role(&request, v1::Role::Ingester)?;
         self.check_leader()?;
-        let v1::LeaveRequest { node, version } = request.into_inner();
+        let v1::LeaveRequest {
+            node,
+            version,
+            ended_millis,
+        } = request.into_inner();
         let command = Command::Leave {
             node: NodeId(node),
             version,
-            at: self.clock.now(),
+            at: ended_millis.map_or_else(|| self.clock.now(), Timestamp::from_millis),
         };
         self.execute(command, Code::Aborted).await?;
         info!(node, "ingester left");

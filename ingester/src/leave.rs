@@ -49,25 +49,25 @@ impl Leaver {
         loop {
             ticks.tick().await;
             let cluster = Arc::clone(&self.shared.cluster.borrow());
-            let is_copied = self.is_copied(&cluster).await;
-            if is_copied && was_copied {
-                self.leave(cluster.version).await;
+            let ended = self.copied_until(&cluster).await;
+            if was_copied && let Some(ended) = ended {
+                self.leave(cluster.version, ended).await;
             }
-            was_copied = is_copied;
+            was_copied = ended.is_some();
         }
     }
 
-    /// Returns true if this ingester stores no new rows, and enough others have all that it has.
-    async fn is_copied(&mut self, cluster: &Cluster) -> bool {
+    /// Returns the end of its lifetime if this ingester stores no new rows, and enough others have all that it has.
+    async fn copied_until(&mut self, cluster: &Cluster) -> Option<Timestamp> {
         let (me, now) = (self.shared.node(), self.shared.now());
         if !self.is_idle(cluster, me) {
             self.idle_since = None;
-            return false;
+            return None;
         }
         // Until then, writers may send samples by the previous shard map.
         let until = *self.idle_since.get_or_insert(now) + HANDOVER;
         if now < until {
-            return false;
+            return None;
         }
         let members = cluster.members_of(Role::Ingester);
         let n_staying = members.filter(|member| member.state() != MemberState::Leaving);
@@ -83,7 +83,7 @@ impl Leaver {
         if let Some((range, shards)) = uncopied.pieces().next_back() {
             debug!(?range, ?shards, "others lack rows of this ingester");
         }
-        uncopied.is_empty()
+        uncopied.is_empty().then(|| leave.ended())
     }
 
     /// Returns true if this ingester was told to leave, and others store all new rows.
@@ -95,11 +95,15 @@ impl Leaver {
     }
 
     /// Asks the leader to end the membership. It refuses if the state has changed since `version`.
-    async fn leave(&self, version: u64) {
+    async fn leave(&self, version: u64, ended: Timestamp) {
         let node = self.shared.node().0;
         let discoverers = self.membership.discoverers();
         let left = discoverers.on_leader(|mut client| async move {
-            let request = LeaveRequest { node, version };
+            let request = LeaveRequest {
+                node,
+                version,
+                ended_millis: Some(ended.as_millis()),
+            };
             client.leave(request).await
         });
         if let Err(status) = left.await {

@@ -6,7 +6,7 @@ use model::{Millis, NodeId, Timestamp};
 use crate::{ShardSet, ShardTimes};
 
 /// The greatest difference between two clocks that the protocol allows.
-const CLOCK_SKEW: Millis = Millis::new(500);
+pub(crate) const CLOCK_SKEW: Millis = Millis::new(500);
 
 /// The time during which an ingester was a member of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

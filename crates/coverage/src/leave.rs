@@ -1,7 +1,7 @@
 //! When an ingester may leave: once enough others have all that it has.
 use model::{Millis, NodeId, Timestamp};
 
-use crate::{Coverage, Peer, ShardSet, ShardTimes};
+use crate::{Coverage, Peer, ShardSet, ShardTimes, held::CLOCK_SKEW};
 
 /// The view of an ingester that was told to leave.
 #[derive(Clone, Debug)]
@@ -19,6 +19,12 @@ pub struct Leave<'a> {
 }
 
 impl Leave<'_> {
+    /// Returns the end of the lifetime of this ingester. With a later one, a hole after `until` could never be closed, since nobody
+    /// can ask the ingester any more.
+    pub fn ended(&self) -> Timestamp {
+        self.until - CLOCK_SKEW
+    }
+
     /// Returns the pairs that keep this ingester from leaving: those of which fewer than the wanted number of staying
     /// ingesters have all that it has.
     pub fn uncopied(&self) -> ShardTimes {
@@ -109,6 +115,26 @@ mod tests {
             ..full.clone()
         };
         assert_eq!(uncopied(&own, &[full, behind]), rows(50..100));
+    }
+
+    #[test]
+    fn a_hole_after_the_copied_time_is_closed_without_the_ingester() {
+        let mut other = coverage(0..100, &[]);
+        let leave = Leave {
+            me: GONE,
+            own: &other,
+            until: at(100),
+            n_copies: 1,
+            peers: &[],
+        };
+        let gone = crate::Lifetime {
+            node: GONE,
+            joined: at(0),
+            ended: Some(leave.ended()),
+            is_lost: false,
+        };
+        other.close(ME, &[gone], at(1000));
+        assert_eq!(other.rows, rows(0..1000));
     }
 
     #[test]

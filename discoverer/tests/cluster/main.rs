@@ -460,7 +460,12 @@ async fn an_ingester_leaves_after_its_shards_have_moved() {
     };
     let leave = async |node: u32, version: u64| {
         let call = observer.discoverers().on_leader(|mut client| async move {
-            client.leave(v1::LeaveRequest { node, version }).await
+            let request = v1::LeaveRequest {
+                node,
+                version,
+                ended_millis: Some(7),
+            };
+            client.leave(request).await
         });
         call.await.map(drop)
     };
@@ -482,6 +487,7 @@ async fn an_ingester_leaves_after_its_shards_have_moved() {
     leave(node, moved.version).await.unwrap();
     let left = cluster_when(observer, |c| c.member(NodeId(node)).is_none()).await;
     assert_eq!(ended(&left), [(node, false)]);
+    assert_eq!(left.lifetimes[0].ended.map(|at| at.as_millis()), Some(7));
     // The process is still running, but does not join again.
     let mut number = members[2].0.node();
     number.wait_for(Option::is_none).await.unwrap();
