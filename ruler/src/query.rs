@@ -23,7 +23,8 @@ pub(crate) async fn instant(
 ) -> Result<RuleResult, String> {
     let mut queriers: Vec<&v1::Member> = cluster.members_of(v1::Role::Querier).collect();
     queriers.sort_by_key(|m| m.state() != v1::MemberState::Active);
-    let mut last_error = "no querier available".to_owned();
+    // Later errors are often those of queriers that have been removed.
+    let mut first_error = None;
     for querier in queriers {
         let request = v1::InstantRequest {
             query: expr.to_owned(),
@@ -40,10 +41,12 @@ pub(crate) async fn instant(
             Err(status) if matches!(status.code(), Code::InvalidArgument | Code::Aborted) => {
                 return Err(status.message().to_owned());
             }
-            Err(status) => last_error = format!("{}: {}", querier.id, status.message()),
+            Err(status) => {
+                first_error.get_or_insert_with(|| format!("{}: {}", querier.id, status.message()));
+            }
         }
     }
-    Err(last_error)
+    Err(first_error.unwrap_or_else(|| "no querier available".to_owned()))
 }
 
 fn samples(response: v1::InstantResponse) -> Result<RuleResult, String> {
