@@ -1,4 +1,5 @@
 # Checks advisories and manifests, builds and tests the image on amd64 and arm64, and publishes it for tags such as v0.1.0.
+# The tag of the image has no "v", as in deploy/.
 # To publish, set the variable IMAGE of the repository to the image's name with its registry, and the secrets REGISTRY_USER
 # and REGISTRY_PASSWORD.
 name: image
@@ -36,6 +37,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     steps:
       - uses: actions/checkout@v5
+      - run: echo "IMAGE=${IMAGE/:v/:}" >> "$GITHUB_ENV"
       - run: make image test-image IMAGE="$IMAGE-${{ matrix.arch }}"
       - name: Publish the image of this architecture
         if: github.ref_type == 'tag' && vars.IMAGE
@@ -51,6 +53,7 @@ jobs:
     if: github.ref_type == 'tag' && vars.IMAGE
     runs-on: ubuntu-24.04
     steps:
+      - run: echo "IMAGE=${IMAGE/:v/:}" >> "$GITHUB_ENV"
       - env:
           USER: ${{ secrets.REGISTRY_USER }}
           PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}

@@ -40,6 +40,8 @@ spec:
   replicas: 3
   serviceName: discoverer
   podManagementPolicy: Parallel
+  # A new pod has a new address, and CoreDNS caches the old one for 30 s. The next pod must not stop before all members reach this one.
+  minReadySeconds: 30
   selector:
     matchLabels:
       app.kubernetes.io/name: pleiades

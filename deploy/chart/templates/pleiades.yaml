@@ -4205,6 +4205,7 @@ metadata:
   name: discoverer
   namespace: {{ .Release.Namespace }}
 spec:
+  minReadySeconds: 30
   podManagementPolicy: Parallel
   replicas: 3
   selector:
@@ -4338,6 +4339,7 @@ metadata:
   name: ingester
   namespace: {{ .Release.Namespace }}
 spec:
+  minReadySeconds: 30
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain
