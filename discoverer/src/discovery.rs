@@ -21,6 +21,7 @@ mod provider;
 mod publisher;
 mod refresh;
 mod resolve;
+mod size;
 #[cfg(test)]
 pub(crate) mod testing;
 

@@ -53,7 +53,7 @@ pub struct Limits {
     )]
     pub max_length_label_value: usize,
     /// Maximum memory of all pages that are being fetched and parsed, such as 1GB. If they need more, the scrapes of the largest ones
-    /// fail. Defaults to a third of the memory of the machine or container.
+    /// fail. Defaults to a third of --memory.limit.
     #[arg(
         long = "scrape.max-total-memory",
         env = "PLEIADES_SCRAPE_MAX_TOTAL_MEMORY",

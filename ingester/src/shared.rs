@@ -6,7 +6,7 @@ use std::sync::{
 
 use cluster::Cluster;
 use model::{Exemplar, GroupKey, Labels, NodeId, Outcome, Stamp, Timestamp};
-use runtime::{Chain, Components, MemoryLimits, Offload, available_memory};
+use runtime::{Chain, Components, MemoryLimits, Offload};
 use tokio::sync::{Semaphore, watch};
 use tracing::{debug, error, info};
 use tsdb::{ErrorKind, Exemplars, Tsdb, TsdbError};
@@ -73,7 +73,8 @@ impl Shared {
         );
         let n_cores = std::thread::available_parallelism().map_or(1, usize::from);
         let scrape_memory = settings.limits.max_scrape_memory;
-        let scrape_memory = scrape_memory.unwrap_or_else(|| available_memory() / 3);
+        let scrape_memory = scrape_memory.unwrap_or_else(|| components.memory.capacity() / 3);
+        let scrape_memory = MemoryLimits::within(&components.memory, None, scrape_memory);
         Self {
             components,
             metrics,
@@ -92,7 +93,7 @@ impl Shared {
             buffers: PageBuffers::default(),
             cores: Semaphore::new(n_cores),
             cores_for_huge_pages: Semaphore::new(n_cores.div_ceil(2)),
-            scrape_memory: MemoryLimits::new(None, scrape_memory),
+            scrape_memory,
             cluster,
             sync_each_row: settings.sync_interval.is_zero(),
             limiter: SeriesLimiter::new(settings.limits),

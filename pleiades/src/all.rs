@@ -16,6 +16,7 @@ use tracing::{info, warn};
 
 use crate::{
     data_dir::{DataDir, Kind},
+    memory::MemoryArgs,
     roles,
 };
 
@@ -94,15 +95,18 @@ pub(crate) struct All {
     /// Limits and options of queries.
     #[command(flatten)]
     query: querier::QueryArgs,
+    #[command(flatten)]
+    memory: MemoryArgs,
 }
 
 /// The address of the discoverer on the in-process network.
 const DISCOVERER: &str = "discoverer.inside:1";
 
 /// Runs every role until SIGTERM.
-pub(crate) async fn run(args: All) -> anyhow::Result<()> {
+pub(crate) async fn run(args: All, flags: Vec<(String, String)>) -> anyhow::Result<()> {
     let network = Arc::new(InProcess::default());
     let components = Components::new(Arc::new(SystemClock), network, Offload::Threads);
+    let components = args.memory.apply(components);
     let stop = roles::until_signal();
     let member = |name: &str, role| MemberSettings::in_process(name, role, DISCOVERER);
     let mut tasks = JoinSet::new();
@@ -161,6 +165,7 @@ pub(crate) async fn run(args: All) -> anyhow::Result<()> {
         enable_remote_write_receiver: args.remote_write_receiver,
         enable_admin_api: args.enable_admin_api,
         query: args.query.into(),
+        flags,
     };
     spawn(
         &mut tasks,

@@ -10,7 +10,9 @@ mod data_dir;
 #[cfg(test)]
 mod deploy;
 mod drain;
+mod flags;
 mod local;
+mod memory;
 mod promqltest;
 mod query;
 mod ring;
@@ -25,9 +27,11 @@ mod version;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use runtime::{Chain, Telemetry, TelemetryArgs};
 use rustix::fs::Mode;
+
+use crate::memory::WithMemory;
 
 /// The allocator of this program and of RocksDB. Its heap stays compact under series churn; `scripts/setup` configures
 /// how soon it returns memory to the system.
@@ -49,11 +53,11 @@ enum Command {
     /// Run every role in one process, with Prometheus' flags.
     All(all::All),
     /// Run a discoverer, which finds targets and assigns them to ingesters.
-    Discoverer(discoverer::Args),
+    Discoverer(WithMemory<discoverer::Args>),
     /// Run an ingester, which scrapes targets and stores their samples.
-    Ingester(ingester::Args),
+    Ingester(WithMemory<ingester::Args>),
     /// Run a querier, which serves the HTTP API.
-    Querier(querier::Args),
+    Querier(WithMemory<querier::Args>),
     /// Run a ruler, which evaluates rules and sends alerts.
     Ruler(ruler::Args),
     Certificates(certificates::Certificates),
@@ -106,7 +110,8 @@ async fn main() -> ExitCode {
     rustls::crypto::ring::default_provider()
         .install_default()
         .expect("no other provider was installed");
-    let cli = Cli::parse();
+    let matches = Cli::command().get_matches();
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let telemetry = match Telemetry::start(&cli.telemetry.settings(cli.command.service())) {
         Ok(telemetry) => telemetry,
         Err(error) => {
@@ -115,10 +120,12 @@ async fn main() -> ExitCode {
         }
     };
     let result = match cli.command {
-        Command::All(args) => all::run(args).await,
-        Command::Discoverer(args) => roles::discoverer(args).await,
-        Command::Ingester(args) => roles::ingester(args).await,
-        Command::Querier(args) => roles::querier(args).await,
+        Command::All(args) => all::run(args, flags::list(&matches)).await,
+        Command::Discoverer(role) => roles::discoverer(role.args, role.memory).await,
+        Command::Ingester(role) => roles::ingester(role.args, role.memory).await,
+        Command::Querier(role) => {
+            roles::querier(role.args, role.memory, flags::list(&matches)).await
+        }
         Command::Ruler(args) => roles::ruler(args).await,
         Command::Certificates(args) => certificates::run(args).await,
         Command::Check(command) => return check::run(command).await,

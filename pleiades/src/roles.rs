@@ -4,12 +4,14 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     data_dir::{DataDir, Kind},
-    drain, shutdown,
+    drain,
+    memory::MemoryArgs,
+    shutdown,
 };
 
 /// Runs a discoverer until SIGTERM.
-pub(crate) async fn discoverer(args: discoverer::Args) -> anyhow::Result<()> {
-    let components = args.components()?;
+pub(crate) async fn discoverer(args: discoverer::Args, memory: MemoryArgs) -> anyhow::Result<()> {
+    let components = memory.apply(args.components()?);
     let data = DataDir::new("--data-dir", &args.data_dir);
     let store = data.open(Kind::Discoverer)?;
     let result = discoverer::run(args.into(), components, store, until_signal()).await;
@@ -17,8 +19,8 @@ pub(crate) async fn discoverer(args: discoverer::Args) -> anyhow::Result<()> {
 }
 
 /// Runs an ingester until SIGTERM. If it was removed by scaling down, it first leaves the cluster.
-pub(crate) async fn ingester(args: ingester::Args) -> anyhow::Result<()> {
-    let components = args.member.components()?;
+pub(crate) async fn ingester(args: ingester::Args, memory: MemoryArgs) -> anyhow::Result<()> {
+    let components = memory.apply(args.member.components()?);
     let addresses = args.member.discoverers.iter().cloned();
     let discoverers = Discoverers::new(addresses, components.channels.clone());
     let (id, signal) = (args.member.id.clone(), until_signal());
@@ -36,9 +38,17 @@ pub(crate) async fn ingester(args: ingester::Args) -> anyhow::Result<()> {
 }
 
 /// Runs a querier until SIGTERM.
-pub(crate) async fn querier(args: querier::Args) -> anyhow::Result<()> {
-    let components = args.member.components()?;
-    querier::run(args.into(), components, until_signal()).await?;
+pub(crate) async fn querier(
+    args: querier::Args,
+    memory: MemoryArgs,
+    flags: Vec<(String, String)>,
+) -> anyhow::Result<()> {
+    let components = memory.apply(args.member.components()?);
+    let settings = querier::Settings {
+        flags,
+        ..args.into()
+    };
+    querier::run(settings, components, until_signal()).await?;
     Ok(())
 }
 

@@ -64,8 +64,8 @@ pub struct QueryArgs {
         value_parser = parse_size
     )]
     pub query_max_memory: Option<u64>,
-    /// Maximum memory of all queries and remote writes together. If they need more, the largest ones fail. Defaults to half of the memory of the
-    /// machine or container.
+    /// Maximum memory of all queries and remote writes together. If they need more, the largest ones fail. Defaults to half of
+    /// --memory.limit.
     #[arg(
         long = "query.max-total-memory",
         env = "PLEIADES_QUERY_MAX_TOTAL_MEMORY",
@@ -131,6 +131,7 @@ impl From<Args> for Settings {
             enable_remote_write_receiver: args.web_enable_remote_write_receiver,
             enable_admin_api: args.web_enable_admin_api,
             query: args.query.into(),
+            flags: Vec::new(),
         }
     }
 }

@@ -13,7 +13,7 @@ use std::{num::NonZeroUsize, sync::Arc, thread::available_parallelism, time::Dur
 use cluster::Cluster;
 use model::{Matcher, Millis, NodeId, Steps};
 use promql::{EvalError, ParseError, Plan, QueryOptions, SampleCounts, ast::Expr};
-use runtime::{Components, MemoryLimits, Offload, RequestMemory, available_memory};
+use runtime::{Components, MemoryLimits, Offload, RequestMemory};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     time::Instant,
@@ -180,7 +180,8 @@ impl Engine {
         };
         let max_total = settings
             .max_total_memory
-            .unwrap_or_else(|| available_memory() / 2);
+            .unwrap_or_else(|| components.memory.capacity() / 2);
+        let memory = MemoryLimits::within(&components.memory, settings.max_memory, max_total);
         let cache_size = settings
             .cache_size
             .unwrap_or((max_total / 16).min(MAX_DEFAULT_CACHE));
@@ -192,7 +193,7 @@ impl Engine {
             settings,
             permits: Arc::new(Semaphore::new(settings.max_concurrency)),
             parsers: Arc::new(Semaphore::new(threads.get().div_ceil(4))),
-            memory: MemoryLimits::new(settings.max_memory, max_total),
+            memory,
             max_memory: settings.max_memory.unwrap_or(max_total).min(max_total),
             cache: Arc::new(Cache::new(cache_size as usize)),
             threads,

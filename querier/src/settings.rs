@@ -17,6 +17,8 @@ pub struct Settings {
     pub enable_admin_api: bool,
     /// Limits and options of queries.
     pub query: QuerySettings,
+    /// The names and values of the flags of the process, for `/api/v1/status/flags`.
+    pub flags: Vec<(String, String)>,
 }
 
 /// How a query gets its data from ingesters in other processes. The result is the same; where a strategy cannot guarantee that, the
@@ -51,7 +53,7 @@ pub struct QuerySettings {
     pub max_samples: usize,
     /// The maximum memory of a query in bytes; by default, `max_total_memory`.
     pub max_memory: Option<u64>,
-    /// The maximum memory of all queries and writes in bytes; by default, half of the memory of the machine or container.
+    /// The maximum memory of all queries and writes in bytes; by default, half of the memory that the process may use.
     pub max_total_memory: Option<u64>,
     /// The lookback delta: the time after which a sample is no longer the current value of its series.
     pub lookback_delta: Millis,

@@ -588,9 +588,7 @@ async fn status_pages_of_user_interfaces_have_their_data() {
     );
     check(
         get("status/flags").await,
-        expect![[
-            r#"200 {"status":"success","data":{"discoverers":"discoverer.inside:1","grpc.listen-address":"querier.inside:1","id":"querier-0","query.lookback-delta":"5m","query.max-concurrency":"20","query.max-samples":"50000000","query.timeout":"2m","web.enable-lifecycle":"false","web.enable-remote-write-receiver":"false","web.listen-address":"querier.inside:2"}}"#
-        ]],
+        expect![[r#"200 {"status":"success","data":{"query.timeout":"2m"}}"#]],
     );
     check(
         get("alertmanagers").await,

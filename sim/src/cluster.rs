@@ -321,6 +321,7 @@ fn querier_settings(host: Host) -> querier::Settings {
         enable_lifecycle: false,
         enable_remote_write_receiver: true,
         enable_admin_api: true,
+        flags: Vec::new(),
         query: querier::QuerySettings::default(),
     }
 }

@@ -50,7 +50,7 @@ pub enum EvalError {
     TooManySamples,
     /// The query would take more memory than its limit.
     #[error(
-        "query processing needs more memory than --query.max-memory allows; select fewer series or a shorter time range"
+        "query processing needs more memory than --query.max-memory and --memory.limit allow; select fewer series or a shorter time range"
     )]
     TooMuchMemory,
     /// The caller canceled the query.

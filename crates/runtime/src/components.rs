@@ -2,7 +2,8 @@
 use std::sync::Arc;
 
 use crate::{
-    Channels, Clock, Exposed, Listener, LocalServices, Network, Offload, SystemClock, Tcp,
+    Channels, Clock, Exposed, Listener, LocalServices, Network, Offload, ProcessMemory,
+    SystemClock, Tcp,
 };
 
 /// The clock, network and threads of one process, which a simulation replaces.
@@ -22,6 +23,8 @@ pub struct Components {
     pub local: LocalServices,
     /// The metrics of this process.
     pub exposed: Exposed,
+    /// The memory of this process.
+    pub memory: Arc<ProcessMemory>,
 }
 
 /// Listening on an address failed.
@@ -73,6 +76,7 @@ impl Components {
             channels: Channels::new(Arc::clone(&network)),
             local: LocalServices::default(),
             exposed: Exposed::default(),
+            memory: Arc::default(),
             cluster_network: Arc::clone(&network),
             network,
             offload,

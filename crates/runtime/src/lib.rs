@@ -40,7 +40,7 @@ pub use free_port::free_listener;
 pub use http::{Readiness, base_router};
 pub use in_process::InProcess;
 pub use local_services::{LocalServices, Registration};
-pub use memory::{MemoryExceeded, MemoryLimits, RequestMemory, available_memory};
+pub use memory::{MemoryExceeded, MemoryLimits, ProcessMemory, RequestMemory, available_memory};
 pub use net::{Connection, Io, Listener, Network, Tcp, UnixSocket};
 pub use offload::Offload;
 pub use peer::{CLUSTER_NAME, Peer};

@@ -2,18 +2,21 @@
 //!
 //! A request may take a multiple of the memory that it leaves free, as a queue does in the shared buffer of a network switch. So the
 //! largest requests fail first, and there is room left for smaller ones.
-use std::{
-    fs,
-    sync::{
-        Arc,
-        atomic::{AtomicI64, Ordering::Relaxed},
-    },
+mod resident;
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicI64, Ordering::Relaxed},
 };
+
+pub use self::resident::{ProcessMemory, available_memory};
 
 /// A request may take this many times the memory that remains free.
 const USED_PER_FREE: i64 = 8;
 /// A request that takes at most one of this many parts of the total limit does not fail because of others.
 const GUARANTEED_PARTS: i64 = 1024;
+/// The resident memory is checked when a request has changed by this many bytes, since that takes system calls.
+const CHECK_STEP: u64 = 1 << 20;
 
 /// Why a request may not take more memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,17 +33,28 @@ pub struct MemoryLimits {
     max_per_request: i64,
     max_total: i64,
     total: AtomicI64,
+    process: Arc<ProcessMemory>,
 }
 
 impl MemoryLimits {
-    /// Returns limits in bytes.
+    /// Returns limits in bytes, in a process without a limit.
     pub fn new(max_per_request: Option<u64>, max_total: u64) -> Arc<Self> {
+        Self::within(&Arc::default(), max_per_request, max_total)
+    }
+
+    /// Returns limits in bytes for requests that must also fit into `process`.
+    pub fn within(
+        process: &Arc<ProcessMemory>,
+        max_per_request: Option<u64>,
+        max_total: u64,
+    ) -> Arc<Self> {
         let bytes = |n: u64| i64::try_from(n).unwrap_or(i64::MAX);
         let max_alone = bytes(max_total) / (USED_PER_FREE + 1) * USED_PER_FREE;
         Arc::new(Self {
             max_per_request: max_per_request.map_or(i64::MAX, bytes).min(max_alone),
             max_total: bytes(max_total),
             total: AtomicI64::new(0),
+            process: Arc::clone(process),
         })
     }
 
@@ -49,6 +63,7 @@ impl MemoryLimits {
         RequestMemory {
             limits: Arc::clone(self),
             used: AtomicI64::new(0),
+            checked: AtomicI64::new(0),
         }
     }
 }
@@ -58,6 +73,8 @@ impl MemoryLimits {
 pub struct RequestMemory {
     limits: Arc<MemoryLimits>,
     used: AtomicI64,
+    /// The value of `used` at the last check of the resident memory.
+    checked: AtomicI64,
 }
 
 impl RequestMemory {
@@ -86,6 +103,14 @@ impl RequestMemory {
             Err(_) => return Err(MemoryExceeded::Together),
         }
         self.used.fetch_add(n_bytes, Relaxed);
+        limits.process.add(n_bytes);
+        if !is_guaranteed && used.abs_diff(self.checked.load(Relaxed)) >= CHECK_STEP {
+            limits
+                .process
+                .check(used)
+                .inspect_err(|_| self.add(-n_bytes))?;
+            self.checked.store(used, Relaxed);
+        }
         Ok(())
     }
 
@@ -93,6 +118,7 @@ impl RequestMemory {
     pub fn add(&self, n_bytes: i64) {
         self.used.fetch_add(n_bytes, Relaxed);
         self.limits.total.fetch_add(n_bytes, Relaxed);
+        self.limits.process.add(n_bytes);
     }
 
     /// Returns the bytes that are counted.
@@ -110,25 +136,6 @@ impl Drop for RequestMemory {
     fn drop(&mut self) {
         self.add(-self.used.load(Relaxed));
     }
-}
-
-/// Returns the memory of this machine, or of the container if that is less.
-pub fn available_memory() -> u64 {
-    let limit = |path| fs::read_to_string(path).ok()?.trim().parse().ok();
-    let machine = || {
-        let text = fs::read_to_string("/proc/meminfo").ok()?;
-        let line = text
-            .lines()
-            .find_map(|line| line.strip_prefix("MemTotal:"))?;
-        let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-        Some(kib << 10)
-    };
-    let limits = [
-        limit("/sys/fs/cgroup/memory.max"),
-        limit("/sys/fs/cgroup/memory/memory.limit_in_bytes"),
-        machine(),
-    ];
-    limits.into_iter().flatten().min().unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -159,10 +166,5 @@ mod tests {
         assert!(limits.total.load(Relaxed) <= 1 << 20);
         let tiny = [1024; 20].map(admit);
         assert!(tiny.iter().all(Option::is_some));
-    }
-
-    #[test]
-    fn the_memory_of_this_machine_is_known() {
-        assert!((64 << 20..u64::MAX).contains(&available_memory()));
     }
 }

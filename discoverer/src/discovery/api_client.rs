@@ -6,14 +6,13 @@ use fetch::{BodyError, Client, FetchError, Request, Response};
 use runtime::{Components, MemoryLimits, Offload, RequestMemory};
 use serde::de::DeserializeOwned;
 
+use super::size;
+
 /// The maximum memory of the responses and targets of one discovery section.
 const MAX_BYTES: u64 = 256 << 20;
 /// The memory of a parsed JSON object, and of any other value, without their texts.
 const BYTES_PER_OBJECT: usize = 512;
 const BYTES_PER_VALUE: usize = 128;
-/// The memory of a relabeled target without its discovered labels, and the number of copies of those.
-const BYTES_PER_TARGET: usize = 2048;
-const LABEL_COPIES: usize = 4;
 
 /// Why a discovery server provided no usable response.
 #[derive(Debug, thiserror::Error)]
@@ -22,7 +21,7 @@ pub(crate) enum ApiError {
     Fetch(FetchError),
     #[error("parse the response")]
     Json(#[from] serde_json::Error),
-    #[error("the response needs more than {} MiB of memory; split its targets among several sections", MAX_BYTES >> 20)]
+    #[error("the response needs more than {} MiB of memory, or more than --memory.limit leaves; split its targets among several sections, or raise the limit", MAX_BYTES >> 20)]
     TooLarge,
 }
 
@@ -54,7 +53,7 @@ impl ApiClient {
     pub(super) fn new(settings: HttpClient, components: &Components) -> Self {
         Self {
             client: Client::new(settings, components),
-            memory: MemoryLimits::new(None, MAX_BYTES),
+            memory: MemoryLimits::within(&components.memory, None, MAX_BYTES),
             offload: components.offload,
         }
     }
@@ -75,12 +74,7 @@ impl ApiClient {
 
     /// Reserves the memory that `groups` take once each target has the labels of its group.
     pub(super) fn admit(&self, groups: &[TargetGroup]) -> Result<RequestMemory, ApiError> {
-        let of_group = |group: &TargetGroup| {
-            let targets = group.targets.iter();
-            let labels = targets.map(|target| target.n_bytes() + group.labels.n_bytes());
-            BYTES_PER_TARGET * group.targets.len() + LABEL_COPIES * labels.sum::<usize>()
-        };
-        let n_bytes = groups.iter().map(of_group).sum();
+        let n_bytes = groups.iter().map(size::of_group).sum();
         let memory = self.memory.new_request();
         memory.reserve(n_bytes).map_err(|_| ApiError::TooLarge)?;
         Ok(memory)

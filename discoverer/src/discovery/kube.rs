@@ -33,6 +33,9 @@ mod values;
 mod watch;
 
 use config::{AttachMetadata, KubernetesRole, TargetGroup};
+use tracing::warn;
+
+use super::size;
 
 pub(crate) use custom::{Cluster, KindState};
 pub(crate) use objects::Objects;
@@ -42,6 +45,10 @@ pub(crate) use provider::run;
 pub(crate) use shared_watch::WatchRegistry;
 pub use tls_secrets::{TlsSecretError, TlsSecrets};
 pub(crate) use values::{ValueError, Values};
+
+/// The maximum memory of the targets of one object. Every user of the cluster can create a pod with thousands of ports and large
+/// annotations, which would kill one leader after the other.
+const MAX_GROUP_BYTES: usize = 128 << 20;
 
 /// Returns the target groups of `role` in the namespaces for which `is_ready` is true.
 fn groups(
@@ -77,7 +84,22 @@ fn each<K>(
 ) -> Vec<TargetGroup> {
     let ready = tables.iter();
     let ready = ready.filter(|((namespace, _), _)| is_ready(namespace));
-    ready.map(|(_, object)| group(object)).collect()
+    ready
+        .map(|(_, object)| group(object))
+        .filter(is_within_limit)
+        .collect()
+}
+
+fn is_within_limit(group: &TargetGroup) -> bool {
+    let is_within = size::of_group(group) <= MAX_GROUP_BYTES;
+    if !is_within {
+        warn!(
+            object = group.source,
+            limit_mib = MAX_GROUP_BYTES >> 20,
+            "ignoring an object whose targets need too much memory; reduce its ports or annotations"
+        );
+    }
+    is_within
 }
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ pub(crate) enum PageError {
     #[error("histogram bucket limit exceeded")]
     BucketLimit,
     /// The page, or what is parsed from it, exceeds the memory that other pages leave.
-    #[error("the page needs more memory than --scrape.max-total-memory leaves")]
+    #[error("the page needs more memory than --scrape.max-total-memory and --memory.limit leave")]
     TooMuchMemory,
     /// The page would be huge as text, since each bucket repeats the labels of its histogram.
     #[error("the labels of the series of the page have more than {0} bytes")]

@@ -44,7 +44,8 @@ async fn every_request_of_grafana_is_answered() {
     let pages = Pages::start().await;
     let rules = "groups:\n- name: of pages\n  interval: 1s\n  rules:\n  \
                  - {record: 'job:level:sum', expr: 'sum by (job) (level)'}\n  \
-                 - {alert: High, expr: 'level{of=\"number\"} > 1', labels: {severity: page}}\n";
+                 - {alert: High, expr: 'level{of=\"number\"} > 1', labels: {severity: page}}\n\
+                 - {name: other, rules: [{record: one, expr: 'vector(1)'}]}\n";
     fs::write(dir.path().join("pages.rules"), rules).unwrap();
     let config = dir.path().join("prometheus.yml");
     let text = format!("{}rule_files: [pages.rules]\n", pages.config(3, "1s"));
@@ -90,6 +91,10 @@ async fn every_request_of_grafana_is_answered() {
         )
         .await;
         assert_eq!(table["resultType"], "vector");
+        let text = ask("query", &[("query", "'a'"), ("time", "4")]).await;
+        assert_eq!(text, json!({"resultType": "string", "result": [4, "a"]}));
+        let raw = ask("query", &[("query", "level[1m]")]).await;
+        assert_eq!(raw["resultType"], "matrix");
         // The probe at the start has milliseconds.
         let millis = format!("{}000", first);
         let probe = [("query", "test"), ("start", &*millis), ("end", &*millis)];
@@ -168,7 +173,10 @@ async fn every_request_of_grafana_is_answered() {
         build.get("features").is_none() && build.get("application").is_none(),
         "{build}"
     );
-    assert!(ask("status/flags", &[]).await.is_object());
+    let fallback = ask("query", &[("query", "prometheus_build_info")]).await;
+    assert_eq!(fallback["resultType"], "vector");
+    let flags = ask("status/flags", &[]).await;
+    assert_eq!(flags["storage.tsdb.retention.time"], "15d", "{flags}");
     // Grafana asks for a rule group to find out whether there is a ruler API.
     for path in ["/rules/test/test", "/config/v1/rules/test/test"] {
         let (status, body) = api.send(Method::GET, path).await.unwrap();
@@ -199,7 +207,20 @@ async fn every_request_of_grafana_is_answered() {
     ] {
         assert!(!alert[key].is_null(), "{key}");
     }
+    let first = ask("rules", &[("group_limit", "1")]).await;
+    let token = first["groupNextToken"].as_str().unwrap();
+    let next = ask(
+        "rules",
+        &[("group_limit", "1"), ("group_next_token", token)],
+    )
+    .await;
+    assert_eq!(next["groups"][0]["name"], "other");
+    let file = groups["groups"][0]["file"].as_str().unwrap();
     let filters = [
+        ("file", file),
+        ("file[]", file),
+        ("rule_group", "of pages"),
+        ("rule_group[]", "of pages"),
         ("rule_name", "High"),
         ("rule_name[]", "High"),
         ("group_limit", "10"),

@@ -8,10 +8,12 @@ use runtime::{MemoryExceeded, RequestMemory};
 pub(super) enum BodyError {
     #[error("the body is larger than {0} bytes")]
     TooLarge(usize),
-    #[error("the request needs more memory than --query.max-memory allows; send a smaller one")]
+    #[error(
+        "the request needs more memory than --query.max-memory and --memory.limit allow; send a smaller one"
+    )]
     TooMuchMemory,
     #[error(
-        "the request needs more memory than --query.max-total-memory leaves; it can be repeated"
+        "the request needs more memory than --query.max-total-memory and --memory.limit leave; it can be repeated"
     )]
     Busy,
     #[error(transparent)]

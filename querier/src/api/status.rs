@@ -2,7 +2,6 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use model::format_duration;
 
 use super::{Api, Reply, times::rfc3339};
 
@@ -36,39 +35,10 @@ pub(super) async fn config(State(api): State<Arc<Api>>) -> Reply {
 
 /// `/api/v1/status/flags`
 pub(super) async fn flags(State(api): State<Arc<Api>>) -> Reply {
-    let settings = &api.settings;
-    let query = &settings.query;
-    let flags = [
-        ("discoverers", settings.member.discoverers.join(",")),
-        (
-            "grpc.listen-address",
-            settings.member.grpc_listen_address.clone(),
-        ),
-        ("id", settings.member.identity.id.clone()),
-        (
-            "query.lookback-delta",
-            format_duration(query.lookback_delta),
-        ),
-        ("query.max-concurrency", query.max_concurrency.to_string()),
-        ("query.max-samples", query.max_samples.to_string()),
-        ("query.timeout", format_duration(query.timeout.into())),
-        (
-            "web.enable-lifecycle",
-            settings.enable_lifecycle.to_string(),
-        ),
-        (
-            "web.enable-remote-write-receiver",
-            settings.enable_remote_write_receiver.to_string(),
-        ),
-        (
-            "web.listen-address",
-            settings.member.web_listen_address.clone(),
-        ),
-    ];
     Reply::of(|json| {
         json.object(|fields| {
-            for (name, value) in flags {
-                fields.string(name, &value);
+            for (name, value) in &api.settings.flags {
+                fields.string(name, value);
             }
         });
     })

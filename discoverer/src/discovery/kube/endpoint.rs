@@ -8,13 +8,13 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use model::Labels;
 
 use super::{
-    Objects,
+    MAX_GROUP_BYTES, Objects,
     labels::LabelBuilder,
     lean::{Container, ContainerPort, Pod},
     objects::{Key, key},
     pod,
 };
-use crate::names::host_port;
+use crate::{discovery::size, names::host_port};
 
 /// The target of an address and a port of an endpoint.
 pub(crate) struct EndpointTarget<'e> {
@@ -35,13 +35,19 @@ pub(crate) fn is_node(reference: &ObjectReference) -> bool {
     reference.kind.as_deref() == Some("Node")
 }
 
-/// Returns the labels of `endpoints`, followed by those of the remaining ports of their pods.
-pub(crate) fn targets(
-    endpoints: Vec<EndpointTarget<'_>>,
+/// Returns the labels of `endpoints`, followed by those of the remaining ports of their pods. Stops as soon as they exceed
+/// [`MAX_GROUP_BYTES`], since the group is then ignored.
+pub(crate) fn targets<'e>(
+    endpoints: impl Iterator<Item = EndpointTarget<'e>>,
     attach: AttachMetadata,
     objects: &Objects,
 ) -> Vec<Labels> {
-    let mut targets = Vec::new();
+    let (mut targets, mut n_bytes) = (Vec::new(), 0);
+    let mut add = |labels: Labels| {
+        n_bytes += size::of_target(&labels);
+        targets.push(labels);
+        n_bytes <= MAX_GROUP_BYTES
+    };
     let mut seen: BTreeMap<Key, (&Pod, Vec<i32>)> = BTreeMap::new();
     for endpoint in endpoints {
         let mut labels = endpoint.labels;
@@ -69,7 +75,9 @@ pub(crate) fn targets(
                 }
             }
         }
-        targets.push(labels.labels());
+        if !add(labels.labels()) {
+            return targets;
+        }
     }
     for (pod, exposed) in seen.into_values() {
         let Some(ip) = pod::ip(pod) else { continue };
@@ -79,7 +87,9 @@ pub(crate) fn targets(
                     let mut labels = container_port_labels(container, init, port);
                     labels.set("__address__", host_port(ip, port.container_port));
                     labels.extend(pod::labels(pod, attach, objects));
-                    targets.push(labels.labels());
+                    if !add(labels.labels()) {
+                        return targets;
+                    }
                 }
             }
         }

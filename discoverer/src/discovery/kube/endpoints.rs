@@ -29,15 +29,14 @@ pub(crate) fn group(
     if attach.namespace {
         labels.namespace(Some(&namespace), objects);
     }
-    let mut found = Vec::new();
-    for subset in endpoints.subsets.iter().flatten() {
-        for port in subset.ports.iter().flatten() {
+    let found = endpoints.subsets.iter().flatten().flat_map(|subset| {
+        subset.ports.iter().flatten().flat_map(|port| {
             let ready = subset.addresses.iter().flatten();
             let not_ready = subset.not_ready_addresses.iter().flatten();
-            found.extend(ready.map(|address| endpoint_target(address, port, true)));
-            found.extend(not_ready.map(|address| endpoint_target(address, port, false)));
-        }
-    }
+            let ready = ready.map(|address| endpoint_target(address, port, true));
+            ready.chain(not_ready.map(|address| endpoint_target(address, port, false)))
+        })
+    });
     TargetGroup {
         source: format!("endpoints/{namespace}/{name}"),
         targets: targets(found, attach, objects),

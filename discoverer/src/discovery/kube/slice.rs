@@ -38,18 +38,17 @@ pub(crate) fn group(
     if attach.namespace {
         labels.namespace(Some(&namespace), objects);
     }
-    let mut found = Vec::new();
     let endpoints = if service.is_some_and(|service| is_second_family(service, slice)) {
         [].iter()
     } else {
         slice.endpoints.as_deref().unwrap_or_default().iter()
     };
-    for endpoint in endpoints {
-        for port in slice.ports.iter().flatten() {
+    let found = endpoints.flat_map(|endpoint| {
+        slice.ports.iter().flatten().flat_map(move |port| {
             let addresses = endpoint.addresses.iter();
-            found.extend(addresses.map(|address| endpoint_target(address, endpoint, port)));
-        }
-    }
+            addresses.map(move |address| endpoint_target(address, endpoint, port))
+        })
+    });
     TargetGroup {
         source: format!("endpointslice/{namespace}/{name}"),
         targets: targets(found, attach, objects),

@@ -2,6 +2,7 @@
 mod conformance;
 mod convention;
 mod corners;
+mod limits;
 mod playback;
 mod shared;
 

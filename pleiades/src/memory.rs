@@ -1,0 +1,37 @@
+//! The flag `--memory.limit` of the roles that process foreign input.
+use std::sync::Arc;
+
+use clap::Args;
+use runtime::{Components, ProcessMemory, available_memory};
+
+/// The flags of a role, and the memory limit of its process.
+#[derive(Debug, Args)]
+pub(crate) struct WithMemory<A: Args> {
+    #[command(flatten)]
+    pub(crate) args: A,
+    #[command(flatten)]
+    pub(crate) memory: MemoryArgs,
+}
+
+/// The memory limit of a process.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct MemoryArgs {
+    /// Resident memory of the process, such as 4GB, that queries, writes, scrapes and discovery responses must not make it exceed. The
+    /// largest ones fail first. Defaults to the memory of the machine or container.
+    #[arg(long = "memory.limit", env = "PLEIADES_MEMORY_LIMIT", value_parser = config::parse_size)]
+    memory_limit: Option<u64>,
+}
+
+impl MemoryArgs {
+    /// Returns `components` with the limit.
+    pub(crate) fn apply(&self, components: Components) -> Components {
+        let limit = self
+            .memory_limit
+            .filter(|limit| *limit > 0)
+            .unwrap_or_else(available_memory);
+        Components {
+            memory: Arc::new(ProcessMemory::limited_to(limit)),
+            ..components
+        }
+    }
+}
