@@ -7,12 +7,18 @@
 mod cluster;
 mod connections;
 mod kind;
+mod machine;
 mod report;
 mod requests;
 mod servers;
 mod users;
 
-use std::{path::PathBuf, sync::Arc, thread, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    thread,
+    time::Duration,
+};
 
 use anyhow::Context as _;
 use clap::ValueEnum as _;
@@ -27,6 +33,8 @@ use crate::{duration, fleet_process::FleetProcess, print_line, shutdown_signal};
 
 /// How long an attack may go on without an error, and how long the cluster may take to start.
 const TIMEOUT: Duration = Duration::from_secs(90);
+/// How long the load runs before it is measured. Queries are slower until the history has been flushed.
+const WARM_UP: Duration = Duration::from_secs(30);
 /// The time between the error of an attack and its repetition.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -72,7 +80,7 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
     let fleet = FleetProcess::start(&flags, &dir).await?;
     let (supervisor, cluster) = Cluster::start(&binary, &fleet.targets, &dir).await?;
     let result = tokio::select! {
-        result = attack_all(&args, Arc::new(cluster)) => result,
+        result = attack_all(&args, &binary, cluster) => result,
         _ = interrupted => Ok(false),
     };
     supervisor.stop().await.context("stop the cluster")?;
@@ -80,9 +88,16 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
     result
 }
 
-async fn attack_all(args: &Args, cluster: Arc<Cluster>) -> anyhow::Result<bool> {
+async fn attack_all(args: &Args, binary: &Path, mut cluster: Cluster) -> anyhow::Result<bool> {
+    let faulty = cluster.members.iter_mut().find(|m| m.id == machine::FAULTY);
+    let isolating = machine::isolate(binary, &cluster.dir, faulty.context("find the ingester")?);
+    let _faulty = isolating
+        .await
+        .context("restart an ingester in a user namespace")?;
+    let cluster = Arc::new(cluster);
     let users = Users::prepare(&cluster, args.series / 10).await?;
     let duration = args.duration.to_std();
+    users.measure(sleep(WARM_UP)).await?;
     let ((), baseline) = users.measure(sleep(4 * duration)).await?;
     let mut report = Report::new(baseline);
     let attacks = match &args.attacks[..] {

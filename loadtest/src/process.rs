@@ -46,6 +46,10 @@ impl Process {
         })
     }
 
+    pub(super) fn pid(&self) -> u32 {
+        self.pid
+    }
+
     /// Returns the resource usage so far.
     pub(super) fn usage(&self) -> anyhow::Result<Usage> {
         Usage::of(self.pid)

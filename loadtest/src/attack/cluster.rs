@@ -12,7 +12,7 @@ use tokio::process::Command;
 use super::TIMEOUT;
 use crate::{api, compare::Client, process::Process};
 
-/// The limit for the memory of queries and for that of scrapes. No process may exceed it.
+/// The memory limit of each process. Queries and scrapes may use all of it, so that only the limit of the process protects it.
 pub(super) const MEMORY_LIMIT: u64 = 512 << 20;
 /// The web configuration of the discoverers. The hash has bcrypt's default cost and belongs to no known password.
 const WEB_CONFIG: &str =
@@ -61,6 +61,9 @@ impl Cluster {
             &format!("--config.file={path}/prometheus.yml"),
             &format!("--web.listen-address={querier}"),
             &format!("--discoverer-arg=--web.config.file={path}/web.yml"),
+            &format!("--discoverer-arg=--memory.limit={MEMORY_LIMIT}B"),
+            &format!("--ingester-arg=--memory.limit={MEMORY_LIMIT}B"),
+            &format!("--querier-arg=--memory.limit={MEMORY_LIMIT}B"),
             &format!("--ingester-arg=--scrape.max-total-memory={MEMORY_LIMIT}B"),
             &format!("--querier-arg=--query.max-total-memory={MEMORY_LIMIT}B"),
             "--querier-arg=--web.enable-remote-write-receiver",

@@ -6,7 +6,7 @@ use model::Millis;
 
 use super::{
     cluster::Cluster,
-    connections,
+    connections, machine,
     requests::{self, query, write},
     servers,
 };
@@ -55,6 +55,10 @@ pub(super) enum Attack {
     DiscoveryLabels,
     /// An Alertmanager that never responds, beside a healthy one.
     HangingAlertmanager,
+    /// An ingester whose disk is full, during pushes and rules.
+    FullDisk,
+    /// An ingester whose clock jumps 40 days ahead and back, during pushes and rules.
+    ClockJump,
 }
 
 impl Attack {
@@ -118,6 +122,8 @@ impl Attack {
             Self::DiscoveryBomb => servers::discover(cluster, "gzip-bomb").await,
             Self::DiscoveryLabels => servers::discover(cluster, "many-targets").await,
             Self::HangingAlertmanager => servers::hang_alertmanager(cluster).await,
+            Self::FullDisk => machine::fill_disk(cluster).await,
+            Self::ClockJump => machine::jump_clock(cluster).await,
         }
     }
 }
