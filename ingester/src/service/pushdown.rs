@@ -37,10 +37,11 @@ pub(super) struct PushdownService {
 }
 
 pub(super) fn server(shared: &Arc<Shared>) -> PushdownServer<PushdownService> {
+    let process = &shared.components.memory;
     let service = PushdownService {
         service: Service(Arc::clone(shared)),
         pins: Pins::new(shared),
-        memory: MemoryLimits::new(None, runtime::available_memory() / MEMORY_PARTS),
+        memory: MemoryLimits::within(process, None, process.capacity() / MEMORY_PARTS),
         aggregations: Arc::new(Semaphore::new(MAX_AGGREGATIONS)),
         threads: match shared.offload() {
             Offload::Threads => available_parallelism().unwrap_or(NonZeroUsize::MIN),

@@ -66,6 +66,8 @@ impl Cluster {
             &format!("--querier-arg=--memory.limit={MEMORY_LIMIT}B"),
             &format!("--ingester-arg=--scrape.max-total-memory={MEMORY_LIMIT}B"),
             &format!("--querier-arg=--query.max-total-memory={MEMORY_LIMIT}B"),
+            // The dashboard repeats its queries, and would measure only the cache.
+            "--querier-arg=--query.cache-size=0B",
             "--querier-arg=--web.enable-remote-write-receiver",
             "--querier-arg=--web.enable-lifecycle",
         ]);
