@@ -6,6 +6,7 @@
 mod all;
 mod certificates;
 mod check;
+mod clock;
 mod data_dir;
 #[cfg(test)]
 mod deploy;

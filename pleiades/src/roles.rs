@@ -3,6 +3,7 @@ use cluster::Discoverers;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    clock::without_jumps,
     data_dir::{DataDir, Kind},
     drain,
     memory::MemoryArgs,
@@ -11,7 +12,7 @@ use crate::{
 
 /// Runs a discoverer until SIGTERM.
 pub(crate) async fn discoverer(args: discoverer::Args, memory: MemoryArgs) -> anyhow::Result<()> {
-    let components = memory.apply(args.components()?);
+    let components = memory.apply(without_jumps(args.components()?));
     let data = DataDir::new("--data-dir", &args.data_dir);
     let store = data.open(Kind::Discoverer)?;
     let result = discoverer::run(args.into(), components, store, until_signal()).await;
@@ -20,7 +21,7 @@ pub(crate) async fn discoverer(args: discoverer::Args, memory: MemoryArgs) -> an
 
 /// Runs an ingester until SIGTERM. If it was removed by scaling down, it first leaves the cluster.
 pub(crate) async fn ingester(args: ingester::Args, memory: MemoryArgs) -> anyhow::Result<()> {
-    let components = memory.apply(args.member.components()?);
+    let components = memory.apply(without_jumps(args.member.components()?));
     let addresses = args.member.discoverers.iter().cloned();
     let discoverers = Discoverers::new(addresses, components.channels.clone());
     let (id, signal) = (args.member.id.clone(), until_signal());
@@ -43,7 +44,7 @@ pub(crate) async fn querier(
     memory: MemoryArgs,
     flags: Vec<(String, String)>,
 ) -> anyhow::Result<()> {
-    let components = memory.apply(args.member.components()?);
+    let components = memory.apply(without_jumps(args.member.components()?));
     let settings = querier::Settings {
         flags,
         ..args.into()
@@ -54,7 +55,7 @@ pub(crate) async fn querier(
 
 /// Runs a ruler until SIGTERM.
 pub(crate) async fn ruler(args: ruler::Args) -> anyhow::Result<()> {
-    let components = args.member.components()?;
+    let components = without_jumps(args.member.components()?);
     ruler::run(args.into(), components, until_signal()).await?;
     Ok(())
 }
