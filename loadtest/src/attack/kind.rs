@@ -43,7 +43,7 @@ pub(super) enum Attack {
     EmptyLabels,
     /// A remote write of a sample 40 days in the future.
     FutureSample,
-    /// A page of 18 million series with `sample_limit: 10`.
+    /// A page of 7 million series with `sample_limit: 10`. Its text fits into the memory, but its series would not.
     SampleLimit,
     /// A page of 18 million series without a limit.
     ManySeries,
@@ -112,8 +112,9 @@ impl Attack {
                 write(cluster, &body, "too far in the future").await
             }
             Self::SampleLimit => {
-                let job = format!("{HUGE_PAGE}, sample_limit: 10");
-                servers::scrape(cluster, 1, &job, "sample limit exceeded").await
+                let job =
+                    "metrics_path: /many-series, params: {series: ['7000000']}, sample_limit: 10";
+                servers::scrape(cluster, 1, job, "sample limit exceeded").await
             }
             Self::ManySeries => servers::scrape(cluster, 1, HUGE_PAGE, SCRAPE_MEMORY).await,
             Self::GzipBombs => {
