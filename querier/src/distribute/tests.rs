@@ -287,7 +287,7 @@ fn cached_steps_are_those_of_a_new_evaluation() {
 }
 
 /// Returns the sum of four groups and how long it takes, or `None` if it fails. Each of the two ingesters has the row of the
-/// ingester in `scrapers`, whose number is its value.
+/// ingester in `scrapers`, whose number is its value. The rows of number 0 are empty.
 async fn sum(
     scrapers: [u32; 2],
     behaviours: [Behaviour; 2],
@@ -304,7 +304,9 @@ async fn sum(
             let labels = Labels::from_pairs([("__name__", "a"), ("instance", &key.to_string())]);
             let defined = db.define(key, &[labels]);
             let mut values = RowValues::new(defined.dictionary);
-            values.set(defined.ordinals[0], node.into(), None);
+            if node > 0 {
+                values.set(defined.ordinals[0], node.into(), None);
+            }
             let stamp = Stamp {
                 outcome: Outcome::Success,
                 epoch: 1,
@@ -349,4 +351,12 @@ async fn groups_are_never_left_out_because_all_replicas_are_slow_or_fail() {
     );
     assert_eq!(sum([1, 1], [Fails(1); 2], 1).await, None);
     assert_eq!(sum([1, 2], [Fails(1), Takes(1)], 0).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_without_a_selected_sample_hides_no_other() {
+    assert_eq!(
+        sum([0, 2], [Takes(1); 2], 0).await,
+        Some((8.0, Duration::from_millis(2)))
+    );
 }
