@@ -64,7 +64,7 @@ macro_rules! kinds {
                 $(Note::$kind { .. } => stringify!($kind),)*
                 // The first needs an option that scripts cannot set (see `src/eval/tests.rs`), the second is not the
                 // engine's.
-                Note::NonCounterType { .. } | Note::Other(_) => "",
+                Note::NonCounterType { .. } | Note::Other(_) | Note::OtherInfo(_) => "",
             }
         }
     };
