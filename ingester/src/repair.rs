@@ -5,7 +5,7 @@
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use cluster::Cluster;
-use coverage::{Import, Repair, ShardSet, ShardTimes};
+use coverage::{Import, Repair, ShardSet, ShardTimes, missing};
 use hashring::ShardMap;
 use model::{Millis, NodeId, Shard, Timestamp};
 use runtime::{Chain, Readiness};
@@ -34,7 +34,7 @@ pub(crate) struct Repairer {
     missed: Range<Timestamp>,
     owned: OwnedShards,
     damage: DamageTracker,
-    /// The version of the coverage for which there was last nothing to import, and when.
+    /// The version of the coverage when the others were last asked, and that time. An import that adds something changes the version.
     idle: Option<(u64, Instant)>,
 }
 
@@ -95,6 +95,7 @@ impl Repairer {
                 match import::run(&self.shared, &import, &address).await {
                     Ok(imported) => self.replace_damage(&imported.complete).await,
                     Err(status) => {
+                        self.idle = None;
                         self.shared.metrics.import_failures.inc();
                         let error = status.message();
                         warn!(from = address, error, "import failed");
@@ -124,7 +125,7 @@ impl Repairer {
             return None;
         }
         let kept = since..own.watermark + Millis::new(1);
-        let lacking = ShardTimes::of(owned.clone(), kept).difference(&own.rows);
+        let lacking = ShardTimes::of(owned.clone(), kept.clone()).difference(&own.rows);
         if lacking.within(self.missed.clone()).is_empty() {
             self.missed = NOTHING;
         }
@@ -149,10 +150,11 @@ impl Repairer {
             since,
             n_copies: cluster.replication_factor,
             peers: &peers.peers,
-            lifetimes: &cluster.lifetimes,
         };
         let wanted = repair.wanted();
-        self.shared.metrics.set_lacking(&wanted);
+        // No import brings back what only a lost disk had.
+        let lost = missing(kept, &[(me, &*own)], &cluster.lifetimes).lost;
+        self.shared.metrics.set_lacking(&wanted.difference(&lost));
         let import = repair.next();
         // If nobody who answers has more, only ingesters without a lease can.
         let is_hopeless = import.is_none() && !peers.is_incomplete;
@@ -160,10 +162,8 @@ impl Repairer {
         if is_ready && !is_growing {
             self.missed = NOTHING;
         }
-        let Some(import) = import else {
-            self.idle = Some((version, Instant::now()));
-            return None;
-        };
+        self.idle = Some((version, Instant::now()));
+        let import = import?;
         let address = peers.addresses.get(&import.from)?.clone();
         Some((import, address))
     }

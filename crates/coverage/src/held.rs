@@ -79,6 +79,23 @@ impl Coverage {
         }
     }
 
+    /// Returns the pairs for which `me`, with this coverage, gains nothing by an import from `peer`, which has `theirs`.
+    ///
+    /// Repair imports the other pairs, and a peer that leaves waits for the same ones.
+    pub(crate) fn includes(&self, me: NodeId, theirs: &Self, peer: NodeId) -> ShardTimes {
+        // The peer may have imported more since it was heard.
+        let mut included = self.heard_from(peer).difference(&theirs.rows);
+        for (node, pairs) in theirs.heard.iter().filter(|(node, _)| **node != me) {
+            included = included.difference(&pairs.difference(&self.heard_from(*node)));
+        }
+        self.rows.union(&included)
+    }
+
+    /// Returns the pairs outside of `rows` of which every row of `node` is here.
+    pub(crate) fn heard_from(&self, node: NodeId) -> ShardTimes {
+        self.heard.get(&node).cloned().unwrap_or_default()
+    }
+
     /// Adds the coverage of `peer`, whose rows of `shards` in `range` were imported. `theirs` is its part for them, as it was
     /// before the rows were read.
     pub fn add_import(

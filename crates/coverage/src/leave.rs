@@ -37,16 +37,8 @@ impl Leave<'_> {
     /// Returns the pairs of which `peer` has all that this ingester has.
     fn copied_by(&self, peer: &Peer) -> ShardTimes {
         let theirs = &peer.coverage;
-        let heard = |coverage: &Coverage, node| coverage.heard.get(node).cloned();
-        // This ingester may have imported more since the peer has heard it.
-        let mut copied = heard(theirs, &self.me).unwrap_or_default();
-        copied = copied.difference(&self.own.rows);
-        for (node, pairs) in (self.own.heard.iter()).filter(|(node, _)| **node != peer.node) {
-            let unheard = pairs.difference(&heard(theirs, node).unwrap_or_default());
-            copied = copied.difference(&unheard);
-        }
-        let until = theirs.watermark + Millis::new(1);
-        theirs.rows.union(&copied).within(Timestamp::MIN..until)
+        let copied = theirs.includes(peer.node, self.own, self.me);
+        copied.within(Timestamp::MIN..theirs.watermark + Millis::new(1))
     }
 }
 

@@ -3,7 +3,7 @@ use std::ops::Range;
 
 use model::{Millis, NodeId, Timestamp};
 
-use crate::{Coverage, Lifetime, ShardSet, ShardTimes};
+use crate::{Coverage, ShardSet, ShardTimes};
 
 /// The longest time of one import: the period of a block.
 const MAX_PERIOD: Millis = Millis::from_seconds(2 * 3600);
@@ -47,8 +47,6 @@ pub struct Repair<'a> {
     pub n_copies: usize,
     /// The other ingesters that answer.
     pub peers: &'a [Peer],
-    /// All ingesters that were ever members.
-    pub lifetimes: &'a [Lifetime],
 }
 
 impl Repair<'_> {
@@ -74,10 +72,12 @@ impl Repair<'_> {
         }
         let offers = self.peers.iter().filter_map(|peer| {
             let offer = self.offer(peer, &wanted);
-            let complete = offer.intersection(&peer.coverage.rows);
-            let best = if complete.is_empty() { offer } else { complete };
-            let is_complete = best.intersection(&peer.coverage.rows) == best;
-            (!best.is_empty()).then(|| ((is_complete, size(&best)), peer.node, best))
+            // A peer is asked again last: its export may lack damaged rows that its coverage claims.
+            let unheard = offer.difference(&self.own.heard_from(peer.node));
+            let complete = unheard.intersection(&peer.coverage.rows);
+            let mut ranked = [offer, unheard, complete].into_iter().enumerate();
+            let (rank, best) = ranked.rfind(|(_, pairs)| !pairs.is_empty())?;
+            Some(((rank, size(&best)), peer.node, best))
         });
         let (_, from, pairs) = offers.max_by_key(|(rank, node, _)| (*rank, *node))?;
         let (range, shards) = pairs.pieces().next_back()?;
@@ -94,21 +94,11 @@ impl Repair<'_> {
         })
     }
 
-    /// Returns the wanted pairs for which `peer` was a member and was not heard yet.
+    /// Returns the wanted pairs for which `peer` can add something.
     fn offer(&self, peer: &Peer, wanted: &ShardTimes) -> ShardTimes {
         let until = peer.coverage.watermark + Millis::new(1);
-        let mut offer = wanted.within(Timestamp::MIN..until);
-        if let Some(heard) = self.own.heard.get(&peer.node) {
-            offer = offer.difference(heard);
-        }
-        let lifetime = self.lifetimes.iter().find(|l| l.node == peer.node);
-        match lifetime {
-            Some(lifetime) => {
-                let own = offer.intersection(&lifetime.pairs());
-                own.union(&offer.intersection(&peer.coverage.rows))
-            }
-            None => offer,
-        }
+        let included = self.own.includes(self.me, &peer.coverage, peer.node);
+        wanted.within(Timestamp::MIN..until).difference(&included)
     }
 }
 
@@ -129,7 +119,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::{Leave, missing, shard_times::tests::at};
+    use crate::{Leave, Lifetime, missing, shard_times::tests::at};
 
     const NOW: i64 = 100_000;
     const N_COPIES: usize = 2;
@@ -147,13 +137,20 @@ mod tests {
         (0..4).map(Shard).filter(is_own).collect()
     }
 
-    fn lifetimes() -> [Lifetime; 4] {
-        [1, 2, 3, 4].map(|node| Lifetime {
+    fn lifetimes() -> Vec<Lifetime> {
+        let lost = Lifetime {
+            node: NodeId(5),
+            joined: at(40_000),
+            ended: Some(at(60_000)),
+            is_lost: true,
+        };
+        let members = [1, 2, 3, 4].map(|node| Lifetime {
             node: NodeId(node),
             joined: at(1000),
             ended: None,
             is_lost: false,
-        })
+        });
+        members.into_iter().chain([lost]).collect()
     }
 
     /// Four ingesters with holes of a shard and a range of seconds.
@@ -215,7 +212,6 @@ mod tests {
                 since: Timestamp::MIN,
                 n_copies: N_COPIES,
                 peers: &peers,
-                lifetimes: &lifetimes(),
             };
             let Some(Import {
                 from,
@@ -294,7 +290,7 @@ mod tests {
         cluster.extend([2, 3].map(|node| (NodeId(node), full(node))));
         assert!(repair(&mut cluster, NodeId(1), None) > 0);
         assert_eq!(
-            cluster[&NodeId(1)].rows.at(at(50_000)),
+            cluster[&NodeId(1)].rows.at(at(30_000)),
             shards_of(NodeId(1))
         );
         assert_eq!(repair(&mut cluster, NodeId(1), None), 0);
