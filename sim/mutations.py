@@ -61,6 +61,12 @@ MUTATIONS = {
     "late-targets": ("unnoticed-targets", skip("ingester/src/assignment/follower.rs", "coverage.miss(*key, first..now)")),
     "new-leader": ("inherited-targets", never("discoverer/src/targets.rs", "inherited_jobs.contains(&target.job)")),
     "full-heartbeat": ("full-disk", never("crates/cluster/src/membership.rs", "load.is_disk_failing")),
+    "skip-unrecorded": (
+        "full-disk",
+        skip("ingester/src/service/write.rs", "shared.coverage.lose_push(shared.now())"),
+        # Scrapes fail at the same time, and their hole would hide the missing one.
+        instead("ingester/src/shared.rs", "self.coverage.lose_rows()", "self.coverage.miss(group, Timestamp::MIN..self.now())"),
+    ),
     "import-undeletes": (
         "unnoticed-deletion",
         skip("crates/tsdb/src/db/import.rs", "self.delete_imported(group, &rows, &mut columns, deletion)"),

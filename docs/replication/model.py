@@ -38,6 +38,7 @@ MUTATIONS = {
     "late-targets": "an ingester that learns of a target late claims to have its rows",
     "new-leader": "a new leader says that a target exists since it found it",
     "full-heartbeat": "an ingester with a full disk keeps its lease",
+    "skip-unrecorded": "an ingester that lets a writer go on without it keeps its coverage",
     "import-undeletes": "deletions are not applied to imported samples",
     "stale-querier": "a querier that knows an old state thinks that every member has answered",
     "delete-late": "an ingester answers queries before it has applied the deletions that the querier knows",
@@ -220,6 +221,7 @@ class Cluster:
         self.writers = {w: [self.state, 0, {}] for w in (-1, -2)}  # -> state, cut until, pushes -> the current attempt
         # Rows; pushed samples -> when they were acknowledged; what was deleted -> by which deletion.
         self.durable, self.acked, self.gone = set(), {}, {}
+        self.short_at = 0  # when a push was last acknowledged with too few copies
         self.rolling, self.old_disks, self.n_imports, self.stats = [], [], 0, collections.Counter()
 
     def log(self, *what):
@@ -316,6 +318,10 @@ class Cluster:
     def step(self, member):
         clock, disk = self.now + member.skew, member.disk
         is_full = member.full_until > self.now
+        first = min(member.last_tick + 1, clock) if MUTATION == "ignore-pauses" else clock
+        is_included = member.state.members[member.number].is_healthy or MUTATION == "ignore-away"
+        for shard, since in member.shards.items() if is_included else ():
+            disk.has[shard] |= span(max(first, since, disk.included), clock + 1)
         for target, first in member.targets.items():
             if (clock - target) % INTERVAL == 0 and clock >= first:
                 takes = self.noise.choice((0, 0, 1, 2, INTERVAL))
@@ -330,10 +336,6 @@ class Cluster:
                 else:
                     row = (is_success, member.state.version, -member.number, value if is_success else None)
                     member.store((target, slot), row)
-        first = min(member.last_tick + 1, clock) if MUTATION == "ignore-pauses" else clock
-        is_included = not is_full and (member.state.members[member.number].is_healthy or MUTATION == "ignore-away")
-        for shard, since in member.shards.items() if is_included else ():
-            disk.has[shard] |= span(max(first, since, disk.included), clock + 1)
         member.last_tick = clock
         disk.watermark = min([clock, *(slot for _, slot in member.flights)]) - 1
         if self.now >= member.synced_at + 2 or self.noise.random() < 0.3:
@@ -437,26 +439,34 @@ class Cluster:
         for key, attempt in list(pushes.items()):
             if attempt is None:  # The receivers get it at different times.
                 if self.noise.random() < 0.5 and (receivers := state.receivers(key[0])):
-                    pushes[key] = state, {n: self.now + self.noise.choice((0, 0, 1, 4)) for n in receivers}
+                    pushes[key] = state, {n: self.now + self.noise.choice((0, 0, 1, 4)) for n in receivers}, []
                 continue
-            known, receivers = attempt
+            known, receivers, stored = attempt
             for number in [n for n, at in receivers.items() if at <= self.now]:
                 member = self.members.get(number)
-                is_able = member and self.is_running(member) and member.full_until <= self.now
+                is_able = member and self.is_running(member)
                 is_old = is_able and member.state.version > known.version and MUTATION != "any-version"
                 if not is_able or is_old or not self.is_linked(writer, number):
                     pushes[key] = None
                     break
+                del receivers[number]
+                if member.full_until > self.now:
+                    if MUTATION != "skip-unrecorded":
+                        member.disk.has[key[0]] &= until(self.now + member.skew)
+                    continue
+                stored.append(self.now)
                 before = member.disk.pushed.get(key, 0)
                 if not before or MUTATION != "first-arrival":
                     member.disk.pushed[key] = before | 1 << self.now + member.skew
                 self.sync(member)
-                del receivers[number]
             else:
-                if not receivers:
+                if not receivers and not stored:
+                    pushes[key] = None
+                elif not receivers:
                     del pushes[key]
                     # Whether a deletion covers what arrives at the same time depends on clocks.
-                    deletions = [(s, last) for s, last, at in self.state.deletions if self.now <= at + SKEW]
+                    deletions = [(s, last) for s, last, at in self.state.deletions if stored[0] <= at + SKEW]
+                    self.short_at = self.now if len(stored) < self.state.rf else self.short_at
                     if not any(key[0] == s and key[1] <= last for s, last in deletions):
                         self.acked[key] = self.now
 
@@ -619,6 +629,8 @@ class Cluster:
             pushed_at = min((key[2][1] for _, _, pushes in self.writers.values() for key in pushes), default=END)
             if is_alone and self.schedule["events"][0][1] in ("full", "kill", "pause") and pushed_at < self.now - 3 * LEASE:
                 raise Violation("P4: one thing went wrong, and a push has not been acknowledged for long")
+            if is_alone and self.short_at > self.schedule["events"][0][0] + 3 * LEASE and self.schedule["events"][0][1] == "full":
+                raise Violation("P4: one disk has been full for long, and pushes still have too few copies")
         self.check_healed()
 
     def check_healed(self):
@@ -626,6 +638,8 @@ class Cluster:
         found, missing = self.query(everyone)
         if any(missing) and not self.state.lost():
             raise Violation(f"P4: all is well, and yet there is a warning: {list(map(bin, missing))}")
+        if self.state.current() != set(self.state.active()):
+            raise Violation("P4: all is well, and yet a member has not finished leaving")
         if self.n_imports and self.imported_at > END - 30:
             raise Violation(f"P4: all is well, and yet there are imports: {self.n_imports}")
         for member in everyone if self.state.rf > 1 else ():

@@ -198,6 +198,14 @@ impl CoverageTracker {
         self.has_lost_rows.store(true, Ordering::Relaxed);
     }
 
+    /// Records at once that samples which were pushed at `now` could not be stored.
+    pub(crate) fn lose_push(&self, now: Timestamp) {
+        // Whole seconds, so that not every push makes a new version.
+        let second = now - Millis::new(now.as_millis().rem_euclid(1000));
+        let hole = second..second + Millis::from_seconds(2);
+        self.update(now, |own| own.rows.remove(&ShardSet::ALL, hole));
+    }
+
     /// Changes the coverage after an import, whose rows must be stored.
     pub(crate) fn update(&self, now: Timestamp, change: impl FnOnce(&mut Coverage)) {
         self.state.lock().update(now, change);

@@ -13,6 +13,8 @@ use crate::shared::Shared;
 /// How long after a failed write the disk counts as failing. While it is full, at least a sync fails each second. A single failure
 /// does not cost the lease.
 const RECOVERY: Duration = Duration::from_secs(6);
+/// A disk counts as failing while a sync takes longer than a writer waits for a push.
+const MAX_SYNC: Duration = Duration::from_secs(5);
 /// How often the disk gets a new version. A copy that is not older than this may not be recognized.
 const VERSION_PERIOD: Duration = Duration::from_secs(3600);
 
@@ -29,18 +31,23 @@ pub(crate) async fn raise_versions(shared: Arc<Shared>, versions: watch::Sender<
     }
 }
 
+/// Returns true if `error` means that the disk is full or fails.
+pub(crate) fn is_disk_error(error: &TsdbError) -> bool {
+    matches!(error.kind(), ErrorKind::Limit | ErrorKind::Unavailable)
+}
+
 /// Whether the disk accepts new rows. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskState {
     last_failure: Arc<Mutex<Option<Instant>>>,
+    /// The start of the periodic sync that is in progress.
+    sync_started: Arc<Mutex<Option<Instant>>>,
 }
 
 impl DiskState {
     /// Records the result of writing rows.
     pub(crate) fn record<T>(&self, written: &Result<T, TsdbError>) {
-        if let Err(error) = written
-            && matches!(error.kind(), ErrorKind::Limit | ErrorKind::Unavailable)
-        {
+        if written.as_ref().is_err_and(is_disk_error) {
             *self.last_failure.lock() = Some(Instant::now());
         }
     }
@@ -48,6 +55,45 @@ impl DiskState {
     /// Returns true if the disk is full or fails otherwise.
     pub(crate) fn is_failing(&self) -> bool {
         let last = *self.last_failure.lock();
-        last.is_some_and(|last| last.elapsed() < RECOVERY)
+        last.is_some_and(|last| last.elapsed() < RECOVERY) || self.is_stalled()
+    }
+
+    /// Runs a periodic `sync`, and records its result.
+    pub(crate) async fn watch(
+        &self,
+        sync: impl Future<Output = Result<(), TsdbError>>,
+    ) -> Result<(), TsdbError> {
+        *self.sync_started.lock() = Some(Instant::now());
+        let result = sync.await;
+        *self.sync_started.lock() = None;
+        self.record(&result);
+        result
+    }
+
+    /// Returns true while a sync takes too long.
+    pub(crate) fn is_stalled(&self) -> bool {
+        let started = *self.sync_started.lock();
+        started.is_some_and(|started| started.elapsed() > MAX_SYNC)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_disk_fails_while_a_sync_hangs() {
+        let disk = DiskState::default();
+        let sync = async {
+            sleep(MAX_SYNC / 2).await;
+            assert!(!disk.is_failing());
+            sleep(MAX_SYNC).await;
+            assert!(disk.is_failing());
+            Ok(())
+        };
+        disk.watch(sync).await.unwrap();
+        assert!(!disk.is_failing());
     }
 }

@@ -29,9 +29,9 @@ async fn sync(shared: Arc<Shared>, period: Duration) {
     loop {
         ticks.tick().await;
         let (db, started) = (shared.db.clone(), Instant::now());
-        let result = shared.offload().run(move || db.sync()).await;
+        let sync = shared.offload().run(move || db.sync());
+        let result = shared.disk.watch(sync).await;
         shared.metrics.sync_duration.observe(started.elapsed());
-        shared.disk.record(&result);
         log.record(&shared.metrics, result);
     }
 }

@@ -25,6 +25,8 @@ pub const COVERAGE_KEY: &str = "pleiades-coverage";
 
 /// The gRPC metadata key with which an ingester names the version of the cluster's state that it knows.
 pub const STATE_KEY: &str = "pleiades-state";
+/// The gRPC metadata with which a failed write says that the ingester has recorded a hole for it, so that other replicas suffice.
+pub const SKIP_KEY: &str = "pleiades-skip";
 
 /// The gRPC metadata key with which a request names the last deletion that the caller knows, and an export the last one that
 /// was applied to it.

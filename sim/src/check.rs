@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use self::scrapes::TargetHistory;
 use crate::{
     exporter::Scrape,
+    faults::Fault,
     host::Host,
     user::{Observations, Query},
 };
@@ -33,8 +34,8 @@ pub(crate) struct Evidence<'a> {
     pub(crate) disturbances: &'a [Disturbance],
     /// The differences of the clocks to the true time, in milliseconds.
     pub(crate) skews: &'a BTreeMap<Host, i64>,
-    /// Whether there was at most one fault, which must not cause warnings.
-    pub(crate) is_single: bool,
+    /// The fault, if there was only one. It must not cause warnings.
+    pub(crate) single: Option<Fault>,
     pub(crate) has_lost_disk: bool,
 }
 
@@ -69,6 +70,7 @@ impl Evidence<'_> {
         violations.extend(seen.differences.iter().cloned());
         violations.extend(pushes::check_writes(self));
         violations.extend(pushes::check_copies(self));
+        violations.extend(pushes::check_stand_ins(self));
         if let Some(last) = seen.queries.last().filter(|query| !query.is_healed) {
             let warnings = last.answer.as_ref().map(|answer| &answer.warnings);
             let leaving = &seen.leaving;
@@ -82,7 +84,7 @@ impl Evidence<'_> {
 
     fn check_query(&self, query: &Query, targets: &[TargetHistory<'_>]) -> Vec<String> {
         let mut errors = Vec::new();
-        if self.is_single && query.without.is_none() && !query.is_complete() {
+        if self.single.is_some() && query.without.is_none() && !query.is_complete() {
             let warnings = query.answer.as_ref().map(|answer| &answer.warnings);
             errors.push(format!("incomplete after only one fault: {warnings:?}"));
         }

@@ -165,7 +165,7 @@ impl Run {
                 scrapes: &self.cluster.fleet().scrapes,
                 disturbances: &self.disturbances,
                 skews: &self.skews,
-                is_single: faults.len() == 1,
+                single: faults.first().copied().filter(|_| faults.len() == 1),
                 has_lost_disk: faults.iter().any(|fault| fault.kind == Kind::LostDisk),
             };
             evidence.violations()

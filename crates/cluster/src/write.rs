@@ -11,7 +11,10 @@ use futures::future::join_all;
 use model::{
     Exemplar, GroupKey, HistogramSample, Labels, METRIC_NAME, NodeId, Sample, StartTimestamp,
 };
-use proto::v1::{self, ingester_client::IngesterClient};
+use proto::{
+    SKIP_KEY,
+    v1::{self, ingester_client::IngesterClient},
+};
 use runtime::Channels;
 use tokio::{sync::watch, time::timeout};
 use tonic::{Code, Status};
@@ -84,6 +87,8 @@ pub struct WriteOutcome {
 
 /// Writes `push` to every healthy replica. Its samples are synced to disk on return.
 ///
+/// A replica whose disk fails is skipped if another one has stored the samples. It imports them later.
+///
 /// A write can be repeated: samples that are stored already change nothing. Samples of one series stay in order.
 /// Metadata is routed by metric name, like a series without further labels.
 ///
@@ -120,19 +125,32 @@ async fn write_by(
     channels: &Channels,
 ) -> Result<WriteOutcome, WriteError> {
     let mut calls = Vec::new();
-    for (node, route) in routes(push, cluster)? {
+    for (node, route) in routes(push, cluster, &[])? {
         let member = cluster.member(node).expect("routes lead to members");
         let messages = Messages::new(push, route);
         calls.push(send(member, messages, cluster, channels));
     }
     let mut worst = WriteOutcome::default();
-    for outcome in join_all(calls).await {
-        let outcome = outcome?;
-        if outcome.n_refused > worst.n_refused {
-            worst = outcome;
+    let (mut skipped, mut disk_error) = (Vec::new(), None);
+    for delivery in join_all(calls).await {
+        match delivery? {
+            Delivery::Stored(outcome) if outcome.n_refused > worst.n_refused => worst = outcome,
+            Delivery::Stored(_) => {}
+            Delivery::Skipped(node, error) => {
+                skipped.push(node);
+                disk_error = Some(error);
+            }
         }
     }
-    Ok(worst)
+    let lacks_replica = |_: &WriteError| routes(push, cluster, &skipped).is_err();
+    disk_error.filter(lacks_replica).map_or(Ok(worst), Err)
+}
+
+/// What a replica did with its part of a push.
+enum Delivery {
+    Stored(WriteOutcome),
+    /// Its disk failed, and it has recorded a hole.
+    Skipped(NodeId, WriteError),
 }
 
 /// The part of a push that one ingester receives, as indexes.
@@ -142,8 +160,12 @@ struct Route {
     metadata: Vec<usize>,
 }
 
-/// Returns the part of `push` for each ingester.
-fn routes(push: &Push, cluster: &Cluster) -> Result<BTreeMap<NodeId, Route>, WriteError> {
+/// Returns the part of `push` for each ingester that is not `skipped`.
+fn routes(
+    push: &Push,
+    cluster: &Cluster,
+    skipped: &[NodeId],
+) -> Result<BTreeMap<NodeId, Route>, WriteError> {
     if cluster.map().is_none() {
         return Err(WriteError::NoMap);
     }
@@ -151,7 +173,8 @@ fn routes(push: &Push, cluster: &Cluster) -> Result<BTreeMap<NodeId, Route>, Wri
     let mut add = |labels: &Labels, to_route: &dyn Fn(&mut Route)| {
         let shard = GroupKey::for_pushed(labels).shard();
         let mut is_routed = false;
-        for node in cluster.replicas.healthy(shard) {
+        let replicas = cluster.replicas.healthy(shard);
+        for node in replicas.filter(|node| !skipped.contains(node)) {
             to_route(routes.entry(node).or_default());
             is_routed = true;
         }
@@ -179,7 +202,7 @@ async fn send(
     messages: Messages<'_>,
     cluster: &Cluster,
     channels: &Channels,
-) -> Result<WriteOutcome, WriteError> {
+) -> Result<Delivery, WriteError> {
     let failed = |status: Status| WriteError::Replica {
         ingester: member.id.clone(),
         code: status.code(),
@@ -187,6 +210,7 @@ async fn send(
     };
     let mut client = IngesterClient::new(channels.to(&member.grpc).map_err(failed)?);
     let (mut outcome, backfill) = (WriteOutcome::default(), messages.backfill());
+    let mut skipped = None;
     for (series, metadata) in messages {
         let request = v1::WriteRequest {
             version: cluster.version,
@@ -198,12 +222,19 @@ async fn send(
         let request = after_deletion(cluster.last_deletion, request);
         let answer = timeout(TIMEOUT, client.write(request)).await;
         let late = |_| Err(Status::deadline_exceeded("no answer in time"));
-        let answer = answer.unwrap_or_else(late);
-        let v1::WriteResponse { n_refused, reason } = answer.map_err(failed)?.into_inner();
+        let v1::WriteResponse { n_refused, reason } = match answer.unwrap_or_else(late) {
+            Ok(answer) => answer.into_inner(),
+            Err(status) if status.metadata().contains_key(SKIP_KEY) => {
+                // The hole is only for this message, so the others are sent, too.
+                skipped = Some(Delivery::Skipped(NodeId(member.node), failed(status)));
+                continue;
+            }
+            Err(status) => return Err(failed(status)),
+        };
         if outcome.n_refused == 0 {
             outcome.reason = reason;
         }
         outcome.n_refused += n_refused;
     }
-    Ok(outcome)
+    Ok(skipped.unwrap_or(Delivery::Stored(outcome)))
 }

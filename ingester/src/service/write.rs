@@ -2,12 +2,13 @@
 use std::{collections::HashSet, sync::Arc};
 
 use model::{Exemplar, HistogramSample, Labels, Outcome, Sample, StartTimestamp, Timestamp};
-use proto::v1;
+use proto::{SKIP_KEY, v1};
 use tonic::Status;
 use tsdb::{PushOutcome, PushedSamples, RejectReason, TsdbError};
 
 use super::exemplars;
 use crate::{
+    disk::is_disk_error,
     error::status,
     metadata_store::{MetricMetadata, from_message},
     shared::Shared,
@@ -48,6 +49,10 @@ pub(super) async fn write(
         let text = "the cluster has changed since the replicas were chosen";
         return Err(Status::failed_precondition(text));
     }
+    if shared.disk.is_stalled() {
+        let status = Status::unavailable("the disk does not respond");
+        return Err(skip(shared, status));
+    }
     let mut push = Push::try_from(request)?;
     let by_limits = reject_new_series(shared, &mut push);
     let store = {
@@ -56,11 +61,24 @@ pub(super) async fn write(
     };
     let stored = shared.offload().run(store).await;
     shared.disk.record(&stored);
-    let by_database = stored.map_err(|error| status(&error))?;
+    let by_database = stored.map_err(|error| {
+        if is_disk_error(&error) {
+            skip(shared, status(&error))
+        } else {
+            status(&error)
+        }
+    })?;
     Ok(v1::WriteResponse {
         n_refused: by_limits.n_samples + by_database.n_samples,
         reason: by_limits.reason.or(by_database.reason).unwrap_or_default(),
     })
+}
+
+/// Records a hole for a push that the disk did not accept, and allows the writer to go on without this replica.
+fn skip(shared: &Shared, mut status: Status) -> Status {
+    shared.coverage.lose_push(shared.now());
+    status.metadata_mut().insert(SKIP_KEY, 1.into());
+    status
 }
 
 /// Removes the new series that the limits do not admit.

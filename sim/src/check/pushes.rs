@@ -8,11 +8,14 @@ use super::Evidence;
 use crate::{
     client::Answer,
     cluster::{EPOCH, MAX_SKEW, REPLICATION_FACTOR},
+    faults::Kind,
     user::{Audit, Inventory, Push, Query},
 };
 
 /// How long a single fault may delay a write: a lease, an attempt and a reserve.
 const MAX_DELAY: Duration = Duration::from_secs(25);
+/// How long a write may take that no fault delays.
+const USUAL_DELAY: Duration = Duration::from_secs(1);
 
 /// Checks that every write is accepted in time.
 pub(super) fn check_writes(evidence: &Evidence<'_>) -> impl Iterator<Item = String> {
@@ -21,7 +24,11 @@ pub(super) fn check_writes(evidence: &Evidence<'_>) -> impl Iterator<Item = Stri
             return Some(format!("{push} was rejected: {reason}"));
         }
         let delay = push.acknowledged - push.first_attempt;
-        (evidence.is_single && delay > MAX_DELAY).then(|| format!("{push} waited for {delay:?}"))
+        let max_delay = match evidence.single?.kind {
+            Kind::FullDisk => USUAL_DELAY,
+            _ => MAX_DELAY,
+        };
+        (delay > max_delay).then(|| format!("{push} waited for {delay:?}"))
     })
 }
 
@@ -77,22 +84,35 @@ pub(super) fn lacking(evidence: &Evidence<'_>, inventory: &Inventory) -> Vec<Str
 pub(super) fn check_copies(evidence: &Evidence<'_>) -> impl Iterator<Item = String> {
     let pushes = kept(evidence).filter(|_| !evidence.has_lost_disk);
     pushes.filter_map(|push| {
-        let sample = (group(push), push.time);
         let audits = evidence
             .seen
             .audits
             .iter()
             .filter(|audit| audit.is_complete);
-        let is_short = |audit: &&Audit| {
-            let copies = audit
-                .inventories
-                .iter()
-                .filter(|i| i.slots.contains(&sample));
-            copies.count() < REPLICATION_FACTOR.get()
-        };
+        let is_short = |audit: &&Audit| lacks_copies(audit, push);
         let at = audits.skip_while(is_short).find(is_short)?.at;
         Some(format!("audit at {at:?}: {push} has lost a copy"))
     })
+}
+
+/// Checks that new samples have enough copies again while a disk stays full.
+pub(super) fn check_stand_ins(evidence: &Evidence<'_>) -> Option<String> {
+    let fault = evidence.single.filter(|f| f.kind == Kind::FullDisk)?;
+    let mut audits = evidence.seen.audits.iter();
+    let audit = audits.rfind(|audit| audit.is_complete && audit.at < fault.to)?;
+    let is_new = |push: &&Push| (fault.from + MAX_DELAY..audit.at).contains(&push.acknowledged);
+    let push = kept(evidence)
+        .filter(is_new)
+        .find(|push| lacks_copies(audit, push))?;
+    Some(format!(
+        "nobody stands in for the full disk: {push} has too few copies"
+    ))
+}
+
+fn lacks_copies(audit: &Audit, push: &Push) -> bool {
+    let sample = (group(push), push.time);
+    let inventories = audit.inventories.iter();
+    inventories.filter(|i| i.slots.contains(&sample)).count() < REPLICATION_FACTOR.get()
 }
 
 /// Returns the pushes that no deletion selects.

@@ -118,7 +118,7 @@ impl<'a> TargetHistory<'a> {
                 Some(_) => {}
             }
         }
-        if self.evidence.is_single && query.is_healed {
+        if self.evidence.single.is_some() && query.is_healed {
             let all = self.slot(millis(first + self.interval))..millis(last);
             let all = all.step_by(millis(self.interval) as usize);
             let missing = all.filter(|slot| !slots.contains_key(slot));
