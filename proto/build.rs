@@ -2,6 +2,7 @@
 fn main() -> std::io::Result<()> {
     let files = [
         "common", "cluster", "ingester", "pushdown", "querier", "raft", "remote", "ruler",
+        "scrapes",
     ];
     let paths = files.map(|name| format!("proto/{name}.proto"));
     tonic_prost_build::configure().compile_protos(&paths, &["proto".to_owned()])

@@ -34,6 +34,7 @@ def never(file, condition):
 
 TRACKER = "ingester/src/coverage.rs"
 MEMBERSHIP = "discoverer/src/state/membership.rs"
+INBOX = "ingester/src/ship/inbox.rs"
 SCRAPE_LOOP = "ingester/src/scrape/target.rs"
 
 # For each mutation, the scenario that finds it and the changes to the code.
@@ -84,6 +85,15 @@ MUTATIONS = {
     "leave-early": ("leave-during-partition", instead("crates/coverage/src/leave.rs", "self.n_copies", "1")),
     "ready-at-once": ("rolling-restart", instead("ingester/src/repair.rs", "self.started.elapsed() > MAX_UNREADY", "true")),
     "no-margin": ("slow-targets", instead("ingester/src/scrape/slot.rs", "MAX_CLOCK_DIFFERENCE", "Millis::ZERO", "interval - {}")),
+    "never-wait": ("late-crash", instead("ingester/src/scrape/turn.rs", "ahead.is_empty()", "true")),
+    "no-takeover": (
+        "late-crash",
+        instead(INBOX, "Instant::now() + SILENCE", "Instant::now() + 3600 * SILENCE"),
+    ),
+    "no-watermark": ("full-disk", instead(INBOX, "progress.watermark_millis < slot.as_millis()", "true")),
+    "wait-to-the-end": ("slow-targets", instead("ingester/src/scrape/turn.rs", "limit - RESERVE", "limit")),
+    "always-wait": ("slow-targets", instead("ingester/src/targets/slots.rs", "self.failed <= self.delivered", "true")),
+    "wait-covers": ("unnoticed-pause", skip(SCRAPE_LOOP, "shared.coverage.miss(state.key, slot..slot + Millis::new(1))")),
 }
 
 

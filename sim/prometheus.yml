@@ -16,4 +16,15 @@ scrape_configs:
     metrics_path: /5
     scrape_interval: 5s
     static_configs:
-      - targets: [exporter:9100, exporter:9101, exporter:9102, exporter:9103]
+      - targets: [exporter:9100, exporter:9103, exporter:9106]
+        labels: {__zone__: zone-0}
+      - targets: [exporter:9101, exporter:9104, exporter:9107]
+        labels: {__zone__: zone-1}
+      - targets: [exporter:9102, exporter:9105, exporter:9108]
+        labels: {__zone__: zone-2}
+  - job_name: "6"
+    metrics_path: /6
+    scrape_interval: 6s
+    http_sd_configs:
+      - url: http://exporter:9100/targets
+        refresh_interval: 1s

@@ -1,24 +1,11 @@
 //! What each role may do and read. With TLS, the certificate of a caller proves its role.
 use proto::v1::{self, Role};
-use runtime::{Chain, Peer};
-use tonic::{Request, Status};
+use runtime::Chain;
 use tracing::warn;
 
 /// The role whose certificate permits changes to the cluster, such as the removal of ingesters. `pleiades scale` runs in the pod
 /// of a discoverer.
 pub(crate) const OPERATOR: Role = Role::Discoverer;
-
-/// Fails unless the caller may act as `role`.
-pub(crate) fn check_role<T>(request: &Request<T>, role: Role) -> Result<(), Status> {
-    // Connections within the process have no peer.
-    let peer = request.extensions().get::<Peer>();
-    match (peer, cluster::role_name(role)) {
-        (Some(peer), Some(name)) if !peer.may_claim(name) => Err(Status::permission_denied(
-            format!("the certificate of the caller lacks the DNS name {name}"),
-        )),
-        _ => Ok(()),
-    }
-}
 
 /// Returns the part of `config` that `role` needs.
 ///

@@ -10,7 +10,7 @@ use std::{
 };
 
 use coverage::ShardSet;
-use hashring::Replicas;
+use hashring::{MIN_SHARED_INTERVAL, RELAY_RANK, Replicas};
 use model::{GroupKey, NodeId, Shard, Target, Timestamp};
 use proto::v1;
 
@@ -33,6 +33,8 @@ pub struct SentAssignments {
     replicas: Arc<Replicas>,
     /// The shards of the ingester according to `replicas`.
     shards: ShardSet,
+    /// The shards for which it is the relay of its zone.
+    relayed: ShardSet,
     /// See [`SentAssignments::allow_shards`].
     sends_shards: bool,
     sent_shards: Option<ShardSet>,
@@ -43,10 +45,12 @@ pub struct SentAssignments {
 pub struct AssignedTarget {
     /// What to scrape.
     pub target: Arc<Target>,
-    /// The rank of the ingester among the replicas.
+    /// The rank of the ingester among the replicas, or [`RELAY_RANK`].
     pub rank: u8,
     /// No replica scrapes earlier slots: see [`ActiveTarget::from`].
     pub from: Timestamp,
+    /// The topology zone, if it is known.
+    pub zone: Option<Arc<str>>,
 }
 
 /// A change to the targets of one ingester.
@@ -114,8 +118,10 @@ impl SentAssignments {
         if !Arc::ptr_eq(&self.replicas, replicas) {
             self.replicas = Arc::clone(replicas);
             self.shards = replicas.shards_of(self.node).collect();
+            self.relayed = replicas.relayed_by(self.node).collect();
         }
-        let with_targets = self.shards.iter().filter(|s| targets.shard(*s).is_some());
+        let scraped = self.shards.union(&self.relayed);
+        let with_targets = scraped.iter().filter(|s| targets.shard(*s).is_some());
         let shards: BTreeSet<Shard> = with_targets.chain(self.targets.keys().copied()).collect();
         for shard in shards {
             self.update_shard(shard, targets, &mut delta);
@@ -130,10 +136,24 @@ impl SentAssignments {
         (!delta.is_empty()).then_some(delta)
     }
 
+    /// Returns the rank of the ingester in `shard`, and its targets there.
+    fn assigned(&self, shard: Shard, targets: &Targets) -> (Option<u8>, ShardTargets) {
+        let all = targets.shard(shard);
+        if !self.relayed.contains(shard) {
+            let rank = self.replicas.rank(shard, self.node);
+            return (rank, rank.and(all).cloned().unwrap_or_default());
+        }
+        let zone = Some(self.replicas.zone(self.node));
+        let mut relayed = all.cloned().unwrap_or_default();
+        Arc::make_mut(&mut relayed).retain(|_, active| {
+            active.zone.as_deref() == zone && active.target.settings.interval >= MIN_SHARED_INTERVAL
+        });
+        (Some(RELAY_RANK), relayed)
+    }
+
     /// Adds the changes of `shard` to `delta` and records them as sent.
     fn update_shard(&mut self, shard: Shard, targets: &Targets, delta: &mut Delta) {
-        let rank = self.replicas.rank(shard, self.node);
-        let mut assigned = rank.and(targets.shard(shard)).cloned().unwrap_or_default();
+        let (rank, mut assigned) = self.assigned(shard, targets);
         let (sent_rank, sent) = self.targets.get(&shard).cloned().unwrap_or_default();
         let resends = delta.full || !delta.whole_jobs.is_empty();
         if !resends && rank == sent_rank && Arc::ptr_eq(&assigned, &sent) {
@@ -155,10 +175,16 @@ impl SentAssignments {
             let is_resent = delta.full || delta.whole_jobs.contains(&active.target.job);
             let is_due = is_resent || rank != sent_rank || sent.get(key) != Some(active);
             if is_due && let Some(rank) = rank {
-                let ActiveTarget { target, from } = active.clone();
-                delta
-                    .upserts
-                    .push((*key, AssignedTarget { target, rank, from }));
+                let ActiveTarget { target, from, zone } = active.clone();
+                delta.upserts.push((
+                    *key,
+                    AssignedTarget {
+                        target,
+                        rank,
+                        from,
+                        zone,
+                    },
+                ));
             }
         }
         if assigned.is_empty() {
@@ -189,6 +215,7 @@ impl Delta {
             key: key.0,
             rank: u32::from(assigned.rank),
             from_millis: assigned.from.as_millis(),
+            zone: assigned.zone.as_deref().unwrap_or_default().to_owned(),
         };
         let remove = |(key, reason): (GroupKey, Reason)| v1::Unassignment {
             key: key.0,

@@ -39,7 +39,7 @@ use self::{
     provider::Providers,
     resolve::{Resolver, alertmanagers},
 };
-use crate::{bundle::parse, state::State, targets::Targets};
+use crate::{bundle::parse, state::State, targets::Targets, zones::NodeZones};
 
 /// The least time between two updates, since changes come in bursts.
 const MIN_PAUSE: Duration = Duration::from_millis(500);
@@ -53,6 +53,7 @@ pub(crate) type Groups = Option<Arc<Vec<TargetGroup>>>;
 /// Runs discovery until the future is dropped, and sends each new set of targets to `to`.
 pub(crate) async fn run(
     mut state: watch::Receiver<Arc<State>>,
+    mut zones: watch::Receiver<Arc<NodeZones>>,
     components: &Components,
     metrics: &Arc<Metrics>,
     to: &watch::Sender<Arc<Targets>>,
@@ -93,10 +94,11 @@ pub(crate) async fn run(
             );
             let (config, metrics) = (Arc::clone(&config), Arc::clone(metrics));
             let (before, now) = (to.borrow().clone(), components.clock.now());
+            let zones = Arc::clone(&zones.borrow_and_update());
             let (targets, returned) = offload
                 .run(move || {
                     let targets = resolver.targets(version, &config, found, &metrics);
-                    let targets = targets.discovered_after(&before, now);
+                    let targets = targets.with_zones(&zones).discovered_after(&before, now);
                     let addresses = alertmanagers(&config.alerting, alertmanager_groups);
                     (targets.with_alertmanagers(addresses), resolver)
                 })
@@ -110,6 +112,7 @@ pub(crate) async fn run(
             |state: &Arc<State>| state.config.as_ref().is_some_and(|c| c.version != version);
         tokio::select! {
             () = changed.notified() => {}
+            Ok(()) = zones.changed() => {}
             changed = state.wait_for(has_new_config) => if changed.is_err() {
                 return;
             },

@@ -19,6 +19,7 @@ use crate::{
     reconcile::{member_state_commands, shard_map_command, topology_to_place},
     state::{Command, Outcome, State},
     targets::Targets,
+    zones::NodeZones,
 };
 
 /// How often leases and placement are checked. Members that join within one tick are placed together.
@@ -58,6 +59,7 @@ pub(crate) struct Leader {
     /// The replication factor of a new cluster.
     pub(crate) replication: ReplicationFactor,
     pub(crate) targets: watch::Sender<Arc<Targets>>,
+    pub(crate) zones: watch::Receiver<Arc<NodeZones>>,
     pub(crate) metrics: Arc<discovery::Metrics>,
     /// `None` if no manifest of a `Prometheus` object is configured.
     pub(crate) generator: Option<Generator>,
@@ -76,6 +78,7 @@ impl Leader {
             self.targets.send_replace(Arc::default());
             let discovery = discovery::run(
                 self.group.state(),
+                self.zones.clone(),
                 &self.components,
                 &self.metrics,
                 &self.targets,

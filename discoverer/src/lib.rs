@@ -36,6 +36,7 @@ pub mod state;
 mod status;
 pub mod targets;
 pub mod watcher;
+pub mod zones;
 
 pub use args::Args;
 pub use configuration::ConfigurationError;
@@ -177,7 +178,13 @@ pub async fn run(
     if let Some(manifest) = manifest {
         tasks.spawn_until_stopped("manifest", manifest.watch());
     }
+    // Followers watch the zones, too, so that no target changes its scraper after an election.
+    let (zones_sender, zones) = watch::channel(Arc::default());
+    if let Some(pods) = service.pods.clone() {
+        tasks.spawn_until_stopped("zones", pods.watch_zones(zones_sender));
+    }
     let leader = Leader {
+        zones,
         group: group.clone(),
         leases,
         components: components.clone(),

@@ -125,7 +125,7 @@ impl cluster_server::Cluster for Service {
         request: Request<v1::JoinRequest>,
     ) -> Result<Response<v1::JoinResponse>, Status> {
         self.check_leader()?;
-        access::check_role(&request, request.get_ref().role())?;
+        cluster::check_role(&request, request.get_ref().role())?;
         Ok(Response::new(self.add_member(request.into_inner()).await?))
     }
 
@@ -146,7 +146,7 @@ impl cluster_server::Cluster for Service {
         } else {
             access::OPERATOR
         };
-        access::check_role(&request, caller)?;
+        cluster::check_role(&request, caller)?;
         self.check_leader()?;
         let ids = self.drain_ingesters(request.into_inner()).await?;
         Ok(Response::new(v1::DrainResponse { ids }))
@@ -156,7 +156,7 @@ impl cluster_server::Cluster for Service {
         &self,
         request: Request<v1::LeaveRequest>,
     ) -> Result<Response<v1::LeaveResponse>, Status> {
-        access::check_role(&request, v1::Role::Ingester)?;
+        cluster::check_role(&request, v1::Role::Ingester)?;
         self.check_leader()?;
         let v1::LeaveRequest {
             node,
@@ -177,7 +177,7 @@ impl cluster_server::Cluster for Service {
         &self,
         request: Request<v1::SetReplicationRequest>,
     ) -> Result<Response<v1::SetReplicationResponse>, Status> {
-        access::check_role(&request, access::OPERATOR)?;
+        cluster::check_role(&request, access::OPERATOR)?;
         self.check_leader()?;
         let factor = request.into_inner().replication_factor;
         self.set_factor(factor).await?;
@@ -188,7 +188,7 @@ impl cluster_server::Cluster for Service {
         &self,
         request: Request<v1::DeleteRequest>,
     ) -> Result<Response<v1::DeleteResponse>, Status> {
-        access::check_role(&request, v1::Role::Querier)?;
+        cluster::check_role(&request, v1::Role::Querier)?;
         self.check_leader()?;
         let number = self.commit_deletion(request.into_inner()).await?;
         Ok(Response::new(v1::DeleteResponse { number }))
@@ -199,7 +199,7 @@ impl cluster_server::Cluster for Service {
         request: Request<v1::WatchRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let role = request.get_ref().role();
-        access::check_role(&request, role)?;
+        cluster::check_role(&request, role)?;
         if request.get_ref().leader_only {
             self.check_leader()?;
         }
@@ -210,7 +210,7 @@ impl cluster_server::Cluster for Service {
         &self,
         request: Request<v1::AssignmentsRequest>,
     ) -> Result<Response<Self::AssignmentsStream>, Status> {
-        access::check_role(&request, v1::Role::Ingester)?;
+        cluster::check_role(&request, v1::Role::Ingester)?;
         self.check_leader()?;
         Ok(AssignmentUpdates::new(self, request.into_inner())?.into_response())
     }
@@ -234,8 +234,8 @@ impl cluster_server::Cluster for Service {
         request: Request<v1::AlertmanagersRequest>,
     ) -> Result<Response<Self::AlertmanagersStream>, Status> {
         // Queriers list the addresses in /api/v1/alertmanagers.
-        access::check_role(&request, v1::Role::Querier)
-            .or_else(|_| access::check_role(&request, v1::Role::Ruler))?;
+        cluster::check_role(&request, v1::Role::Querier)
+            .or_else(|_| cluster::check_role(&request, v1::Role::Ruler))?;
         self.check_leader()?;
         Ok(AlertmanagerUpdates::new(self).into_response())
     }

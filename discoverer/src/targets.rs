@@ -7,7 +7,10 @@ use std::{
 use config::ResolvedTargets;
 use model::{GroupKey, Millis, Shard, Target, Timestamp};
 
-use crate::discovery::kube::WatchRegistry;
+use crate::{
+    discovery::kube::WatchRegistry,
+    zones::{NodeZones, zone_of},
+};
 
 /// The time between the discovery of a target and its first slot, in which all its replicas receive it.
 const LEAD_TIME: Millis = Millis::from_seconds(2);
@@ -19,6 +22,8 @@ pub struct ActiveTarget {
     pub target: Arc<Target>,
     /// No replica scrapes earlier slots. 0 if an earlier leader may have discovered the target.
     pub from: Timestamp,
+    /// The topology zone, if it is known.
+    pub zone: Option<Arc<str>>,
 }
 
 /// The targets of one shard. Successive [`Targets`] share them while they do not change, so that comparing pointers finds changes.
@@ -56,6 +61,7 @@ impl Targets {
             shard.entry(key).or_insert_with(|| ActiveTarget {
                 target: Arc::new(target.clone()),
                 from: Timestamp::from_millis(0),
+                zone: None,
             });
         }
         Self {
@@ -65,6 +71,17 @@ impl Targets {
             shards,
             ..Self::default()
         }
+    }
+
+    /// Sets the zones of the targets, from their labels and the zones of `nodes`.
+    #[must_use]
+    pub fn with_zones(mut self, nodes: &NodeZones) -> Self {
+        for targets in self.shards.values_mut() {
+            for active in Arc::make_mut(targets).values_mut() {
+                active.zone = zone_of(&active.target.discovered, nodes);
+            }
+        }
+        self
     }
 
     /// Sets the first slots of the targets that were discovered at `now`, since the set `before` of the same leader.
@@ -78,7 +95,7 @@ impl Targets {
         let inherited_jobs: BTreeSet<String> = jobs.filter(|j| is_inherited(j)).cloned().collect();
         for (shard, targets) in &mut self.shards {
             let previous = before.shard(*shard);
-            for (key, ActiveTarget { target, from }) in Arc::make_mut(targets) {
+            for (key, ActiveTarget { target, from, .. }) in Arc::make_mut(targets) {
                 let known = previous.and_then(|previous| Some(&previous.get(key)?.from));
                 *from = if let Some(known) = known.or_else(|| before.absent.get(key)) {
                     *known

@@ -13,6 +13,8 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
     P2  after healing, the answers without any one member have the same slots, and no more warnings
     P3  when a member leaves, others have all that it had
     P4  when all is well, there are no warnings and no imports; with one failure, there are no warnings
+    P5  when all is well, a target that answers gets one request for each slot; with one failure, every slot has a request that
+        reaches the target, and takeovers do not wait until the end of the slot
 """
 import argparse
 import collections
@@ -49,12 +51,19 @@ MUTATIONS = {
     "leave-early": "a member leaves when one other has what it had",
     "ready-at-once": "a restarted member is ready before it has imported what it missed",
     "no-margin": "scrapes may last until the next slot",
+    "never-wait": "every replica scrapes every slot",
+    "no-takeover": "a replica waits for a scraper that is silent",
+    "no-watermark": "a replica waits for a scraper that has passed the slot",
+    "wait-to-the-end": "a replica waits for a slow scraper until it has no time left itself",
+    "always-wait": "a replica waits again for a scraper that used up the last slot",
+    "wait-covers": "a slot whose row did not arrive in time is no hole",
 }
 MUTATION = ""
 
 N_SHARDS = 2
 INTERVAL = 6  # between two slots of a target
 SKEW = 1  # the most by which two clocks differ
+SILENCE = 2  # a scraper that was not heard for so long is replaced
 LEASE = 8  # a member that the leader has not heard for so long is away
 LAG = 2  # a role that hears the discoverers knows their state after so long
 SPREAD = 6  # so long a push takes at most to reach all receivers, by their clocks
@@ -124,6 +133,12 @@ class State:
         others.sort(key=lambda n: (n < self.owners[shard][0], n))
         return healthy | set(others[: len(self.owners[shard]) - len(healthy)])
 
+    def scrapers(self, target):
+        """Who scrapes a target, in this order. Some targets are in a zone without a replica, where another member relays them."""
+        replicas = sorted(self.receivers(shard_of(target)), key=lambda n: (n * 5 + target) % 7 + n / 100)
+        relays = [n for n in self.active() if n not in replicas and self.members[n].is_healthy and target % 3 == 1]
+        return relays[:1] + replicas
+
     def current(self):
         return {n for n, m in self.members.items() if m.status in ("active", "leaving")}
 
@@ -163,7 +178,7 @@ class Ingester:
         self.number, self.skew, self.state = number, skew, state
         self.synced = disk or Disk()
         self.targets, self.shards = {}, {}  # target -> its first slot; shard -> the tick from which `rows` has it
-        self.down_until = self.paused_until = self.cut_until = self.full_until = 0
+        self.down_until = self.paused_until = self.cut_until = self.full_until = self.blocked_until = 0
         self.importing_until, self.idle_since = 0, None
         self.start(now)
 
@@ -171,6 +186,9 @@ class Ingester:
         self.disk = self.synced.copy()
         self.disk.has = [has & until(self.disk.watermark + 1) for has in self.disk.has]
         self.flights, self.fresh, self.synced_at = {}, set(), now
+        self.waiting, self.alone = {}, {}  # (target, slot) -> the ticks in which nobody was busy; target -> since which slot
+        self.relayed, self.progress = set(), {}  # targets; peer -> when it was heard, its clock, what it was scraping
+        self.is_stored = {}  # target -> whether it was a replica at the last slot
         self.heard = {}  # peer -> the ticks for which everything that it had is here
         self.began, self.is_ready, self.last_tick = now, MUTATION == "ready-at-once", now + self.skew
 
@@ -190,6 +208,10 @@ class Ingester:
         known = until(END if MUTATION == "trust-the-lonely" else self.disk.confirmed + LEASE - 2 * SKEW)
         return [has & known for has in self.disk.has]
 
+    def ahead(self, target):
+        order = self.state.scrapers(target)
+        return order[: order.index(self.number)] if self.number in order else []
+
     def store(self, key, row):
         held = self.disk.rows.get(key)
         if (held is None or row > held) and not is_deleted(key, self.disk.deletions):
@@ -199,6 +221,10 @@ class Ingester:
 
 def shard_of(target):
     return target % N_SHARDS
+
+
+def deadline(slot):
+    return slot + INTERVAL - (0 if MUTATION == "no-margin" else SKEW)
 
 
 def is_deleted(row, deletions):
@@ -221,6 +247,8 @@ class Cluster:
         self.writers = {w: [self.state, 0, {}] for w in (-1, -2)}  # -> state, cut until, pushes -> the current attempt
         # Rows; pushed samples -> when they were acknowledged; what was deleted -> by which deletion.
         self.durable, self.acked, self.gone = set(), {}, {}
+        self.requests = {}  # (target, slot) -> for each request, whether the target answered in time
+        self.started = {}  # the same -> whether the member reached targets and its disk, and its delay
         self.short_at = 0  # when a push was last acknowledged with too few copies
         self.rolling, self.old_disks, self.n_imports, self.stats = [], [], 0, collections.Counter()
 
@@ -308,6 +336,7 @@ class Cluster:
                 if missed and MUTATION != "late-targets":
                     disk.has[shard_of(target)] &= ~span(missed[0], clock)
         member.targets = {t: first for t, first in member.targets.items() if shard_of(t) in shards}
+        member.relayed = {t for t in self.targets if shard_of(t) not in shards and member.number in state.scrapers(t)}
         for shard in member.shards.keys() - shards if MUTATION != "end-late" else ():
             disk.has[shard] &= until(disk.confirmed + 1)  # Its new owner may have received pushes since.
         member.shards = {s: member.shards.get(s, gained) for s in shards}
@@ -322,26 +351,72 @@ class Cluster:
         is_included = member.state.members[member.number].is_healthy or MUTATION == "ignore-away"
         for shard, since in member.shards.items() if is_included else ():
             disk.has[shard] |= span(max(first, since, disk.included), clock + 1)
-        for target, first in member.targets.items():
-            if (clock - target) % INTERVAL == 0 and clock >= first:
-                takes = self.noise.choice((0, 0, 1, 2, INTERVAL))
-                member.flights[target, clock] = (clock + takes, self.now + self.noise.randint(0, takes))
+        for target in (*member.targets, *member.relayed):
+            if (clock - target) % INTERVAL == 0 and clock >= member.targets.get(target, self.targets[target]):
+                member.waiting[target, clock] = 0
+                member.is_stored[target] = target in member.targets
+        for target, slot in list(member.waiting):
+            self.take_turn(member, target, slot)
+        made = {}
         for (target, slot), (ends, value) in list(member.flights.items()):
-            deadline = slot + INTERVAL - (0 if MUTATION == "no-margin" else SKEW)
-            if min(ends, deadline) <= clock:
+            if min(ends, deadline(slot)) <= clock:
                 del member.flights[target, slot]
-                is_success = ends <= deadline and clock <= deadline
+                is_success = max(ends, clock) <= deadline(slot)
+                row = (is_success, member.state.version, -member.number, value if is_success else None)
+                if not is_success:
+                    member.alone[target] = slot
                 if is_full:
                     disk.has[shard_of(target)] &= ~span(slot, slot + 1)
-                else:
-                    row = (is_success, member.state.version, -member.number, value if is_success else None)
+                    continue
+                if member.is_stored[target]:
                     member.store((target, slot), row)
+                if is_success:
+                    made[target, slot] = row
+        self.ship(member, made)
         member.last_tick = clock
-        disk.watermark = min([clock, *(slot for _, slot in member.flights)]) - 1
+        disk.watermark = min([clock, *(slot for _, slot in (*member.flights, *member.waiting))]) - 1
         if self.now >= member.synced_at + 2 or self.noise.random() < 0.3:
             self.sync(member)
         if (self.now + member.number) % 3 == 0 and not is_full:
             self.repair(member)
+
+    def take_turn(self, member, target, slot):
+        """Scrapes a due slot unless its row has arrived, or a member that comes first may still make it."""
+        clock, key, ahead = self.now + member.skew, (target, slot), member.ahead(target)
+        heard = {n: member.progress[n] for n in ahead if n in member.progress}
+        heard = {n: p for n, p in heard.items() if self.now <= p[0] + SILENCE}
+        is_busy = any(watermark < slot or target in busy or MUTATION == "no-watermark" for _, watermark, busy in heard.values())
+        is_busy |= MUTATION == "no-takeover" and len(heard) < len(ahead)
+        waits = (target not in member.alone or MUTATION == "always-wait") and MUTATION != "never-wait"
+        is_late = clock >= deadline(slot) - 1 and MUTATION != "wait-to-the-end"
+        if ahead and key in member.disk.rows and MUTATION != "never-wait":
+            del member.waiting[key]
+        elif clock >= deadline(slot):
+            del member.waiting[key]
+            if MUTATION != "wait-covers":
+                member.disk.has[shard_of(target)] &= ~span(slot, slot + 1)
+        elif waits and not is_late and (is_busy or member.waiting[key] < len(heard.keys() & ahead[1:])):
+            member.waiting[key] += not is_busy  # Each one that also waits gets a tick to take over.
+        else:
+            del member.waiting[key]
+            if is_late:
+                member.alone[target] = slot
+            self.started.setdefault(key, []).append((max(member.blocked_until, member.full_until) <= self.now, clock - slot))
+            takes = INTERVAL if member.blocked_until > self.now else self.noise.choice((0, 0, 1, 2, INTERVAL))
+            member.flights[key] = (clock + takes, self.now + self.noise.randint(0, takes))
+            self.requests.setdefault(key, []).append(clock + takes <= deadline(slot))
+
+    def ship(self, member, rows):
+        """Sends successful rows, synced or not. A replica adds no row to a slot that it has passed."""
+        for peer in self.reachable(member):
+            peer.progress[member.number] = self.now, self.now + member.skew, {target for target, _ in member.flights}
+            for key, row in rows.items():
+                is_open = key in peer.waiting or key in peer.flights or key[1] > peer.last_tick or key in peer.disk.rows
+                is_sent = peer.number in member.state.receivers(shard_of(key[0]))
+                if is_sent and is_open and key[0] in peer.targets and peer.full_until <= self.now:
+                    peer.store(key, row)
+                    if member.number in peer.ahead(key[0]):
+                        peer.alone.pop(key[0], None)
 
     def sync(self, member):
         if member.full_until <= self.now:
@@ -453,6 +528,7 @@ class Cluster:
                 if member.full_until > self.now:
                     if MUTATION != "skip-unrecorded":
                         member.disk.has[key[0]] &= until(self.now + member.skew)
+                        member.disk.included = max(member.disk.included, self.now + member.skew + SPREAD)
                     continue
                 stored.append(self.now)
                 before = member.disk.pushed.get(key, 0)
@@ -535,6 +611,8 @@ class Cluster:
             pairs = {(min(number, n), max(number, n)) for n in ends} - self.links
             self.links |= pairs
             self.later.setdefault(end, []).append(lambda: self.links.difference_update(pairs))
+        elif what == "blocked":  # Its requests to targets time out.
+            member.blocked_until = max(end, member.blocked_until)
         elif what == "lonely":
             member.cut_until = max(end, member.cut_until)
         elif what == "blind":  # Only this member hears the discoverers.
@@ -632,6 +710,23 @@ class Cluster:
             if is_alone and self.short_at > self.schedule["events"][0][0] + 3 * LEASE and self.schedule["events"][0][1] == "full":
                 raise Violation("P4: one disk has been full for long, and pushes still have too few copies")
         self.check_healed()
+        if is_alone or not self.schedule["events"]:
+            self.check_requests()
+
+    def check_requests(self):
+        what = [event[1] for event in self.schedule["events"]]
+        for target in range(N_SHARDS):
+            slots = range(target + 2 * INTERVAL, END - INTERVAL, INTERVAL)
+            for slot in slots:
+                requests, before = (self.requests.get((target, s), []) for s in (slot, slot - INTERVAL))
+                if not what and len(requests) > 1 and all(requests + before):
+                    raise Violation(f"P5: all is well, and slot {slot} of target {target} has {len(requests)} requests")
+                delays = [[d for ok, d in self.started.get((target, s), []) if ok] for s in (slot, slot - INTERVAL)]
+                if what in (["kill"], ["pause"], ["full"], ["blocked"]):
+                    if not delays[0]:
+                        raise Violation(f"P5: one thing went wrong, and nobody scraped slot {slot} of target {target}")
+                    if min(sum(delays, [])) >= deadline(0) - 1:
+                        raise Violation(f"P5: slot {slot} of target {target} and the one before were scraped at their ends")
 
     def check_healed(self):
         everyone = list(self.members.values())
@@ -652,10 +747,10 @@ class Cluster:
 
 
 KINDS = """kill kill pause cut cut lose restore full lonely lonely blind leaderless join scale_in scale_in roll delete
-    target target""".split()
+    target target blocked""".split()
 THEMES = (
     *("lonely blind", "blind join scale_in", "cut lonely", "lonely leaderless target", "kill cut join delete", "roll"),
-    *("scale_in join kill", "scale_in join lonely lose", "full", "kill restore lose"),
+    *("scale_in join kill", "scale_in join lonely lose", "full", "kill restore lose", "blocked"),
 )
 
 

@@ -35,6 +35,8 @@ const MAX_SILENCE: Millis = Millis::from_seconds(5);
 const CERTAIN_LEASE: Millis = Millis::from_seconds(8);
 /// How long after a change some writers may still use the previous replicas: the lease and a reserve.
 pub(crate) const HANDOVER: Millis = Millis::from_seconds(12);
+/// How long a push may take to reach all replicas. An earlier import would not find its samples.
+const PUSH_TIME: Millis = Millis::from_seconds(6);
 /// Holes are extended to whole hours while the coverage has more pieces than this, so that it stays small on an ingester that is
 /// overloaded for days.
 const MAX_PIECES: usize = 500;
@@ -202,7 +204,7 @@ impl CoverageTracker {
     pub(crate) fn lose_push(&self, now: Timestamp) {
         // Whole seconds, so that not every push makes a new version.
         let second = now - Millis::new(now.as_millis().rem_euclid(1000));
-        let hole = second..second + Millis::from_seconds(2);
+        let hole = second..second + Millis::from_seconds(1) + PUSH_TIME;
         self.update(now, |own| own.rows.remove(&ShardSet::ALL, hole));
     }
 

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! discoverers -> assignment -> pool -> scrape loops -> rows -> tsdb -> gRPC -> queriers
-//!             -> configuration -> jobs ^               pushed samples ^
+//!             -> configuration -> jobs ^   pushed samples, shipped rows ^
 //! ```
 //!
 //! Targets and configuration come from the leading discoverer and are saved in the store, so that an ingester scrapes
@@ -34,6 +34,7 @@ mod scrub;
 mod service;
 mod settings;
 mod shared;
+mod ship;
 mod snapshots;
 mod state_store;
 mod status;
@@ -155,6 +156,7 @@ fn start_scraping(
     let assignment =
         AssignmentFollower::new(Arc::clone(shared), membership, saved.targets, changes_to);
     tasks.spawn("scrapes", |stop| pool.run(changes, stop));
+    tasks.spawn_until_stopped("shipping", ship::run(Arc::clone(shared)));
     tasks.spawn_until_stopped("assignment", assignment.run());
     tasks.spawn_until_stopped("configuration", configuration.run());
 }

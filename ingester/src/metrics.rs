@@ -1,5 +1,6 @@
 //! The metrics of an ingester.
 mod prometheus;
+mod shipping;
 
 use std::{sync::atomic::AtomicU64, time::Duration};
 
@@ -12,6 +13,7 @@ use prometheus_client::{
 use tsdb::{Retention, Stats};
 
 pub(crate) use self::prometheus::PrometheusMetrics;
+use self::shipping::ShippingMetrics;
 
 /// The label of counters that are kept by reason.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -65,6 +67,7 @@ pub(crate) struct Metrics {
     pub(crate) sent_bytes: Counter,
     calls: Family<Method, Counter>,
     pub(crate) prometheus: PrometheusMetrics,
+    pub(crate) shipping: ShippingMetrics,
 }
 
 /// A histogram of durations in seconds.
@@ -139,6 +142,12 @@ impl Metrics {
         self.calls.get_or_create(&Method { method }).inc();
     }
 
+    /// Counts scraped samples that were stored.
+    pub(crate) fn count_samples(&self, n_samples: u64) {
+        self.samples.inc_by(n_samples);
+        self.prometheus.add_samples(n_samples);
+    }
+
     /// Counts a scrape that failed.
     pub(crate) fn count_scrape_failure(&self, reason: &'static str) {
         self.scrape_failures.get_or_create(&Reason { reason }).inc();
@@ -157,6 +166,7 @@ impl Metrics {
 
     fn register(&self, registry: &mut Registry) {
         let m = self.clone();
+        m.shipping.register(registry);
         registry.register("scrapes", "Scrapes, including those that failed", m.scrapes);
         registry.register(
             "scrape_failures",

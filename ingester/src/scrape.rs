@@ -1,7 +1,7 @@
 //! Scraping: targets in, rows out.
 //!
 //! ```text
-//! assignment -> pool -> target: wait for the slot -> fetch -> observe -> commit -> report
+//! assignment -> pool -> target: wait for the slot and the turn -> fetch -> observe -> commit -> report and ship
 //! ```
 //!
 //! [`pool`] runs one task per target, [`target`] is the loop of that task, [`attempt`] is one round of the loop.
@@ -22,6 +22,7 @@ mod rules;
 mod slot;
 mod synthetic;
 mod target;
+mod turn;
 
 pub(crate) use job::Job;
 pub(crate) use pool::{Jobs, Pool};

@@ -5,6 +5,7 @@ mod exemplars;
 mod export;
 mod metadata;
 mod pushdown;
+mod scrapes;
 mod select;
 mod stats;
 mod write;
@@ -18,6 +19,7 @@ use proto::{
     v1::{
         self,
         ingester_server::{Ingester, IngesterServer},
+        scrapes_server::ScrapesServer,
         target_status,
     },
 };
@@ -43,15 +45,20 @@ pub(crate) fn serve(tasks: &mut Tasks, shared: &Arc<Shared>, listener: Box<dyn L
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let pushdown = pushdown::server(shared);
+    let scrapes = ScrapesServer::new(Service(Arc::clone(shared)))
+        .max_decoding_message_size(MAX_MESSAGE_BYTES);
     let shared = Arc::clone(shared);
     // With an empty disk, an answer would be taken for that of the ingester whose disk was lost.
     let check_number = move |request| match shared.node() {
         NodeId(0) => Err(Status::unavailable("this ingester has not joined yet")),
         _ => Ok(request),
     };
+    let scrapes = InterceptedService::new(scrapes, check_number.clone());
     let pushdown = InterceptedService::new(pushdown, check_number.clone());
     let service = InterceptedService::new(service, check_number);
-    let routes = tonic::service::Routes::new(service).add_service(pushdown);
+    let routes = tonic::service::Routes::new(service)
+        .add_service(pushdown)
+        .add_service(scrapes);
     tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));
 }
 

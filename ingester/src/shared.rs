@@ -5,6 +5,7 @@ use std::sync::{
 };
 
 use cluster::Cluster;
+use hashring::Replicas;
 use model::{Exemplar, GroupKey, Labels, NodeId, Outcome, Stamp, Timestamp};
 use runtime::{Chain, Components, MemoryLimits, Offload};
 use tokio::sync::{Semaphore, watch};
@@ -18,6 +19,7 @@ use crate::{
     limits::SeriesLimiter,
     metrics::Metrics,
     settings::{ScrapeFeatures, Settings},
+    ship::{Inbox, Outbox},
     snapshots::Snapshots,
     state_store::{SavedState, StateStore},
     storage::Storage,
@@ -32,6 +34,9 @@ pub(crate) struct Shared {
     pub(crate) state_store: StateStore,
     pub(crate) targets: Targets,
     pub(crate) coverage: CoverageTracker,
+    pub(crate) inbox: Inbox,
+    pub(crate) outbox: Outbox,
+    pub(crate) started_at: Timestamp,
     /// `None` if exemplars are not stored.
     pub(crate) exemplars: Option<Exemplars>,
     pub(crate) snapshots: Snapshots,
@@ -76,12 +81,15 @@ impl Shared {
         let scrape_memory = scrape_memory.unwrap_or_else(|| components.memory.capacity() / 3);
         let scrape_memory = MemoryLimits::within(&components.memory, None, scrape_memory);
         Self {
+            started_at: components.clock.now(),
             components,
             metrics,
             db: storage.db,
             state_store: storage.state_store,
             targets: storage.targets,
             coverage,
+            inbox: Inbox::default(),
+            outbox: Outbox::default(),
             exemplars: storage.exemplars,
             snapshots: storage.snapshots,
             disk: storage.disk,
@@ -153,7 +161,7 @@ impl Shared {
     }
 
     /// Counts failed appends. Logs when the store begins to fail, and when it recovers.
-    pub(crate) fn record_append(&self, group: GroupKey, result: &Result<(), TsdbError>) {
+    pub(crate) fn record_append<T>(&self, group: GroupKey, result: &Result<T, TsdbError>) {
         self.disk.record(result);
         let Err(cause) = result else {
             // The load avoids a write to shared memory for each row.
@@ -176,8 +184,16 @@ impl Shared {
 
     /// Returns this node's rank among the current replicas of a group; 0 if it has none.
     pub(crate) fn rank(&self, key: GroupKey) -> u8 {
-        let replicas = Arc::clone(&self.cluster.borrow().replicas);
-        replicas.rank(key.shard(), self.node()).unwrap_or(0)
+        self.replicas().rank(key.shard(), self.node()).unwrap_or(0)
+    }
+
+    pub(crate) fn replicas(&self) -> Arc<Replicas> {
+        Arc::clone(&self.cluster.borrow().replicas)
+    }
+
+    /// Returns true if `zone` and the zone of this node are known and differ.
+    pub(crate) fn is_other_zone(&self, zone: &str) -> bool {
+        !zone.is_empty() && !["", zone].contains(&self.replicas().zone(self.node()))
     }
 
     /// Returns true if `epoch` is the current one and this node owns the group.

@@ -156,8 +156,13 @@ impl StateStore {
         }
         for change in changes {
             match change {
-                TargetChange::Upsert { key, target, rank } => {
-                    batch.put(FAMILY, target_key(*key), encode(*key, target, *rank));
+                TargetChange::Upsert {
+                    key,
+                    target,
+                    rank,
+                    zone,
+                } => {
+                    batch.put(FAMILY, target_key(*key), encode(*key, target, *rank, zone));
                 }
                 TargetChange::Moved(key) | TargetChange::Removed(key) => {
                     batch.delete(FAMILY, target_key(*key));
@@ -195,11 +200,12 @@ fn target_key(key: GroupKey) -> Vec<u8> {
     [TARGET, &key.0.to_be_bytes()].concat()
 }
 
-fn encode(key: GroupKey, target: &Target, rank: u8) -> Vec<u8> {
+fn encode(key: GroupKey, target: &Target, rank: u8, zone: &str) -> Vec<u8> {
     let assignment = v1::Assignment {
         target: Some(target.into()),
         key: key.0,
         rank: u32::from(rank),
+        zone: zone.to_owned(),
         ..Default::default()
     };
     assignment.encode_to_vec()
@@ -236,6 +242,7 @@ mod tests {
             key: target.key(),
             target,
             rank: 1,
+            zone: "east".into(),
         }
     }
 

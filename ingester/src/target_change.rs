@@ -10,6 +10,7 @@ pub(crate) enum TargetChange {
         key: GroupKey,
         target: Target,
         rank: u8,
+        zone: Box<str>,
     },
     /// Another ingester scrapes the target now.
     Moved(GroupKey),
@@ -39,5 +40,6 @@ pub(crate) fn upsert(assignment: &v1::Assignment) -> Result<TargetChange, Assign
         key: GroupKey(assignment.key),
         target: target.try_into()?,
         rank: u8::try_from(assignment.rank).unwrap_or(u8::MAX),
+        zone: assignment.zone.as_str().into(),
     })
 }

@@ -1,18 +1,23 @@
 //! The targets of this ingester, with the results of their last scrapes and their metadata.
+mod slots;
+
 use std::{
     collections::{BTreeMap, HashSet},
-    sync::{
-        Arc,
-        atomic::{AtomicI64, Ordering::Relaxed},
-    },
+    sync::Arc,
 };
 
-use model::{GroupKey, Target, Timestamp};
-use parking_lot::{Mutex, RwLock};
+use hashring::{MIN_SHARED_INTERVAL, RELAY_RANK, Replicas};
+use model::{GroupKey, Millis, NodeId, Target, Timestamp};
+use parking_lot::{Mutex, MutexGuard, RwLock};
+use proto::v1;
 use runtime::Chain;
 use tracing::warn;
 
-use crate::metadata_store::{MetadataStore, MetricMetadata};
+use self::slots::Slots;
+use crate::{
+    metadata_store::{MetadataStore, MetricMetadata},
+    ship::PeerCaches,
+};
 
 /// The result of a target's last scrape.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,24 +45,34 @@ pub(crate) struct LastScrape {
 pub(crate) struct TargetState {
     pub(crate) key: GroupKey,
     pub(crate) target: Target,
-    /// This ingester's rank among the replicas of the target's group.
+    /// This ingester's rank among the replicas of the target's group, or [`RELAY_RANK`].
     pub(crate) rank: u8,
+    /// The topology zone of the target, or empty.
+    pub(crate) zone: Box<str>,
+    pub(crate) caches: Arc<PeerCaches>,
     last_scrape: Mutex<LastScrape>,
-    /// The slot that is scraped next or right now, in milliseconds; `i64::MAX` while the target is not scraped.
-    next_slot: AtomicI64,
+    slots: Arc<Mutex<Slots>>,
     metadata: Mutex<Arc<[Arc<MetricMetadata>]>>,
 }
 
 impl TargetState {
     /// Returns the state of a new target, or of a changed one, which keeps the last scrape and the metadata of
     /// `previous`.
-    pub(crate) fn new(key: GroupKey, target: Target, rank: u8, previous: Option<&Self>) -> Self {
+    pub(crate) fn new(
+        key: GroupKey,
+        target: Target,
+        rank: u8,
+        zone: Box<str>,
+        previous: Option<&Self>,
+    ) -> Self {
         Self {
             key,
             target,
             rank,
+            zone,
+            caches: previous.map(|p| Arc::clone(&p.caches)).unwrap_or_default(),
             last_scrape: Mutex::new(previous.map(Self::last_scrape).unwrap_or_default()),
-            next_slot: AtomicI64::new(previous.map_or(i64::MAX, |p| p.next_slot.load(Relaxed))),
+            slots: previous.map(|p| Arc::clone(&p.slots)).unwrap_or_default(),
             metadata: Mutex::new(previous.map_or_else(|| [].into(), Self::metadata)),
         }
     }
@@ -70,10 +85,31 @@ impl TargetState {
         *self.last_scrape.lock() = scrape;
     }
 
-    /// Sets the slot to scrape next; all rows before it are stored. `None` means that the target is not scraped.
-    pub(crate) fn set_next_slot(&self, slot: Option<Timestamp>) {
-        let millis = slot.map_or(i64::MAX, Timestamp::as_millis);
-        self.next_slot.store(millis, Relaxed);
+    pub(crate) fn slots(&self) -> MutexGuard<'_, Slots> {
+        self.slots.lock()
+    }
+
+    /// Returns true if this ingester scrapes the target only for others.
+    pub(crate) fn is_relayed(&self) -> bool {
+        self.rank == RELAY_RANK
+    }
+
+    fn is_shared(&self) -> bool {
+        self.target.settings.interval >= MIN_SHARED_INTERVAL
+    }
+
+    /// Returns the ingesters to which `me` ships the rows of the target.
+    pub(crate) fn peers(&self, replicas: &Replicas, me: NodeId) -> impl Iterator<Item = NodeId> {
+        let all = replicas.healthy(self.key.shard());
+        all.filter(move |node| *node != me && self.is_shared())
+    }
+
+    /// Returns the ingesters whose rows `me` waits for. There are none if nobody would ship a row to it.
+    pub(crate) fn scrapers_before(&self, replicas: &Replicas, me: NodeId) -> Vec<NodeId> {
+        let mut scrapers = replicas.scrapers(self.key, &self.zone);
+        let position = scrapers.iter().position(|node| *node == me);
+        scrapers.truncate(position.filter(|_| self.is_shared()).unwrap_or(0));
+        scrapers
     }
 
     /// Returns the metadata on the target's last page.
@@ -96,6 +132,8 @@ struct TargetSet {
     assigned: BTreeMap<GroupKey, Arc<TargetState>>,
     /// Targets that have moved to another ingester and are scraped for one more interval.
     moved: HashSet<GroupKey>,
+    /// Increases whenever a target is added or replaced.
+    version: u64,
 }
 
 impl Targets {
@@ -120,14 +158,41 @@ impl Targets {
     /// Returns the time up to which the rows of all slots are stored, at most `now`.
     pub(crate) fn watermark(&self, now: Timestamp) -> Timestamp {
         let set = self.set.read();
-        let next = set
+        let next = set.assigned.values().filter_map(|state| state.slots().next);
+        next.fold(now, |watermark, next| watermark.min(next - Millis::new(1)))
+    }
+
+    /// Returns the targets with a slot up to `time` that has not passed, sorted by key.
+    pub(crate) fn due(&self, time: Timestamp) -> Vec<GroupKey> {
+        self.keys_where(|slots| slots.is_due(time))
+    }
+
+    /// Returns which rows other replicas can still expect from this ingester.
+    pub(crate) fn progress(&self, now: Timestamp) -> v1::ScrapeProgress {
+        let scraping = self.keys_where(|slots| slots.is_due(now) && !slots.is_waiting);
+        v1::ScrapeProgress {
+            watermark_millis: now.as_millis(),
+            scraping: scraping.iter().map(|key| key.0).collect(),
+        }
+    }
+
+    fn keys_where(&self, is_selected: impl Fn(&Slots) -> bool) -> Vec<GroupKey> {
+        let set = self.set.read();
+        let selected = set
             .assigned
             .values()
-            .map(|state| state.next_slot.load(Relaxed));
-        let before_next = next
-            .min()
-            .map_or(now, |next| Timestamp::from_millis(next - 1));
-        before_next.min(now)
+            .filter(|state| is_selected(&state.slots()));
+        selected.map(|state| state.key).collect()
+    }
+
+    /// Returns the assigned target with `key`.
+    pub(crate) fn get(&self, key: GroupKey) -> Option<Arc<TargetState>> {
+        self.set.read().assigned.get(&key).cloned()
+    }
+
+    /// Returns a number that increases whenever a target is added or replaced.
+    pub(crate) fn version(&self) -> u64 {
+        self.set.read().version
     }
 
     /// Returns the number of assigned targets.
@@ -147,6 +212,7 @@ impl Targets {
             self.intern(&state, metadata);
         }
         let mut set = self.set.write();
+        set.version += 1;
         set.moved.remove(&state.key);
         set.assigned.insert(state.key, state);
     }

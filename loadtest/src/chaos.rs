@@ -51,7 +51,7 @@ pub struct Args {
     faults: Vec<Fault>,
     #[command(flatten)]
     fault: FaultArgs,
-    /// The number of samples that the targets serve per second and replica.
+    /// The number of samples that the targets serve per second.
     #[arg(long, default_value_t = 50_000)]
     samples_per_second: u64,
     /// The scrape interval.

@@ -1,5 +1,5 @@
 //! Runs the fleet in its own process, so that its costs are not measured.
-use std::{net::SocketAddr, path::Path, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, path::Path, path::PathBuf, time::Duration};
 
 use anyhow::Context as _;
 use tokio::process::Command;
@@ -66,6 +66,22 @@ impl FleetProcess {
         let micros = micros.context("the fleet reports no gaps")?.iter();
         let gaps = micros.map(|gap| gap.as_u64().map(Duration::from_micros));
         gaps.collect::<Option<_>>().context("a gap is not a number")
+    }
+
+    /// Returns the number of requests since the last call, and for each target how many of them repeated a slot of `interval`.
+    pub(super) async fn repeats(
+        &self,
+        interval: Duration,
+    ) -> anyhow::Result<(usize, BTreeMap<u64, usize>)> {
+        let mut gaps = self.client.get("/gaps").await?;
+        let mut column = |name| serde_json::from_value::<Vec<u64>>(gaps[name].take());
+        let (targets, micros) = (column("targets")?, column("micros")?);
+        let mut repeats = BTreeMap::new();
+        for (target, gap) in targets.iter().zip(micros) {
+            *repeats.entry(*target).or_default() +=
+                usize::from(Duration::from_micros(gap) < interval / 2);
+        }
+        Ok((targets.len(), repeats))
     }
 
     /// Stops the fleet.

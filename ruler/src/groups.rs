@@ -23,6 +23,7 @@ use crate::{
     outbox::Outbox,
     placement::owner,
     rules::{self, Group},
+    slots,
 };
 
 /// Time between two notifications of an alert that has not changed, the default of Prometheus.
@@ -157,6 +158,9 @@ impl Runner {
                 () = tokio::time::sleep(wait.to_std()) => {}
             }
             if self.owns_group() {
+                self.stop
+                    .run_until_cancelled(self.wait_for_scrapes(next))
+                    .await;
                 self.evaluate(&mut rules, next).await;
                 if self.stop.is_cancelled() {
                     break;
@@ -193,6 +197,13 @@ impl Runner {
                 n_lost, "rule samples could not be written before the end"
             );
         }
+    }
+
+    /// Waits for the samples that the evaluation at `at` should see.
+    async fn wait_for_scrapes(&self, at: Timestamp) {
+        let cluster = self.evaluator.membership.cluster().borrow().clone();
+        let (group, channels) = (&self.group, &self.evaluator.components.channels);
+        slots::wait_for(at - group.query_offset, group.interval, &cluster, channels).await;
     }
 
     fn new_states(&self) -> Vec<RuleState> {

@@ -25,6 +25,7 @@ mod rules;
 mod run;
 mod service;
 mod settings;
+mod slots;
 pub mod staleness;
 mod test_alert;
 mod write;

@@ -2,6 +2,7 @@
 //!
 //! The reference never fails: it knows which ingester received which page, and which samples were acknowledged.
 mod pushes;
+mod requests;
 mod scrapes;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -36,6 +37,9 @@ pub(crate) struct Evidence<'a> {
     pub(crate) skews: &'a BTreeMap<Host, i64>,
     /// The fault, if there was only one. It must not cause warnings.
     pub(crate) single: Option<Fault>,
+    /// The start of the first fault.
+    pub(crate) quiet_until: Duration,
+    pub(crate) has_zones: bool,
     pub(crate) has_lost_disk: bool,
 }
 
@@ -68,6 +72,11 @@ impl Evidence<'_> {
             }
         }
         violations.extend(seen.differences.iter().cloned());
+        violations.extend(
+            targets
+                .iter()
+                .flat_map(|target| requests::check(self, target)),
+        );
         violations.extend(pushes::check_writes(self));
         violations.extend(pushes::check_copies(self));
         violations.extend(pushes::check_stand_ins(self));

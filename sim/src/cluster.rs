@@ -57,6 +57,8 @@ pub(crate) struct Cluster {
     user: User,
     fleet: Arc<Mutex<Fleet>>,
     now: Duration,
+    /// Whether the ingesters are in different zones.
+    pub(crate) has_zones: bool,
     machines: BTreeMap<Host, Machine>,
 }
 
@@ -72,6 +74,7 @@ impl Cluster {
             user,
             fleet: Arc::default(),
             now: Duration::ZERO,
+            has_zones: seed % 3 == 1,
             machines: BTreeMap::new(),
         };
         let discoverers = (0..N_DISCOVERERS).map(Host::Discoverer);
@@ -156,6 +159,7 @@ impl Cluster {
         let store: Arc<dyn Store> = Arc::new(machine.store.clone());
         let now = EPOCH + Millis::from(self.now) + machine.skew;
         let network = self.network.of(host);
+        let zone = host.zone().filter(|_| self.has_zones);
         let main: Main = match host {
             Host::Exporter => Box::pin(exporter::run(network, seed, Arc::clone(&self.fleet))),
             Host::User => Box::pin(self.user.clone().run(self.network.clone(), seed)),
@@ -163,7 +167,7 @@ impl Cluster {
                 let clock = TokioClock::starting_at(now);
                 let components =
                     Components::new(Arc::new(clock), Arc::new(network), Offload::Inline);
-                run_role(host, components, store).await
+                run_role(host, zone, components, store).await
             }),
         };
         self.trace.enter(self.now, Some(host));
@@ -237,7 +241,12 @@ fn without_power(host: Host) -> Partition {
 }
 
 /// Runs the member of the cluster on `host`.
-async fn run_role(host: Host, components: Components, store: Arc<dyn Store>) -> Result<(), String> {
+async fn run_role(
+    host: Host,
+    zone: Option<usize>,
+    components: Components,
+    store: Arc<dyn Store>,
+) -> Result<(), String> {
     let stop = CancellationToken::new();
     match host {
         Host::Discoverer(_) => {
@@ -245,7 +254,9 @@ async fn run_role(host: Host, components: Components, store: Arc<dyn Store>) -> 
             ended.await.map_err(|error| Chain(&error).to_string())
         }
         Host::Ingester(_) => {
-            let ended = ingester::run(ingester_settings(host), components, store, stop);
+            let mut settings = ingester_settings(host);
+            settings.member.identity.zone = zone.map_or_else(String::new, |n| format!("zone-{n}"));
+            let ended = ingester::run(settings, components, store, stop);
             ended.await.map_err(|error| Chain(&error).to_string())
         }
         _ => {

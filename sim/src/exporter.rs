@@ -1,5 +1,5 @@
 //! Targets whose pages are functions of time, so that every stored value can be checked.
-use std::{convert::Infallible, fmt::Write as _, sync::Arc, time::Duration};
+use std::{convert::Infallible, fmt::Write as _, ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -12,7 +12,7 @@ use runtime::Connection;
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    host::Host,
+    host::{Host, N_ZONES},
     network::HostNetwork,
     rng::{Rng, hash},
 };
@@ -22,7 +22,9 @@ pub(crate) const CLOCK: &str = "exporter_clock_milliseconds_total";
 /// A metric whose value is a function of the clock.
 pub(crate) const DERIVED: &str = "exporter_derived";
 /// The ports of the targets in `prometheus.yml`.
-pub(crate) const PORTS: [u16; 4] = [9100, 9101, 9102, 9103];
+const PORTS: Range<u16> = 9100..9109;
+/// The number of ports that service discovery returns.
+const N_DISCOVERED: usize = 4;
 /// One of this number of scrapes takes long.
 const SLOW: u64 = 24;
 /// The greatest time that such a scrape waits before and after the page is made, in milliseconds.
@@ -46,6 +48,13 @@ pub(crate) struct Scrape {
     pub(crate) is_slow: bool,
 }
 
+impl Scrape {
+    /// Returns true if the page was made too late for any ingester.
+    pub(crate) fn is_overloaded(&self) -> bool {
+        self.clock - self.at.as_millis() as u64 >= OVERLOAD_DELAY.0
+    }
+}
+
 /// The labels `job` and `instance` of a target.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Target {
@@ -61,7 +70,13 @@ impl Target {
 
     /// Returns true if the target is discovered during the run.
     pub(crate) fn is_new(&self) -> bool {
-        self.job == "2"
+        ["2", "6"].contains(&&*self.job)
+    }
+
+    /// Returns the number of the zone that `prometheus.yml` names, if any.
+    pub(crate) fn zone(&self) -> Option<usize> {
+        let port: u16 = self.instance.rsplit_once(':')?.1.parse().ok()?;
+        (self.job == "5").then_some(usize::from(port - PORTS.start) % N_ZONES)
     }
 }
 
@@ -153,7 +168,9 @@ impl Exporter {
 
     /// Answers a request of service discovery.
     fn discover(&self) -> Response<Full<Bytes>> {
-        let ports = PORTS.iter().filter(|_| self.fleet.lock().has_new_targets);
+        let ports = PORTS
+            .take(N_DISCOVERED)
+            .filter(|_| self.fleet.lock().has_new_targets);
         let targets: Vec<_> = ports
             .map(|port| format!("{}:{port}", Host::Exporter))
             .collect();

@@ -1,6 +1,9 @@
 //! The names of the simulated hosts.
 use std::{fmt, io, str::FromStr};
 
+/// The number of zones, in the runs that have any.
+pub(crate) const N_ZONES: usize = 3;
+
 /// A simulated host, which runs one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Host {
@@ -14,6 +17,16 @@ pub(crate) enum Host {
     Exporter,
     /// The host of those who use the cluster: they ask queries, push samples and change the number of ingesters.
     User,
+}
+
+impl Host {
+    /// Returns the number of the zone of an ingester, in the runs that have zones.
+    pub(crate) fn zone(self) -> Option<usize> {
+        match self {
+            Self::Ingester(ordinal) => Some(ordinal % N_ZONES),
+            _ => None,
+        }
+    }
 }
 
 impl fmt::Display for Host {

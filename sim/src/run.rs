@@ -166,6 +166,12 @@ impl Run {
                 disturbances: &self.disturbances,
                 skews: &self.skews,
                 single: faults.first().copied().filter(|_| faults.len() == 1),
+                quiet_until: faults
+                    .iter()
+                    .map(|fault| fault.from)
+                    .min()
+                    .unwrap_or_default(),
+                has_zones: self.cluster.has_zones,
                 has_lost_disk: faults.iter().any(|fault| fault.kind == Kind::LostDisk),
             };
             evidence.violations()

@@ -24,6 +24,8 @@ const CUT_OFF: Kind = Partition(Scope::Discoverers);
 /// All scenarios.
 #[rustfmt::skip]
 pub const SCENARIOS: &[Scenario] = &[
+    scenario("late-crash", &[during(45, 65, Ingester(0), PowerFailure)]),
+    scenario("unnoticed-pause", &[during(18, 21, Ingester(0), Pause)]),
     scenario("short-pause", &[during(18, 25, Ingester(0), Pause)]),
     scenario("full-disk", &[during(18, 55, Ingester(0), FullDisk)]),
     scenario("slow-targets", &[during(14, 60, Ingester(0), SlowTargets)]),

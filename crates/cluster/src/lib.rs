@@ -34,7 +34,7 @@ pub use ingester_client::{
 };
 pub use local_ingester::{LocalIngester, TakeGroup};
 pub use membership::{LEASE, Load, Membership};
-pub use role::role_name;
+pub use role::{check_role, role_name};
 pub use state::{Cluster, ring_members};
 pub use watch::follow;
 pub use write::{Push, PushedSeries, WriteError, WriteOutcome, write};

@@ -22,6 +22,7 @@ mod place;
 mod rebalance;
 mod replicas;
 mod ring;
+mod scrapers;
 mod share;
 mod topology;
 
@@ -30,4 +31,5 @@ pub use map::{Move, ShardMap};
 pub use place::place;
 pub use rebalance::rebalance;
 pub use replicas::Replicas;
+pub use scrapers::{MIN_SHARED_INTERVAL, RELAY_RANK};
 pub use topology::{Health, Member, Topology};

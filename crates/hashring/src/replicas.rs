@@ -3,7 +3,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use model::{NodeId, Shard};
 
-use crate::{Health, Member, ShardMap, ring::Ring};
+use crate::{Health, Member, ShardMap, ring::Ring, scrapers::Zones};
 
 /// The replicas of each shard: its owners, then a stand-in for each owner that is unhealthy.
 ///
@@ -17,6 +17,7 @@ pub struct Replicas {
     away: Vec<NodeId>,
     /// Sorted by shard, then in the order of the owners.
     stand_ins: Vec<(Shard, NodeId)>,
+    pub(crate) zones: Zones,
 }
 
 impl Replicas {
@@ -35,6 +36,7 @@ impl Replicas {
             stand_ins(&map, &members, &away)
         };
         Self {
+            zones: Zones::new(&members),
             map,
             members,
             away,

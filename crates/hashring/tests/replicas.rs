@@ -3,7 +3,7 @@ use std::{num::NonZeroU16, sync::Arc};
 
 use expect_test::expect;
 use hashring::{Health, Member, Replicas, ShardMap, Topology, place};
-use model::{NodeId, ReplicationFactor, Shard};
+use model::{GroupKey, NodeId, ReplicationFactor, Shard};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Returns members with the numbers from 1 on. Each character is a zone; the zones of unhealthy members are upper case.
@@ -104,4 +104,40 @@ fn replicas_are_computed_again_only_after_a_change() {
     assert!(Arc::ptr_eq(&first, &first.updated(Arc::clone(&map), all)));
     let second = first.updated(map, one_down);
     assert!(second.shards_of(NodeId(1)).count() > first.shards_of(NodeId(1)).count());
+}
+
+fn keys() -> impl Iterator<Item = GroupKey> {
+    (0..3000_u32).map(|i| GroupKey::for_target(xxh3_64(&i.to_le_bytes())))
+}
+
+#[test]
+fn the_members_in_the_zone_of_a_target_share_its_scrapes() {
+    for copies in [1, 2, 3] {
+        let replicas = replicas(copies, "abcabcA");
+        let mut n_targets = [0; 8];
+        for key in keys() {
+            let scrapers = replicas.scrapers(key, "a");
+            n_targets[scrapers[0].0 as usize] += 1;
+            assert!(
+                replicas
+                    .healthy(key.shard())
+                    .all(|node| scrapers.contains(&node))
+            );
+            assert_eq!(replicas.scrapers(key, "d").len(), usize::from(copies));
+        }
+        assert_eq!(n_targets[1] + n_targets[4], 3000);
+        assert!(n_targets[1].min(n_targets[4]) > 1300, "{n_targets:?}");
+        let relayed = Shard::all().filter(|s| replicas.relay(*s, "a") == Some(NodeId(1)));
+        assert!(replicas.relayed_by(NodeId(1)).eq(relayed));
+    }
+}
+
+#[test]
+fn two_scrapers_have_the_same_order_in_every_map() {
+    let (small, large) = (replicas(2, "aaa"), replicas(4, "aaaa"));
+    for key in keys() {
+        let (two, mut all) = (small.scrapers(key, ""), large.scrapers(key, ""));
+        all.retain(|node| two.contains(node));
+        assert_eq!(all, two);
+    }
 }

@@ -244,6 +244,15 @@ pub(crate) fn encode(labels: &[Labels]) -> Vec<u8> {
     seal(dst)
 }
 
+/// Decodes the label sets that [`encode`] wrote.
+pub(crate) fn decode(chunk: &[u8]) -> Result<Vec<Labels>, DecodeError> {
+    let chunk = Chunk::decode(chunk)?;
+    let text = |number: u32| chunk.texts[number as usize];
+    let labels =
+        |set: &[(u32, u32)]| Labels::from_sorted(set.iter().map(|(n, v)| (text(*n), text(*v))));
+    Ok(chunk.sets(0).map(labels).collect())
+}
+
 /// A decoded chunk of label sets.
 struct Chunk<'a> {
     texts: Vec<&'a str>,
@@ -273,7 +282,7 @@ impl<'a> Chunk<'a> {
                     return Err(reader.error("text number out of bounds"));
                 };
                 if Some(text) <= last {
-                    return Err(reader.error("label label_sets do not ascend"));
+                    return Err(reader.error("label names do not ascend"));
                 }
                 last = Some(text);
                 pairs.push((name as u32, value as u32));

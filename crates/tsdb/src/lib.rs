@@ -12,7 +12,8 @@
 //! Pushed samples ([`Tsdb::append_pushed`]) take the same path in groups of their own, whose rows are partial: the
 //! samples of several batches are united when they are read, flushed or compacted.
 //!
-//! [`Tsdb::export`] returns all rows of some shards, and [`Tsdb::import`] stores them in another database.
+//! [`Tsdb::export`] returns all rows of some shards, and [`Tsdb::import`] stores them in another database. A new row
+//! gets there as an [`OutgoingRow`].
 //!
 //! The crate has no clock, no async runtime and no file access: callers pass `now` and the store.
 mod block;
@@ -32,9 +33,10 @@ mod tombstone;
 
 pub use codec::DecodeError;
 pub use db::{
-    AppendOutcome, Arrival, DamagedRange, Export, ImportOutcome, MaintenanceStats, Options,
-    PinnedSelection, PushOutcome, PushedSamples, RejectReason, RejectedSample, Retention,
-    Selection, SeriesOrdinals, Stats, StoredDay, TakeSlice, Tsdb, VerifyReport,
+    AppendOutcome, Arrival, DamagedRange, EncodedRow, Export, ImportOutcome, MaintenanceStats,
+    Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries,
+    RejectReason, RejectedSample, RelayGroup, Retention, Selection, SentSeries, SeriesOrdinals,
+    Stats, StoredDay, TakeSlice, Tsdb, VerifyReport,
 };
 pub use error::{ErrorKind, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

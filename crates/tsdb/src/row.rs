@@ -124,9 +124,9 @@ impl RowValues {
         extras.starts.insert(series.0, start);
     }
 
-    /// Copies the value of `ordinal` from `other`, with its extras.
-    pub(crate) fn copy_from(&mut self, other: &Self, ordinal: Ordinal) {
-        let index = ordinal.0 as usize;
+    /// Copies the value of `ordinal` from `other`, where it has the ordinal `theirs`, with its extras.
+    pub(crate) fn copy_from(&mut self, ordinal: Ordinal, other: &Self, theirs: Ordinal) {
+        let index = theirs.0 as usize;
         let Some(value) = other.get(index) else {
             return;
         };
@@ -232,7 +232,7 @@ mod tests {
         assert_eq!(row.start(Ordinal(2)), Some(Timestamp::from_millis(1)));
         let mut other = RowValues::new(DictionaryId(0));
         for index in [9, 2, 70, 5] {
-            other.copy_from(&row, Ordinal(index));
+            other.copy_from(Ordinal(index), &row, Ordinal(index));
         }
         assert_eq!(other, row);
         row.clear(DictionaryId(1));

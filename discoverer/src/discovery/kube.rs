@@ -20,6 +20,7 @@ mod inventory;
 mod labels;
 mod lean;
 mod node;
+mod node_zones;
 mod objects;
 mod own_pods;
 mod pod;

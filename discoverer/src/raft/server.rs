@@ -12,7 +12,6 @@ use super::{
     newcomer::Newcomer,
     types::TypeConfig,
 };
-use crate::access;
 
 /// Passes the calls of other discoverers to openraft.
 pub(super) struct Server {
@@ -34,7 +33,7 @@ impl Server {
 }
 
 fn read<Q: DeserializeOwned>(message: Request<RaftMessage>) -> Result<Q, Status> {
-    access::check_role(&message, Role::Discoverer)?;
+    cluster::check_role(&message, Role::Discoverer)?;
     let request = decode(&message.into_inner().payload);
     request.map_err(|e| Status::invalid_argument(e.to_string()))
 }

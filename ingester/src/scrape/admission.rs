@@ -1,6 +1,6 @@
 //! Applies the limits for new series to one scrape.
 use model::{Labels, Timestamp};
-use tsdb::SeriesOrdinals;
+use tsdb::{RelayGroup, SeriesOrdinals};
 
 use super::synthetic::is_synthetic;
 use crate::{limits::LimitError, shared::Shared, targets::TargetState};
@@ -25,10 +25,18 @@ impl<'a> Admission<'a> {
         }
     }
 
-    /// Returns the ordinals of the series with `series` as labels. Synthetic series are always admitted.
-    pub(super) fn define(&mut self, series: &[Labels]) -> SeriesOrdinals {
+    /// Returns the ordinals of the series with `series` as labels, in `relay` or else in the database.
+    /// Synthetic series are always admitted.
+    pub(super) fn define(
+        &mut self,
+        series: &[Labels],
+        relay: Option<&RelayGroup>,
+    ) -> SeriesOrdinals {
         let (db, key) = (&self.shared.db, self.state.key);
-        if self.shared.limiter.is_enabled() {
+        let has_limits = self.shared.limiter.is_enabled();
+        if let Some(relay) = relay {
+            relay.define_admitted(series, |labels| !has_limits || self.admit(labels))
+        } else if has_limits {
             db.define_admitted(key, series, |labels| self.admit(labels))
         } else {
             db.define(key, series)

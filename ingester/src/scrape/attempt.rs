@@ -3,10 +3,10 @@ use std::{sync::Arc, time::Duration};
 
 use exposition::{Encoding, Format};
 use fetch::{BodyError, FetchError, Request};
-use model::{RowHeader, Timestamp};
+use model::{Exemplar, Labels, NodeId, Outcome, RowHeader, Timestamp};
 use tokio::time::Instant;
 use tracing::debug;
-use tsdb::TsdbError;
+use tsdb::{OutgoingRow, RelayGroup, RowValues, TsdbError};
 
 use super::{
     admission::Admission,
@@ -18,6 +18,7 @@ use super::{
 };
 use crate::{
     shared::Shared,
+    ship::Shipment,
     targets::{Health, LastScrape, TargetState},
 };
 
@@ -31,6 +32,8 @@ const HUGE_PAGE: usize = 8 << 20;
 pub(super) struct Attempt {
     shared: Arc<Shared>,
     state: Arc<TargetState>,
+    /// Set if the row is not stored here.
+    relay: Option<RelayGroup>,
     slot: Timestamp,
     /// The timestamp of the row.
     row_time: Timestamp,
@@ -48,11 +51,19 @@ pub(super) struct Observed {
     rejected: Option<String>,
 }
 
+/// The result of [`Attempt::commit`] if other replicas need the row.
+pub(super) struct Outgoing {
+    peers: Vec<NodeId>,
+    row: OutgoingRow,
+    exemplars: Vec<(Labels, Exemplar)>,
+}
+
 impl Attempt {
     /// Fetches the page of the target. `page_len` is its expected size in bytes.
     pub(super) async fn fetch(
         shared: &Arc<Shared>,
         plan: &Plan,
+        relay: Option<RelayGroup>,
         slot: Timestamp,
         page_len: usize,
     ) -> Self {
@@ -64,12 +75,20 @@ impl Attempt {
             Ok(page) => {
                 let n_bytes = page.bytes.len() as u64;
                 shared.metrics.scraped_bytes.inc_by(n_bytes);
+                if shared.is_other_zone(&plan.state.zone) {
+                    shared
+                        .metrics
+                        .shipping
+                        .cross_zone_scraped_bytes
+                        .inc_by(n_bytes);
+                }
             }
             Err(error) => log_failure(shared, plan, started_at, error).await,
         }
         Self {
             shared: Arc::clone(shared),
             state: Arc::clone(&plan.state),
+            relay,
             slot,
             row_time: row_time(slot, started_at, plan.state.target.settings.interval),
             started_at,
@@ -93,7 +112,7 @@ impl Attempt {
     /// Turns the page into the row of `cycle`.
     pub(super) fn observe(&self, cycle: &mut Cycle) -> Observed {
         let mut admission = Admission::new(&self.shared, &self.state, self.started_at);
-        let define = |series: &[_]| admission.define(series);
+        let define = |series: &[_]| admission.define(series, self.relay.as_ref());
         let observation = cycle.observe(self.page.as_ref(), self.duration, define);
         Observed {
             observation,
@@ -106,42 +125,76 @@ impl Attempt {
         &mut self,
         cycle: &mut Cycle,
         observed: &mut Observed,
-    ) -> Result<(), TsdbError> {
+    ) -> Result<Option<Outgoing>, TsdbError> {
         let (shared, observation) = (&self.shared, &mut observed.observation);
-        let key = self.state.key;
-        let row = RowHeader {
+        let header = RowHeader {
             slot: self.slot,
             at: self.row_time,
             stamp: shared.stamp(observation.outcome, self.state.rank),
         };
-        let mut appended = shared.db.append(key, row, cycle.row());
+        let peers = self.receivers(observation.outcome);
+        let mut appended = self.append(header, cycle.row(), &peers);
         if matches!(appended, Err(TsdbError::ReplacedDictionary { .. })) {
             // The group was evicted from memory since the last scrape, and has new ordinals now.
             cycle.clear_cache();
             self.observe(cycle);
-            appended = shared.db.append(key, row, cycle.row());
+            appended = self.append(header, cycle.row(), &peers);
         }
         if let Ok(page) = &mut self.page {
             shared.buffers.put(std::mem::take(&mut page.bytes));
         }
-        appended?;
-        if !observation.exemplars.is_empty() {
-            let exemplars = std::mem::take(&mut observation.exemplars).into_iter();
-            let stored = exemplars.map(|exemplar| exemplar.into_stored(self.row_time));
-            shared.store_exemplars(stored);
+        let row = appended?;
+        let exemplars = std::mem::take(&mut observation.exemplars).into_iter();
+        let exemplars: Vec<_> = exemplars.map(|e| e.into_stored(self.row_time)).collect();
+        if !exemplars.is_empty() && self.relay.is_none() {
+            shared.store_exemplars(exemplars.iter().cloned());
         }
         if shared.sync_each_row {
             shared.db.sync()?;
         }
-        Ok(())
+        Ok(row.map(|row| Outgoing {
+            peers,
+            row,
+            exemplars,
+        }))
     }
 
-    /// Reports the result to the metrics, to the limits, and to the targets page.
+    /// Returns the replicas to which a row with `outcome` is shipped.
+    fn receivers(&self, outcome: Outcome) -> Vec<NodeId> {
+        let (shared, state) = (&self.shared, &self.state);
+        // After a failure, the next replica tries the target itself.
+        if outcome != Outcome::Success {
+            return Vec::new();
+        }
+        state.peers(&shared.replicas(), shared.node()).collect()
+    }
+
+    /// Appends a row unless it is relayed. Returns a copy if there are `peers`.
+    fn append(
+        &self,
+        header: RowHeader,
+        values: &RowValues,
+        peers: &[NodeId],
+    ) -> Result<Option<OutgoingRow>, TsdbError> {
+        let (db, key, is_shipped) = (&self.shared.db, self.state.key, !peers.is_empty());
+        if let Some(relay) = &self.relay {
+            return is_shipped
+                .then(|| relay.outgoing(header, values))
+                .transpose();
+        }
+        match db.append(key, header, values) {
+            // The row of another replica has arrived during the scrape, and was flushed.
+            Err(TsdbError::OutOfOrder { .. }) if self.state.slots().has_row(self.slot) => Ok(None),
+            appended => appended.map(|_| is_shipped.then(|| db.outgoing(key, header, values))),
+        }
+    }
+
+    /// Reports the result to the metrics, to the limits and to the targets page, and ships the row.
     pub(super) async fn report(
         self,
         cycle: &Cycle,
         observed: Observed,
-        committed: Result<(), TsdbError>,
+        committed: Result<Option<Outgoing>, TsdbError>,
     ) {
         let Observed {
             observation,
@@ -162,11 +215,12 @@ impl Attempt {
         metrics
             .duplicate_samples
             .inc_by(observation.counts.duplicates);
-        if committed.is_ok() {
-            metrics.samples.inc_by(n_samples);
-            metrics.prometheus.add_samples(n_samples);
+        if self.relay.is_none() {
+            if committed.is_ok() && state.slots().record_row(self.slot) {
+                metrics.count_samples(n_samples);
+            }
+            shared.record_append(state.key, &committed);
         }
-        shared.record_append(state.key, &committed);
         let job = &state.target.job;
         shared.limiter.set_target_series(state.key, job, n_samples);
 
@@ -182,16 +236,34 @@ impl Attempt {
             Health::Up
         };
         let error = error.map(|error| error.to_string());
-        state.set_last_scrape(LastScrape {
+        let scrape = LastScrape {
             health,
             error: error.or(rejected).unwrap_or_default(),
             started_at: Some(self.started_at),
             duration_seconds: self.duration.as_secs_f64(),
-        });
+        };
+        state.set_last_scrape(scrape.clone());
         if let Some(metadata) = observation.metadata {
             let (targets, state) = (shared.targets.clone(), Arc::clone(state));
             let save = move || targets.set_metadata(&state, metadata);
             shared.offload().run(save).await;
+        }
+        if let Ok(Some(Outgoing {
+            peers,
+            row,
+            exemplars,
+        })) = committed
+        {
+            let shipment = Shipment {
+                state: Arc::clone(state),
+                row,
+                exemplars,
+                scrape,
+            };
+            metrics
+                .shipping
+                .dropped_rows
+                .inc_by(shared.outbox.push(shipment, &peers));
         }
         let append_duration = self.started.elapsed().saturating_sub(self.duration);
         metrics.append_duration.observe(append_duration);

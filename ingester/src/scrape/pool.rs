@@ -106,18 +106,25 @@ impl Pool {
 
     async fn apply(&mut self, change: TargetChange) {
         match change {
-            TargetChange::Upsert { key, target, rank } => self.upsert(key, target, rank),
+            TargetChange::Upsert {
+                key,
+                target,
+                rank,
+                zone,
+            } => self.upsert(key, target, rank, zone),
             TargetChange::Moved(key) => self.set_moved(key),
             TargetChange::Removed(key) => self.remove(key).await,
         }
     }
 
-    fn upsert(&mut self, key: GroupKey, target: Target, rank: u8) {
+    fn upsert(&mut self, key: GroupKey, target: Target, rank: u8, zone: Box<str>) {
         let current = self.assigned.get(&key).map(|assigned| &*assigned.state);
-        if current.is_some_and(|state| state.target == target && state.rank == rank) {
+        if current
+            .is_some_and(|state| state.target == target && state.rank == rank && state.zone == zone)
+        {
             return;
         }
-        let state = Arc::new(TargetState::new(key, target, rank, current));
+        let state = Arc::new(TargetState::new(key, target, rank, zone, current));
         self.shared.targets.insert(Arc::clone(&state));
         let scrape_loop = match self.assigned.remove(&key) {
             Some(assigned) => assigned.scrape_loop,
@@ -148,7 +155,9 @@ impl Pool {
         self.shared.targets.remove(key);
         if let Some(AssignedTarget { state, scrape_loop }) = self.assigned.remove(&key) {
             drop(scrape_loop);
-            write_end_row(&self.shared, &state).await;
+            if !state.is_relayed() {
+                write_end_row(&self.shared, &state).await;
+            }
         }
     }
 
@@ -174,7 +183,7 @@ impl Pool {
         let job = &assigned.state.target.job;
         let Some(job) = self.jobs.borrow().get(job).cloned() else {
             assigned.scrape_loop = None;
-            assigned.state.set_next_slot(None);
+            assigned.state.slots().next = None;
             return;
         };
         let plan = Plan::new(Arc::clone(&assigned.state), job);

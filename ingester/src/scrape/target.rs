@@ -5,14 +5,19 @@ use model::{Millis, Outcome, RowHeader, Timestamp};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, debug_span};
+use tsdb::RelayGroup;
 
 use super::{
     attempt::Attempt,
     cycle::Cycle,
     plan::Plan,
     slot::{limit, next_slot, row_time, skipped_slots},
+    turn,
 };
-use crate::{shared::Shared, targets::TargetState};
+use crate::{
+    shared::Shared,
+    targets::{Health, TargetState},
+};
 
 /// Scrapes a target at each of its slots until `stop`, following the latest plan.
 pub(crate) async fn scrape_target(
@@ -21,8 +26,7 @@ pub(crate) async fn scrape_target(
     stop: CancellationToken,
 ) {
     let mut plan = plans.borrow_and_update().clone();
-    let mut cycle = Box::new(Cycle::new(Arc::clone(&plan.rules)));
-    let mut last_slot = None;
+    let (mut scraper, mut last_slot) = (Scraper::new(&plan), None);
     loop {
         let (key, now) = (plan.state.key, shared.now());
         let interval = plan.state.target.settings.interval;
@@ -30,7 +34,7 @@ pub(crate) async fn scrape_target(
         if let Some(skipped) = skipped_slots(key, interval, last_slot, slot) {
             shared.coverage.miss(key, skipped);
         }
-        plan.state.set_next_slot(Some(slot));
+        plan.state.slots().next = Some(slot);
         tokio::select! {
             biased;
             () = stop.cancelled() => return,
@@ -39,60 +43,104 @@ pub(crate) async fn scrape_target(
                     return;
                 }
                 plan = plans.borrow_and_update().clone();
-                cycle.set_rules(&plan.rules);
                 continue;
             }
             () = tokio::time::sleep((slot - now).to_std()) => {}
         }
-        let started_at = shared.now();
         // The clock may have been set back during the sleep.
-        if row_time(slot, started_at, interval) < slot {
+        if row_time(slot, shared.now(), interval) < slot {
             continue;
         }
-        // The process was paused. Others may have scraped later slots.
-        if started_at - slot >= limit(interval) {
-            shared.coverage.miss(key, slot..slot + Millis::new(1));
-            last_slot = Some(slot);
-            continue;
+        // Boxed, so that the memory for a request is only allocated during a slot.
+        let pass = Box::pin(scraper.pass(&shared, &plan, slot));
+        if stop.run_until_cancelled(pass).await.is_none() {
+            return;
         }
-        let span = debug_span!("scrape", group = %key, job = plan.state.target.job);
-        // Boxed, so that the memory for a request is only allocated during a scrape.
-        let scrape = Box::pin(scrape(&shared, &plan, slot, cycle).instrument(span));
-        cycle = tokio::select! {
-            biased;
-            () = stop.cancelled() => return,
-            cycle = scrape => cycle,
-        };
         last_slot = Some(slot);
     }
 }
 
-/// Scrapes a target once: fetches its page, observes the samples, commits them as a row, and reports the result.
-async fn scrape(
-    shared: &Arc<Shared>,
-    plan: &Plan,
-    slot: Timestamp,
-    mut cycle: Box<Cycle>,
-) -> Box<Cycle> {
-    let mut attempt = Attempt::fetch(shared, plan, slot, cycle.page_len()).await;
+/// What the loop keeps from slot to slot.
+struct Scraper {
+    /// `None` while another ingester scrapes the target.
+    cycle: Option<Box<Cycle>>,
+    /// The series of a target whose rows are only shipped.
+    relay: Option<RelayGroup>,
+    /// Whether the target was relayed at the last slot. A former replica stores one more row, as for any target that moves.
+    was_relayed: bool,
+}
 
-    let cores = if attempt.is_huge() {
-        &shared.cores_for_huge_pages
-    } else {
-        &shared.cores
-    };
-    let permit = cores.acquire().await;
-    let offload = shared.offload().unless(attempt.is_small());
-    let work = move || {
-        let mut observed = attempt.observe(&mut cycle);
-        let committed = attempt.commit(&mut cycle, &mut observed);
-        (attempt, cycle, observed, committed)
-    };
-    let (attempt, cycle, observed, committed) = offload.run(work).await;
-    drop(permit);
+impl Scraper {
+    fn new(plan: &Plan) -> Self {
+        Self {
+            cycle: None,
+            relay: None,
+            was_relayed: plan.state.is_relayed(),
+        }
+    }
 
-    attempt.report(&cycle, observed, committed).await;
-    cycle
+    /// Receives the row for `slot`, scrapes it, or records a hole.
+    async fn pass(&mut self, shared: &Arc<Shared>, plan: &Plan, slot: Timestamp) {
+        let state = &plan.state;
+        let ahead = state.scrapers_before(&shared.replicas(), shared.node());
+        turn::wait(shared, state, slot, &ahead).await;
+        // The first one scrapes even so: a replica that does not wait for it begins to when its rows arrive.
+        if !ahead.is_empty() && state.slots().has_row(slot) {
+            *self = Self::new(plan);
+            return;
+        }
+        // The process was paused. Others may have scraped later slots.
+        if shared.now() - slot >= limit(state.target.settings.interval) {
+            shared.coverage.miss(state.key, slot..slot + Millis::new(1));
+            return;
+        }
+        let span = debug_span!("scrape", group = %state.key, job = state.target.job);
+        self.scrape(shared, plan, slot).instrument(span).await;
+        if !ahead.is_empty() {
+            shared.metrics.shipping.takeovers.inc();
+            if state.last_scrape().health == Health::Down {
+                state.slots().record_failure(slot);
+            }
+        }
+    }
+
+    /// Scrapes the target once: fetches its page, observes the samples, commits them as a row, and reports the result.
+    async fn scrape(&mut self, shared: &Arc<Shared>, plan: &Plan, slot: Timestamp) {
+        let new_cycle = || Box::new(Cycle::new(Arc::clone(&plan.rules)));
+        let mut cycle = self.cycle.take().unwrap_or_else(new_cycle);
+        cycle.set_rules(&plan.rules);
+        let relay = self.relay(shared, &plan.state);
+        let mut attempt = Attempt::fetch(shared, plan, relay, slot, cycle.page_len()).await;
+
+        let cores = if attempt.is_huge() {
+            &shared.cores_for_huge_pages
+        } else {
+            &shared.cores
+        };
+        let permit = cores.acquire().await;
+        let offload = shared.offload().unless(attempt.is_small());
+        let work = move || {
+            let mut observed = attempt.observe(&mut cycle);
+            let committed = attempt.commit(&mut cycle, &mut observed);
+            (attempt, cycle, observed, committed)
+        };
+        let (attempt, cycle, observed, committed) = offload.run(work).await;
+        drop(permit);
+
+        attempt.report(&cycle, observed, committed).await;
+        self.cycle = Some(cycle);
+    }
+
+    /// Returns the group for the next row, if that row is not stored here.
+    fn relay(&mut self, shared: &Shared, state: &TargetState) -> Option<RelayGroup> {
+        if std::mem::replace(&mut self.was_relayed, state.is_relayed()) && state.is_relayed() {
+            self.relay
+                .get_or_insert_with(|| shared.db.relay_group(state.key));
+        } else {
+            self.relay = None;
+        }
+        self.relay.clone()
+    }
 }
 
 /// Writes the row that ends all series of a removed target, at its next slot.
@@ -101,6 +149,14 @@ async fn scrape(
 /// not end.
 pub(crate) async fn write_end_row(shared: &Shared, state: &TargetState) {
     let (key, now) = (state.key, shared.now());
+    let awaited = {
+        let slots = state.slots();
+        slots.next.filter(|_| slots.is_waiting)
+    };
+    if let Some(awaited) = awaited {
+        // The last row is still on its way, and would be ignored.
+        shared.coverage.miss(key, awaited..awaited + Millis::new(1));
+    }
     let after_last = |last: Timestamp| now.max(last + Millis::new(1));
     let earliest = state.last_scrape().started_at.map_or(now, after_last);
     let slot = key.slot_at_or_after(earliest, state.target.settings.interval);

@@ -1,4 +1,6 @@
 //! Measures the costs of scraping.
+mod replication;
+
 use std::{path::PathBuf, time::Duration};
 
 use model::{Millis, format_duration};
@@ -36,6 +38,9 @@ pub struct Args {
     /// The fraction of series that are replaced regularly, from 0 to 1.
     #[arg(long, default_value_t = 0.0)]
     churn: f64,
+    /// Compare clusters of Pleiades with these replication factors, such as 1,2, instead of systems.
+    #[arg(long, value_delimiter = ',', conflicts_with = "systems")]
+    replication_factors: Vec<usize>,
     #[command(flatten)]
     systems: SystemArgs,
 }
@@ -50,7 +55,6 @@ struct Measurement {
 }
 
 pub(super) async fn run(args: Args) -> anyhow::Result<()> {
-    let all = args.systems.find().await?;
     let work = args.systems.work_dir()?;
     let mut flags = vec![format!("--targets={}", args.targets)];
     if args.pages.is_empty() {
@@ -65,6 +69,10 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
                 .map(|p| format!("--pages={}", p.display())),
         )
     }
+    if !args.replication_factors.is_empty() {
+        return replication::compare(&args, &flags, work.path()).await;
+    }
+    let all = args.systems.find().await?;
     let fleet = FleetProcess::start(&flags, work.path()).await?;
     let measure = async |one: &Installation| measure(one, &args, &fleet, work.path()).await;
     let measured = measure_each(&all, measure).await?;

@@ -44,17 +44,7 @@ impl Scraper {
         let folder = work.join(installed.system.to_string());
         std::fs::create_dir(&folder).with_context(|| format!("create {}", folder.display()))?;
         let (config, data) = (folder.join("prometheus.yml"), folder.join("data"));
-        let interval = format_duration(interval);
-        let targets: Vec<_> = targets
-            .iter()
-            .map(|file| file.display().to_string())
-            .collect();
-        let text = format!(
-            "global:\n  scrape_interval: {interval}\n  scrape_timeout: {interval}\nscrape_configs:\n- job_name: fleet\n  \
-             file_sd_configs:\n  - files: [{}]\n",
-            targets.join(", ")
-        );
-        std::fs::write(&config, text)?;
+        std::fs::write(&config, scrape_config(targets, interval))?;
         let log = folder.join("log");
         let (process, client) = launch(installed, &config, &data, &log)?;
         Ok(Self {
@@ -118,6 +108,20 @@ impl Scraper {
         self.process.stop().await?;
         disk_bytes(&self.data).with_context(|| format!("measure {}", self.data.display()))
     }
+}
+
+/// Returns a configuration that scrapes the targets in the files `targets`.
+pub(super) fn scrape_config(targets: &[&Path], interval: Millis) -> String {
+    let interval = format_duration(interval);
+    let targets: Vec<_> = targets
+        .iter()
+        .map(|file| file.display().to_string())
+        .collect();
+    format!(
+        "global:\n  scrape_interval: {interval}\n  scrape_timeout: {interval}\nscrape_configs:\n- job_name: fleet\n  \
+             file_sd_configs:\n  - files: [{}]\n",
+        targets.join(", ")
+    )
 }
 
 /// Starts the process of a system on a free port.

@@ -12,7 +12,8 @@ pub(super) struct Gaps(Mutex<State>);
 struct State {
     /// The last scrape of each target.
     last: Vec<Option<Instant>>,
-    micros: Vec<u32>,
+    /// Pairs of a target and a gap.
+    micros: Vec<(usize, u32)>,
 }
 
 impl Gaps {
@@ -32,12 +33,14 @@ impl Gaps {
             && state.micros.len() < MAX
         {
             let micros = now.saturating_duration_since(last).as_micros();
-            state.micros.push(u32::try_from(micros).unwrap_or(u32::MAX));
+            state
+                .micros
+                .push((target, u32::try_from(micros).unwrap_or(u32::MAX)));
         }
     }
 
-    /// Returns the gaps since the last call, in microseconds.
-    pub(super) fn take(&self) -> Vec<u32> {
+    /// Returns the gaps since the last call, in microseconds, with their targets.
+    pub(super) fn take(&self) -> Vec<(usize, u32)> {
         std::mem::take(&mut self.lock().micros)
     }
 
@@ -59,7 +62,7 @@ mod tests {
         for (target, millis) in [(0, 0), (1, 3), (0, 10), (1, 14), (0, 19)] {
             gaps.record(target, begin + Duration::from_millis(millis));
         }
-        assert_eq!(gaps.take(), [10_000, 11_000, 9_000]);
+        assert_eq!(gaps.take(), [(0, 10_000), (1, 11_000), (0, 9_000)]);
         assert!(gaps.take().is_empty());
     }
 }

@@ -170,7 +170,10 @@ impl Server {
                 json!({ "samples": samples, "series": n_series }).to_string()
             };
             let gaps = Arc::clone(&gaps);
-            let gaps = async move || json!({ "micros": gaps.take() }).to_string();
+            let gaps = async move || {
+                let (targets, micros): (Vec<_>, Vec<_>) = gaps.take().into_iter().unzip();
+                json!({ "targets": targets, "micros": micros }).to_string()
+            };
             let router = router
                 .route("/targets", get(list))
                 .route("/gaps", get(gaps))

@@ -18,6 +18,7 @@ mod repair;
 mod scale;
 mod scripts;
 mod secrets;
+mod shipping;
 mod support;
 mod tls;
 mod tools;

@@ -1,5 +1,5 @@
 //! The guarantees for scraped samples.
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use model::{GroupKey, Millis};
 
@@ -8,6 +8,7 @@ use crate::{
     client::{Answer, Samples},
     cluster::EPOCH,
     exporter::{CLOCK, DERIVED, Scrape, Target, derived},
+    host::Host,
     user::{Inventory, Query, START, millis},
 };
 
@@ -21,27 +22,54 @@ const DISCOVERY_TIME: Duration = Duration::from_secs(12);
 /// The scrapes of one target.
 pub(super) struct TargetHistory<'a> {
     evidence: &'a Evidence<'a>,
-    target: &'a Target,
+    pub(super) target: &'a Target,
     key: GroupKey,
     interval: Duration,
     scrapes: Vec<&'a Scrape>,
+    /// The scrapes whose slots certainly got a row, with these slots.
+    stored: Vec<(i64, &'a Scrape)>,
 }
 
 impl<'a> TargetHistory<'a> {
     pub(super) fn new(evidence: &'a Evidence<'a>, target: &'a Target, key: GroupKey) -> Self {
         let scrapes = evidence.scrapes.iter();
-        Self {
+        let mut history = Self {
             evidence,
             target,
             key,
             interval: target.interval(),
             scrapes: scrapes.filter(|scrape| scrape.target == *target).collect(),
+            stored: Vec::new(),
+        };
+        let stored = history
+            .scrapes
+            .iter()
+            .filter(|scrape| history.is_stored(scrape));
+        history.stored = stored
+            .map(|scrape| (history.slot_of(scrape), *scrape))
+            .collect();
+        history
+    }
+
+    /// Returns the requests that arrived during `time`, grouped by slot.
+    pub(super) fn requests_by_slot(&self, time: Range<Duration>) -> Vec<Vec<&Scrape>> {
+        let mut by_slot = BTreeMap::<i64, Vec<&Scrape>>::new();
+        for scrape in self
+            .scrapes
+            .iter()
+            .filter(|scrape| time.contains(&scrape.at))
+        {
+            by_slot
+                .entry(self.slot_of(scrape))
+                .or_default()
+                .push(scrape);
         }
+        by_slot.into_values().collect()
     }
 
     /// Returns the rows that an ingester lacks, although it covers their slots.
     pub(super) fn lacking(&self, inventory: &Inventory) -> Vec<String> {
-        let lacking = self.stored().map(|(slot, _)| slot).filter(|slot| {
+        let lacking = self.stored.iter().map(|(slot, _)| *slot).filter(|slot| {
             let covered = || inventory.covered.at(EPOCH + Millis::new(*slot));
             !inventory.slots.contains(&(self.key, *slot)) && covered().contains(self.key.shard())
         });
@@ -104,15 +132,15 @@ impl<'a> TargetHistory<'a> {
         }
         let (first, last) = (START.max(discovered), query.at - self.interval - SYNC_TIME);
         let due = |(slot, scrape): &(i64, &Scrape)| *slot > millis(START) && scrape.at <= last;
-        for (slot, scrape) in self.stored().filter(due) {
+        for (slot, scrape) in self.stored.iter().copied().filter(due) {
             let is_lost = self
-                .disturbances(scrape)
+                .disturbances(scrape.by)
                 .any(|d| d.is_loss && d.from > scrape.at);
             // A failed row stands for this one while its ingester does not answer.
             let is_up = !scrape.is_slow && !is_lost && query.is_healed && query.without.is_none();
             match slots.get(&slot) {
                 None => errors.push(format!("no warning, but the row of slot {slot} is missing")),
-                Some(0.0) if is_up => {
+                Some(0.0) if is_up && !self.may_be_relayed(scrape) => {
                     errors.push(format!("`up` is 0 at {slot}, but {} succeeded", scrape.by));
                 }
                 Some(_) => {}
@@ -127,13 +155,35 @@ impl<'a> TargetHistory<'a> {
         errors
     }
 
-    /// Returns the scrapes whose rows were certainly stored, with their slots.
-    fn stored(&self) -> impl Iterator<Item = (i64, &Scrape)> {
-        let scrapes = self
-            .scrapes
+    /// Returns true if the slot of `scrape` certainly got a row.
+    fn is_stored(&self, scrape: &Scrape) -> bool {
+        if self.may_be_relayed(scrape) {
+            self.holders(scrape)
+                .any(|host| !self.is_disturbed(host, scrape))
+        } else {
+            !self.is_disturbed(scrape.by, scrape)
+        }
+    }
+
+    /// Returns true if the ingester of `scrape` may have made the row only for others.
+    fn may_be_relayed(&self, scrape: &Scrape) -> bool {
+        let is_near = self.evidence.has_zones && scrape.by.zone() == self.target.zone();
+        is_near && self.holders(scrape).all(|host| host != scrape.by)
+    }
+
+    /// Returns the ingesters in which an audit found the slot of `scrape` before the next one.
+    fn holders(&self, scrape: &Scrape) -> impl Iterator<Item = Host> {
+        let (row, until) = ((self.key, self.slot_of(scrape)), scrape.at + self.interval);
+        let audits = self
+            .evidence
+            .seen
+            .audits
             .iter()
-            .filter(|scrape| !self.is_disturbed(scrape));
-        scrapes.map(|scrape| (self.slot(self.local_time(scrape)), *scrape))
+            .take_while(move |audit| audit.at < until);
+        let inventories = audits.flat_map(|audit| &audit.inventories);
+        inventories
+            .filter(move |i| i.slots.contains(&row))
+            .map(|i| i.host)
     }
 
     /// Returns true if an ingester received a page with the value `clock` for its row at `at`.
@@ -142,22 +192,23 @@ impl<'a> TargetHistory<'a> {
         scrapes.any(|scrape| {
             let lag = self.local_time(scrape) - at;
             // The network delivers late what was sent during a partition.
-            let is_delayed = self.is_disturbed(scrape) && lag <= millis(self.interval);
+            let is_delayed = self.is_disturbed(scrape.by, scrape) && lag <= millis(self.interval);
             lag >= 0 && (lag <= MAX_LAG || is_delayed)
         })
     }
 
-    fn is_disturbed(&self, scrape: &Scrape) -> bool {
+    /// Returns true if `host` was disturbed before it could sync the row of `scrape`.
+    pub(super) fn is_disturbed(&self, host: Host, scrape: &Scrape) -> bool {
         let synced = scrape.at + self.interval + SYNC_TIME;
-        let mut own = self.disturbances(scrape);
+        let mut own = self.disturbances(host);
         own.any(|d| d.from <= synced && scrape.at <= d.to.saturating_add(SYNC_TIME))
     }
 
-    fn disturbances(&self, scrape: &Scrape) -> impl Iterator<Item = &Disturbance> {
+    fn disturbances(&self, host: Host) -> impl Iterator<Item = &Disturbance> {
         self.evidence
             .disturbances
             .iter()
-            .filter(|d| d.host == scrape.by)
+            .filter(move |d| d.host == host)
     }
 
     /// Returns the time of `scrape` by the clock of its ingester.
@@ -174,7 +225,16 @@ impl<'a> TargetHistory<'a> {
         (next - interval - EPOCH).as_millis()
     }
 
-    fn name(&self) -> String {
+    /// Returns the milliseconds from the slot of `scrape` to its request.
+    pub(super) fn delay(&self, scrape: &Scrape) -> i64 {
+        self.local_time(scrape) - self.slot_of(scrape)
+    }
+
+    fn slot_of(&self, scrape: &Scrape) -> i64 {
+        self.slot(self.local_time(scrape))
+    }
+
+    pub(super) fn name(&self) -> String {
         format!("{}/{}", self.target.instance, self.target.job)
     }
 }

@@ -50,34 +50,12 @@ impl Tsdb {
         &self,
         group: GroupKey,
         labels: &[Labels],
-        mut admit: impl FnMut(&Labels) -> bool,
+        admit: impl FnMut(&Labels) -> bool,
     ) -> SeriesOrdinals {
         self.with_group(group, |group| {
-            let exists = |labels: &Labels| {
-                let mut dictionaries = group.dictionaries.iter().rev();
-                dictionaries.any(|dictionary| dictionary.find(labels).is_some())
-            };
-            let is_admitted: Vec<bool> = labels.iter().map(|l| exists(l) || admit(l)).collect();
-            if is_admitted.iter().all(|is_admitted| *is_admitted) {
-                return self.inner.define(group, labels);
-            }
-            let admitted = labels.iter().zip(&is_admitted).filter(|(_, is)| **is);
-            let admitted: Vec<Labels> = admitted.map(|(labels, _)| labels.clone()).collect();
-            let defined = self.inner.define(group, &admitted);
-            let mut assigned = defined.ordinals.into_iter();
-            let ordinals = is_admitted.into_iter().map(|is_admitted| {
-                if is_admitted {
-                    assigned
-                        .next()
-                        .expect("each admitted series has an ordinal")
-                } else {
-                    Ordinal::REJECTED
-                }
-            });
-            SeriesOrdinals {
-                dictionary: defined.dictionary,
-                ordinals: ordinals.collect(),
-            }
+            define_admitted(group, labels, admit, |group, labels| {
+                self.inner.define(group, labels)
+            })
         })
     }
 
@@ -94,7 +72,15 @@ impl Tsdb {
         header: RowHeader,
         values: &RowValues,
     ) -> Result<AppendOutcome, TsdbError> {
-        let values = PackedRow::pack(values);
+        self.append_packed(group, header, PackedRow::pack(values))
+    }
+
+    pub(super) fn append_packed(
+        &self,
+        group: GroupKey,
+        header: RowHeader,
+        values: PackedRow,
+    ) -> Result<AppendOutcome, TsdbError> {
         self.with_group(group, |group| self.inner.append(group, header, values))
     }
 
@@ -108,6 +94,40 @@ impl Tsdb {
                 return f(&mut group);
             }
         }
+    }
+}
+
+/// Calls `define` with the series that exist in `group` or that `admit` accepts.
+pub(super) fn define_admitted(
+    group: &mut Group,
+    labels: &[Labels],
+    mut admit: impl FnMut(&Labels) -> bool,
+    define: impl FnOnce(&mut Group, &[Labels]) -> SeriesOrdinals,
+) -> SeriesOrdinals {
+    let exists = |labels: &Labels| {
+        let mut dictionaries = group.dictionaries.iter().rev();
+        dictionaries.any(|dictionary| dictionary.find(labels).is_some())
+    };
+    let is_admitted: Vec<bool> = labels.iter().map(|l| exists(l) || admit(l)).collect();
+    if is_admitted.iter().all(|is_admitted| *is_admitted) {
+        return define(group, labels);
+    }
+    let admitted = labels.iter().zip(&is_admitted).filter(|(_, is)| **is);
+    let admitted: Vec<Labels> = admitted.map(|(labels, _)| labels.clone()).collect();
+    let defined = define(group, &admitted);
+    let mut assigned = defined.ordinals.into_iter();
+    let ordinals = is_admitted.into_iter().map(|is_admitted| {
+        if is_admitted {
+            assigned
+                .next()
+                .expect("each admitted series has an ordinal")
+        } else {
+            Ordinal::REJECTED
+        }
+    });
+    SeriesOrdinals {
+        dictionary: defined.dictionary,
+        ordinals: ordinals.collect(),
     }
 }
 
@@ -244,7 +264,7 @@ impl Inner {
             if is_distant(time) {
                 self.counters.samples_out_of_window.fetch_add(1, Relaxed);
             } else {
-                kept.copy_from(&values, ordinal);
+                kept.copy_from(ordinal, &values, ordinal);
             }
         }
         PackedRow::pack(&kept)

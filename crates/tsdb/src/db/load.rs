@@ -330,7 +330,8 @@ impl LoadedGroup {
 fn truncated(values: &PackedRow, n_series: usize) -> PackedRow {
     let (all, mut kept) = (values.to_values(), RowValues::new(values.dictionary()));
     for ordinal in 0..n_series {
-        kept.copy_from(&all, Ordinal(ordinal as u32));
+        let ordinal = Ordinal(ordinal as u32);
+        kept.copy_from(ordinal, &all, ordinal);
     }
     PackedRow::pack(&kept)
 }

@@ -133,6 +133,16 @@ impl PackedRow {
         self
     }
 
+    /// Returns the row for a `dictionary` in which its series have the same ordinals.
+    pub(crate) fn with_dictionary(self, dictionary: DictionaryId) -> Self {
+        Self { dictionary, ..self }
+    }
+
+    /// Returns the approximate size in memory. Histograms are shared with other copies of the row.
+    pub(crate) fn n_bytes(&self) -> usize {
+        size_of::<Self>() + self.bytes.len() + size_of_val(&*self.times)
+    }
+
     pub(crate) fn dictionary(&self) -> DictionaryId {
         self.dictionary
     }

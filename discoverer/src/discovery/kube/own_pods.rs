@@ -1,5 +1,5 @@
 //! The pods of Pleiades itself: how many there should be, and in which zones they run.
-use std::{error::Error, time::Duration};
+use std::{error::Error, sync::Arc, time::Duration};
 
 use config::KubernetesDiscovery;
 use k8s_openapi::api::{
@@ -9,16 +9,21 @@ use k8s_openapi::api::{
 use kube::{
     Api,
     api::{Patch, PatchParams},
+    runtime::watcher,
 };
 use runtime::Components;
 use serde_json::json;
+use tokio::sync::watch;
 use tracing::warn;
 
-use super::client;
+use super::{
+    client,
+    node_zones::{self, ZONE_LABEL},
+};
+use crate::zones::NodeZones;
 
 /// How long a lookup may take. Members wait 2 s for the leader.
 const TIMEOUT: Duration = Duration::from_millis(1500);
-const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 
 /// The pods and StatefulSets in the namespace of this pod.
 #[derive(Clone)]
@@ -109,6 +114,12 @@ impl Pods {
         };
         let zone = look_up("read the node of pod", pod, request).await?;
         Ok(zone.flatten().unwrap_or_default())
+    }
+
+    /// Sends the zones of all nodes to `to`, now and whenever they change.
+    pub(crate) async fn watch_zones(self, to: watch::Sender<Arc<NodeZones>>) {
+        let nodes = Api::all(self.nodes.into_client());
+        node_zones::follow(watcher(nodes, watcher::Config::default()), &to).await;
     }
 
     /// Sets the number of pods of the StatefulSet `name`.

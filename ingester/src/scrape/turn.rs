@@ -1,0 +1,49 @@
+//! The rule that decides who scrapes a slot: an ingester does when it has no row, and all before it have passed the slot or are silent.
+use std::time::Duration;
+
+use model::{Millis, NodeId, Timestamp};
+use tokio::time::{sleep, timeout};
+
+use super::slot::limit;
+use crate::{shared::Shared, ship::PERIOD, targets::TargetState};
+
+/// The time that each waiting ingester gets to take over and to report it, before the next one does.
+const HEAD_START: Duration = PERIOD.saturating_mul(2);
+/// The time that is left for an own scrape, however long others take.
+const RESERVE: Millis = Millis::from_seconds(1);
+
+/// Waits until the row for `slot` has arrived, or is no longer expected from the ingesters `ahead`.
+pub(super) async fn wait(shared: &Shared, state: &TargetState, slot: Timestamp, ahead: &[NodeId]) {
+    if ahead.is_empty() || !state.slots().expects_row() {
+        return;
+    }
+    let limit = limit(state.target.settings.interval);
+    let time_left = (slot + (limit - RESERVE) - shared.now()).to_std();
+    state.slots().is_waiting = true;
+    let _ = timeout(time_left, async {
+        while_busy(shared, state, slot, ahead).await;
+        // Those that wait count as having passed, so that two ingesters never wait for each other.
+        for peer in &ahead[1..] {
+            if !state.slots().has_row(slot) && shared.inbox.is_alive(*peer) {
+                sleep(HEAD_START).await;
+                while_busy(shared, state, slot, ahead).await;
+            }
+        }
+    })
+    .await;
+    let mut slots = state.slots();
+    slots.is_waiting = false;
+    if !slots.has_row(slot) && shared.now() - slot > Millis::new(limit.as_millis() / 2) {
+        slots.record_failure(slot);
+    }
+}
+
+/// Waits while there is no row for `slot`, and one of `peers` may send it.
+async fn while_busy(shared: &Shared, state: &TargetState, slot: Timestamp, peers: &[NodeId]) {
+    let next_report = |peer: &NodeId| shared.inbox.next_report(*peer, state.key, slot);
+    while !state.slots().has_row(slot)
+        && let Some(report) = peers.iter().find_map(next_report)
+    {
+        report.await;
+    }
+}
