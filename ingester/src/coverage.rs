@@ -25,7 +25,7 @@ use tracing::{info, warn};
 use crate::{maintenance::ticks, shared::Shared};
 
 /// How long it may take after a start until the scrape loops of all saved targets run.
-const START_DELAY: Millis = Millis::from_seconds(1);
+pub(crate) const START_DELAY: Millis = Millis::from_seconds(1);
 /// How often the watermark is saved.
 const TICK: Duration = Duration::from_secs(1);
 /// A longer time between two ticks means that the process was paused, and that scrapes were missed.
@@ -221,7 +221,8 @@ impl CoverageTracker {
         state.record_pause(now);
         self.apply_missed(&mut state, now);
         if has_lost_rows {
-            let since = state.last_tick - Millis::from(TICK);
+            // The slot of a slow scrape lies before the last tick.
+            let since = (state.last_tick - Millis::from(TICK)).min(state.own.watermark);
             state.update(now, |own| own.rows.remove(&ShardSet::ALL, since..now));
         }
         state.last_tick = now;
@@ -477,6 +478,16 @@ mod tests {
         tracker.confirm(at(60), at(55), at(60));
         tracker.tick(at(60), at(60));
         assert_eq!(covered(&tracker, 1, 60), "2..48, 72..1000");
+    }
+
+    #[test]
+    fn the_hole_of_a_lost_row_includes_the_slot_of_a_slow_scrape() {
+        let tracker = tracker(&[1]);
+        pass(&tracker, 2..6);
+        tracker.tick(at(4), at(8));
+        tracker.lose_rows();
+        tracker.tick(at(9), at(9));
+        assert_eq!(covered(&tracker, 1, 9), "2..4, 9..1000");
     }
 
     #[test]

@@ -12,7 +12,10 @@ use runtime::{Chain, Readiness};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::{damage::DamageTracker, import, maintenance::ticks, peers::Peers, shared::Shared};
+use crate::{
+    coverage::START_DELAY, damage::DamageTracker, import, maintenance::ticks, peers::Peers,
+    shared::Shared,
+};
 
 /// How often the coverage is compared with that of others.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -67,7 +70,7 @@ impl Repairer {
         let missed = if last_seen == Timestamp::default() {
             Timestamp::MIN..now - JOIN_TIME
         } else {
-            last_seen..now
+            last_seen..now + START_DELAY
         };
         // Until more is known, any shard may be lacking.
         let lacking = ShardTimes::of(ShardSet::ALL, missed.clone());
@@ -120,7 +123,13 @@ impl Repairer {
         let since = self.oldest_kept();
         self.close(&cluster, me, since, confirmed);
         let (version, own) = self.shared.coverage.current(self.shared.now());
-        if !self.missed.is_empty() && own.watermark < self.missed.end {
+        // With one copy, nobody has rows of the first second, so it is not awaited.
+        let ignored = if cluster.replication_factor == 1 {
+            START_DELAY
+        } else {
+            Millis::ZERO
+        };
+        if !self.missed.is_empty() && own.watermark + ignored < self.missed.end {
             // The hole before the start still grows.
             return None;
         }
