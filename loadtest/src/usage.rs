@@ -104,8 +104,13 @@ mod tests {
         let filled = std::hint::black_box(vec![1_u8; 256 << 20]);
         let with = Usage::of(own).unwrap().peak_rss_bytes;
         drop(filled);
-        reset_peak(own).unwrap();
-        assert!(Usage::of(own).unwrap().peak_rss_bytes + (128 << 20) < with);
+        // jemalloc returns freed memory in the background.
+        let is_reset = |_| {
+            std::thread::sleep(std::time::Duration::from_millis(200));
+            reset_peak(own).unwrap();
+            Usage::of(own).unwrap().peak_rss_bytes + (128 << 20) < with
+        };
+        assert!((0..300).any(is_reset));
     }
 
     #[test]
