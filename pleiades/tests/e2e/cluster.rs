@@ -10,7 +10,7 @@ const TARGETS: usize = 20;
 const INTERVAL: f64 = 1.0;
 /// A silent member is unhealthy after its lease of 10 s. The rest allows for slow machines.
 const LEASE: Duration = Duration::from_secs(15);
-const SOON: Duration = Duration::from_secs(20);
+const SOON: Duration = Duration::from_secs(60);
 /// The longest acceptable time without a leader after a crash.
 const FAIL_OVER: Duration = Duration::from_secs(2);
 

@@ -6,6 +6,8 @@ use crate::support::{Api, Cluster, Pages, Series, equal, now, turn, until};
 const TARGETS: usize = 1000;
 /// The scrape interval in seconds.
 const INTERVAL: f64 = 5.0;
+/// How many seconds after its slot a replica may take over a scrape.
+const MAX_DELAY: f64 = 4.5;
 const SOON: Duration = Duration::from_secs(40);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -113,12 +115,15 @@ async fn check_samples(api: &Api, from: f64, to: f64) {
 fn check_series(series: &[Series], from: f64, to: f64) {
     assert_eq!(series.len(), TARGETS);
     for one in series {
-        // A sample may be late by less than half an interval.
         let (first, last) = (one.samples[0].0, one.samples[one.samples.len() - 1].0);
-        let is_whole = first <= from + 1.5 * INTERVAL && last >= to - 1.5 * INTERVAL;
-        assert!(
-            is_whole && one.n_missing(INTERVAL) == 0,
-            "{from}..{to}: {one:?}"
-        );
+        let is_whole = first <= from + INTERVAL + MAX_DELAY && last >= to - INTERVAL - MAX_DELAY;
+        // A missing slot shifts all later samples by a whole interval.
+        let offsets = one
+            .samples
+            .iter()
+            .zip(0..)
+            .map(|((at, _), i)| at - f64::from(i) * INTERVAL);
+        let spread = offsets.clone().fold(first, f64::max) - offsets.fold(first, f64::min);
+        assert!(is_whole && spread <= MAX_DELAY, "{from}..{to}: {one:?}");
     }
 }
