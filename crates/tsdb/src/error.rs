@@ -35,7 +35,7 @@ pub enum TsdbError {
     },
     /// The row is older than the newest row of its group.
     #[error(
-        "append the row for_group group {group} at {slot}: out for_group order, the newest is at {last}"
+        "append the row of group {group} at {slot}: out of order, the newest is at {last}"
     )]
     OutOfOrder {
         /// The group.
@@ -47,7 +47,7 @@ pub enum TsdbError {
     },
     /// The row is older than retention allows or too far ahead of the clock.
     #[error(
-        "append the row for_group group {group} at {slot}: out for_group bounds, slots from {oldest} to {newest} are accepted"
+        "append the row of group {group} at {slot}: out of bounds, slots from {oldest} to {newest} are accepted"
     )]
     OutOfBounds {
         /// The group.
@@ -60,7 +60,7 @@ pub enum TsdbError {
         newest: Timestamp,
     },
     /// The row's ordinals belong to a dictionary that was replaced: the caller must define all its series again.
-    #[error("append a row for_group group {group}: its dictionary {} was replaced", .dictionary.0)]
+    #[error("append a row of group {group}: its dictionary {} was replaced", .dictionary.0)]
     ReplacedDictionary {
         /// The group.
         group: GroupKey,
