@@ -358,11 +358,11 @@ class Cluster:
         for target, slot in list(member.waiting):
             self.take_turn(member, target, slot)
         made = {}
-        for (target, slot), (ends, value) in list(member.flights.items()):
+        for (target, slot), (ends, value, delay) in list(member.flights.items()):
             if min(ends, deadline(slot)) <= clock:
                 del member.flights[target, slot]
                 is_success = max(ends, clock) <= deadline(slot)
-                row = (is_success, member.state.version, -member.number, value if is_success else None)
+                row = (is_success, member.state.version, (-(delay // SILENCE), -member.number), value if is_success else None)
                 if not is_success:
                     member.alone[target] = slot
                 if is_full:
@@ -403,7 +403,7 @@ class Cluster:
                 member.alone[target] = slot
             self.started.setdefault(key, []).append((max(member.blocked_until, member.full_until) <= self.now, clock - slot))
             takes = INTERVAL if member.blocked_until > self.now else self.noise.choice((0, 0, 1, 2, INTERVAL))
-            member.flights[key] = (clock + takes, self.now + self.noise.randint(0, takes))
+            member.flights[key] = (clock + takes, self.now + self.noise.randint(0, takes), clock - slot)
             self.requests.setdefault(key, []).append(clock + takes <= deadline(slot))
 
     def ship(self, member, rows):

@@ -14,7 +14,7 @@ mod receive;
 
 use std::time::Duration;
 
-use model::NodeId;
+use model::{Millis, NodeId, Timestamp};
 use parking_lot::Mutex;
 
 pub(crate) use self::{
@@ -25,6 +25,14 @@ pub(crate) use self::{
 
 /// The time between two batches.
 pub(crate) const PERIOD: Duration = Duration::from_millis(250);
+/// The largest batch that is encoded and stored without waking another thread, which would take about as long.
+const SMALL_BATCH_BYTES: usize = 256 << 10;
+
+/// Returns the first time after `time` at which batches are sent.
+pub(crate) fn next_period(time: Timestamp) -> Timestamp {
+    let period = Millis::from(PERIOD).as_millis();
+    time + Millis::new(period - time.as_millis().rem_euclid(period))
+}
 
 /// What this ingester and its peers have sent each other about one target, and need not send again.
 #[derive(Debug, Default)]

@@ -96,6 +96,9 @@ impl fmt::Display for Fault {
     }
 }
 
+/// When a new cluster has closed the hole before its first coverage. An earlier fault rightly causes warnings, even if it is the only one.
+const SETTLED: Duration = Duration::from_secs(18);
+
 /// Returns the faults of `seed` in the order of their starts. They may overlap.
 pub(crate) fn faults(seed: u64) -> Vec<Fault> {
     let mut rng = Rng::new(seed);
@@ -105,6 +108,10 @@ pub(crate) fn faults(seed: u64) -> Vec<Fault> {
         rng.between(2, MAX_FAULTS)
     };
     let mut faults: Vec<Fault> = (0..n_faults).map(|_| fault(&mut rng)).collect();
+    if let [only] = &mut faults[..] {
+        let delay = SETTLED.saturating_sub(only.from);
+        (only.from, only.to) = (only.from + delay, only.to + delay);
+    }
     faults.sort_by_key(|fault| fault.from);
     faults
 }

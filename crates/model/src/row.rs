@@ -27,7 +27,7 @@ pub struct Stamp {
     pub outcome: Outcome,
     /// The epoch of the shard map when the row was created.
     pub epoch: u64,
-    /// The ingester's rank among the replicas of the shard; 0 is the first.
+    /// The ingester's rank among the replicas of the shard; 0 is the first. A scrape that starts late gets a higher number.
     pub rank: u8,
     /// The ingester.
     pub node: NodeId,

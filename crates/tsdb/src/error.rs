@@ -34,9 +34,7 @@ pub enum TsdbError {
         known: u64,
     },
     /// The row is older than the newest row of its group.
-    #[error(
-        "append the row of group {group} at {slot}: out of order, the newest is at {last}"
-    )]
+    #[error("append the row of group {group} at {slot}: out of order, the newest is at {last}")]
     OutOfOrder {
         /// The group.
         group: GroupKey,

@@ -14,7 +14,7 @@ use super::{
     error::ScrapeError,
     page::{Page, PageError},
     plan::Plan,
-    slot::row_time,
+    slot::{row_rank, row_time},
 };
 use crate::{
     shared::Shared,
@@ -127,10 +127,11 @@ impl Attempt {
         observed: &mut Observed,
     ) -> Result<Option<Outgoing>, TsdbError> {
         let (shared, observation) = (&self.shared, &mut observed.observation);
+        let rank = row_rank(self.state.rank, self.started_at - self.slot);
         let header = RowHeader {
             slot: self.slot,
             at: self.row_time,
-            stamp: shared.stamp(observation.outcome, self.state.rank),
+            stamp: shared.stamp(observation.outcome, rank),
         };
         let peers = self.receivers(observation.outcome);
         let mut appended = self.append(header, cycle.row(), &peers);

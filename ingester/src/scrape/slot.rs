@@ -59,6 +59,14 @@ pub(crate) fn row_time(slot: Timestamp, started_at: Timestamp, interval: Millis)
     }
 }
 
+/// Returns the rank in the stamp of a row whose scrape started `delay` after its slot, on the replica with `rank`.
+///
+/// The upper four bits are the seconds of the delay, so that a late scrape after a pause does not replace a punctual one.
+pub(crate) fn row_rank(rank: u8, delay: Millis) -> u8 {
+    let seconds = (delay.as_millis() / 1000).clamp(0, 15) as u8;
+    seconds << 4 | rank.min(15)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -84,6 +92,20 @@ mod tests {
         assert_eq!(skipped(7, 45_007), Some(at(15_007)..at(45_007)));
         // The clock was set back.
         assert_eq!(next(0, Some(15_007)), 30_007);
+    }
+
+    #[test]
+    fn a_late_row_ranks_behind_the_punctual_row_of_any_replica() {
+        let rows = [
+            (0, -5),
+            (1, 999),
+            (254, 0),
+            (0, 1000),
+            (1, 1000),
+            (0, 60_000),
+        ];
+        let ranks = rows.map(|(rank, delay)| row_rank(rank, Millis::new(delay)));
+        assert!(ranks.is_sorted_by(|a, b| a < b), "{ranks:?}");
     }
 
     #[test]

@@ -34,7 +34,7 @@ pub(crate) async fn scrape_target(
         if let Some(skipped) = skipped_slots(key, interval, last_slot, slot) {
             shared.coverage.miss(key, skipped);
         }
-        plan.state.slots().next = Some(slot);
+        let wake_at = turn::schedule(&shared, &plan.state, slot);
         tokio::select! {
             biased;
             () = stop.cancelled() => return,
@@ -45,7 +45,7 @@ pub(crate) async fn scrape_target(
                 plan = plans.borrow_and_update().clone();
                 continue;
             }
-            () = tokio::time::sleep((slot - now).to_std()) => {}
+            () = tokio::time::sleep((wake_at - now).to_std()) => {}
         }
         // The clock may have been set back during the sleep.
         if row_time(slot, shared.now(), interval) < slot {
@@ -84,7 +84,7 @@ impl Scraper {
         let state = &plan.state;
         let ahead = state.scrapers_before(&shared.replicas(), shared.node());
         turn::wait(shared, state, slot, &ahead).await;
-        // The first one scrapes even so: a replica that does not wait for it begins to when its rows arrive.
+        // The first scraper never skips a slot: replicas that have stopped waiting for it resume only when its rows arrive.
         if !ahead.is_empty() && state.slots().has_row(slot) {
             *self = Self::new(plan);
             return;
@@ -151,7 +151,7 @@ pub(crate) async fn write_end_row(shared: &Shared, state: &TargetState) {
     let (key, now) = (state.key, shared.now());
     let awaited = {
         let slots = state.slots();
-        slots.next.filter(|_| slots.is_waiting)
+        slots.next.filter(|next| slots.is_waiting && *next <= now)
     };
     if let Some(awaited) = awaited {
         // The last row is still on its way, and would be ignored.

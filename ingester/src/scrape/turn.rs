@@ -5,16 +5,37 @@ use model::{Millis, NodeId, Timestamp};
 use tokio::time::{sleep, timeout};
 
 use super::slot::limit;
-use crate::{shared::Shared, ship::PERIOD, targets::TargetState};
+use crate::{
+    shared::Shared,
+    ship::{PERIOD, next_period},
+    targets::TargetState,
+};
 
 /// The time that each waiting ingester gets to take over and to report it, before the next one does.
 const HEAD_START: Duration = PERIOD.saturating_mul(2);
 /// The time that is left for an own scrape, however long others take.
 const RESERVE: Millis = Millis::from_seconds(1);
 
+/// Makes `slot` the next one of a target. Returns when its loop should wake up.
+///
+/// Loops that expect a shipped row wake up together, once per period: waking a thread costs more than storing the row.
+pub(super) fn schedule(shared: &Shared, state: &TargetState, slot: Timestamp) -> Timestamp {
+    let ahead = state.scrapers_before(&shared.replicas(), shared.node());
+    let has_scraper = ahead.iter().any(|peer| shared.inbox.is_alive(*peer));
+    let mut slots = state.slots();
+    slots.next = Some(slot);
+    slots.is_waiting = has_scraper && slots.expects_row();
+    if slots.is_waiting {
+        next_period(slot)
+    } else {
+        slot
+    }
+}
+
 /// Waits until the row for `slot` has arrived, or is no longer expected from the ingesters `ahead`.
 pub(super) async fn wait(shared: &Shared, state: &TargetState, slot: Timestamp, ahead: &[NodeId]) {
     if ahead.is_empty() || !state.slots().expects_row() {
+        state.slots().is_waiting = false;
         return;
     }
     let limit = limit(state.target.settings.interval);

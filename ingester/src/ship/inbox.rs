@@ -44,6 +44,14 @@ impl Inbox {
             });
     }
 
+    /// Removes the reports that have expired.
+    pub(super) fn forget_silent_peers(&self) {
+        let now = Instant::now();
+        self.0
+            .lock()
+            .retain(|_, report| now < report.borrow().expires);
+    }
+
     /// Returns true unless `peer` is silent.
     pub(crate) fn is_alive(&self, peer: NodeId) -> bool {
         let reports = self.0.lock();

@@ -9,7 +9,7 @@ use tonic::Status;
 use tracing::{info, warn};
 use tsdb::SentSeries;
 
-use super::{Shipment, entry};
+use super::{SMALL_BATCH_BYTES, Shipment, entry};
 use crate::{
     metadata_store::{MetricMetadata, to_message},
     shared::Shared,
@@ -29,7 +29,7 @@ pub(super) struct SentCache {
     metadata: Option<Arc<[Arc<MetricMetadata>]>>,
 }
 
-/// The way to one peer.
+/// The sender of batches to one peer.
 #[derive(Clone)]
 pub(super) struct Link {
     shared: Arc<Shared>,
@@ -79,7 +79,7 @@ impl Link {
         let mut n_repeats = rows.len();
         loop {
             let (link, mut rest) = (self.clone(), std::mem::take(rows));
-            let offload = self.shared.offload().unless(rest.is_empty());
+            let offload = self.shared.offload().unless(self.is_small(&rest));
             let (encoded, rest) = offload
                 .run(move || (link.encode_batch(&mut rest), rest))
                 .await;
@@ -111,6 +111,16 @@ impl Link {
                 return Ok(());
             }
         }
+    }
+
+    /// Returns true if `rows` are encoded quickly. The first row of a target is not, since it needs all labels.
+    fn is_small(&self, rows: &Rows) -> bool {
+        let was_sent = |shipment: &Arc<Shipment>| {
+            let caches = shipment.state.caches.sent.try_lock();
+            caches.is_some_and(|caches| caches.iter().any(|(peer, _)| *peer == self.peer))
+        };
+        let n_bytes: usize = rows.iter().map(|shipment| shipment.row.n_bytes()).sum();
+        n_bytes <= SMALL_BATCH_BYTES && rows.iter().all(was_sent)
     }
 
     /// Removes the first of `rows`. Returns them, and their compressed message.

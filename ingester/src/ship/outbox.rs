@@ -10,12 +10,12 @@ use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     task::{AbortHandle, JoinSet},
+    time::sleep,
 };
 use tsdb::OutgoingRow;
 
-use super::{PERIOD, link::Link};
+use super::{link::Link, next_period};
 use crate::{
-    maintenance::ticks,
     shared::Shared,
     targets::{LastScrape, TargetState},
 };
@@ -70,9 +70,11 @@ impl Outbox {
 pub(crate) async fn run(shared: Arc<Shared>) {
     let progress = watch::Sender::default();
     let (mut tasks, mut links) = (JoinSet::new(), BTreeMap::<NodeId, AbortHandle>::new());
-    let (mut ticks, mut peers) = (ticks(PERIOD), PeerSet::default());
+    let mut peers = PeerSet::default();
     loop {
-        ticks.tick().await;
+        let now = shared.now();
+        sleep((next_period(now) - now).to_std()).await;
+        shared.inbox.forget_silent_peers();
         while tasks.try_join_next().is_some() {}
         let peers = peers.current(&shared);
         links.retain(|peer, task| {

@@ -9,7 +9,7 @@ use tonic::Status;
 use tracing::debug;
 use tsdb::{EncodedRow, TsdbError};
 
-use super::entry;
+use super::{SMALL_BATCH_BYTES, entry};
 use crate::{
     metadata_store::from_message,
     shared::Shared,
@@ -30,9 +30,11 @@ pub(crate) async fn receive(
     let (node, rows) = (NodeId(request.node), request.rows);
     let (sender, mut unknown) = ((node, request.started_millis), Vec::new());
     if !rows.is_empty() {
+        let is_small = decoded_size(&rows).is_some_and(|size| size <= SMALL_BATCH_BYTES);
         let shared = Arc::clone(shared);
         unknown = shared
             .offload()
+            .unless(is_small && !shared.sync_each_row)
             .run(move || store_batch(&shared, sender, &rows))
             .await?;
     }
@@ -66,11 +68,13 @@ fn store_batch(shared: &Shared, sender: Sender, compressed: &[u8]) -> Result<Vec
     Ok(unknown)
 }
 
-fn decode(compressed: &[u8]) -> Option<v1::ShippedRows> {
+fn decoded_size(compressed: &[u8]) -> Option<usize> {
     let size = zstd::zstd_safe::get_frame_content_size(compressed).ok()??;
-    let size = usize::try_from(size)
-        .ok()
-        .filter(|size| *size <= MAX_MESSAGE_BYTES)?;
+    size.try_into().ok()
+}
+
+fn decode(compressed: &[u8]) -> Option<v1::ShippedRows> {
+    let size = decoded_size(compressed).filter(|size| *size <= MAX_MESSAGE_BYTES)?;
     let bytes = zstd::bulk::decompress(compressed, size).ok()?;
     v1::ShippedRows::decode(&*bytes).ok()
 }

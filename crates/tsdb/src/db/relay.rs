@@ -63,7 +63,7 @@ impl RelayGroup {
         }
         group.dictionaries.retain(|old| old.id == dictionary);
         let values = PackedRow::pack(values);
-        // The last row shows when the dictionary is mostly unused.
+        // `Group::define` needs the last row to detect that most of the dictionary is unused.
         group.rows = vec![HeadRow {
             header,
             generation: 0,
