@@ -35,6 +35,7 @@ pub(crate) async fn run(
         shards: import.shards.encode(),
         range: range.ok().map(Into::into),
     };
+    let request = cluster::request_for(import.from, 0, request);
     let answer = rpc(shared, address)?.export(request).await?;
     let deletion = answer.metadata().get(DELETION_KEY);
     let deletion = deletion.and_then(|v| v.to_str().ok()?.parse().ok());

@@ -51,7 +51,8 @@ impl Peers {
 /// Returns what `member` has, and its address. `None` if it does not answer in time.
 async fn ask(shared: &Shared, member: &v1::Member) -> Option<(Peer, String)> {
     let mut rpc = rpc(shared, &member.grpc).ok()?;
-    let answer = timeout(TIMEOUT, rpc.coverage(v1::CoverageRequest::default()));
+    let request = cluster::request_for(NodeId(member.node), 0, v1::CoverageRequest::default());
+    let answer = timeout(TIMEOUT, rpc.coverage(request));
     let answer = answer.await.ok()?.ok()?.into_inner();
     let peer = Peer {
         node: NodeId(member.node),

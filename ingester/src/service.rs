@@ -15,7 +15,7 @@ use std::sync::Arc;
 use coverage::ShardSet;
 use model::{NodeId, SeriesQuery, TimeRange, Timestamp};
 use proto::{
-    COVERAGE_KEY, DELETION_KEY, MAX_MESSAGE_BYTES, STATE_KEY, WireError,
+    COVERAGE_KEY, DELETION_KEY, MAX_MESSAGE_BYTES, NODE_KEY, STATE_KEY, WireError,
     v1::{
         self,
         ingester_server::{Ingester, IngesterServer},
@@ -48,11 +48,7 @@ pub(crate) fn serve(tasks: &mut Tasks, shared: &Arc<Shared>, listener: Box<dyn L
     let scrapes = ScrapesServer::new(Service(Arc::clone(shared)))
         .max_decoding_message_size(MAX_MESSAGE_BYTES);
     let shared = Arc::clone(shared);
-    // With an empty disk, an answer would be taken for that of the ingester whose disk was lost.
-    let check_number = move |request| match shared.node() {
-        NodeId(0) => Err(Status::unavailable("this ingester has not joined yet")),
-        _ => Ok(request),
-    };
+    let check_number = move |request| check_number(shared.node(), request);
     let scrapes = InterceptedService::new(scrapes, check_number.clone());
     let pushdown = InterceptedService::new(pushdown, check_number.clone());
     let service = InterceptedService::new(service, check_number);
@@ -60,6 +56,21 @@ pub(crate) fn serve(tasks: &mut Tasks, shared: &Arc<Shared>, listener: Box<dyn L
         .add_service(pushdown)
         .add_service(scrapes);
     tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));
+}
+
+/// Rejects a request unless it is for the ingester `own`. Otherwise an answer from an empty disk would be taken for that of the lost one.
+fn check_number(own: NodeId, request: Request<()>) -> Result<Request<()>, Status> {
+    if own == NodeId::default() {
+        return Err(Status::unavailable("this ingester has not joined yet"));
+    }
+    let named = request.metadata().get(NODE_KEY);
+    let named = named.and_then(|node| node.to_str().ok()?.parse().ok());
+    if named.is_some_and(|node| NodeId(node) != own) {
+        return Err(Status::unavailable(
+            "this ingester has joined again with another disk",
+        ));
+    }
+    Ok(request)
 }
 
 struct Service(Arc<Shared>);

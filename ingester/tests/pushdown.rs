@@ -5,8 +5,8 @@ mod harness;
 use std::num::NonZeroU64;
 
 use cluster::{CoverageCache, IngesterClient, IngesterError, Pin, ReadBatch, SummaryBatch};
-use harness::{CONFIG, Harness, INGESTER, seconds, target};
-use model::{Millis, Steps, TimeRange};
+use harness::{CONFIG, Harness, INGESTER, NODE, seconds, target};
+use model::{Millis, NodeId, Steps, TimeRange};
 use proto::v1;
 
 /// Starts an ingester with 100 series of the metric `m`, each with the value 2.
@@ -39,8 +39,14 @@ async fn aggregate(harness: &Harness, text: &str) -> (Pin, Result<f64, IngesterE
         }],
         max_memory: 4 << 20,
     };
-    let client =
-        IngesterClient::new(&harness.components, &CoverageCache::default(), INGESTER, 0).unwrap();
+    let client = IngesterClient::new(
+        &harness.components,
+        &CoverageCache::default(),
+        NODE,
+        INGESTER,
+        0,
+    )
+    .unwrap();
     let (mut groups, mut states) = (Vec::new(), Vec::new());
     let take = |batch: SummaryBatch| {
         groups.extend(batch.summaries.iter().map(|summary| summary.group));
@@ -78,4 +84,15 @@ async fn an_aggregation_ends_at_the_memory_limit_of_its_query() {
     let (_, sum) = aggregate(&ingester().await, "sum by (i) (m)").await;
     let too_much = promql::EvalError::TooMuchMemory.to_string();
     assert_eq!(sum, Err(IngesterError::Rejected(too_much)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_ingester_does_not_answer_for_its_predecessor() {
+    let harness = ingester().await;
+    let ask = async |node| {
+        let request = cluster::request_for(node, 0, v1::CoverageRequest::default());
+        harness.client().coverage(request).await
+    };
+    assert!(ask(NODE).await.is_ok());
+    assert!(ask(NodeId(NODE.0 - 1)).await.is_err());
 }

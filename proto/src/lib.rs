@@ -32,6 +32,10 @@ pub const SKIP_KEY: &str = "pleiades-skip";
 /// was applied to it.
 pub const DELETION_KEY: &str = "pleiades-deletion";
 
+/// The gRPC metadata key with which a request names the number of the ingester that it is for. After a lost disk, the same address
+/// belongs to another number.
+pub const NODE_KEY: &str = "pleiades-node";
+
 /// The maximum size of a message in bytes, sufficient for a shard map or a large batch.
 pub const MAX_MESSAGE_BYTES: usize = 64 << 20;
 

@@ -374,8 +374,13 @@ impl Ingesters {
         member: &v1::Member,
     ) -> Result<IngesterClient, IngesterError> {
         let (components, coverages) = (&self.components, &self.coverages);
-        let client =
-            IngesterClient::new(components, coverages, &member.grpc, cluster.last_deletion);
+        let client = IngesterClient::new(
+            components,
+            coverages,
+            NodeId(member.node),
+            &member.grpc,
+            cluster.last_deletion,
+        );
         Ok(client?)
     }
 

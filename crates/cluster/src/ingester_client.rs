@@ -11,8 +11,8 @@ use std::{
 };
 
 use coverage::Coverage;
-use model::{Damage, GroupSlice, Labels, Matcher, SeriesQuery, TimeRange};
-use proto::{DELETION_KEY, MAX_MESSAGE_BYTES, v1};
+use model::{Damage, GroupSlice, Labels, Matcher, NodeId, SeriesQuery, TimeRange};
+use proto::{DELETION_KEY, MAX_MESSAGE_BYTES, NODE_KEY, v1};
 use runtime::{Components, Offload, TracedChannel};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -35,6 +35,7 @@ pub struct IngesterClient {
     n_received: Arc<AtomicU64>,
     local: Option<Arc<dyn LocalIngester>>,
     offload: Offload,
+    node: NodeId,
     address: String,
     coverages: CoverageCache,
     last_deletion: u64,
@@ -65,7 +66,7 @@ impl From<Status> for IngesterError {
 }
 
 impl IngesterClient {
-    /// Returns a client of the ingester at the gRPC address `address`, which looks up its coverage in `coverages`. Answers contain
+    /// Returns a client of the ingester `node` at the gRPC `address`, which looks up its coverage in `coverages`. Answers contain
     /// no samples that were deleted up to the deletion with the number `last_deletion`.
     ///
     /// # Errors
@@ -73,6 +74,7 @@ impl IngesterClient {
     pub fn new(
         components: &Components,
         coverages: &CoverageCache,
+        node: NodeId,
         address: &str,
         last_deletion: u64,
     ) -> Result<Self, Status> {
@@ -84,6 +86,7 @@ impl IngesterClient {
             rpc: rpc.max_decoding_message_size(MAX_MESSAGE_BYTES),
             local: components.local.get(address),
             offload: components.offload,
+            node,
             address: address.to_owned(),
             coverages: coverages.clone(),
             last_deletion,
@@ -92,7 +95,7 @@ impl IngesterClient {
 
     /// Returns a request with `message` that the ingester answers when it has applied the last deletion.
     pub fn request<T>(&self, message: T) -> Request<T> {
-        after_deletion(self.last_deletion, message)
+        request_for(self.node, self.last_deletion, message)
     }
 
     /// Returns the ingester if it runs in this process, when it has applied the last deletion.
@@ -304,11 +307,12 @@ impl IngesterClient {
     }
 }
 
-/// Returns a request with `message` that an ingester answers when it has applied the deletion with the number `last`.
-pub(crate) fn after_deletion<T>(last: u64, message: T) -> Request<T> {
+/// Returns a request with `message` that only the ingester `node` answers, when it has applied the deletion `last_deletion`.
+pub fn request_for<T>(node: NodeId, last_deletion: u64, message: T) -> Request<T> {
     let mut request = Request::new(message);
     let metadata = request.metadata_mut();
-    metadata.insert(DELETION_KEY, last.into());
+    metadata.insert(NODE_KEY, node.0.into());
+    metadata.insert(DELETION_KEY, last_deletion.into());
     request
 }
 

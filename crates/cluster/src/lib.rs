@@ -30,7 +30,7 @@ pub use disk::Disk;
 pub use features::{Feature, FeatureArgs};
 pub use identity::{Identity, Listeners, MemberSettings};
 pub use ingester_client::{
-    IngesterClient, IngesterError, IngesterRpc, Pin, ReadBatch, SummaryBatch,
+    IngesterClient, IngesterError, IngesterRpc, Pin, ReadBatch, SummaryBatch, request_for,
 };
 pub use local_ingester::{LocalIngester, TakeGroup};
 pub use membership::{LEASE, Load, Membership};

@@ -20,7 +20,7 @@ use tokio::{sync::watch, time::timeout};
 use tonic::{Code, Status};
 
 use self::messages::Messages;
-use crate::{Cluster, ingester_client::after_deletion};
+use crate::{Cluster, request_for};
 
 /// How long a replica may take to store its samples. Exports rely on it: they include the samples that arrived anywhere within
 /// this time.
@@ -219,7 +219,7 @@ async fn send(
             backfill,
         };
         // Otherwise the ingester might apply a deletion from before the push to its samples.
-        let request = after_deletion(cluster.last_deletion, request);
+        let request = request_for(NodeId(member.node), cluster.last_deletion, request);
         let answer = timeout(TIMEOUT, client.write(request)).await;
         let late = |_| Err(Status::deadline_exceeded("no answer in time"));
         let v1::WriteResponse { n_refused, reason } = match answer.unwrap_or_else(late) {

@@ -32,7 +32,7 @@ pub(crate) const EXPORTER: &str = "exporter.inside:9100";
 /// A configuration with the job `a`.
 pub(crate) const CONFIG: &str = "scrape_configs: [{job_name: a}]";
 /// The number of the ingester.
-const NODE: NodeId = NodeId(7);
+pub(crate) const NODE: NodeId = NodeId(7);
 const DISCOVERER: &str = "discoverer.inside:1";
 pub(crate) const INGESTER: &str = "ingester.inside:1";
 
