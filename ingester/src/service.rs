@@ -15,7 +15,8 @@ use std::sync::Arc;
 use coverage::ShardSet;
 use model::{NodeId, SeriesQuery, TimeRange, Timestamp};
 use proto::{
-    COVERAGE_KEY, DELETION_KEY, MAX_MESSAGE_BYTES, NODE_KEY, STATE_KEY, WireError,
+    COVERAGE_KEY, DELETION_KEY, MAX_MESSAGE_BYTES, NODE_KEY, STATE_KEY, UNREPLICATED_KEY,
+    WireError,
     v1::{
         self,
         ingester_server::{Ingester, IngesterServer},
@@ -89,6 +90,9 @@ impl Service {
         let metadata = response.metadata_mut();
         metadata.insert(COVERAGE_KEY, version.into());
         metadata.insert(STATE_KEY, state.into());
+        if let Some(until) = self.0.db.unreplicated_until() {
+            metadata.insert(UNREPLICATED_KEY, until.as_millis().into());
+        }
         response
     }
 

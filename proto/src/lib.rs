@@ -36,6 +36,9 @@ pub const DELETION_KEY: &str = "pleiades-deletion";
 /// belongs to another number.
 pub const NODE_KEY: &str = "pleiades-node";
 
+/// The gRPC metadata key with which an ingester names the time of its newest sample that was imported from a file, in milliseconds.
+pub const UNREPLICATED_KEY: &str = "pleiades-unreplicated";
+
 /// The maximum size of a message in bytes, sufficient for a shard map or a large batch.
 pub const MAX_MESSAGE_BYTES: usize = 64 << 20;
 

@@ -96,6 +96,9 @@ pub struct QueryArgs {
         default_value_t
     )]
     pub query_strategy: Strategy,
+    /// How long a query waits for an ingester whose data the others have, in addition to twice their time.
+    #[arg(long = "query.hedge-delay", env = "PLEIADES_QUERY_HEDGE_DELAY", default_value = "20ms", value_parser = duration)]
+    pub query_hedge_delay: Millis,
     /// Memory for the results of recent range queries; 0B disables the cache. Defaults to a sixteenth of --query.max-total-memory, at most
     /// 256MB.
     #[arg(long = "query.cache-size", env = "PLEIADES_QUERY_CACHE_SIZE", value_parser = parse_size)]
@@ -146,6 +149,7 @@ impl From<QueryArgs> for QuerySettings {
             lookback_delta: args.query_lookback_delta,
             max_concurrency: args.query_max_concurrency,
             strategy: args.query_strategy,
+            hedge_delay: args.query_hedge_delay.to_std(),
             cache_size: args.query_cache_size,
             language: args.features.language(),
             start_timestamps: args.features.has(Feature::UseStartTimestamps),

@@ -15,6 +15,7 @@ mod tests;
 use std::{
     collections::BTreeMap,
     sync::{Arc, OnceLock},
+    time::Duration,
 };
 
 use cluster::{IngesterClient, IngesterError, Pin, SummaryBatch};
@@ -51,6 +52,8 @@ pub(crate) struct Distribution<'a> {
     pub(crate) text: &'a str,
     pub(crate) plan: &'a Plan,
     pub(crate) strategy: Strategy,
+    /// The hedge delay, unless the query waits for slow ingesters.
+    pub(crate) hedge: Option<Duration>,
     /// The memory that the query may take in each ingester, in bytes.
     pub(crate) max_memory: u64,
 }
@@ -192,7 +195,7 @@ impl Distribution<'_> {
         let ask = |node, client| Arc::clone(&reports).add_from(node, client, request.clone());
         let answers = self
             .ingesters
-            .ask(cluster, range, self.fetch.deadline, ask)
+            .ask(cluster, range, self.fetch.deadline, self.hedge, ask)
             .await;
         if let Some((node, why)) = reports.declined.get() {
             let why = format!("{}: {why}", id_of(cluster, *node));

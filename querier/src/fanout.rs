@@ -7,6 +7,8 @@
 //!
 //! Answers name the version of the cluster's state that the ingester knows. If the querier knows an older one, there may be
 //! ingesters that it did not ask, and deletions that it did not name.
+mod patience;
+
 use std::{
     collections::{BTreeSet, HashMap},
     fmt,
@@ -30,6 +32,8 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 use tracing::Instrument as _;
 
+pub(crate) use self::patience::GRACE;
+use self::patience::Standing;
 use crate::{
     completeness::{Gap, Missing, Needed},
     metrics::Metrics,
@@ -41,12 +45,8 @@ pub(crate) const LATE: &str = "no answer in time";
 const SKIPPED: Duration = Duration::from_secs(1);
 /// How long after a failure a query does not wait for an ingester if the others have all data.
 const SUSPECTED: Duration = Duration::from_secs(10);
-/// How long a complete query waits if only suspected ingesters have not answered.
-const GRACE_FOR_SUSPECTS: Duration = Duration::from_millis(50);
-/// How long a complete query waits for other ingesters, in addition to the time it has taken so far.
-pub(crate) const GRACE: Duration = Duration::from_secs(2);
 /// How long a slow ingester reads only the groups that no other replica can provide.
-const AVOIDED: Duration = Duration::from_secs(30);
+const AVOIDED: Duration = Duration::from_secs(10);
 /// How long a query waits for a state of the cluster that an ingester knows already.
 const STATE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -160,7 +160,8 @@ impl Ingesters {
     }
 
     /// Calls `ask` with a client of every ingester of `cluster` at once, for data in `range`, and collects the answers until
-    /// `deadline`. `ask` also returns the coverage of the ingester, as its client does.
+    /// `deadline`. `ask` also returns the coverage of the ingester, as its client does. With a `hedge` delay, complete answers
+    /// wait only briefly for the rest.
     ///
     /// # Errors
     /// [`Stop`] if a call returns it, if the answers are incomplete at the deadline, or if `cluster` is outdated.
@@ -169,6 +170,7 @@ impl Ingesters {
         cluster: &Cluster,
         range: TimeRange,
         deadline: Instant,
+        hedge: Option<Duration>,
         ask: impl Fn(NodeId, IngesterClient) -> F,
     ) -> Result<Answers<T>, Stop>
     where
@@ -214,7 +216,7 @@ impl Ingesters {
                         let last_known = self.coverages.last_known(&member.grpc);
                         let pending_call = Pending {
                             name,
-                            is_suspect: self.is_suspect(member),
+                            standing: self.standing(member),
                             coverage: last_known.unwrap_or_default(),
                         };
                         pending.insert(node, pending_call);
@@ -234,14 +236,11 @@ impl Ingesters {
                 break;
             }
             has_all = has_all || answers.are_complete(needed);
-            let until = if !has_all {
-                deadline
-            } else if pending.values().all(|p| p.is_suspect) {
-                Instant::now() + GRACE_FOR_SUSPECTS
-            } else {
-                Instant::now() + begun.elapsed() + GRACE
-            };
-            let until = until.min(deadline);
+            let patience = pending
+                .values()
+                .map(|p| p.standing.patience(begun.elapsed(), hedge));
+            let patience = patience.max().filter(|_| has_all);
+            let until = patience.map_or(deadline, |time| deadline.min(Instant::now() + time));
             let Ok(Some((node, outcome))) = tokio::time::timeout_at(until, calls.next()).await
             else {
                 break;
@@ -262,9 +261,17 @@ impl Ingesters {
                 Err(AskError::Stop(stop)) => return Err(stop),
             }
         }
-        for (node, Pending { name, .. }) in pending {
+        for (node, Pending { name, standing, .. }) in pending {
             let error = IngesterError::Failed(LATE.to_owned());
-            answers.failures.push(self.failed(node, name, error));
+            if has_all && hedge.is_some() && standing != Standing::Unknown {
+                self.record_slow(NodeId(node));
+                answers.failures.push(Failure {
+                    member: name,
+                    error,
+                });
+            } else {
+                answers.failures.push(self.failed(node, name, error));
+            }
         }
         answers.answers.sort_by_key(|(node, _)| *node);
         answers.failures.sort_by(|a, b| a.member.cmp(&b.member));
@@ -396,7 +403,10 @@ impl Ingesters {
     /// Records that other replicas have finished the work of an ingester before it.
     pub(crate) fn record_slow(&self, node: NodeId) {
         self.metrics.hedged_reads.inc();
-        self.overtaken.lock().insert(node, Instant::now());
+        // A slow ingester gets so little time that it might never lose the mark otherwise.
+        if !self.is_slow(node) {
+            self.overtaken.lock().insert(node, Instant::now());
+        }
     }
 
     /// Returns true if an ingester was slow a short time ago.
@@ -407,8 +417,23 @@ impl Ingesters {
             .is_some_and(|at| at.elapsed() < AVOIDED)
     }
 
-    fn is_suspect(&self, member: &v1::Member) -> bool {
-        member.state() == v1::MemberState::Unhealthy || self.failed_within(member.node, SUSPECTED)
+    /// Returns true if coverage accounts for all samples in `range`, so that a query may do without a slow ingester.
+    pub(crate) fn is_replicated(&self, range: TimeRange) -> bool {
+        self.coverages.unreplicated_until() < Some(range.start())
+    }
+
+    fn standing(&self, member: &v1::Member) -> Standing {
+        if member.state() == v1::MemberState::Unhealthy
+            || self.failed_within(member.node, SUSPECTED)
+        {
+            Standing::Suspect
+        } else if self.coverages.last_known(&member.grpc).is_none() {
+            Standing::Unknown
+        } else if self.is_slow(NodeId(member.node)) {
+            Standing::Slow
+        } else {
+            Standing::Healthy
+        }
     }
 
     fn has_just_failed(&self, member: &v1::Member) -> bool {
@@ -437,7 +462,7 @@ impl Ingesters {
 /// An ingester that has not answered yet.
 struct Pending {
     name: String,
-    is_suspect: bool,
+    standing: Standing,
     /// Its last known coverage.
     coverage: Arc<Coverage>,
 }

@@ -61,6 +61,8 @@ pub struct QuerySettings {
     pub max_concurrency: usize,
     /// The first strategy that a query tries.
     pub strategy: Strategy,
+    /// How much longer than for the others a query waits for an ingester whose data they have.
+    pub hedge_delay: Duration,
     /// The size of the cache for range queries in bytes; by default, a sixteenth of `max_total_memory`, at most 256 MiB.
     pub cache_size: Option<u64>,
     /// The experimental parts of PromQL that queries may use.
@@ -86,6 +88,7 @@ impl Default for QuerySettings {
             lookback_delta: Millis::from_seconds(300),
             max_concurrency: 20,
             strategy: Strategy::default(),
+            hedge_delay: Duration::from_millis(20),
             cache_size: None,
             language: promql::Options::default(),
             delayed_name_removal: false,

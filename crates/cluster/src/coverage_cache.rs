@@ -9,8 +9,9 @@ use std::{
 };
 
 use coverage::Coverage;
+use model::Timestamp;
 use parking_lot::Mutex;
-use proto::{COVERAGE_KEY, STATE_KEY, v1};
+use proto::{COVERAGE_KEY, STATE_KEY, UNREPLICATED_KEY, v1};
 use tonic::{Status, metadata::MetadataMap};
 
 use crate::IngesterRpc;
@@ -24,6 +25,7 @@ type Versioned = (u64, Arc<Coverage>);
 pub struct CoverageCache {
     coverages: Arc<Mutex<HashMap<String, Versioned>>>,
     newest_state: Arc<AtomicU64>,
+    unreplicated: Arc<Mutex<Option<Timestamp>>>,
 }
 
 impl CoverageCache {
@@ -36,6 +38,11 @@ impl CoverageCache {
     /// Returns the newest version of the cluster's state that an ingester has named.
     pub fn newest_state(&self) -> u64 {
         self.newest_state.load(Ordering::Relaxed)
+    }
+
+    /// Returns the time of the newest sample that an ingester has imported from a file. Coverage does not account for such samples.
+    pub fn unreplicated_until(&self) -> Option<Timestamp> {
+        *self.unreplicated.lock()
     }
 
     /// Records that an ingester knows the version `state` of the cluster's state.
@@ -55,6 +62,10 @@ impl CoverageCache {
     ) -> Result<Arc<Coverage>, Status> {
         let number = |key| metadata.get(key)?.to_str().ok()?.parse::<u64>().ok();
         self.record_state(number(STATE_KEY).unwrap_or(0));
+        if let Some(millis) = number(UNREPLICATED_KEY) {
+            let mut newest = self.unreplicated.lock();
+            *newest = newest.max(Some(Timestamp::from_millis(millis.cast_signed())));
+        }
         let Some(version) = number(COVERAGE_KEY) else {
             return Ok(Arc::default());
         };

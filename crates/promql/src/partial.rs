@@ -13,7 +13,7 @@ use model::{Histogram, Labels};
 use crate::{PartCost, SampleCounts, annotations::Annotation};
 
 /// Changes whenever another build would cut a plan elsewhere, or compute or read a [`Partial`] differently.
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = 2;
 
 /// The state of a [`Cut`](crate::Cut) after some of its series.
 #[derive(Clone, Debug, Default, PartialEq)]

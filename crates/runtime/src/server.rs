@@ -43,6 +43,8 @@ pub async fn serve_grpc(
         .load_shed(true)
         .layer(GlobalConcurrencyLimitLayer::new(GRPC_CONCURRENCY))
         .layer(tower::util::MapResponseLayer::new(without_date))
+        // A process that was paused finds many calls that their callers have given up.
+        .http2_max_pending_accept_reset_streams(Some(GRPC_CONCURRENCY))
         .http2_keepalive_interval(Some(KEEP_ALIVE))
         .initial_stream_window_size(4 << 20)
         .initial_connection_window_size(16 << 20)

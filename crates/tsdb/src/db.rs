@@ -30,6 +30,7 @@ mod series_labels;
 mod ship;
 mod small_queries;
 mod stats;
+mod unreplicated;
 mod verify;
 
 use std::{
@@ -162,6 +163,7 @@ struct Inner {
     damage: Damage,
     tombstones: Tombstones,
     arrivals: Arrivals,
+    unreplicated: Mutex<Option<Timestamp>>,
     /// Locked while data is flushed, compacted, imported or deleted.
     maintenance: Mutex<Maintenance>,
 }
@@ -185,6 +187,7 @@ impl Tsdb {
             families: Mutex::new(store.families()?.into_iter().collect()),
             dictionary_ids: Mutex::new(dictionary_ids),
             first_sequence,
+            unreplicated: Mutex::new(unreplicated::load(&*store)?),
             store,
             retention: RwLock::new(Retention {
                 time: options.retention,

@@ -80,6 +80,10 @@ impl Import<'_> {
             .iter()
             .map(|(labels, samples)| PushedSamples::floats(labels, samples))
             .collect();
+        let samples = series.iter().flat_map(|(_, samples)| samples);
+        if let Some(newest) = samples.map(|sample| sample.at).max() {
+            self.db.record_unreplicated(newest.min(open::now()))?;
+        }
         let written = self.db.backfill(&pushed, &stamp)?;
         self.n_samples += series
             .iter()
@@ -87,7 +91,7 @@ impl Import<'_> {
             .sum::<usize>();
         self.n_rejected += written.rejected.len();
         if let (None, Some(rejection)) = (&self.first_rejection, written.rejected.first()) {
-            let (labels, at) = (pushed[rejection.series].labels, rejection.sample.at);
+            let (labels, at) = (&series[rejection.series].0, rejection.sample.at);
             self.first_rejection = Some(format!("{}: {labels} at {at}", rejection.reason));
         }
         self.db.maintain(open::now())?;

@@ -16,10 +16,7 @@ use tokio::{
 };
 
 use super::assign::{Group, Job, assign};
-use crate::fanout::{AskError, GRACE, LATE};
-
-/// A job is repeated when it has taken this much longer than twice the time of most ingesters.
-pub(super) const HEDGE: Duration = Duration::from_millis(50);
+use crate::fanout::AskError;
 
 /// The ingesters that have pinned a selection.
 pub(super) trait Replicas: Sync {
@@ -36,7 +33,11 @@ pub(super) trait Replicas: Sync {
 
     fn is_slow(&self, node: NodeId) -> bool;
 
-    fn record_slow(&self, node: NodeId);
+    /// Returns how long a job may take, in addition to twice the time of most ingesters, before others repeat it.
+    fn hedge_delay(&self) -> Duration;
+
+    /// Records that other replicas have finished `job` first.
+    fn record_slow(&self, job: &Job);
 
     fn record_failure(&self, node: NodeId, error: &str);
 }
@@ -72,18 +73,14 @@ async fn run<R: Replicas>(
     let mut replacement = pin!(replace(replicas, job, excluded));
     let (result, is_replacement_over) = {
         let hedge = pin!(async {
-            progress.overdue(job).await;
+            progress.overdue(replicas.hedge_delay()).await;
             replacement.as_mut().await
         });
         match select(pin!(replicas.read(job)), hedge).await {
             Either::Left((result, _)) => (result, false),
             Either::Right((None, read)) => (read.await, true),
             Either::Right((Some(outputs), _)) => {
-                if job.is_replaceable {
-                    replicas.record_slow(node);
-                } else {
-                    replicas.record_failure(node, LATE);
-                }
+                replicas.record_slow(job);
                 return Ok(outputs);
             }
         }
@@ -146,13 +143,13 @@ impl Progress {
         });
     }
 
-    /// Waits until `job` should be repeated elsewhere. If that would give other samples, it has as much time as any call.
-    async fn overdue(&self, job: &Job) {
+    /// Waits for twice the time that most ingesters take, and for `delay`.
+    async fn overdue(&self, delay: Duration) {
         let few_remain = |n_running: &BTreeMap<NodeId, usize>| {
             n_running.values().filter(|n| **n > 0).count() <= (n_running.len() / 2).max(1)
         };
         // Cannot fail, since the sender exists.
         let _ = self.n_running.subscribe().wait_for(few_remain).await;
-        sleep(self.begun.elapsed() + if job.is_replaceable { HEDGE } else { GRACE }).await;
+        sleep(self.begun.elapsed() + delay).await;
     }
 }

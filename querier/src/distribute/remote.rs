@@ -1,5 +1,5 @@
 //! Runs jobs on ingesters by gRPC.
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use cluster::{IngesterError, Pin, ReadBatch};
 use model::{GroupKey, NodeId};
@@ -12,7 +12,7 @@ use tracing::{Instrument as _, field::Empty};
 use super::{Distribution, Pinned, assign::Job, dispatch::Replicas};
 use crate::{
     explain::id_of,
-    fanout::{Answers, AskError, Stop, join},
+    fanout::{Answers, AskError, GRACE, LATE, Stop, join},
     fetch::Fetch,
 };
 
@@ -142,11 +142,18 @@ impl Replicas for RemoteReplicas<'_> {
         self.distribution.ingesters.is_slow(node)
     }
 
-    fn record_slow(&self, node: NodeId) {
-        self.distribution.ingesters.record_slow(node);
-        self.distribution
-            .fetch
-            .record(node, |work| work.is_hedged = true);
+    fn hedge_delay(&self) -> Duration {
+        self.distribution.hedge.unwrap_or(GRACE)
+    }
+
+    fn record_slow(&self, job: &Job) {
+        self.distribution.ingesters.record_slow(job.node);
+        self.distribution.fetch.record(job.node, |work| {
+            work.is_hedged = true;
+            if !job.is_replaceable {
+                work.error = Some(LATE.to_owned());
+            }
+        });
     }
 
     fn record_failure(&self, node: NodeId, error: &str) {

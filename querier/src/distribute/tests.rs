@@ -26,12 +26,13 @@ use self::{
         Trial,
     },
 };
-use super::dispatch::HEDGE;
 use crate::{
     cache::{Cache, DataState, Key},
-    fanout::{AskError, GRACE},
+    fanout::AskError,
     query::evaluate::{Data, evaluate},
 };
+
+const HEDGE: Duration = Duration::from_millis(50);
 
 /// Returns the number of random clusters.
 fn n_seeds() -> u64 {
@@ -336,10 +337,10 @@ async fn sum(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_ingester_is_replaced_soon_only_by_an_equal_replica() {
+async fn a_slow_ingester_is_replaced_if_others_cover_its_data() {
     let (millis, slow) = (Duration::from_millis, [Takes(9000), Takes(10)]);
     assert_eq!(sum([1, 1], slow, 0).await, Some((4.0, HEDGE + millis(30))));
-    assert_eq!(sum([1, 2], slow, 1).await, Some((8.0, GRACE + millis(10))));
+    assert_eq!(sum([1, 2], slow, 1).await, Some((8.0, HEDGE + millis(10))));
     assert_eq!(sum([1, 2], slow, 0).await, Some((4.0, millis(9000))));
 }
 

@@ -76,7 +76,7 @@ impl Execution<'_> {
 
     /// Asks the ingesters what has changed since `entry` was evaluated. Returns `None` if that remains unknown for some data.
     async fn data_state(&self, plan: &Plan, entry: Option<&Entry>) -> Option<DataState> {
-        let cluster = self.engine.cluster().ok()?;
+        let (cluster, range) = (self.engine.cluster().ok()?, range_of(plan)?);
         let ask = |node, ingester: IngesterClient| {
             let version = entry
                 .and_then(|entry| entry.version(node))
@@ -94,7 +94,7 @@ impl Execution<'_> {
         let answers = self
             .engine
             .ingesters
-            .ask(&cluster, range_of(plan)?, self.deadline, ask)
+            .ask(&cluster, range, self.deadline, self.hedge(range), ask)
             .await
             .ok()?;
         answers.missing.is_none().then(|| DataState {

@@ -104,6 +104,13 @@ impl Execution<'_> {
         }
     }
 
+    /// Returns the hedge delay for data in `range`. Rules have none: they need the newest rows, which only their scraper may have.
+    pub(super) fn hedge(&self, range: TimeRange) -> Option<Duration> {
+        let is_hedged = self.query.completeness == Completeness::Warn
+            && self.engine.ingesters.is_replicated(range);
+        is_hedged.then_some(self.engine.settings.hedge_delay)
+    }
+
     async fn attempt(
         &self,
         plan: &Arc<Plan>,
@@ -176,7 +183,7 @@ impl Execution<'_> {
             let ask = |node, ingester| Arc::clone(fetch).add_from(node, ingester);
             let answers = engine
                 .ingesters
-                .ask(cluster, range, self.deadline, ask)
+                .ask(cluster, range, self.deadline, None, ask)
                 .await;
             answers.map_err(Interruption::Stop).map(|answers| {
                 let damage = damage::warning(cluster, range, &answers);
@@ -194,6 +201,7 @@ impl Execution<'_> {
                 text: &self.query.text,
                 plan,
                 strategy,
+                hedge: self.hedge(range),
                 max_memory: engine.max_memory,
             };
             distribution.run().await.map(|distributed| {

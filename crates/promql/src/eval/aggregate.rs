@@ -12,6 +12,7 @@ mod params;
 mod partial;
 mod quantile;
 mod topk;
+mod variance;
 
 use super::{
     EvalResult, Evaluator, Sink,
@@ -43,14 +44,14 @@ impl Evaluator<'_> {
     ) -> EvalResult {
         match &call.kind {
             AggregateKind::Fold(fold) => match fold {
-                Fold::Sum => self.accumulate_and_merge::<accumulator::Sum>(call, grid, sink),
-                Fold::Avg => self.accumulate_and_merge::<accumulator::Avg>(call, grid, sink),
-                Fold::Count => self.accumulate_and_merge::<accumulator::Count>(call, grid, sink),
-                Fold::Min => self.accumulate_and_merge::<accumulator::Min>(call, grid, sink),
-                Fold::Max => self.accumulate_and_merge::<accumulator::Max>(call, grid, sink),
-                Fold::Group => self.accumulate_and_merge::<accumulator::Group>(call, grid, sink),
-                Fold::Stdvar => self.accumulate::<accumulator::Stdvar>(call, grid, sink),
-                Fold::Stddev => self.accumulate::<accumulator::Stddev>(call, grid, sink),
+                Fold::Sum => self.accumulate::<accumulator::Sum>(call, grid, sink),
+                Fold::Avg => self.accumulate::<accumulator::Avg>(call, grid, sink),
+                Fold::Count => self.accumulate::<accumulator::Count>(call, grid, sink),
+                Fold::Min => self.accumulate::<accumulator::Min>(call, grid, sink),
+                Fold::Max => self.accumulate::<accumulator::Max>(call, grid, sink),
+                Fold::Group => self.accumulate::<accumulator::Group>(call, grid, sink),
+                Fold::Stdvar => self.accumulate::<variance::Stdvar>(call, grid, sink),
+                Fold::Stddev => self.accumulate::<variance::Stddev>(call, grid, sink),
             },
             AggregateKind::Quantile(param) => self.quantile(call, param, grid, sink),
             AggregateKind::CountValues(label) => self.count_values(call, label, grid, sink),
@@ -59,20 +60,8 @@ impl Evaluator<'_> {
         }
     }
 
-    /// Evaluates an aggregation that needs one accumulator per group and step.
-    fn accumulate<A: Accumulator>(
-        &self,
-        call: &AggregateCall,
-        grid: Grid,
-        sink: &mut Sink<'_>,
-    ) -> EvalResult {
-        let baseline = self.current_samples.get();
-        let groups = self.accumulators::<A>(call, grid, false)?;
-        self.send_groups(call, groups, baseline, GroupAccumulator::into_column, sink)
-    }
-
-    /// Evaluates an aggregation like [`Self::accumulate`], and adds the series that were aggregated elsewhere.
-    fn accumulate_and_merge<A: Mergeable>(
+    /// Evaluates an aggregation that needs one accumulator per group and step, and adds the series that were aggregated elsewhere.
+    fn accumulate<A: Mergeable>(
         &self,
         call: &AggregateCall,
         grid: Grid,

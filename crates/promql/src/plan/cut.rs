@@ -3,7 +3,7 @@ use model::InstanceHash;
 
 use super::{
     Plan,
-    tree::{AggregateCall, AggregateKind, Fold, LabelRule, SampleSource, ScalarOp, VectorOp},
+    tree::{AggregateCall, AggregateKind, LabelRule, SampleSource, ScalarOp, VectorOp},
 };
 use crate::{ast::Span, eval::Grid};
 
@@ -23,10 +23,7 @@ impl Cut {
     /// Returns the cut of `call`, which is evaluated at `grid`, if it can have one.
     pub(super) fn of(call: &AggregateCall, grid: Grid) -> Option<Self> {
         let is_mergeable = match &call.kind {
-            // The rounding errors of Welford's algorithm depend on the order of the values.
-            AggregateKind::Fold(Fold::Stddev | Fold::Stdvar) | AggregateKind::LimitRatio(_) => {
-                false
-            }
+            AggregateKind::LimitRatio(_) => false,
             AggregateKind::Fold(_) | AggregateKind::CountValues(_) => true,
             AggregateKind::Limit(_, param) | AggregateKind::Quantile(param) => {
                 needs_no_series(&param.op)

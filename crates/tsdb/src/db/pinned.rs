@@ -19,7 +19,7 @@ use crate::{error::TsdbError, keys::FamilyKind};
 
 /// The series that a selection has found. Its groups can be read in any order, repeatedly and from any thread.
 ///
-/// A group that is read has the rows of its summary or better ones. Damaged data is an error of every method.
+/// A read returns at least the rows that the summary described, or rows that supersede them. All methods fail on damaged data.
 #[derive(Debug)]
 pub struct PinnedSelection {
     inner: Arc<Inner>,
@@ -80,7 +80,7 @@ impl PinnedSelection {
 
     /// Returns the summary of a group, or `None` if it certainly has no selected sample.
     ///
-    /// Of a scraped group, neither values nor labels are read. A pushed group is read, and stays in memory.
+    /// Reads only the row headers of a scraped group. Reads the samples of a pushed group, and keeps them for [`Self::read`].
     ///
     /// # Errors
     /// An error of the store, or damaged data.

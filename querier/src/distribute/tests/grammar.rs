@@ -29,6 +29,8 @@ fn productions(symbol: char) -> &'static [&'static str] {
             "min G (V)",
             "max G (V)",
             "group G (V)",
+            "stddev G (V)",
+            "stdvar G (V)",
             "topk G (2, V)",
             "bottomk G (time() % 3, V)",
             "limitk G (2, V)",

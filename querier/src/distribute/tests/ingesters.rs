@@ -152,7 +152,11 @@ impl Replicas for Selection<'_> {
         false
     }
 
-    fn record_slow(&self, _: NodeId) {}
+    fn hedge_delay(&self) -> Duration {
+        super::HEDGE
+    }
+
+    fn record_slow(&self, _: &Job) {}
 
     fn record_failure(&self, _: NodeId, _: &str) {}
 }

@@ -1,4 +1,4 @@
-//! The accumulators of `sum`, `avg`, `count`, `group`, `min`, `max`, `stdvar` and `stddev`.
+//! The accumulators of `sum`, `avg`, `count`, `group`, `min` and `max`.
 //!
 //! Source: `aggregation` in Prometheus, `promql/engine.go`.
 use model::KahanSum;
@@ -133,57 +133,5 @@ impl Accumulator for Max {
     }
     fn get(&self) -> f64 {
         self.0
-    }
-}
-
-/// The population variance, by Welford's algorithm.
-#[derive(Clone)]
-pub(super) struct Stdvar {
-    count: f64,
-    mean: f64,
-    /// The sum of the squared differences from the mean.
-    squares: f64,
-}
-
-impl Accumulator for Stdvar {
-    const HISTOGRAMS: HistogramPolicy = HistogramPolicy::Ignore("stdvar");
-    const EMPTY: Self = Self {
-        count: 0.0,
-        mean: 0.0,
-        squares: 0.0,
-    };
-    fn new(value: f64) -> Self {
-        Self {
-            count: 1.0,
-            mean: value,
-            squares: if value.is_finite() { 0.0 } else { f64::NAN },
-        }
-    }
-    fn add(&mut self, value: f64) {
-        self.count += 1.0;
-        let delta = value - self.mean;
-        self.mean += delta / self.count;
-        self.squares += delta * (value - self.mean);
-    }
-    fn get(&self) -> f64 {
-        self.squares / self.count
-    }
-}
-
-/// The population standard deviation.
-#[derive(Clone)]
-pub(super) struct Stddev(Stdvar);
-
-impl Accumulator for Stddev {
-    const HISTOGRAMS: HistogramPolicy = HistogramPolicy::Ignore("stddev");
-    const EMPTY: Self = Self(Stdvar::EMPTY);
-    fn new(value: f64) -> Self {
-        Self(Stdvar::new(value))
-    }
-    fn add(&mut self, value: f64) {
-        self.0.add(value);
-    }
-    fn get(&self) -> f64 {
-        self.0.get().sqrt()
     }
 }

@@ -4,6 +4,7 @@ use super::{
     accumulator::{Avg, Count, Group, Max, Min, Sum},
     group_accumulator::GroupAccumulator,
     mergeable::Mergeable,
+    variance::{Stddev, Stdvar},
 };
 use crate::{
     annotations::Annotation,
@@ -69,12 +70,14 @@ impl Evaluator<'_> {
             AggregateKind::Fold(Fold::Min) => self.fold_states::<Min>(call, grid),
             AggregateKind::Fold(Fold::Max) => self.fold_states::<Max>(call, grid),
             AggregateKind::Fold(Fold::Group) => self.fold_states::<Group>(call, grid),
+            AggregateKind::Fold(Fold::Stddev) => self.fold_states::<Stddev>(call, grid),
+            AggregateKind::Fold(Fold::Stdvar) => self.fold_states::<Stdvar>(call, grid),
             AggregateKind::CountValues(label) => {
                 self.write_accumulators(self.value_counts(call, label, grid)?)
             }
             AggregateKind::Quantile(_) => self.quantile_states(call, grid),
             AggregateKind::Limit(..) => self.candidates(call, grid),
-            AggregateKind::Fold(Fold::Stddev | Fold::Stdvar) | AggregateKind::LimitRatio(_) => {
+            AggregateKind::LimitRatio(_) => {
                 Err(EvalError::Indivisible("it has no mergeable state"))
             }
         }

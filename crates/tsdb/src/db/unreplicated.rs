@@ -1,0 +1,56 @@
+//! Remembers that samples were imported from files. No replica has them, whatever its coverage says.
+use model::Timestamp;
+use store::{Batch, Store};
+
+use super::Tsdb;
+use crate::{error::TsdbError, keys::META};
+
+const KEY: &[u8] = b"unreplicated";
+
+/// Reads the time that [`Tsdb::record_unreplicated`] has stored.
+pub(super) fn load(store: &dyn Store) -> Result<Option<Timestamp>, TsdbError> {
+    let decode = |bytes: Vec<u8>| bytes.try_into().map_or(i64::MAX, i64::from_be_bytes);
+    Ok(store
+        .get(META, KEY)?
+        .map(decode)
+        .map(Timestamp::from_millis))
+}
+
+impl Tsdb {
+    /// Records that this database alone has some samples up to `until`.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn record_unreplicated(&self, until: Timestamp) -> Result<(), TsdbError> {
+        let mut recorded = self.inner.unreplicated.lock();
+        if *recorded < Some(until) {
+            let mut batch = Batch::new();
+            batch.put(META, KEY, until.as_millis().to_be_bytes());
+            self.inner.write(batch)?;
+            *recorded = Some(until);
+        }
+        Ok(())
+    }
+
+    /// Returns the time of the newest sample that this database alone has.
+    pub fn unreplicated_until(&self) -> Option<Timestamp> {
+        *self.inner.unreplicated.lock()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use store::MemoryStore;
+
+    use crate::db::tests::{at, open};
+
+    #[test]
+    fn the_newest_time_survives_a_restart() {
+        let store = MemoryStore::new();
+        let db = open(&store, 0);
+        assert_eq!(db.unreplicated_until(), None);
+        db.record_unreplicated(at(7)).unwrap();
+        db.record_unreplicated(at(5)).unwrap();
+        assert_eq!(open(&store, 0).unreplicated_until(), Some(at(7)));
+    }
+}
