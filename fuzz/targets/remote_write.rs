@@ -20,7 +20,8 @@ fn read(request: &[u8]) {
         true
     };
     let _ = remote::read(request, &mut reserve, |series| {
-        used += size_of_val(&series.labels[..]) + size_of_val(&series.samples[..]);
+        let labels = remote::decode_labels(&request[series.labels.clone()]);
+        used += labels.map_or(0, |labels| labels.n_bytes()) + size_of_val(&series.samples[..]);
         for exemplar in &series.exemplars {
             used += size_of_val(exemplar) + exemplar.labels.n_bytes();
         }
@@ -28,6 +29,7 @@ fn read(request: &[u8]) {
             histogram.check().unwrap();
             used += histogram.n_bytes();
         }
+        Ok(())
     });
     assert!(used <= reserved);
 }

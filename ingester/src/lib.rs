@@ -121,7 +121,7 @@ pub async fn run(
 
     let ended = tasks.run(settings.grace).await;
     let db = shared.db.clone();
-    let synced = shared.offload().run(move || db.sync()).await;
+    let synced = shared.offload().run(move || db.close()).await;
     ended?;
     synced.map_err(Error::Sync)
 }

@@ -6,10 +6,12 @@ use coverage::Coverage;
 use futures::future::BoxFuture;
 use model::{Changes, Damage, DataVersion, Labels, Matcher, SeriesQuery, TimeRange};
 use parking_lot::Mutex;
+use proto::v1;
 use runtime::Chain;
+use tonic::Status;
 use tsdb::{ErrorKind, TsdbError};
 
-use crate::{deletions, shared::Shared};
+use crate::{deletions, service, shared::Shared};
 
 /// The maximum number of damaged entries that a response describes.
 const MAX_DAMAGE: usize = 100;
@@ -53,6 +55,18 @@ impl LocalIngester for Reader {
     fn wait_for_deletion(&self, last: u64) -> BoxFuture<'static, Result<(), IngesterError>> {
         let shared = Arc::clone(&self.0);
         Box::pin(async move { Ok(deletions::wait_for(&shared, last).await?) })
+    }
+
+    fn write(
+        &self,
+        request: v1::WriteRequest,
+        last_deletion: u64,
+    ) -> BoxFuture<'static, Result<v1::WriteResponse, Status>> {
+        let shared = Arc::clone(&self.0);
+        Box::pin(async move {
+            deletions::wait_for(&shared, last_deletion).await?;
+            service::write(&shared, request).await
+        })
     }
 
     fn select(

@@ -31,6 +31,7 @@ use tonic::{
 use tsdb::TsdbError;
 
 use self::batches::Messages;
+pub(crate) use self::write::write;
 use crate::{
     deletions,
     error::status,
@@ -179,9 +180,8 @@ impl Ingester for Service {
         &self,
         request: Request<v1::WriteRequest>,
     ) -> Result<Response<v1::WriteResponse>, Status> {
-        self.0.metrics.count_call("Write");
         self.wait_for_deletion(request.metadata()).await?;
-        let response = write::write(&self.0, request.into_inner()).await?;
+        let response = write(&self.0, request.into_inner()).await?;
         Ok(Response::new(response))
     }
 

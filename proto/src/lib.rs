@@ -2,6 +2,7 @@
 //!
 //! If a conversion exists here, other crates use it instead of reading or writing the fields of a message.
 
+mod by_id;
 mod convert;
 mod coverage;
 mod extras;

@@ -98,7 +98,7 @@ impl Embedded {
     /// [`WriteError`]
     pub async fn write(&self, push: &Push) -> Result<WriteOutcome, WriteError> {
         let engine = &self.engine;
-        cluster::write(push, &engine.view.cluster, &engine.components.channels).await
+        cluster::write(push, &engine.view.cluster, &engine.components).await
     }
 
     /// Deletes all series and frees their space.

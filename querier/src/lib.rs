@@ -85,7 +85,10 @@ pub async fn run(
 
     let mut registry = Registry::default();
     let metrics = Arc::new(Metrics::new(&mut registry));
-    let receiver = Receiver::new(WriteMetrics::new(&mut registry));
+    let receiver = Receiver::new(
+        WriteMetrics::new(&mut registry),
+        components.memory.capacity(),
+    );
     let exposed = components.exposed.clone();
     let _exposed = exposed.add(registry);
     let started = components.clock.now();

@@ -1,20 +1,22 @@
 //! Validates the series of a remote write request.
 //!
 //! Source: Prometheus, `storage/remote/write_handler.go`.
+mod series_cache;
+
 use std::sync::Arc;
 
-use cluster::{Push, PushedSeries};
-use model::{HistogramSample, Labels, METRIC_NAME, Metadata, Millis, Timestamp};
+use cluster::{KnownSeries, Push, PushedSeries};
+use foldhash::HashSet;
+use model::{Fingerprint, HistogramSample, Labels, Metadata, Millis, SeriesId, Timestamp};
 use proto::v1;
-use remote::{DecodeError, Reserve, TimeSeries};
+use remote::{DecodeError, LabelsError, Reserve, TimeSeries};
+
+pub(crate) use self::series_cache::SeriesCache;
 
 /// How far in the future a sample may be.
 ///
 /// Source: `maxAheadTime` in Prometheus, `storage/remote/write_handler.go`.
 const MAX_AHEAD: Millis = Millis::from_seconds(600);
-
-/// The maximum size of the labels of a series, which have to fit into the messages of ingesters.
-const MAX_LABELS_BYTES: usize = 1 << 20;
 
 /// The valid part of a write request.
 #[derive(Debug, Default)]
@@ -36,25 +38,46 @@ pub(crate) struct ValidatedRequest {
 /// # Errors
 /// If `request` does not decode. Nothing of it may be written then.
 pub(crate) fn validate(
-    request: &[u8],
+    request: Vec<u8>,
+    cache: &SeriesCache,
     now: Timestamp,
     reserve: &mut Reserve<'_>,
 ) -> Result<ValidatedRequest, DecodeError> {
     let latest = now + MAX_AHEAD;
     let mut valid = ValidatedRequest::default();
-    let metadata = remote::read(request, reserve, |series| {
-        let n_samples = (series.samples.len() + series.histograms.len()) as u64;
-        let lengths = series.labels.iter().map(|(n, v)| n.len() + v.len());
-        if lengths.sum::<usize>() > MAX_LABELS_BYTES {
-            let reason =
-                || format!("the labels of a series have more than {MAX_LABELS_BYTES} bytes");
-            return valid.reject(n_samples as usize, reason);
+    // Known series are stored first. A series that was added with its labels must keep them, or its samples would change their order.
+    let mut with_labels = HashSet::default();
+    let metadata = remote::read(&request, reserve, |series| {
+        let encoded = &request[series.labels.clone()];
+        let (key, n_samples) = (
+            Fingerprint::of(encoded),
+            series.samples.len() + series.histograms.len(),
+        );
+        if is_plain(series, latest)
+            && let Some(id) = cache.get(key)
+            && !with_labels.contains(&id.fingerprint)
+        {
+            valid
+                .push
+                .known
+                .push(id, series.labels.clone(), &series.samples);
+            valid.n_samples += n_samples as u64;
+            return Ok(());
         }
-        match labels(&mut series.labels) {
-            Some(labels) => valid.add(labels, series, latest),
-            None => valid.n_invalid += n_samples,
+        match remote::decode_labels(encoded) {
+            Ok(labels) => {
+                let id = SeriesId::of(&labels);
+                cache.insert(key, id, now);
+                with_labels.insert(id.fingerprint);
+                valid.add(labels, series, latest);
+            }
+            Err(LabelsError::Fields(error)) => return Err(error),
+            Err(LabelsError::Invalid) => valid.n_invalid += n_samples as u64,
+            Err(error @ LabelsError::TooLarge) => valid.reject(n_samples, || error.to_string()),
         }
+        Ok(())
     })?;
+    valid.push.known.request = request;
     let message = |(metric, metadata): (String, Metadata)| v1::MetricMetadata {
         metric,
         r#type: metadata.metric_type.as_str().to_owned(),
@@ -66,8 +89,16 @@ pub(crate) fn validate(
     Ok(valid)
 }
 
+/// Returns true if `series` has only floats, up to the time `latest`, and fits into [`KnownSeries`].
+fn is_plain(series: &TimeSeries, latest: Timestamp) -> bool {
+    series.histograms.is_empty()
+        && series.exemplars.is_empty()
+        && (1..=KnownSeries::MAX_SAMPLES).contains(&series.samples.len())
+        && series.samples.iter().all(|sample| sample.at <= latest)
+}
+
 impl ValidatedRequest {
-    fn add(&mut self, labels: Labels, series: &mut TimeSeries<'_>, latest: Timestamp) {
+    fn add(&mut self, labels: Labels, series: &mut TimeSeries, latest: Timestamp) {
         let samples = series.samples.iter().filter(|sample| sample.at <= latest);
         let samples: Vec<_> = samples.copied().collect();
         let mut n_ahead = series.samples.len() - samples.len();
@@ -104,50 +135,5 @@ impl ValidatedRequest {
     fn reject(&mut self, n_samples: usize, reason: impl FnOnce() -> String) {
         self.n_refused += n_samples as u64;
         self.reason.get_or_insert_with(reason);
-    }
-}
-
-/// Returns the labels of a series; `None` if they are invalid. Order does not matter, and labels with empty values are dropped.
-fn labels(pairs: &mut [(&[u8], &[u8])]) -> Option<Labels> {
-    pairs.sort_unstable_by_key(|(name, _)| *name);
-    let has_duplicates = pairs.windows(2).any(|pair| pair[0].0 == pair[1].0);
-    let has_empty_name = pairs.iter().any(|(name, _)| name.is_empty());
-    if has_duplicates || has_empty_name {
-        return None;
-    }
-    let mut texts = Vec::with_capacity(pairs.len());
-    for (name, value) in pairs {
-        texts.push((str::from_utf8(name).ok()?, str::from_utf8(value).ok()?));
-    }
-    let labels = Labels::from_pairs(texts);
-    labels.get(METRIC_NAME).is_some().then_some(labels)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn set(pairs: &[(&str, &str)]) -> Option<String> {
-        let mut pairs: Vec<_> = pairs
-            .iter()
-            .map(|(n, v)| (n.as_bytes(), v.as_bytes()))
-            .collect();
-        labels(&mut pairs).map(|labels| labels.to_string())
-    }
-
-    #[test]
-    fn labels_are_sorted_without_empty_values() {
-        let set = set(&[("b", "1"), ("__name__", "é.x"), ("a", "")]);
-        assert_eq!(set.unwrap(), r#"{__name__="é.x", b="1"}"#);
-    }
-
-    #[test]
-    fn invalid_labels_are_rejected() {
-        assert_eq!(set(&[("a", "1")]), None);
-        assert_eq!(set(&[("__name__", "")]), None);
-        assert_eq!(set(&[("__name__", "x"), ("", "1")]), None);
-        assert_eq!(set(&[("__name__", "x"), ("a", "1"), ("a", "1")]), None);
-        assert_eq!(labels(&mut [(b"__name__", b"x"), (b"a", b"\xff")]), None);
-        assert_eq!(labels(&mut [(b"__name__", b"x"), (b"\xff", b"a")]), None);
     }
 }

@@ -137,10 +137,10 @@ struct Runner {
 impl Runner {
     async fn run(self) {
         let (cluster, name) = (self.evaluator.membership.cluster(), &self.group.config.name);
-        let (channels, metrics) = (&self.evaluator.components.channels, &self.evaluator.metrics);
+        let (components, metrics) = (&self.evaluator.components, &self.evaluator.metrics);
         tokio::select! {
             () = self.evaluate_all() => {}
-            () = self.outbox.run(name, &cluster, channels, metrics) => {}
+            () = self.outbox.run(name, &cluster, components, metrics) => {}
         }
     }
 

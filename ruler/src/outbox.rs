@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use cluster::Cluster;
-use runtime::{Chain, Channels};
+use runtime::{Chain, Components};
 use std::sync::Arc;
 use tokio::{
     sync::watch,
@@ -54,7 +54,7 @@ impl Outbox {
         &self,
         group: &str,
         cluster: &watch::Receiver<Arc<Cluster>>,
-        channels: &Channels,
+        components: &Components,
         metrics: &Metrics,
     ) {
         let mut changes = self.0.subscribe();
@@ -64,7 +64,7 @@ impl Outbox {
             let Ok(samples) = waiting.map(|waiting| waiting.clone()) else {
                 return;
             };
-            let n_done = match write::write(&samples, cluster, channels).await {
+            let n_done = match write::write(&samples, cluster, components).await {
                 Ok(outcome) => {
                     if outcome.n_refused > 0 {
                         let (n_rejected, reason) = (outcome.n_refused, outcome.reason);
@@ -111,7 +111,6 @@ mod tests {
 
     use model::{Labels, Timestamp, Value};
     use prometheus_client::registry::Registry;
-    use runtime::Tcp;
     use tokio::time::Instant;
 
     use super::*;
@@ -120,7 +119,7 @@ mod tests {
     async fn rules_go_on_while_their_samples_wait_for_an_ingester() {
         let (outbox, metrics) = (Outbox::new(), Metrics::new(&mut Registry::default()));
         let (_sender, no_ingester) = watch::channel(Arc::new(Cluster::default()));
-        let channels = Channels::new(Arc::new(Tcp));
+        let components = Components::system();
         let sample = (
             Labels::default(),
             Timestamp::from_millis(5),
@@ -136,7 +135,7 @@ mod tests {
         };
         tokio::select! {
             () = rules => {}
-            () = outbox.run("group", &no_ingester, &channels, &metrics) => {}
+            () = outbox.run("group", &no_ingester, &components, &metrics) => {}
         }
         assert!(metrics.write_retries.get() > 100);
     }

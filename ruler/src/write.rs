@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use cluster::{Cluster, Push, PushedSeries, WriteError, WriteOutcome};
 use model::{HistogramSample, Sample, Value};
-use runtime::Channels;
+use runtime::Components;
 use tokio::sync::watch;
 
 use crate::result::RuleResult;
@@ -15,7 +15,7 @@ use crate::result::RuleResult;
 pub(crate) async fn write(
     samples: &RuleResult,
     cluster: &watch::Receiver<Arc<Cluster>>,
-    channels: &Channels,
+    components: &Components,
 ) -> Result<WriteOutcome, WriteError> {
     let series = |(labels, at, value): &(_, _, Value)| {
         let (mut samples, mut histograms) = (Vec::new(), Vec::new());
@@ -38,5 +38,5 @@ pub(crate) async fn write(
         backfill: true,
         ..Push::default()
     };
-    cluster::write(&push, cluster, channels).await
+    cluster::write(&push, cluster, components).await
 }

@@ -37,4 +37,4 @@ pub use membership::{LEASE, Load, Membership};
 pub use role::{check_role, role_name};
 pub use state::{Cluster, ring_members};
 pub use watch::follow;
-pub use write::{Push, PushedSeries, WriteError, WriteOutcome, write};
+pub use write::{KnownSeries, Push, PushedSeries, WriteError, WriteOutcome, write};

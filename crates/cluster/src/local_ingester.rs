@@ -1,17 +1,19 @@
-//! The read calls of an ingester for callers in the same process, where encoding samples for gRPC would take longer than
+//! The reads and writes of an ingester for callers in the same process, where encoding samples for gRPC would take longer than
 //! the rest of a query.
 use std::{num::NonZeroUsize, sync::Arc};
 
 use coverage::Coverage;
 use futures::future::BoxFuture;
 use model::{Changes, Damage, DataVersion, GroupSlice, Labels, Matcher, SeriesQuery, TimeRange};
+use proto::v1;
+use tonic::Status;
 
 use crate::IngesterError;
 
 /// Receives one group; returns false to stop.
 pub type TakeGroup<'t> = dyn Fn(GroupSlice) -> bool + Sync + 't;
 
-/// Reads from an ingester directly. All methods that read series block.
+/// Calls an ingester directly. All methods that read series block.
 ///
 /// An ingester registers itself with [`runtime::LocalServices`] under its gRPC address;
 /// [`IngesterClient`](crate::IngesterClient) finds it there.
@@ -27,6 +29,13 @@ pub trait LocalIngester: Send + Sync {
     /// # Errors
     /// [`IngesterError`] if it has not received the deletion in time.
     fn wait_for_deletion(&self, last: u64) -> BoxFuture<'static, Result<(), IngesterError>>;
+
+    /// Stores pushed samples like the gRPC call `Write`, when the ingester has applied the deletion `last_deletion`.
+    fn write(
+        &self,
+        request: v1::WriteRequest,
+        last_deletion: u64,
+    ) -> BoxFuture<'static, Result<v1::WriteResponse, Status>>;
 
     /// Calls `take` for every group with series that match all of `matchers`, cut to `range`, in no particular order and
     /// from up to `n_threads` threads at once, until `take` returns false. Returns the data that cannot be read.

@@ -3,6 +3,7 @@
 //! ```text
 //! series -> shard -> replicas with a lease, at least one -> messages of bounded size, one after the other
 //! ```
+mod known;
 mod messages;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -15,12 +16,16 @@ use proto::{
     SKIP_KEY,
     v1::{self, ingester_client::IngesterClient},
 };
-use runtime::Channels;
-use tokio::{sync::watch, time::timeout};
+use runtime::Components;
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout, timeout_at},
+};
 use tonic::{Code, Status};
 
+pub use self::known::KnownSeries;
 use self::messages::Messages;
-use crate::{Cluster, request_for};
+use crate::{Cluster, LocalIngester, request_for};
 
 /// How long a replica may take to store its samples. Exports rely on it: they include the samples that arrived anywhere within
 /// this time.
@@ -44,7 +49,9 @@ pub struct PushedSeries {
 /// The content of one write.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Push {
-    /// Series with samples or exemplars.
+    /// Series that were pushed before. Their samples are stored first.
+    pub known: KnownSeries,
+    /// Other series, with samples or exemplars.
     pub series: Vec<PushedSeries>,
     /// Metric metadata, without a target.
     pub metadata: Vec<v1::MetricMetadata>,
@@ -99,12 +106,12 @@ pub struct WriteOutcome {
 pub async fn write(
     push: &Push,
     cluster: &watch::Receiver<Arc<Cluster>>,
-    channels: &Channels,
+    components: &Components,
 ) -> Result<WriteOutcome, WriteError> {
     let mut cluster = cluster.clone();
     loop {
         let state = Arc::clone(&cluster.borrow_and_update());
-        let result = write_by(push, &state, channels).await;
+        let result = write_by(push, &state, components).await;
         let is_stale = matches!(
             &result,
             Err(WriteError::Replica {
@@ -122,13 +129,14 @@ pub async fn write(
 async fn write_by(
     push: &Push,
     cluster: &Cluster,
-    channels: &Channels,
+    components: &Components,
 ) -> Result<WriteOutcome, WriteError> {
+    let by_node = routes(push, cluster, &[])?;
     let mut calls = Vec::new();
-    for (node, route) in routes(push, cluster, &[])? {
-        let member = cluster.member(node).expect("routes lead to members");
+    for (node, route) in &by_node {
+        let member = cluster.member(*node).expect("routes lead to members");
         let messages = Messages::new(push, route);
-        calls.push(send(member, messages, cluster, channels));
+        calls.push(send(member, messages, cluster, components));
     }
     let mut worst = WriteOutcome::default();
     let (mut skipped, mut disk_error) = (Vec::new(), None);
@@ -156,6 +164,7 @@ enum Delivery {
 /// The part of a push that one ingester receives, as indexes.
 #[derive(Debug, Default)]
 struct Route {
+    known: Vec<usize>,
     series: Vec<usize>,
     metadata: Vec<usize>,
 }
@@ -170,28 +179,37 @@ fn routes(
         return Err(WriteError::NoMap);
     }
     let mut routes: BTreeMap<NodeId, Route> = BTreeMap::new();
-    let mut add = |labels: &Labels, to_route: &dyn Fn(&mut Route)| {
-        let shard = GroupKey::for_pushed(labels).shard();
-        let mut is_routed = false;
-        let replicas = cluster.replicas.healthy(shard);
-        for node in replicas.filter(|node| !skipped.contains(node)) {
-            to_route(routes.entry(node).or_default());
-            is_routed = true;
+    // Most series have the group of the one before.
+    let (mut last_group, mut nodes) = (None, Vec::new());
+    let mut add = |group: GroupKey, to_route: &dyn Fn(&mut Route)| {
+        if last_group.replace(group) != Some(group) {
+            nodes.clear();
+            let replicas = cluster.replicas.healthy(group.shard());
+            nodes.extend(replicas.filter(|node| !skipped.contains(node)));
         }
-        if is_routed {
-            Ok(())
-        } else {
-            Err(WriteError::NoReplica {
-                series: labels.clone(),
-            })
+        for node in &nodes {
+            to_route(routes.entry(*node).or_default());
         }
+        !nodes.is_empty()
     };
+    let no_replica = |series| Err(WriteError::NoReplica { series });
+    for (i, (id, _)) in push.known.samples.iter().enumerate() {
+        if !add(id.group, &|route| route.known.push(i)) {
+            return no_replica(push.known.labels(i));
+        }
+    }
     for (i, PushedSeries { labels, .. }) in push.series.iter().enumerate() {
-        add(labels, &|route| route.series.push(i))?;
+        if !add(GroupKey::for_pushed(labels), &|route| route.series.push(i)) {
+            return no_replica(labels.clone());
+        }
     }
     for (i, metadata) in push.metadata.iter().enumerate() {
         let labels = Labels::from_pairs([(METRIC_NAME, &metadata.metric)]);
-        add(&labels, &|route| route.metadata.push(i))?;
+        if !add(GroupKey::for_pushed(&labels), &|route| {
+            route.metadata.push(i)
+        }) {
+            return no_replica(labels);
+        }
     }
     Ok(routes)
 }
@@ -199,42 +217,59 @@ fn routes(
 /// Sends `messages` to `member`, one after the other.
 async fn send(
     member: &v1::Member,
-    messages: Messages<'_>,
+    mut messages: Messages<'_>,
     cluster: &Cluster,
-    channels: &Channels,
+    components: &Components,
 ) -> Result<Delivery, WriteError> {
     let failed = |status: Status| WriteError::Replica {
         ingester: member.id.clone(),
         code: status.code(),
         why: status.message().to_owned(),
     };
-    let mut client = IngesterClient::new(channels.to(&member.grpc).map_err(failed)?);
-    let (mut outcome, backfill) = (WriteOutcome::default(), messages.backfill());
-    let mut skipped = None;
-    for (series, metadata) in messages {
-        let request = v1::WriteRequest {
-            version: cluster.version,
-            series,
-            metadata,
-            backfill,
-        };
-        // Otherwise the ingester might apply a deletion from before the push to its samples.
-        let request = request_for(NodeId(member.node), cluster.last_deletion, request);
-        let answer = timeout(TIMEOUT, client.write(request)).await;
-        let late = |_| Err(Status::deadline_exceeded("no answer in time"));
-        let v1::WriteResponse { n_refused, reason } = match answer.unwrap_or_else(late) {
-            Ok(answer) => answer.into_inner(),
-            Err(status) if status.metadata().contains_key(SKIP_KEY) => {
-                // The hole is only for this message, so the others are sent, too.
-                skipped = Some(Delivery::Skipped(NodeId(member.node), failed(status)));
+    let (mut outcome, mut skipped) = (WriteOutcome::default(), None);
+    let mut deadline = Instant::now() + TIMEOUT;
+    while let (repetition, Some(request)) = (messages.with_labels(), messages.next()) {
+        let n_by_id = request
+            .by_id
+            .as_ref()
+            .map_or(0, |by_id| by_id.n_samples.len());
+        let answer = timeout_at(deadline, call(member, request, cluster, components)).await;
+        match answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time"))) {
+            Ok(answer) if answer.n_stored_by_id < n_by_id as u64 => {
+                messages = repetition;
                 continue;
             }
+            Ok(answer) => {
+                if outcome.n_refused == 0 {
+                    outcome.reason = answer.reason;
+                }
+                outcome.n_refused += answer.n_refused;
+            }
+            // The hole is only for this message, so the others are sent, too.
+            Err(status) if status.metadata().contains_key(SKIP_KEY) => {
+                skipped = Some(Delivery::Skipped(NodeId(member.node), failed(status)));
+            }
             Err(status) => return Err(failed(status)),
-        };
-        if outcome.n_refused == 0 {
-            outcome.reason = reason;
         }
-        outcome.n_refused += n_refused;
+        deadline = Instant::now() + TIMEOUT;
     }
     Ok(skipped.unwrap_or(Delivery::Stored(outcome)))
+}
+
+/// Sends one message, directly if `member` runs in this process.
+///
+/// The ingester waits for the last deletion first, which it might otherwise apply to these newer samples.
+async fn call(
+    member: &v1::Member,
+    mut request: v1::WriteRequest,
+    cluster: &Cluster,
+    components: &Components,
+) -> Result<v1::WriteResponse, Status> {
+    request.version = cluster.version;
+    if let Some(local) = components.local.get::<dyn LocalIngester>(&member.grpc) {
+        return local.write(request, cluster.last_deletion).await;
+    }
+    let mut client = IngesterClient::new(components.channels.to(&member.grpc)?);
+    let request = request_for(NodeId(member.node), cluster.last_deletion, request);
+    Ok(client.write(request).await?.into_inner())
 }

@@ -19,6 +19,7 @@ use crate::{
     Tuning,
     errors::{failed, open_error},
     folder,
+    group_commit::GroupCommit,
     scan::Entries,
     tuning::Shared,
 };
@@ -46,6 +47,7 @@ pub struct Db {
     /// The names of the families. Locked while a family is created or dropped.
     families: Mutex<BTreeSet<String>>,
     next_file: AtomicU64,
+    group_commit: GroupCommit,
     /// The corruption that was found on opening, until [`Store::take_damage`] returns it.
     damage: Mutex<Vec<StoreError>>,
 }
@@ -96,6 +98,7 @@ impl Db {
             shared,
             families: Mutex::new(families.into_iter().filter(|f| f != DEFAULT).collect()),
             next_file: AtomicU64::new(0),
+            group_commit: GroupCommit::default(),
             damage: Mutex::new(damage),
         };
         db.check_format()?;
@@ -288,8 +291,10 @@ impl Store for Db {
     fn sync(&self) -> Result<(), StoreError> {
         // RocksDB recovers from a failed write to its log once there is room, but it treats a failed sync as fatal. An
         // empty write fails first and avoids the sync.
-        let written = self.rocks.write(WriteBatch::default());
-        let synced = written.and_then(|()| self.rocks.flush_wal(true));
+        let synced = self.group_commit.run(|| {
+            self.rocks.write(WriteBatch::default())?;
+            self.rocks.flush_wal(true)
+        });
         synced.map_err(|e| failed(format!("sync the store at {}", self.path.display()), e))
     }
 
@@ -377,6 +382,16 @@ impl Store for Db {
 
     fn take_damage(&self) -> Vec<StoreError> {
         std::mem::take(&mut *self.damage.lock())
+    }
+
+    fn truncate_log(&self) -> Result<(), StoreError> {
+        for name in self.families()?.iter().map(String::as_str).chain([DEFAULT]) {
+            if let Some(handle) = self.rocks.cf_handle(name) {
+                let flushed = self.rocks.flush_cf(&handle);
+                flushed.map_err(|e| failed(format!("flush the family {name}"), e))?;
+            }
+        }
+        Ok(())
     }
 
     fn compact(&self, family: &str) -> Result<(), StoreError> {

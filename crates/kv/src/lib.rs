@@ -5,6 +5,7 @@
 mod db;
 mod errors;
 mod folder;
+mod group_commit;
 mod scan;
 mod tuning;
 

@@ -3,6 +3,8 @@ use std::{cmp::Ordering, fmt, sync::Arc};
 
 use xxhash_rust::xxh3::Xxh3Default;
 
+use crate::Fingerprint;
+
 /// The label with the name of the metric.
 pub const METRIC_NAME: &str = "__name__";
 /// The label with the name of the scrape job.
@@ -127,6 +129,11 @@ impl Labels {
         let mut builder = self.to_builder();
         builder.set(name, value);
         builder.build()
+    }
+
+    /// Returns the fingerprint of the set.
+    pub fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(self.0.as_bytes())
     }
 
     /// Returns a hash that is the same in all processes and releases: XXH3 over `name ff value ff …`.

@@ -20,6 +20,7 @@ pub mod regex;
 mod relabel;
 mod row;
 mod sample;
+mod series_id;
 mod shard;
 mod shrink;
 mod sparse;
@@ -50,6 +51,7 @@ pub use sample::{
     DELETED_NAN, HistogramSample, STALE_NAN, Sample, Series, StartTimestamp, Value, is_deleted_nan,
     is_stale_nan,
 };
+pub use series_id::{Fingerprint, SamplesById, SeriesId};
 pub use shard::{GroupKey, N_SHARDS, ReplicationFactor, Shard};
 pub use shrink::shrink_to_len;
 pub use sparse::SparseColumn;

@@ -69,6 +69,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Returns the number and value of the next field; `None` at the end.
+    #[inline(always)]
     pub(crate) fn next(&mut self) -> Result<Option<(u64, Value<'a>)>, FieldError> {
         if self.rest.is_empty() {
             return Ok(None);
@@ -101,7 +102,18 @@ impl<'a> Fields<'a> {
         }
     }
 
+    /// Returns the number of bytes that were not read yet.
+    pub(crate) const fn n_remaining(&self) -> usize {
+        self.rest.len()
+    }
+
+    #[inline(always)]
     fn varint(&mut self) -> Result<u64, FieldError> {
+        // Tags and most lengths have one byte.
+        if let [byte @ ..0x80, rest @ ..] = self.rest {
+            self.rest = rest;
+            return Ok(u64::from(*byte));
+        }
         let mut number = 0_u64;
         for (i, byte) in self.rest.iter().enumerate().take(10) {
             if i == 9 && *byte > 1 {

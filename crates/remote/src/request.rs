@@ -1,9 +1,12 @@
 //! Decodes `prometheus.WriteRequest` series by series, borrowing from the decompressed body.
+use std::ops::Range;
+
 use model::{Exemplar, Labels, Metadata, MetricType, Sample, Timestamp};
 
 use super::{
     fields::{FieldError, Fields, Value},
     histogram,
+    labels::label,
 };
 
 /// The memory of a decoded series, histogram, exemplar or metadata entry, without the parts of variable length.
@@ -44,6 +47,26 @@ fn require(reserve: &mut Reserve<'_>, n_bytes: usize) -> Result<(), DecodeError>
         .ok_or(DecodeError::TooMuchMemory)
 }
 
+/// Reserves memory in large steps, since each reservation changes counters that all threads share.
+struct Budget<'b, 'r> {
+    reserve: &'b mut Reserve<'r>,
+    n_unused: usize,
+}
+
+impl Budget<'_, '_> {
+    const STEP: usize = 16 << 10;
+
+    #[inline]
+    fn take(&mut self, n_bytes: usize) -> Result<(), DecodeError> {
+        if self.n_unused < n_bytes {
+            require(self.reserve, n_bytes + Self::STEP)?;
+            self.n_unused += n_bytes + Self::STEP;
+        }
+        self.n_unused -= n_bytes;
+        Ok(())
+    }
+}
+
 /// Decompresses `body`, unless the result would have more than `limit` bytes.
 ///
 /// # Errors
@@ -64,9 +87,9 @@ pub fn decompress(
 
 /// One series of a request.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct TimeSeries<'a> {
-    /// Names and values, which may not be valid UTF-8.
-    pub labels: Vec<(&'a [u8], &'a [u8])>,
+pub struct TimeSeries {
+    /// Where the labels are in the request, for [`decode_labels`](crate::decode_labels).
+    pub labels: Range<usize>,
     /// The float samples.
     pub samples: Vec<Sample>,
     /// The exemplars with valid labels.
@@ -79,28 +102,32 @@ pub struct TimeSeries<'a> {
 ///
 /// # Errors
 /// [`DecodeError`]; `each` may have been called before.
-pub fn read<'a>(
-    request: &'a [u8],
+pub fn read(
+    request: &[u8],
     reserve: &mut Reserve<'_>,
-    mut each: impl FnMut(&mut TimeSeries<'a>),
+    mut each: impl FnMut(&mut TimeSeries) -> Result<(), FieldError>,
 ) -> Result<Vec<(String, Metadata)>, DecodeError> {
+    let mut budget = Budget {
+        reserve,
+        n_unused: 0,
+    };
     let mut fields = Fields::new(request);
     let (mut series, mut metadata) = (TimeSeries::default(), Vec::new());
     while let Some((number, value)) = fields.next()? {
         match number {
             1 => {
-                series.labels.clear();
+                series.labels = 0..0;
                 series.samples.clear();
                 series.exemplars.clear();
                 series.histograms.clear();
                 let message = value.bytes("Timeseries")?;
-                reserve_series(message, reserve)?;
-                read_series(message, &mut series)?;
-                each(&mut series);
+                let end = request.len() - fields.n_remaining();
+                read_series(message, end, &mut budget, &mut series)?;
+                each(&mut series)?;
             }
             3 => {
                 let message = value.bytes("Metadata")?;
-                require(reserve, BYTES_PER_ITEM + message.len())?;
+                budget.take(BYTES_PER_ITEM + message.len())?;
                 metadata.extend(read_metadata(message)?);
             }
             _ => {}
@@ -139,28 +166,26 @@ fn read_metadata(message: &[u8]) -> Result<Option<(String, Metadata)>, FieldErro
     })())
 }
 
-/// Reserves an upper bound for the memory of the series in `message`.
-fn reserve_series(message: &[u8], reserve: &mut Reserve<'_>) -> Result<(), DecodeError> {
-    let mut n_bytes = BYTES_PER_ITEM + 2 * message.len();
+/// Reads the series in `message`, which ends at the offset `end` of its request. Reserves an upper bound for its memory.
+fn read_series(
+    message: &[u8],
+    end: usize,
+    budget: &mut Budget<'_, '_>,
+    series: &mut TimeSeries,
+) -> Result<(), DecodeError> {
+    budget.take(BYTES_PER_ITEM + 2 * message.len())?;
     let mut fields = Fields::new(message);
-    while let Some(field) = fields.next()? {
-        n_bytes += match field {
+    let mut start = end - message.len();
+    while let Some((number, value)) = fields.next()? {
+        budget.take(match (number, value) {
             (3 | 4, Value::Bytes(item)) => BYTES_PER_ITEM + MAX_EXPANSION * item.len(),
             _ => BYTES_PER_PAIR,
-        };
-        // A series that is too large is not read to its end.
-        if n_bytes > 1 << 20 {
-            require(reserve, std::mem::take(&mut n_bytes))?;
-        }
-    }
-    require(reserve, n_bytes)
-}
-
-fn read_series<'a>(message: &'a [u8], series: &mut TimeSeries<'a>) -> Result<(), DecodeError> {
-    let mut fields = Fields::new(message);
-    while let Some((number, value)) = fields.next()? {
+        })?;
+        let field = start..end - fields.n_remaining();
+        start = field.end;
         match number {
-            1 => series.labels.push(label(value.bytes("Labels")?)?),
+            1 if series.labels.is_empty() => series.labels = field,
+            1 => series.labels.end = field.end,
             2 => series.samples.push(sample(value.bytes("Samples")?)?),
             3 => {
                 let exemplar = exemplar(value.bytes("Exemplars")?)?;
@@ -174,19 +199,6 @@ fn read_series<'a>(message: &'a [u8], series: &mut TimeSeries<'a>) -> Result<(),
         }
     }
     Ok(())
-}
-
-fn label(message: &[u8]) -> Result<(&[u8], &[u8]), FieldError> {
-    let (mut name, mut text): (&[u8], &[u8]) = (&[], &[]);
-    let mut fields = Fields::new(message);
-    while let Some((number, value)) = fields.next()? {
-        match number {
-            1 => name = value.bytes("Name")?,
-            2 => text = value.bytes("Value")?,
-            _ => {}
-        }
-    }
-    Ok((name, text))
 }
 
 /// Decodes an exemplar; `None` if its labels are not valid UTF-8.
@@ -216,6 +228,7 @@ fn exemplar(message: &[u8]) -> Result<Option<Exemplar>, FieldError> {
     }))
 }
 
+#[inline]
 fn sample(message: &[u8]) -> Result<Sample, FieldError> {
     let mut sample = Sample {
         at: Timestamp::from_millis(0),
@@ -286,17 +299,20 @@ mod tests {
     }
 
     /// Reads `bytes` while `n_bytes` of memory are left.
-    fn read_within<'a>(
+    fn read_within(
         n_bytes: u64,
-        bytes: &'a [u8],
-        each: impl FnMut(&mut TimeSeries<'a>),
+        bytes: &[u8],
+        mut each: impl FnMut(&mut TimeSeries),
     ) -> Result<Vec<(String, Metadata)>, DecodeError> {
         let mut used = 0;
         let mut reserve = |more| {
             used += more as u64;
             used <= n_bytes
         };
-        read(bytes, &mut reserve, each)
+        read(bytes, &mut reserve, |series| {
+            each(series);
+            Ok(())
+        })
     }
 
     /// Encodes `message` as the field `number`.
@@ -336,8 +352,12 @@ mod tests {
                 help: "h".to_owned(),
                 ..Default::default()
             })]);
-            let expected: Vec<TimeSeries<'_>> = request.timeseries.iter().map(|series| TimeSeries {
-                labels: series.labels.iter().map(|l| (l.name.as_bytes(), l.value.as_bytes())).collect(),
+            for (series, sent) in read.iter_mut().zip(&request.timeseries) {
+                let pairs = crate::labels::pairs(&bytes[std::mem::take(&mut series.labels)]).unwrap();
+                prop_assert!(sent.labels.iter().map(|l| (l.name.as_bytes(), l.value.as_bytes())).eq(pairs));
+            }
+            let expected: Vec<TimeSeries> = request.timeseries.iter().map(|series| TimeSeries {
+                labels: 0..0,
                 samples: series.samples.iter().map(|s| Sample {
                     at: Timestamp::from_millis(s.timestamp),
                     value: s.value,

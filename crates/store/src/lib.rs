@@ -80,6 +80,9 @@ pub trait Store: Send + Sync + fmt::Debug {
         entries: &mut dyn Iterator<Item = Result<Entry, StoreError>>,
     ) -> Result<(), StoreError>;
 
+    /// Reclaims the space of the log, by moving the entries that only it contains to their families.
+    fn truncate_log(&self) -> Result<(), StoreError>;
+
     /// Reclaims the space of overwritten and deleted entries of `family`.
     fn compact(&self, family: &str) -> Result<(), StoreError>;
 

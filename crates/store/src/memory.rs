@@ -149,6 +149,10 @@ impl Store for MemoryStore {
         Ok(())
     }
 
+    fn truncate_log(&self) -> Result<(), StoreError> {
+        self.sync()
+    }
+
     fn compact(&self, _family: &str) -> Result<(), StoreError> {
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Encodings of presence, histograms and sample extras, and the frame of every record.
 //!
 //! Decoders never panic. They allocate at most a small multiple of their input, or what a bound of the caller allows.
+pub(crate) mod changes;
 pub(crate) mod extras;
 mod frame;
 pub(crate) mod histograms;

@@ -1,6 +1,7 @@
 //! The database: the state that appending, selecting and maintenance share.
 mod append;
 mod arrivals;
+mod backlog;
 mod blocks;
 mod changes;
 mod clock;
@@ -57,6 +58,7 @@ use crate::{
 pub use append::{AppendOutcome, SeriesOrdinals};
 pub use arrivals::Arrival;
 use arrivals::Arrivals;
+use backlog::Backlog;
 use changes::ChangeLog;
 use clock::RetentionClock;
 use damage::Damage;
@@ -69,7 +71,7 @@ pub use import::ImportOutcome;
 use maintain::Maintenance;
 pub use maintain::MaintenanceStats;
 pub use pinned::PinnedSelection;
-pub use pushed::{PushOutcome, PushedSamples, RejectReason, RejectedSample};
+pub use pushed::{PushOutcome, PushedSamples, RejectReason, RejectedSample, SeriesName};
 pub use relay::RelayGroup;
 pub use repair::DamagedRange;
 pub use select::{Selection, TakeSlice};
@@ -159,6 +161,7 @@ struct Inner {
     /// A lower bound of the slots in the head and in segments; `i64::MAX` if there are none.
     active_since: AtomicI64,
     changes: Mutex<ChangeLog>,
+    backlog: Mutex<Backlog>,
     counters: Counters,
     damage: Damage,
     tombstones: Tombstones,
@@ -205,6 +208,7 @@ impl Tsdb {
             max_time: AtomicI64::new(i64::MIN),
             active_since: AtomicI64::new(i64::MAX),
             changes: Mutex::new(ChangeLog::new(now)),
+            backlog: Mutex::default(),
             counters: Counters::default(),
             damage: Damage::default(),
             tombstones,

@@ -3,7 +3,6 @@ mod label_sets;
 
 use std::collections::{BTreeMap, HashMap};
 
-use foldhash::fast::FixedState;
 use model::{GroupKey, InstanceHash, Labels, shrink_to_len};
 use store::Batch;
 
@@ -13,7 +12,7 @@ use crate::{
     row::{DictionaryId, Ordinal},
 };
 
-use self::label_sets::{LabelSets, hash_of};
+use self::label_sets::LabelSets;
 
 const VERSION: u8 = 1;
 /// For how many days a dictionary remembers how much of it is stored.
@@ -112,21 +111,6 @@ impl Dictionary {
     /// Returns the ordinals sorted by their label sets.
     pub(crate) fn order(&self) -> &[u32] {
         &self.order
-    }
-
-    /// Returns true if `ordinal`, which must exist, has these labels.
-    pub(crate) fn has(&self, ordinal: Ordinal, labels: &Labels) -> bool {
-        self.label_sets.cmp(ordinal.0 as usize, labels).is_eq()
-    }
-
-    /// Returns the hash of `labels`.
-    pub(crate) fn hash_of(hashing: &FixedState, labels: &Labels) -> u64 {
-        hash_of(hashing, labels.iter())
-    }
-
-    /// Returns the hash of the label set of `ordinal`, which must exist, as [`Dictionary::hash_of`] does.
-    pub(crate) fn hash(&self, ordinal: Ordinal, hashing: &FixedState) -> u64 {
-        self.label_sets.hash(ordinal.0 as usize, hashing)
     }
 
     /// Returns the ordinal of `labels`.

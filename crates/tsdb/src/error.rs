@@ -65,6 +65,12 @@ pub enum TsdbError {
         /// The replaced dictionary.
         dictionary: DictionaryId,
     },
+    /// A pushed series is named by its ID, but is not in memory: the caller must repeat the write with its labels.
+    #[error("append to the group {group}: a series is unknown")]
+    UnknownSeries {
+        /// The group.
+        group: GroupKey,
+    },
     /// Reading one group failed.
     #[error("read the group {group}")]
     Group {
@@ -109,6 +115,7 @@ impl TsdbError {
             Self::NewerFormat { .. } => ErrorKind::Unavailable,
             Self::OutOfOrder { .. }
             | Self::OutOfBounds { .. }
+            | Self::UnknownSeries { .. }
             | Self::ReplacedDictionary { .. } => ErrorKind::Invalid,
             Self::Group { source, .. } => source.kind(),
             Self::Corrupt { .. } | Self::Lost { .. } => ErrorKind::Corrupt,

@@ -35,8 +35,8 @@ pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, EncodedRow, Export, ImportOutcome, MaintenanceStats,
     Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries,
-    RejectReason, RejectedSample, RelayGroup, Retention, Selection, SentSeries, SeriesOrdinals,
-    Stats, StoredDay, TakeSlice, Tsdb, VerifyReport,
+    RejectReason, RejectedSample, RelayGroup, Retention, Selection, SentSeries, SeriesName,
+    SeriesOrdinals, Stats, StoredDay, TakeSlice, Tsdb, VerifyReport,
 };
 pub use error::{ErrorKind, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

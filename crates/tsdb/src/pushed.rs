@@ -16,9 +16,8 @@ pub(crate) mod record;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use foldhash::fast::FixedState;
 use hashbrown::{HashTable, hash_table::Entry};
-use model::{GroupKey, Labels, Sample, Timestamp};
+use model::{Fingerprint, GroupKey, Labels, Sample, Timestamp};
 
 use crate::{
     dictionary::Dictionary,
@@ -46,7 +45,6 @@ pub(crate) struct PushedGroup {
     pub(crate) evicted: bool,
     /// The location of each series, in the last page that contains it.
     locations: HashTable<SeriesLocation>,
-    hashing: FixedState,
 }
 
 /// The location of a series in its group.
@@ -61,6 +59,8 @@ pub(crate) struct SeriesLocation {
 #[derive(Debug)]
 pub(crate) struct Page {
     pub(crate) dictionary: Dictionary,
+    /// The fingerprint of each series.
+    fingerprints: Vec<Fingerprint>,
     /// The newest sample of each series, if it is known.
     newest: Vec<Option<Sample>>,
     pub(crate) head: HeadSamples,
@@ -83,28 +83,31 @@ impl PushedGroup {
             sequence,
             evicted: false,
             locations: HashTable::new(),
-            hashing: FixedState::with_seed(key.0),
         }
     }
 
     /// Returns the location of a series, unless its page is closed.
-    pub(crate) fn find(&self, labels: &Labels) -> Option<SeriesLocation> {
-        let found = self.find_in_any_page(labels)?;
+    pub(crate) fn find(&self, series: Fingerprint) -> Option<SeriesLocation> {
+        let found = self.find_in_any_page(series)?;
         (!self.pages[found.page as usize].closed).then_some(found)
     }
 
     /// Returns true if any page contains the series.
-    pub(crate) fn has(&self, labels: &Labels) -> bool {
-        self.find_in_any_page(labels).is_some()
+    pub(crate) fn has(&self, series: Fingerprint) -> bool {
+        self.find_in_any_page(series).is_some()
     }
 
-    fn find_in_any_page(&self, labels: &Labels) -> Option<SeriesLocation> {
-        let has_labels = |location: &SeriesLocation| {
-            let dictionary = &self.pages[location.page as usize].dictionary;
-            dictionary.has(location.ordinal(), labels)
-        };
-        let hash = Dictionary::hash_of(&self.hashing, labels);
-        self.locations.find(hash, has_labels).copied()
+    /// Returns the labels of a series in any page.
+    pub(crate) fn labels(&self, series: Fingerprint) -> Option<Labels> {
+        let SeriesLocation { page, ordinal } = self.find_in_any_page(series)?;
+        self.pages[page as usize]
+            .dictionary
+            .labels(Ordinal(ordinal.into()))
+    }
+
+    fn find_in_any_page(&self, series: Fingerprint) -> Option<SeriesLocation> {
+        let is_equal = |location: &SeriesLocation| location.fingerprint(&self.pages) == series;
+        self.locations.find(hash(series), is_equal).copied()
     }
 
     /// Returns the page for new series, or `None` if one must be added first.
@@ -130,11 +133,13 @@ impl PushedGroup {
 
     /// Adds a series to the last page. It must not be in an open page.
     pub(crate) fn define(&mut self, labels: &Labels) -> SeriesLocation {
-        let previous = self.find_in_any_page(labels);
+        let fingerprint = labels.fingerprint();
+        let previous = self.find_in_any_page(fingerprint);
         let newest = previous.and_then(|p| self.pages[p.page as usize].newest(p.ordinal));
         let page = self.pages.len() - 1;
         let last = &mut self.pages[page];
         let Ordinal(ordinal) = last.dictionary.push(labels);
+        last.fingerprints.push(fingerprint);
         last.newest.push(newest);
         self.set_location(page, ordinal as usize)
     }
@@ -144,16 +149,10 @@ impl PushedGroup {
             page: page as u32,
             ordinal: ordinal as u16,
         };
-        let (pages, hashing) = (&self.pages, &self.hashing);
-        let labels = pages[page].dictionary.labels(location.ordinal());
-        let labels = labels.expect("the page contains the ordinal");
-        let has_labels = |other: &SeriesLocation| {
-            let dictionary = &pages[other.page as usize].dictionary;
-            dictionary.has(other.ordinal(), &labels)
-        };
-        let hash = hash_at(pages, hashing, location);
-        let rehash = |other: &SeriesLocation| hash_at(pages, hashing, *other);
-        match self.locations.entry(hash, has_labels, rehash) {
+        let series = location.fingerprint(&self.pages);
+        let is_equal = |other: &SeriesLocation| other.fingerprint(&self.pages) == series;
+        let rehash = |other: &SeriesLocation| hash(other.fingerprint(&self.pages));
+        match self.locations.entry(hash(series), is_equal, rehash) {
             Entry::Occupied(mut existing) => *existing.get_mut() = location,
             Entry::Vacant(vacant) => {
                 vacant.insert(location);
@@ -193,19 +192,18 @@ impl PushedGroup {
             self.load_page(page);
         }
         self.locations
-            .shrink_to_fit(|location| hash_at(&self.pages, &self.hashing, *location));
+            .shrink_to_fit(|location| hash(location.fingerprint(&self.pages)));
         unused.into_iter().map(|page| page.dictionary).collect()
     }
 }
 
-fn hash_at(pages: &[Page], hashing: &FixedState, location: SeriesLocation) -> u64 {
-    let dictionary = &pages[location.page as usize].dictionary;
-    dictionary.hash(location.ordinal(), hashing)
+fn hash(series: Fingerprint) -> u64 {
+    series.0[0]
 }
 
 impl SeriesLocation {
-    fn ordinal(self) -> Ordinal {
-        Ordinal(u32::from(self.ordinal))
+    fn fingerprint(self, pages: &[Page]) -> Fingerprint {
+        pages[self.page as usize].fingerprints[usize::from(self.ordinal)]
     }
 }
 
@@ -217,6 +215,10 @@ impl Page {
     pub(crate) fn new(dictionary: Dictionary, key: GroupKey, rows_per_segment: usize) -> Self {
         let spread = (key.0 % rows_per_segment.max(1) as u64) as usize / 2;
         Self {
+            fingerprints: dictionary
+                .all_labels()
+                .map(|labels| labels.fingerprint())
+                .collect(),
             newest: vec![None; dictionary.len()],
             closed: dictionary.damaged,
             dictionary,
@@ -305,7 +307,7 @@ mod tests {
                 .remove_unused_pages(Timestamp::from_millis(40))
                 .is_empty()
         );
-        assert!(group.pages[0].closed && group.find(&series(last)).is_none());
+        assert!(group.pages[0].closed && group.find(series(last).fingerprint()).is_none());
         group.add_page(DictionaryId(4), 32);
         let moved = group.define(&series(last));
         assert_eq!(
@@ -315,7 +317,7 @@ mod tests {
                 ordinal: 0
             }
         );
-        assert_eq!(group.find(&series(last)), Some(moved));
+        assert_eq!(group.find(series(last).fingerprint()), Some(moved));
         assert_eq!(group.pages[1].newest(0), Some(sample(50)));
         group.pages[1].periods.insert(9);
         group.pages[0].periods.clear();
@@ -326,7 +328,7 @@ mod tests {
             page: 0,
             ordinal: 0,
         };
-        assert_eq!(group.find(&series(last)), Some(moved));
-        assert_eq!(group.find(&series(0)), None);
+        assert_eq!(group.find(series(last).fingerprint()), Some(moved));
+        assert_eq!(group.find(series(0).fingerprint()), None);
     }
 }

@@ -1,7 +1,10 @@
 //! Stores pushed samples: checks the limits for new series, appends, and reports what was rejected.
 use std::{collections::HashSet, sync::Arc};
 
-use model::{Exemplar, HistogramSample, Labels, Outcome, Sample, StartTimestamp, Timestamp};
+use model::{
+    Exemplar, HistogramSample, Labels, Outcome, Sample, SamplesById, SeriesId, StartTimestamp,
+    Timestamp,
+};
 use proto::{SKIP_KEY, v1};
 use tonic::Status;
 use tsdb::{PushOutcome, PushedSamples, RejectReason, TsdbError};
@@ -16,6 +19,7 @@ use crate::{
 
 /// A decoded request.
 struct Push {
+    by_id: SamplesById,
     series: Vec<PushedSeries>,
     exemplars: Vec<(Labels, Exemplar)>,
     metadata: Vec<MetricMetadata>,
@@ -41,10 +45,11 @@ struct Rejected {
 }
 
 /// Stores the samples, exemplars and metadata in `request`. They are durable when this returns.
-pub(super) async fn write(
+pub(crate) async fn write(
     shared: &Arc<Shared>,
     request: v1::WriteRequest,
 ) -> Result<v1::WriteResponse, Status> {
+    shared.metrics.count_call("Write");
     if request.version < shared.cluster.borrow().version {
         let text = "the cluster has changed since the replicas were chosen";
         return Err(Status::failed_precondition(text));
@@ -54,12 +59,26 @@ pub(super) async fn write(
         return Err(skip(shared, status));
     }
     let mut push = Push::try_from(request)?;
+    let n_stored_by_id = push.by_id.iter().len() as u64;
+    // The limits must not count new series twice, as they would if the request were repeated with labels.
+    let is_limited = shared.limiter.is_enabled() && !push.series.is_empty();
+    if is_limited
+        && !push
+            .by_id
+            .iter()
+            .all(|(id, _)| shared.db.has_pushed_series(id))
+    {
+        return Ok(v1::WriteResponse::default());
+    }
     let by_limits = reject_new_series(shared, &mut push);
     let store = {
         let shared = Arc::clone(shared);
         move || push.store(&shared)
     };
     let stored = shared.offload().run(store).await;
+    if matches!(stored, Err(TsdbError::UnknownSeries { .. })) {
+        return Ok(v1::WriteResponse::default());
+    }
     shared.disk.record(&stored);
     let by_database = stored.map_err(|error| {
         if is_disk_error(&error) {
@@ -69,6 +88,7 @@ pub(super) async fn write(
         }
     })?;
     Ok(v1::WriteResponse {
+        n_stored_by_id,
         n_refused: by_limits.n_samples + by_database.n_samples,
         reason: by_limits.reason.or(by_database.reason).unwrap_or_default(),
     })
@@ -90,7 +110,7 @@ fn reject_new_series(shared: &Shared, push: &mut Push) -> Rejected {
     let now = shared.now();
     push.series.retain(|series| {
         let labels = &series.labels;
-        if shared.db.has_pushed_series(labels) {
+        if shared.db.has_pushed_series(SeriesId::of(labels)) {
             return true;
         }
         let admitted = shared.limiter.admit(None, labels, now);
@@ -113,7 +133,11 @@ fn reject_new_series(shared: &Shared, push: &mut Push) -> Rejected {
 impl Push {
     /// Stores everything and returns the samples that the database rejected.
     fn store(self, shared: &Shared) -> Result<Rejected, TsdbError> {
-        let series: Vec<PushedSamples<'_>> = self.series.iter().map(Into::into).collect();
+        let by_id = self
+            .by_id
+            .iter()
+            .map(|(id, samples)| PushedSamples::floats(id, samples));
+        let series: Vec<_> = by_id.chain(self.series.iter().map(Into::into)).collect();
         let stamp = |group| shared.stamp(Outcome::Success, shared.rank(group));
         let outcome = if self.backfill {
             shared.db.backfill(&series, &stamp)?
@@ -125,7 +149,13 @@ impl Push {
         shared.db.sync()?;
         count(shared, &outcome);
         let reason = outcome.rejected.first().map(|first| {
-            let (labels, at) = (series[first.series].labels, first.sample.at);
+            let (labels, at) = (
+                shared
+                    .db
+                    .pushed_labels(series[first.series].series)
+                    .unwrap_or_default(),
+                first.sample.at,
+            );
             format!("{}: {labels} at {at}", first.reason)
         });
         Ok(Rejected {
@@ -156,6 +186,7 @@ impl TryFrom<v1::WriteRequest> for Push {
     fn try_from(request: v1::WriteRequest) -> Result<Self, Status> {
         let series = request.series.iter().map(TryInto::try_into);
         Ok(Self {
+            by_id: request.by_id.unwrap_or_default().try_into()?,
             series: series.collect::<Result<_, _>>()?,
             exemplars: exemplars::pushed(&request.series),
             metadata: request.metadata.into_iter().map(from_message).collect(),
@@ -174,7 +205,7 @@ impl PushedSeries {
 impl<'a> From<&'a PushedSeries> for PushedSamples<'a> {
     fn from(series: &'a PushedSeries) -> Self {
         Self {
-            labels: &series.labels,
+            series: (&series.labels).into(),
             samples: &series.samples,
             histograms: &series.histograms,
             starts: &series.starts,

@@ -77,7 +77,7 @@ impl Database {
         let series: Vec<PushedSamples<'_>> = store
             .iter()
             .map(|(labels, series)| PushedSamples {
-                labels,
+                series: labels.into(),
                 samples: &series.samples,
                 histograms: &series.histograms,
                 starts: &series.starts,
@@ -91,7 +91,10 @@ impl Database {
         };
         let written = self.tsdb.backfill(&series, &|_| stamp)?;
         if let Some(rejected) = written.rejected.first() {
-            let labels = series[rejected.series].labels;
+            let labels = self
+                .tsdb
+                .pushed_labels(series[rejected.series].series)
+                .unwrap_or_default();
             anyhow::bail!("{labels} at {}: {}", rejected.sample.at, rejected.reason);
         }
         self.tsdb.maintain(NOW + Millis::from_seconds(86_400))?;

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     metrics::WriteMetrics,
-    write::{self, ValidatedRequest},
+    write::{self, SeriesCache, ValidatedRequest},
 };
 
 /// The maximum size of a compressed body. Prometheus sends far less than a megabyte.
@@ -30,6 +30,8 @@ const MAX_BODY_BYTES: usize = 32 << 20;
 const MAX_DECODED_BYTES: usize = 128 << 20;
 /// The number of requests that are stored at the same time; more requests wait.
 const CONCURRENCY: usize = 32;
+/// The cache of series may take one of this many parts of the memory.
+const CACHE_PARTS: u64 = 8;
 /// The timeout for ingesters. Prometheus' own timeout is 30 s by default.
 const TIMEOUT: Duration = Duration::from_secs(25);
 /// The seconds after which senders should retry if the cluster cannot store samples.
@@ -38,18 +40,24 @@ const CONTENT_TYPE: &str = "application/x-protobuf";
 const V1: &str = "prometheus.WriteRequest";
 const V2: &str = "io.prometheus.write.v2.Request";
 
-/// The limits and metrics of the receiver.
+/// The limits, cache and metrics of the receiver.
 #[derive(Debug)]
 pub(crate) struct Receiver {
     places: tokio::sync::Semaphore,
+    cache: Arc<SeriesCache>,
     metrics: WriteMetrics,
 }
 
 impl Receiver {
-    /// Returns a receiver that updates `metrics`.
-    pub(crate) const fn new(metrics: WriteMetrics) -> Self {
+    /// Returns a receiver that updates `metrics`, in a process with `memory` bytes.
+    pub(crate) fn new(metrics: WriteMetrics, memory: u64) -> Self {
         let places = tokio::sync::Semaphore::const_new(CONCURRENCY);
-        Self { places, metrics }
+        let cache = Arc::new(SeriesCache::new((memory / CACHE_PARTS) as usize));
+        Self {
+            places,
+            cache,
+            metrics,
+        }
     }
 }
 
@@ -142,14 +150,15 @@ async fn receive(api: &Api, headers: &HeaderMap, body: Body) -> Result<(), Write
     let places = &api.receiver.places;
     let _place = places.acquire().await.expect("it is never closed");
     let now = api.engine.components.clock.now();
-    let decoding = Arc::clone(&memory);
-    let work = move || decode(&body, now, &decoding);
+    let (decoding, cache) = (Arc::clone(&memory), Arc::clone(&api.receiver.cache));
+    let work = move || decode(&body, &cache, now, &decoding);
     store(api, api.engine.components.offload.run(work).await?).await
 }
 
 /// Decompresses and validates a request that arrived at `now`.
 fn decode(
     body: &[u8],
+    cache: &SeriesCache,
     now: Timestamp,
     memory: &RequestMemory,
 ) -> Result<ValidatedRequest, WriteRejection> {
@@ -159,7 +168,7 @@ fn decode(
         reserved.is_ok()
     };
     let decoded = remote::decompress(body, MAX_DECODED_BYTES, &mut reserve)
-        .and_then(|request| write::validate(&request, now, &mut reserve));
+        .and_then(|request| write::validate(request, cache, now, &mut reserve));
     reserved.map_err(BodyError::from)?;
     Ok(decoded?)
 }
@@ -171,8 +180,8 @@ async fn store(api: &Api, request: ValidatedRequest) -> Result<(), WriteRejectio
     if api.engine.cluster().is_err() {
         return Err(WriteRejection::Cluster("the cluster is not known yet"));
     }
-    let channels = &api.engine.components.channels;
-    let written = cluster::write(&request.push, &api.engine.view.cluster, channels);
+    let components = &api.engine.components;
+    let written = cluster::write(&request.push, &api.engine.view.cluster, components);
     let written = tokio::time::timeout(TIMEOUT, written).await;
     let written = written.map_err(|_| WriteRejection::Cluster("the ingesters took too long"))??;
     metrics

@@ -272,6 +272,7 @@ impl Ingester for Double {
         self.writes.lock().unwrap().push(request.into_inner());
         let rejects = self.behaviour == Behaviour::Rejecting;
         self.answer(v1::WriteResponse {
+            n_stored_by_id: 0,
             n_refused: u64::from(rejects),
             reason: ["", "out of order sample"][usize::from(rejects)].to_owned(),
         })

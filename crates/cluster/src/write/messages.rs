@@ -1,7 +1,7 @@
 //! Splits a push into gRPC messages of bounded size.
-use std::sync::Arc;
+use std::{slice::Iter, sync::Arc};
 
-use model::{HistogramSample, Sample, SparseColumn, StartTimestamp, Timestamp};
+use model::{HistogramSample, Labels, Sample, SparseColumn, StartTimestamp, Timestamp};
 use proto::{sample_extras_message, v1};
 
 use super::{Push, PushedSeries, Route};
@@ -14,47 +14,80 @@ const BYTES_PER_SAMPLE: usize = 15;
 const BYTES_PER_EXEMPLAR: usize = 200;
 
 /// The messages for one ingester, built as they are sent. The first one carries the metadata.
+#[derive(Clone)]
 pub(super) struct Messages<'a> {
     push: &'a Push,
-    /// Indexes of the series that are still to be sent.
-    left: std::vec::IntoIter<usize>,
-    metadata: Vec<usize>,
+    /// The indexes of what is still to be sent.
+    known: Iter<'a, usize>,
+    left: Iter<'a, usize>,
+    metadata: Iter<'a, usize>,
     /// The rest of the series that the last message ended in.
     rest: Option<(&'a PushedSeries, &'a [Sample], &'a [HistogramSample])>,
+    /// Whether known series are named by their IDs.
+    uses_ids: bool,
 }
 
 impl<'a> Messages<'a> {
-    pub(super) fn new(push: &'a Push, route: Route) -> Self {
+    pub(super) fn new(push: &'a Push, route: &'a Route) -> Self {
         Self {
             push,
-            left: route.series.into_iter(),
-            metadata: route.metadata,
+            known: route.known.iter(),
+            left: route.series.iter(),
+            metadata: route.metadata.iter(),
             rest: None,
+            uses_ids: true,
         }
     }
 
-    /// Returns whether samples may be older than the newest sample of their series.
-    pub(super) fn backfill(&self) -> bool {
-        self.push.backfill
+    /// Returns the remaining messages with the labels of all series.
+    pub(super) fn with_labels(&self) -> Self {
+        Self {
+            uses_ids: false,
+            ..self.clone()
+        }
     }
-}
 
-impl Iterator for Messages<'_> {
-    type Item = (Vec<v1::PushedSeries>, Vec<v1::MetricMetadata>);
+    /// Returns the next known series that fit into `room` bytes with their IDs, and subtracts their size.
+    fn known_by_id(&mut self, room: &mut usize) -> v1::SamplesById {
+        let next = || {
+            let index = (*room > 0).then(|| self.known.next())??;
+            let (id, samples) = self.push.known.samples.get(*index);
+            *room = room.saturating_sub(size_of_val(&id) + samples.len() * BYTES_PER_SAMPLE);
+            Some((id, samples))
+        };
+        std::iter::from_fn(next).collect()
+    }
 
-    fn next(&mut self) -> Option<Self::Item> {
-        let (mut series, mut room) = (Vec::new(), MESSAGE_BYTES);
-        while room > 0 && self.rest.is_none() || series.is_empty() {
+    /// Like [`Self::known_by_id`], but with their labels.
+    fn known_with_labels(&mut self, room: &mut usize) -> Vec<v1::PushedSeries> {
+        let (known, mut series) = (&self.push.known, Vec::new());
+        while *room > 0
+            && let Some(index) = self.known.next()
+        {
+            let (labels, (_, samples)) = (known.labels(*index), known.samples.get(*index));
+            *room = room.saturating_sub(encoded_size(&labels) + samples.len() * BYTES_PER_SAMPLE);
+            series.push(v1::PushedSeries {
+                labels: Some((&labels).into()),
+                times_millis: samples.iter().map(|s| s.at.as_millis()).collect(),
+                values: samples.iter().map(|s| s.value).collect(),
+                ..v1::PushedSeries::default()
+            });
+        }
+        series
+    }
+
+    /// Appends the next other series that fit into `room` bytes. The last one may be incomplete.
+    fn append_others(&mut self, mut room: usize, series: &mut Vec<v1::PushedSeries>) {
+        while room > 0 && (self.rest.is_none() || series.is_empty()) {
             let (one, samples, histograms, exemplars) = match self.rest.take() {
                 Some((one, samples, histograms)) => (one, samples, histograms, &[][..]),
-                None => match self.left.next().map(|i| &self.push.series[i]) {
+                None => match self.left.next().map(|i| &self.push.series[*i]) {
                     Some(next) => (next, &*next.samples, &*next.histograms, &*next.exemplars),
                     None => break,
                 },
             };
             let labels = &one.labels;
-            let text: usize = labels.iter().map(|(n, v)| n.len() + v.len() + 8).sum();
-            room = room.saturating_sub(text + exemplars.len() * BYTES_PER_EXEMPLAR);
+            room = room.saturating_sub(encoded_size(labels) + exemplars.len() * BYTES_PER_EXEMPLAR);
             let n_fitting = (room / BYTES_PER_SAMPLE).max(1).min(samples.len());
             let (now, later) = samples.split_at(n_fitting);
             room = room.saturating_sub(now.len() * BYTES_PER_SAMPLE);
@@ -82,10 +115,38 @@ impl Iterator for Messages<'_> {
                 exemplars: exemplars.iter().map(Into::into).collect(),
             });
         }
-        let metadata = std::mem::take(&mut self.metadata).into_iter();
-        let metadata: Vec<_> = metadata.map(|i| self.push.metadata[i].clone()).collect();
-        (!series.is_empty() || !metadata.is_empty()).then_some((series, metadata))
     }
+}
+
+impl Iterator for Messages<'_> {
+    type Item = v1::WriteRequest;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let has_known = self.known.len() > 0;
+        if !has_known && self.left.len() + self.metadata.len() == 0 && self.rest.is_none() {
+            return None;
+        }
+        let (push, mut room) = (self.push, MESSAGE_BYTES);
+        let by_id = (has_known && self.uses_ids).then(|| self.known_by_id(&mut room));
+        let mut series = self.known_with_labels(&mut room);
+        self.append_others(room, &mut series);
+        Some(v1::WriteRequest {
+            by_id,
+            series,
+            metadata: self
+                .metadata
+                .by_ref()
+                .map(|i| push.metadata[*i].clone())
+                .collect(),
+            backfill: push.backfill,
+            ..v1::WriteRequest::default()
+        })
+    }
+}
+
+/// Returns the approximate size of `labels` in a message.
+fn encoded_size(labels: &Labels) -> usize {
+    labels.iter().map(|(n, v)| n.len() + v.len() + 8).sum()
 }
 
 /// Returns the start timestamps of the samples at `times`, as far as they are `known`, by index.
@@ -104,9 +165,43 @@ fn starts(known: &[StartTimestamp], times: &[i64]) -> SparseColumn<Timestamp> {
 
 #[cfg(test)]
 mod tests {
-    use model::{Histogram, Labels};
+    use model::{Histogram, SamplesById, SeriesId};
 
     use super::*;
+
+    #[test]
+    fn labels_replace_ids_from_any_message_on() {
+        let (mut push, labels) = (Push::default(), Labels::from_pairs([("__name__", "a")]));
+        push.known.request = b"\x0a\x0d\x0a\x08__name__\x12\x01a".to_vec();
+        let sample = |i| Sample {
+            at: Timestamp::from_millis(i),
+            value: 1.0,
+        };
+        let samples: Vec<Sample> = (0..400_000).map(sample).collect();
+        for part in samples.chunks(50_000) {
+            push.known.push(SeriesId::of(&labels), 0..15, part);
+        }
+        let route = Route {
+            known: (0..8).collect(),
+            ..Route::default()
+        };
+        let mut messages = Messages::new(&push, &route);
+        let first = SamplesById::try_from(messages.next().unwrap().by_id.unwrap()).unwrap();
+        assert!(first.iter().eq(push.known.samples.iter().take(6)));
+        let rest: Vec<_> = messages
+            .with_labels()
+            .flat_map(|message| message.series)
+            .collect();
+        assert!(
+            rest.iter()
+                .all(|series| series.labels == Some((&labels).into()))
+        );
+        assert!(
+            rest.into_iter()
+                .flat_map(|series| series.times_millis)
+                .eq(300_000..400_000)
+        );
+    }
 
     #[test]
     fn messages_are_bounded_and_contain_every_sample_in_order() {
@@ -144,13 +239,14 @@ mod tests {
             ..Push::default()
         };
         let route = Route {
+            known: Vec::new(),
             series: vec![0, 1, 0],
             metadata: vec![0],
         };
-        let messages: Vec<_> = Messages::new(&push, route).collect();
-        let metadata = messages.iter().map(|(_, metadata)| metadata.len());
+        let messages: Vec<_> = Messages::new(&push, &route).collect();
+        let metadata = messages.iter().map(|message| message.metadata.len());
         assert!(metadata.eq([1, 0, 0, 0]));
-        let messages: Vec<_> = messages.into_iter().map(|(series, _)| series).collect();
+        let messages: Vec<_> = messages.into_iter().map(|message| message.series).collect();
         assert_eq!(messages.len(), 4);
         for message in &messages {
             let n_samples: usize = message.iter().map(|s| s.values.len()).sum();

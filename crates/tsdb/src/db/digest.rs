@@ -78,7 +78,7 @@ mod tests {
             value,
         });
         let push = PushedSamples {
-            labels: &series("b", "1"),
+            series: crate::SeriesName::Labels(&series("b", "1")),
             samples: &samples.collect::<Vec<_>>(),
             histograms: &[],
             starts: &[],

@@ -68,6 +68,11 @@ impl Generations {
             .collect()
     }
 
+    /// Returns true if all records are flushed, and only the current generation is left.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.n_records.iter().eq([(&self.current, &0)])
+    }
+
     /// Forgets a generation whose family was dropped.
     pub(crate) fn forget(&mut self, generation: i64) {
         self.n_records.remove(&generation);

@@ -22,6 +22,9 @@ const COMPACTION_DELAY: Millis = Millis::from_seconds(15 * 60);
 /// may create any number of them, and each is a column family.
 const MAX_PERIODS: usize = 48;
 
+/// A backfill of fewer samples is not compacted early.
+const MIN_BACKFILL: u64 = 100_000;
+
 /// The time between two evictions of idle series.
 const EVICTION_INTERVAL: Millis = Millis::from_seconds(5 * 60);
 
@@ -52,7 +55,8 @@ impl Tsdb {
     /// Does the maintenance that is due at the instant `now`. Must be called every few seconds.
     ///
     /// Every call flushes the groups with enough rows. Every 5 minutes, idle series are evicted from memory. Every 15
-    /// minutes, flushed log records are dropped, periods that have ended are compacted, and retention is applied.
+    /// minutes, flushed log records are dropped, periods that have ended are compacted, and retention is applied. A large
+    /// backfill is compacted as soon as it ends.
     ///
     /// # Errors
     /// An error of the store. The next call repeats what failed.
@@ -79,6 +83,15 @@ impl Tsdb {
             stats.n_segments += inner.evict_idle()?;
             maintenance.last_eviction = Some(now);
         }
+        // Flushing the whole head pays only if the backfill is larger.
+        let n_head = inner.index.read().len() * inner.options.rows_per_segment as u64;
+        if inner
+            .backlog
+            .lock()
+            .take_if_ended(n_head.max(MIN_BACKFILL), now)
+        {
+            inner.finish_backfill(&mut stats)?;
+        }
         if maintenance.last_generation == Some(generation) {
             if inner.spans(FamilyKind::Segments).len() > MAX_PERIODS {
                 inner.compact_due(now, &mut stats)?;
@@ -97,6 +110,18 @@ impl Tsdb {
         inner.store_time_range()?;
         maintenance.last_generation = Some(generation);
         Ok(stats)
+    }
+
+    /// Flushes all pushed samples and syncs, before the process ends. The next one need not read their log records, whose encoding
+    /// an earlier release may not know.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn close(&self) -> Result<(), TsdbError> {
+        self.sync()?;
+        let _maintenance = self.inner.maintenance.lock();
+        self.inner.flush_all_pushed(|_| true)?;
+        self.sync()
     }
 
     /// Flushes the whole head and compacts every period of two hours that has ended, without waiting until that is due.
@@ -188,6 +213,27 @@ impl Inner {
             n_segments += self.flush_pushed(&mut group.lock(), &is_due)?;
         }
         Ok(n_segments)
+    }
+
+    /// Flushes the head, compacts the periods that a backfill has passed, and frees the log.
+    fn finish_backfill(&self, stats: &mut MaintenanceStats) -> Result<(), TsdbError> {
+        stats.n_segments += self.flush_all_pushed(|_| true)?;
+        stats.n_segments += self.flush_all(|group| group.rows.len())?;
+        stats.n_dropped += self.drop_generations()?;
+        self.store.sync()?;
+        // The lock keeps out new records. If some have arrived already, the generation ends as usual.
+        let mut generations = self.generations.lock();
+        if generations.is_idle() {
+            let current = generations.current();
+            self.drop_family(&FamilyKind::Rows.family(current))?;
+            generations.forget(current);
+            stats.n_dropped += 1;
+        }
+        drop(generations);
+        // The backfill may continue in the period of its newest sample.
+        self.compact_due(self.newest().unwrap_or(Timestamp::MIN), stats)?;
+        self.store_time_range()?;
+        Ok(self.store.truncate_log()?)
     }
 
     /// Drops the generations whose records are all flushed. Returns the number of dropped families.

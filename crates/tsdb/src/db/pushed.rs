@@ -24,8 +24,8 @@ mod load;
 use std::sync::Arc;
 
 use model::{
-    GroupKey, Histogram, HistogramSample, Labels, ResetHint, Sample, Stamp, StartTimestamp,
-    TimeRange,
+    GroupKey, Histogram, HistogramSample, Labels, ResetHint, Sample, SeriesId, Stamp,
+    StartTimestamp, TimeRange,
 };
 
 use super::{Inner, Tsdb, select::GroupSelection, series_labels::SeriesLabels};
@@ -33,11 +33,32 @@ use crate::{error::TsdbError, pushed::Point, table::Table};
 
 pub(super) use load::LoadedPushedGroup;
 
+/// How a pushed series is named.
+#[derive(Clone, Copy, Debug)]
+pub enum SeriesName<'a> {
+    /// By its labels.
+    Labels(&'a Labels),
+    /// By its ID, which works only while the series is in memory.
+    Id(SeriesId),
+}
+
+impl<'a> From<&'a Labels> for SeriesName<'a> {
+    fn from(labels: &'a Labels) -> Self {
+        Self::Labels(labels)
+    }
+}
+
+impl From<SeriesId> for SeriesName<'_> {
+    fn from(id: SeriesId) -> Self {
+        Self::Id(id)
+    }
+}
+
 /// Pushed samples of one series.
 #[derive(Clone, Copy, Debug)]
 pub struct PushedSamples<'a> {
-    /// The labels of the series.
-    pub labels: &'a Labels,
+    /// The series.
+    pub series: SeriesName<'a>,
     /// Float samples in any order. Of two with the same time, the first in the slice wins.
     pub samples: &'a [Sample],
     /// Histogram samples in any order. A float sample of the same time wins. [`ResetHint::NotReset`] is ignored and
@@ -102,9 +123,9 @@ impl RejectReason {
 
 impl<'a> PushedSamples<'a> {
     /// Returns float samples without start timestamps.
-    pub const fn floats(labels: &'a Labels, samples: &'a [Sample]) -> Self {
+    pub fn floats(series: impl Into<SeriesName<'a>>, samples: &'a [Sample]) -> Self {
         Self {
-            labels,
+            series: series.into(),
             samples,
             histograms: &[],
             starts: &[],
@@ -147,7 +168,7 @@ impl Tsdb {
     /// `stamp` returns the stamp of the samples of a group.
     ///
     /// # Errors
-    /// An error of the store; no sample is stored then. Rejected samples are part of the outcome.
+    /// [`TsdbError::UnknownSeries`] or an error of the store; no sample is stored then. Rejected samples are part of the outcome.
     pub fn append_pushed(
         &self,
         series: &[PushedSamples<'_>],
@@ -168,10 +189,22 @@ impl Tsdb {
         self.inner.push(series, stamp, true)
     }
 
-    /// Returns true if the pushed series with these labels is in memory.
-    pub fn has_pushed_series(&self, labels: &Labels) -> bool {
-        let group = self.inner.pushed_group(GroupKey::for_pushed(labels));
-        group.is_some_and(|group| group.lock().has(labels))
+    /// Returns true if a pushed series is in memory.
+    pub fn has_pushed_series(&self, id: SeriesId) -> bool {
+        let group = self.inner.pushed_group(id.group);
+        group.is_some_and(|group| group.lock().has(id.fingerprint))
+    }
+
+    /// Returns the labels of a pushed series, unless its ID is unknown.
+    pub fn pushed_labels(&self, series: SeriesName<'_>) -> Option<Labels> {
+        match series {
+            SeriesName::Labels(labels) => Some(labels.clone()),
+            SeriesName::Id(id) => self
+                .inner
+                .pushed_group(id.group)?
+                .lock()
+                .labels(id.fingerprint),
+        }
     }
 }
 

@@ -1,10 +1,5 @@
 //! A compact list of label sets: each pair of name and value is stored once, and a label set is a list of pair numbers.
-use std::{
-    cmp::Ordering,
-    collections::HashMap,
-    hash::{BuildHasher as _, Hash as _, Hasher as _},
-    ops::Range,
-};
+use std::{cmp::Ordering, collections::HashMap, hash::BuildHasher as _, ops::Range};
 
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
@@ -105,11 +100,6 @@ impl LabelSets {
         indexes.into_iter().map(|(_, index)| index).collect()
     }
 
-    /// Returns the hash of the label set at `index`, as [`hash_of`] does.
-    pub(crate) fn hash(&self, index: usize, hashing: &FixedState) -> u64 {
-        hash_of(hashing, self.pairs_at(index))
-    }
-
     /// Frees unused capacity.
     pub(crate) fn shrink(&mut self) {
         self.text = self.text.as_str().to_owned();
@@ -175,16 +165,6 @@ impl LabelSets {
     }
 }
 
-/// Returns the hash of a label set.
-pub(crate) fn hash_of<'a>(
-    hashing: &FixedState,
-    pairs: impl Iterator<Item = (&'a str, &'a str)>,
-) -> u64 {
-    let mut hasher = hashing.build_hasher();
-    pairs.for_each(|pair| pair.hash(&mut hasher));
-    hasher.finish()
-}
-
 /// Compares two label sets by metric name, then by labels.
 fn series_order<'a>(
     a: impl Iterator<Item = (&'a str, &'a str)> + Clone,
@@ -228,10 +208,6 @@ mod tests {
             let mut each = sorted;
             each.sort_unstable();
             prop_assert_eq!(each, indexes);
-            let hashing = FixedState::default();
-            for (i, set) in sets.iter().enumerate() {
-                prop_assert_eq!(label_sets.hash(i, &hashing), hash_of(&hashing, set.iter()));
-            }
             for (i, a) in sets.iter().enumerate() {
                 for (j, b) in sets.iter().enumerate() {
                     let expected = a.metric_name().cmp(b.metric_name()).then_with(|| a.cmp(b));

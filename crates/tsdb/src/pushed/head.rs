@@ -1,7 +1,7 @@
 //! The head of a page: the samples that are not in a segment yet, in the order in which they were pushed.
 //!
-//! A sample takes ten bytes, and a run, which is the samples of one batch with the same time, takes sixteen. Samples
-//! are not grouped by series or row, so that appending is a copy, however the times are distributed. Readers sort what
+//! A sample takes eight bytes, and a run, which is the samples of one batch with the same time, takes sixteen. Runs of the same
+//! series share their ordinals. Samples are not grouped by series or row, so that appending is a copy, however the times are distributed. Readers sort what
 //! they need.
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -19,6 +19,9 @@ use crate::{
 pub(crate) const MAX_RUNS: usize = 1 << 15;
 /// A page with more samples and histogram buckets is flushed at once.
 const MANY_SAMPLES: usize = 1 << 18;
+
+/// The number of earlier runs whose ordinals a new one may share. Each connection of a sender has other series of a page.
+const RECENT_RUNS: usize = 16;
 
 /// A sample of a page.
 #[derive(Clone, Debug, PartialEq)]
@@ -38,6 +41,8 @@ struct Run {
     at: Timestamp,
     /// The index of the first sample.
     first: u32,
+    /// The index of its ordinal.
+    first_ordinal: u32,
 }
 
 /// The head of a page.
@@ -100,13 +105,17 @@ impl HeadSamples {
         if self.stamps.last().is_none_or(|(_, last)| *last != stamp) {
             self.stamps.push((self.runs.len() as u32, stamp));
         }
-        reserve(&mut self.ordinals, points.len());
         reserve(&mut self.values, points.len());
         for run in points.chunk_by(|a, b| a.at == b.at) {
             let (at, first) = (run[0].at, self.values.len() as u32);
             self.oldest = Some(self.oldest.map_or(at, |oldest| oldest.min(at)));
             self.days.insert(FamilyKind::Series.span_at(at));
-            self.runs.push(Run { at, first });
+            let first_ordinal = self.store_ordinals(run);
+            self.runs.push(Run {
+                at,
+                first,
+                first_ordinal,
+            });
             for (index, point) in (first..).zip(run) {
                 if let Some(histogram) = &point.histogram {
                     self.n_buckets += n_buckets(histogram);
@@ -116,17 +125,31 @@ impl HeadSamples {
                     self.starts.push(index, start);
                 }
             }
-            self.ordinals.extend(run.iter().map(|point| point.ordinal));
             self.values.extend(run.iter().map(|point| point.value));
         }
+    }
+
+    /// Stores the ordinals of a new run, unless a recent one has the same. Returns the index of the first.
+    fn store_ordinals(&mut self, points: &[Point]) -> u32 {
+        let ordinals = points.iter().map(|point| point.ordinal);
+        let mut recent = (0..self.runs.len()).rev().take(RECENT_RUNS);
+        if let Some(run) =
+            recent.find(|run| ordinals.clone().eq(self.ordinals(*run).iter().copied()))
+        {
+            return self.runs[run].first_ordinal;
+        }
         self.present.resize(PAGE / 64, 0);
-        for point in points {
-            let (word, bit) = (point.ordinal as usize / 64, 1 << (point.ordinal % 64));
+        for ordinal in ordinals.clone() {
+            let (word, bit) = (usize::from(ordinal) / 64, 1 << (ordinal % 64));
             if let Some(word) = self.present.get_mut(word) {
                 self.n_series += usize::from(*word & bit == 0);
                 *word |= bit;
             }
         }
+        let first = self.ordinals.len() as u32;
+        reserve(&mut self.ordinals, points.len());
+        self.ordinals.extend(ordinals);
+        first
     }
 
     /// Returns true if any sample is a histogram.
@@ -140,9 +163,7 @@ impl HeadSamples {
         let mut runs = runs.filter(|i| at >= oldest && self.runs[*i].at == at);
         runs.find_map(|i| {
             let samples = self.samples(i);
-            let found = self.ordinals[samples.clone()]
-                .iter()
-                .position(|o| *o == ordinal)?;
+            let found = self.ordinals(i).iter().position(|o| *o == ordinal)?;
             let index = samples.start + found;
             let histogram = self.histograms.get(index).map(|h| &**h);
             Some((self.values[index], histogram))
@@ -152,6 +173,10 @@ impl HeadSamples {
     fn samples(&self, run: usize) -> std::ops::Range<usize> {
         let end = self.runs.get(run + 1).map(|next| next.first as usize);
         self.runs[run].first as usize..end.unwrap_or(self.values.len())
+    }
+
+    fn ordinals(&self, run: usize) -> &[u16] {
+        &self.ordinals[self.runs[run].first_ordinal as usize..][..self.samples(run).len()]
     }
 
     /// Removes all samples.
@@ -193,8 +218,9 @@ impl HeadSamples {
         let mut columns: Vec<Column> = wanted.iter().map(column).collect();
         let mut filter = SampleFilter::new(wanted);
         for (row, runs) in (0..).zip(rows) {
-            for samples in runs.iter().map(|run| self.samples(*run as usize)) {
-                for (index, column) in filter.select(&self.ordinals[samples.clone()]) {
+            for run in runs.iter().map(|run| *run as usize) {
+                let samples = self.samples(run);
+                for (index, column) in filter.select(self.ordinals(run)) {
                     let (i, column) = (samples.start + index, &mut columns[*column]);
                     if column.rows.last() == Some(row) {
                         continue;
@@ -259,7 +285,7 @@ impl<'h> SampleFilter<'h> {
 
     /// Returns the selected samples of `run`: their index in the run, and the index of their column.
     fn select(&mut self, run: &'h [u16]) -> &[(usize, usize)] {
-        if self.last != run {
+        if !std::ptr::eq(self.last, run) {
             self.last = run;
             let wanted = |(i, ordinal): (usize, &u16)| {
                 let column = self.columns.get(usize::from(*ordinal));

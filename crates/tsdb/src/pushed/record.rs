@@ -5,13 +5,15 @@ use model::{SparseColumn, Stamp, Timestamp};
 
 use super::{PAGE, Point};
 use crate::{
-    codec::{DecodeError, Reader, extras, open_any, presence, put_uvarint, put_varint, seal},
+    codec::{
+        DecodeError, Reader, changes, extras, open_any, presence, put_uvarint, put_varint, seal,
+    },
     record::{put_stamp, read_stamp},
 };
 
-const VERSION: u8 = 1;
-/// The version of records with histograms or start timestamps, which follow the values.
-const VERSION_WITH_EXTRAS: u8 = 2;
+const VERSION: u8 = 3;
+/// The versions with eight bytes for each value, which are only read.
+const UNCOMPRESSED: [u8; 2] = [1, 2];
 
 /// Encodes `points`, which must ascend by time and ordinal, of a page with `n_ordinals` series.
 pub(crate) fn encode(stamp: &Stamp, n_ordinals: usize, points: &[Point]) -> Vec<u8> {
@@ -26,11 +28,7 @@ pub(crate) fn encode(stamp: &Stamp, n_ordinals: usize, points: &[Point]) -> Vec<
         }
     }
     let is_plain = histograms.is_empty() && starts.is_empty();
-    dst.push(if is_plain {
-        VERSION
-    } else {
-        VERSION_WITH_EXTRAS
-    });
+    dst.push(VERSION);
     put_stamp(&mut dst, stamp);
     put_uvarint(&mut dst, n_ordinals as u64);
     put_uvarint(&mut dst, points.len() as u64);
@@ -42,8 +40,10 @@ pub(crate) fn encode(stamp: &Stamp, n_ordinals: usize, points: &[Point]) -> Vec<
         let ordinals = row.iter().map(|point| u32::from(point.ordinal)).collect();
         presence::encode(&mut dst, &ordinals, n_ordinals);
     }
+    let mut last = vec![0.0; n_ordinals];
     for point in points {
-        dst.extend_from_slice(&point.value.to_bits().to_le_bytes());
+        let before = std::mem::replace(&mut last[usize::from(point.ordinal)], point.value);
+        changes::encode(&mut dst, before, point.value);
     }
     if !is_plain {
         extras::encode(&mut dst, points.len(), &histograms, &starts);
@@ -55,12 +55,12 @@ pub(crate) fn encode(stamp: &Stamp, n_ordinals: usize, points: &[Point]) -> Vec<
 pub(crate) fn decode(record: &[u8]) -> Result<(Stamp, Vec<Point>), DecodeError> {
     let (version, body) = open_any(record)?;
     let mut reader = Reader::new(body);
-    if ![VERSION, VERSION_WITH_EXTRAS].contains(&version) {
+    if version != VERSION && !UNCOMPRESSED.contains(&version) {
         return Err(reader.error("unknown version"));
     }
     let stamp = read_stamp(&mut reader)?;
     let n_ordinals = reader.count(PAGE)?;
-    let n = reader.count(reader.rest().len() / 8)?;
+    let n = reader.count(reader.rest().len())?;
     let (mut points, mut at) = (Vec::with_capacity(n), 0_i64);
     while points.len() < n {
         at = at.wrapping_add(reader.varint()?);
@@ -76,10 +76,16 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Stamp, Vec<Point>), DecodeError> 
             start: None,
         }));
     }
+    let mut last = vec![0.0; n_ordinals];
     for point in &mut points {
-        point.value = f64::from_bits(reader.u64_le()?);
+        let last = &mut last[usize::from(point.ordinal)];
+        *last = match version {
+            VERSION => changes::decode(&mut reader, *last)?,
+            _ => f64::from_bits(reader.u64_le()?),
+        };
+        point.value = *last;
     }
-    if version == VERSION_WITH_EXTRAS {
+    if !reader.rest().is_empty() {
         let sums: Vec<f64> = points.iter().map(|point| point.value).collect();
         let extras = extras::decode(&mut reader, points.len())?;
         let (histograms, starts) = extras.select(0..points.len(), &sums);
@@ -125,7 +131,17 @@ mod tests {
     fn golden_bytes() {
         let one = 1.0_f64.to_bits();
         let points = points([((1000, 0), one), ((1000, 1), 0), ((1015, 2), one)]);
-        expect!["01 02 03 01 07 03 03 d0 0f 01 03 1e 01 04 00 00 00 00 00 00 f0 3f 00 00 00 00 00 00 00 00 00 00 00 00 00 00 f0 3f 33 6b 64 1c"].assert_eq(&crate::codec::hex(&encode(&STAMP, 3, &points)));
+        expect!["03 02 03 01 07 03 03 d0 0f 01 03 1e 01 04 04 00 04 ae 5d f8 f4"].assert_eq(&crate::codec::hex(&encode(&STAMP, 3, &points)));
+        let first_version = [
+            &b"\x01\x02\x03\x01\x07\x03\x03\xd0\x0f\x01\x03\x1e\x01\x04"[..],
+            &one.to_le_bytes(),
+            &[0; 8],
+            &one.to_le_bytes(),
+        ];
+        assert_eq!(
+            decode(&seal(first_version.concat())).unwrap(),
+            (STAMP, points)
+        );
     }
 
     proptest! {
@@ -155,7 +171,7 @@ mod tests {
 
         #[test]
         fn any_bytes_decode_or_fail_without_panic(bytes: Vec<u8>) {
-            for version in [VERSION, VERSION_WITH_EXTRAS] {
+            for version in 1..=VERSION {
                 let _ = decode(&seal([&[version], &bytes[..]].concat()));
             }
         }

@@ -11,7 +11,7 @@ use store::Batch;
 
 use super::{
     super::Inner,
-    PushOutcome, PushedSamples, RejectReason, RejectedSample,
+    PushOutcome, PushedSamples, RejectReason, RejectedSample, SeriesName,
     check::{Bounds, SampleStatus, with_reset_hint},
 };
 use crate::{
@@ -54,29 +54,50 @@ impl Inner {
         let mut outcome = PushOutcome::default();
         let mut by_group: Vec<(GroupKey, usize)> = Vec::with_capacity(series.len());
         for (i, pushed) in series.iter().enumerate() {
-            if pushed.values().any(|sample| bounds.contain(sample.at)) {
-                by_group.push((GroupKey::for_pushed(pushed.labels), i));
-            } else {
+            match pushed.series {
+                SeriesName::Id(id) => by_group.push((id.group, i)),
+                SeriesName::Labels(labels)
+                    if pushed.values().any(|sample| bounds.contain(sample.at)) =>
+                {
+                    by_group.push((GroupKey::for_pushed(labels), i));
+                }
                 // A series without any acceptable sample gets no ordinal.
-                let rejected = pushed.values().map(|sample| RejectedSample {
-                    series: i,
-                    sample,
-                    reason: RejectReason::OutOfBounds,
-                });
-                outcome.rejected.extend(rejected);
+                SeriesName::Labels(_) => {
+                    outcome
+                        .rejected
+                        .extend(pushed.values().map(|sample| RejectedSample {
+                            series: i,
+                            sample,
+                            reason: RejectReason::OutOfBounds,
+                        }))
+                }
             }
         }
-        by_group.sort_unstable();
+        by_group.sort_by_key(|(group, _)| *group);
         let parts: Vec<_> = by_group.chunk_by(|a, b| a.0 == b.0).collect();
+        let group_of = |(group, i): (GroupKey, usize)| match series[i].series {
+            SeriesName::Labels(_) => Ok(self.pushed_group_or_new(group)),
+            SeriesName::Id(_) => self
+                .pushed_group(group)
+                .ok_or(TsdbError::UnknownSeries { group }),
+        };
         loop {
-            let groups = parts.iter().map(|part| self.pushed_group_or_new(part[0].0));
-            let groups: Vec<_> = groups.collect();
+            let groups = parts.iter().map(|part| group_of(part[0]));
+            let groups = groups.collect::<Result<Vec<_>, _>>()?;
             // All batches lock groups in the order of their keys, which rules out deadlocks.
-            let guards: Vec<_> = groups.iter().map(|group| group.lock()).collect();
+            let mut guards: Vec<_> = groups.iter().map(|group| group.lock()).collect();
             // A group may have been evicted between the look-up and the lock.
             if guards.iter().any(|group| group.evicted) {
                 continue;
             }
+            // All series are found before any sample is staged, since one may be unknown.
+            let mut locations = Vec::with_capacity(by_group.len());
+            for (group, part) in guards.iter_mut().zip(&parts) {
+                for (_, i) in *part {
+                    locations.push(self.locate(group, series[*i].series)?);
+                }
+            }
+            let mut locations = locations.into_iter();
             let mut batches = Vec::with_capacity(guards.len());
             for (group, part) in guards.into_iter().zip(&parts) {
                 let mut batch = GroupBatch {
@@ -84,8 +105,8 @@ impl Inner {
                     group,
                     pages: BTreeMap::new(),
                 };
-                for (_, i) in *part {
-                    self.stage_series(&mut batch, *i, &series[*i], &bounds, &mut outcome);
+                for ((_, i), location) in part.iter().zip(&mut locations) {
+                    batch.stage_series(location, *i, &series[*i], &bounds, &mut outcome);
                 }
                 batches.push(batch);
             }
@@ -104,49 +125,22 @@ impl Inner {
         groups.entry(key).or_insert_with(new).clone()
     }
 
-    /// Checks the samples of one series and adds the new ones to `batch`. `i` is the index of the series in the
-    /// request.
-    fn stage_series(
+    /// Returns the location of a series in an open page, where it is added if necessary.
+    fn locate(
         &self,
-        batch: &mut GroupBatch<'_>,
-        i: usize,
-        pushed: &PushedSamples<'_>,
-        bounds: &Bounds,
-        outcome: &mut PushOutcome,
-    ) {
-        let SeriesLocation { page, ordinal } = match batch.group.find(pushed.labels) {
-            Some(location) => location,
-            None => self.define_pushed(&mut batch.group, pushed.labels),
+        group: &mut PushedGroup,
+        series: SeriesName<'_>,
+    ) -> Result<SeriesLocation, TsdbError> {
+        let (fingerprint, labels) = match series {
+            SeriesName::Labels(labels) => (labels.fingerprint(), Some(labels)),
+            SeriesName::Id(id) => (id.fingerprint, None),
         };
-        let staged = batch.pages.entry(page as usize).or_default();
-        let page = &mut batch.group.pages[page as usize];
-        let mut stage = |point: Point| match bounds.check(page, staged, &point) {
-            SampleStatus::New => {
-                staged.push(page, point);
-                outcome.n_stored += 1;
-            }
-            SampleStatus::Identical => {
-                staged.extend_times(point.at);
-                outcome.n_identical += 1;
-            }
-            SampleStatus::Rejected(reason) => outcome.rejected.push(RejectedSample {
-                series: i,
-                sample: Sample {
-                    at: point.at,
-                    value: point.value,
-                },
-                reason,
-            }),
-        };
-        let points = pushed.points(ordinal);
-        if pushed.samples.is_empty() || pushed.histograms.is_empty() {
-            points.for_each(stage);
-        } else {
-            // In the order of time, a float does not make an older histogram out of order, nor the reverse.
-            let mut points: Vec<Point> = points.collect();
-            points.sort_by_key(|point| point.at);
-            points.into_iter().for_each(&mut stage);
+        if let Some(location) = group.find(fingerprint) {
+            return Ok(location);
         }
+        let labels = labels.cloned().or_else(|| group.labels(fingerprint));
+        let labels = labels.ok_or(TsdbError::UnknownSeries { group: group.key })?;
+        Ok(self.define_pushed(group, &labels))
     }
 
     /// Assigns an ordinal to a new series, or to one whose page is closed.
@@ -219,6 +213,9 @@ impl Inner {
             self.extend_time_range(points[points.len() - 1].at);
             self.note_active_row(points[0].at);
             self.record_change(points[0].at);
+            self.backlog
+                .lock()
+                .record(points.len(), points[0].at, self.now());
             let n_rows = points.chunk_by(|a, b| a.at == b.at).count();
             self.counters.rows.fetch_add(n_rows as u64, Relaxed);
         }
@@ -265,13 +262,60 @@ impl PageBatch {
         if newest.is_none_or(|newest| newest.at < at) {
             let value = point.value;
             page.set_newest(ordinal, Some(Sample { at, value }));
-            self.replaced_newest.push((ordinal, newest));
+            if self
+                .replaced_newest
+                .last()
+                .is_none_or(|(last, _)| *last != ordinal)
+            {
+                self.replaced_newest.push((ordinal, newest));
+            }
         }
         self.points.push(point);
     }
 }
 
 impl GroupBatch<'_> {
+    /// Checks the samples of one series and adds the new ones. `i` is the index of the series in the
+    /// request.
+    fn stage_series(
+        &mut self,
+        SeriesLocation { page, ordinal }: SeriesLocation,
+        i: usize,
+        pushed: &PushedSamples<'_>,
+        bounds: &Bounds,
+        outcome: &mut PushOutcome,
+    ) {
+        let staged = self.pages.entry(page as usize).or_default();
+        let page = &mut self.group.pages[page as usize];
+        let mut stage = |point: Point| match bounds.check(page, staged, &point) {
+            SampleStatus::New => {
+                staged.push(page, point);
+                outcome.n_stored += 1;
+            }
+            SampleStatus::Identical => {
+                staged.extend_times(point.at);
+                outcome.n_identical += 1;
+            }
+            SampleStatus::Rejected(reason) => outcome.rejected.push(RejectedSample {
+                series: i,
+                sample: Sample {
+                    at: point.at,
+                    value: point.value,
+                },
+                reason,
+            }),
+        };
+        let points = pushed.points(ordinal);
+        if pushed.samples.is_empty() || pushed.histograms.is_empty() {
+            points.for_each(stage);
+        } else {
+            // In the order of time, a float does not make an older histogram out of order, nor the reverse.
+            let mut points: Vec<Point> = points.collect();
+            points.sort_by_key(|point| point.at);
+            points.into_iter().for_each(&mut stage);
+        }
+    }
+
     /// Puts the records of all pages into `writes`, with the labels that they need. Returns these labels by page.
     fn encode(&mut self, generation: i64, writes: &mut Batch) -> Vec<(usize, PendingLabels)> {
         let group = &*self.group;
@@ -282,7 +326,7 @@ impl GroupBatch<'_> {
             if points.is_empty() {
                 continue;
             }
-            points.sort_unstable_by_key(|point| (point.at, point.ordinal));
+            sort_into_rows(points);
             let dictionary = &page.dictionary;
             let key = Key::tag(DATA)
                 .group(group.key)
@@ -292,7 +336,8 @@ impl GroupBatch<'_> {
             let value = record::encode(&self.stamp, dictionary.len(), points);
             writes.put(&family, key, value);
             let mut days = page.days();
-            days.extend(points.iter().map(|p| FamilyKind::Series.span_at(p.at)));
+            let rows = points.chunk_by(|a, b| a.at == b.at);
+            days.extend(rows.map(|row| FamilyKind::Series.span_at(row[0].at)));
             for day in days.into_iter().filter(|day| !dictionary.is_stored(*day)) {
                 stored.push((*p, dictionary.store(group.key, day, writes)));
             }
@@ -308,4 +353,21 @@ impl GroupBatch<'_> {
             }
         }
     }
+}
+
+/// Sorts `points` by time and ordinal.
+fn sort_into_rows(points: &mut Vec<Point>) {
+    // A backfill sends one series after the other, mostly with the same times. Transposing them is faster than sorting.
+    let n_rows = points
+        .iter()
+        .take_while(|point| point.ordinal == points[0].ordinal)
+        .count();
+    if n_rows > 1 && points.len().is_multiple_of(n_rows) {
+        let mut transposed = Vec::with_capacity(points.len());
+        for row in 0..n_rows {
+            transposed.extend(points[row..].iter().step_by(n_rows).cloned());
+        }
+        *points = transposed;
+    }
+    points.sort_by_key(|point| (point.at, point.ordinal));
 }

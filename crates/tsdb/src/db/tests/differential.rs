@@ -367,7 +367,7 @@ impl Harness {
         let pushed = samples.iter();
         let pushed: Vec<_> = pushed
             .map(|(labels, _, (samples, histograms, starts))| PushedSamples {
-                labels,
+                series: labels.into(),
                 samples,
                 histograms,
                 starts,

@@ -665,7 +665,7 @@ impl Harness {
         let pushed = samples
             .iter()
             .map(|(labels, _, (samples, histograms, starts))| PushedSamples {
-                labels,
+                series: labels.into(),
                 samples,
                 histograms,
                 starts,

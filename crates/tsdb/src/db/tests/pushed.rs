@@ -30,7 +30,7 @@ fn push(db: &Tsdb, samples: &[(Labels, i64, f64)]) -> PushOutcome {
         .collect();
     let pushed = samples
         .iter()
-        .map(|(labels, samples)| PushedSamples::floats(labels, samples));
+        .map(|(labels, samples)| PushedSamples::floats(*labels, samples));
     db.append_pushed(&pushed.collect::<Vec<_>>(), &stamp)
         .unwrap()
 }
@@ -448,4 +448,54 @@ proptest! {
     fn a_pushed_group_returns_the_samples_that_a_map_does(steps in steps()) {
         run(steps);
     }
+}
+
+#[test]
+fn a_write_with_an_unknown_id_stores_nothing() {
+    let store = MemoryStore::new();
+    push(&open(&store, 0), &[(named("a", 1), 10, 1.0)]);
+    let db = open(&store, 0);
+    let samples = [Sample {
+        at: at(20),
+        value: 2.0,
+    }];
+    let by_id = |name, pod| PushedSamples::floats(model::SeriesId::of(&named(name, pod)), &samples);
+    for unknown in [by_id("a", 2), by_id("b", 1)] {
+        let result = db.append_pushed(&[by_id("a", 1), unknown], &stamp);
+        assert!(matches!(result, Err(TsdbError::UnknownSeries { .. })));
+    }
+    assert_eq!(
+        db.append_pushed(&[by_id("a", 1)], &stamp).unwrap().n_stored,
+        1
+    );
+    let slices = select(&db, &[], TimeRange::ALL);
+    assert_eq!(*slices[0].series[0].values.to_numbers(), [1.0, 2.0]);
+}
+
+#[test]
+fn a_backfill_is_compacted_when_it_has_ended() {
+    let (store, now, labels) = (MemoryStore::new(), 9 * HOUR, named("a", 1));
+    let db = open(&store, now);
+    db.maintain(at(now)).unwrap();
+    let sample = |i: i64| Sample {
+        at: at(i * 100),
+        value: 1.0,
+    };
+    let samples: Vec<Sample> = (0..100_000).map(sample).collect();
+    db.append_pushed(&[PushedSamples::floats(&labels, &samples)], &stamp)
+        .unwrap();
+    let has_records = || {
+        store
+            .families()
+            .unwrap()
+            .iter()
+            .any(|family| family.starts_with("rows"))
+    };
+    assert_eq!(db.maintain(at(now + 5000)).unwrap().n_blocks, 0);
+    assert!(has_records());
+    assert!(db.maintain(at(now + 10_000)).unwrap().n_blocks > 0);
+    assert!(!has_records());
+    push(&db, &[(labels, now, 2.0)]);
+    let slices = select(&open(&store, now), &[], TimeRange::ALL);
+    assert_eq!(slices[0].series[0].values.len(), 100_001);
 }
