@@ -13,6 +13,7 @@ mod disk;
 mod history;
 mod ingest;
 mod jitter;
+mod push;
 mod query;
 mod receiver;
 mod restart;
@@ -37,6 +38,8 @@ pub enum Command {
     Ingest(ingest::Args),
     /// Measure how far scrapes deviate from their interval with many targets.
     Jitter(jitter::Args),
+    /// Measure the costs of remote write: CPU per sample, bytes written and stored.
+    Push(push::Args),
     /// Measure the latency and CPU time of dashboard queries, and compare the results.
     Query(query::Args),
     /// Measure the time from kill -9 to the first complete query results.
@@ -102,6 +105,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Disk(args) => disk::run(args).await,
         Command::Ingest(args) => ingest::run(args).await,
         Command::Jitter(args) => jitter::run(args).await,
+        Command::Push(args) => push::run(args).await,
         Command::Query(args) => query::run(args).await,
         Command::Restart(args) => restart::run(args).await,
     }

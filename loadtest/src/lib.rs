@@ -19,6 +19,7 @@ pub mod compare;
 pub mod fleet;
 mod fleet_process;
 pub mod hostile;
+mod local;
 mod process;
 mod remote_write;
 pub mod simulate;

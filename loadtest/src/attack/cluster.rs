@@ -6,26 +6,19 @@ use std::{
 };
 
 use anyhow::Context as _;
-use serde::Deserialize;
-use tokio::process::Command;
 
-use super::TIMEOUT;
-use crate::{api, compare::Client, process::Process};
+use crate::{
+    api,
+    compare::Client,
+    local::{self, Member},
+    process::Process,
+};
 
 /// The memory limit of each process. Queries and scrapes may use all of it, so that only the limit of the process protects it.
 pub(super) const MEMORY_LIMIT: u64 = 512 << 20;
 /// The web configuration of the discoverers. The hash has bcrypt's default cost and belongs to no known password.
 const WEB_CONFIG: &str =
     "basic_auth_users: {admin: $2y$10$.....................................................}";
-
-/// An entry of `cluster.json`.
-#[derive(Debug, Deserialize)]
-pub(super) struct Member {
-    pub(super) id: String,
-    pub(super) pid: u32,
-    pub(super) http: SocketAddr,
-    pub(super) grpc: SocketAddr,
-}
 
 /// A running cluster.
 #[derive(Debug)]
@@ -53,13 +46,8 @@ impl Cluster {
         fs::write(dir.join("prometheus.yml"), &config)?;
         fs::write(dir.join("web.yml"), WEB_CONFIG)?;
         let querier = runtime::free_listener()?.local_addr()?;
-        let (mut command, path) = (Command::new(binary), dir.display());
-        command.args([
-            "local",
-            "up",
-            &format!("--data-dir={path}/data"),
-            &format!("--config.file={path}/prometheus.yml"),
-            &format!("--web.listen-address={querier}"),
+        let (data, path) = (dir.join("data"), dir.display());
+        let flags: &[&str] = &[
             &format!("--discoverer-arg=--web.config.file={path}/web.yml"),
             &format!("--discoverer-arg=--memory.limit={MEMORY_LIMIT}B"),
             &format!("--ingester-arg=--memory.limit={MEMORY_LIMIT}B"),
@@ -68,12 +56,11 @@ impl Cluster {
             &format!("--querier-arg=--query.max-total-memory={MEMORY_LIMIT}B"),
             // The dashboard repeats its queries, and would measure only the cache.
             "--querier-arg=--query.cache-size=0B",
-            "--querier-arg=--web.enable-remote-write-receiver",
             "--querier-arg=--web.enable-lifecycle",
-        ]);
-        let starting = Process::start(command, &dir.join("local.log"))?.wait_for("ready", TIMEOUT);
-        let supervisor = starting.await.context("start the cluster")?;
-        let members = serde_json::from_slice(&fs::read(dir.join("data/cluster.json"))?)?;
+        ];
+        let supervisor =
+            local::up(binary, &data, &dir.join("prometheus.yml"), querier, flags).await?;
+        let members = local::members(&data)?;
         let cluster = Self {
             members,
             querier,

@@ -15,11 +15,8 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{
-    cluster::{Cluster, Member},
-    poll,
-};
-use crate::{api, now, process::Process, remote_write};
+use super::{cluster::Cluster, poll};
+use crate::{api, local::Member, now, process::Process, remote_write};
 
 /// The ingester with the faults.
 pub(super) const FAULTY: &str = "ingester-2";

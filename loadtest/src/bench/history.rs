@@ -2,16 +2,23 @@
 mod corpus;
 mod targets;
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::ensure;
+use futures::future::try_join_all;
 use model::{Millis, Timestamp};
 
 use super::receiver::Receiver;
 use crate::{duration, now, print_line, remote_write};
 
-/// The number of samples of each series in a remote write request.
-const SAMPLES_PER_REQUEST: i64 = 20;
+/// The number of concurrent requests to a system.
+const N_CONNECTIONS: usize = 4;
+/// The number of entries in a request. A series may have several.
+const SERIES_PER_REQUEST: usize = 5000;
+/// The number of samples of each entry, unless the requests themselves are measured.
+const SAMPLES_PER_SERIES: usize = 20;
+/// The time within which the systems begin to flush and compact what they have received.
+const SETTLE_TIME: Duration = Duration::from_secs(15);
 /// The offset of the samples from the grid of the query steps. No sample is then on the boundary of a range, where
 /// versions of Prometheus differ.
 const OFFSET: Millis = Millis::new(7_007);
@@ -44,6 +51,16 @@ impl History {
     /// Sends the samples to all systems and waits until they have processed them. The newest sample is a few minutes older
     /// than `age`.
     pub(super) async fn fill(&self, age: Millis, systems: &[Receiver]) -> anyhow::Result<Dataset> {
+        self.fill_with(SAMPLES_PER_SERIES, age, systems).await
+    }
+
+    /// Like [`Self::fill`], with `samples_per_series` in each entry of a request.
+    pub(super) async fn fill_with(
+        &self,
+        samples_per_series: usize,
+        age: Millis,
+        systems: &[Receiver],
+    ) -> anyhow::Result<Dataset> {
         let interval = self.interval.as_millis();
         ensure!(interval > 0, "--interval must not be zero");
         let started = Instant::now();
@@ -53,17 +70,42 @@ impl History {
         let instances: Vec<_> = (0..self.instances).map(corpus::series).collect();
         let n_points = self.span.as_millis() / interval;
         let start = (end - self.span - OFFSET).as_millis();
-        for first in (1..=n_points).step_by(SAMPLES_PER_REQUEST as usize) {
-            let points: Vec<(i64, f64)> = (first..=n_points.min(first + SAMPLES_PER_REQUEST - 1))
-                .map(|i| (start + interval * i, (interval * i) as f64 / 1e3))
-                .collect();
-            for all_series in &instances {
-                let request = remote_write::request(all_series.iter().map(|series| {
-                    let sample = |(at, seconds): &(i64, f64)| (*at, series.value(*seconds));
-                    (&series.labels[..], points.iter().map(sample))
-                }));
-                let sends = systems.iter().map(|system| system.send(request.clone()));
-                futures::future::try_join_all(sends).await?;
+        let all_series: Vec<_> = instances.iter().flatten().collect();
+        // Each connection has its own series, as the shards of Prometheus do.
+        let requests = |connection| {
+            let own = all_series.iter().skip(connection).step_by(N_CONNECTIONS);
+            let firsts = (1..=n_points).step_by(samples_per_series);
+            let entries = firsts.flat_map(move |first| {
+                own.clone().map(move |series| {
+                    let sample = move |i| {
+                        (
+                            start + interval * i,
+                            series.value((interval * i) as f64 / 1e3),
+                        )
+                    };
+                    (
+                        &series.labels[..],
+                        (first..=n_points).take(samples_per_series).map(sample),
+                    )
+                })
+            });
+            let mut entries = entries.peekable();
+            std::iter::from_fn(move || {
+                entries.peek()?;
+                Some(remote_write::request(
+                    entries.by_ref().take(SERIES_PER_REQUEST),
+                ))
+            })
+        };
+        let mut connections: Vec<_> = (0..N_CONNECTIONS).map(requests).collect();
+        loop {
+            // No connection gets ahead of the others, since Prometheus would then reject their samples.
+            let round: Vec<_> = connections.iter_mut().filter_map(Iterator::next).collect();
+            if round.is_empty() {
+                break;
+            }
+            for system in systems {
+                try_join_all(round.iter().map(|request| system.send(request.clone()))).await?;
             }
         }
         let n_series = self.instances * corpus::SERIES;
@@ -71,6 +113,7 @@ impl History {
         print_line(&format!(
             "sent {n_series} series with {n_points} samples each in {seconds:.0} s"
         ));
+        tokio::time::sleep(SETTLE_TIME).await;
         for system in systems {
             let n_instances = self.instances as f64;
             system

@@ -8,11 +8,9 @@ use std::{
 use anyhow::{Context as _, bail};
 use bytes::Bytes;
 use model::Timestamp;
-use serde_json::Value;
-use tokio::process::Command;
 
 use super::system::{Installation, System};
-use crate::{api, compare::Client, process::Process, usage::Usage};
+use crate::{api, compare::Client, local, process::Process, usage::Usage};
 
 /// How long a system may take to start, to accept samples or to return the expected result.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -31,7 +29,7 @@ pub(super) const NO_TARGETS: &str = "scrape_configs: []\n";
 pub(super) struct Receiver {
     pub(super) name: String,
     pub(super) client: Client,
-    data: PathBuf,
+    pub(super) data: PathBuf,
     process: Process,
     /// The IDs of the processes that it has started, by name.
     pub(super) members: BTreeMap<String, u32>,
@@ -58,36 +56,20 @@ impl Receiver {
         let (config, data) = (work.join("cluster.yml"), work.join("cluster"));
         std::fs::write(&config, text)?;
         let listen = runtime::free_listener()?.local_addr()?;
-        let mut command = Command::new(pleiades.binary());
-        command.args([
-            "local",
-            "up",
+        let sizes = [
             "--discoverers=1",
             "--ingesters=3",
             "--replication-factor=2",
             "--rulers=0",
-            "--querier-arg=--web.enable-remote-write-receiver",
-            &format!("--data-dir={}", data.display()),
-            &format!("--config.file={}", config.display()),
-            &format!("--web.listen-address={listen}"),
-        ]);
-        let process = Process::start(command, &work.join("cluster.log"))?
-            .wait_for("ready", TIMEOUT)
-            .await?;
-        let members: Vec<Value> =
-            serde_json::from_slice(&std::fs::read(data.join("cluster.json"))?)?;
-        let member = |member: &Value| {
-            Some((
-                member["id"].as_str()?.to_owned(),
-                member["pid"].as_u64()? as u32,
-            ))
-        };
+        ];
+        let process = local::up(pleiades.binary(), &data, &config, listen, &sizes).await?;
+        let members = local::members(&data)?.into_iter();
         Ok(Self {
             name: "cluster".to_owned(),
             client: api::client(listen)?,
             data,
             process,
-            members: members.iter().filter_map(member).collect(),
+            members: members.map(|member| (member.id, member.pid)).collect(),
         })
     }
 

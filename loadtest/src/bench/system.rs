@@ -13,9 +13,9 @@ use tokio::process::Command;
 pub(super) enum System {
     /// `pleiades all`.
     Pleiades,
-    /// Prometheus from the distribution's package.
+    /// `prometheus` in the PATH.
     Prometheus,
-    /// Single-node VictoriaMetrics from the distribution's package.
+    /// `victoria-metrics` in the PATH: the single-node version.
     #[value(name = "victoria-metrics")]
     VictoriaMetrics,
 }

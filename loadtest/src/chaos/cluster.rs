@@ -8,7 +8,6 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::{
     process::Command,
@@ -19,11 +18,10 @@ use super::relay::Relays;
 use crate::{
     api,
     compare::{Client, Query},
+    local::{self, Member},
     process::Process,
 };
 
-/// How long the cluster may take to start.
-const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a querier may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval at which a condition is checked.
@@ -37,20 +35,6 @@ const ROLES: [(&str, usize); 4] = [
 ];
 /// The number of ingesters at the start.
 pub(super) const INGESTERS: usize = 3;
-
-/// An entry of `cluster.json`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Member {
-    pub(super) role: String,
-    pub(super) id: String,
-    pub(super) pid: u32,
-    pub(super) http: SocketAddr,
-    pub(super) grpc: SocketAddr,
-    /// The address of the relay through which other members reach `grpc`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) advertise: Option<SocketAddr>,
-    pub(super) state: String,
-}
 
 /// A running cluster.
 #[derive(Debug)]
@@ -80,16 +64,10 @@ impl LocalCluster {
             .filter(|member| member.role == "querier")
             .map(|member| member.http)
             .collect();
-        let mut command = Command::new(&program);
-        command.args(["local", "up", "--replication-factor=2"]);
-        command.args(ROLES.map(|(role, count)| format!("--{role}s={count}")));
-        command.arg(format!("--data-dir={}", data.display()));
-        command.arg(format!("--config.file={}", config.display()));
-        command.arg(format!("--web.listen-address={}", queriers[0]));
-        command.arg("--querier-arg=--web.enable-remote-write-receiver");
-        let log = dir.join("local.log");
-        let starting = Process::start(command, &log)?.wait_for("ready", START_TIMEOUT);
-        let supervisor = starting.await.context("start the cluster")?;
+        let counts = ROLES.map(|(role, count)| format!("--{role}s={count}"));
+        let mut flags = vec!["--replication-factor=2"];
+        flags.extend(counts.iter().map(String::as_str));
+        let supervisor = local::up(&program, &data, config, queriers[0], &flags).await?;
         Ok(Self {
             supervisor,
             program,
@@ -104,8 +82,7 @@ impl LocalCluster {
 
     /// Returns all members.
     pub(super) fn members(&self) -> anyhow::Result<Vec<Member>> {
-        let text = fs::read_to_string(self.data.join("cluster.json"))?;
-        serde_json::from_str(&text).context("read cluster.json")
+        local::members(&self.data)
     }
 
     /// Returns the ingesters.

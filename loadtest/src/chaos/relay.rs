@@ -9,7 +9,8 @@ use tokio::{
     task::JoinSet,
 };
 
-use super::{cluster::Member, sockets};
+use super::sockets;
+use crate::local::Member;
 
 /// The relays of all members. They end on drop.
 #[derive(Debug)]

@@ -4,7 +4,6 @@ use std::{fs, path::Path, time::Duration};
 use anyhow::{Context as _, ensure};
 use futures::future::join_all;
 use model::format_duration;
-use serde::Deserialize;
 use tokio::{process::Command, time::sleep};
 
 use super::Args;
@@ -14,24 +13,14 @@ use crate::{
         system::{Installation, System},
     },
     fleet_process::FleetProcess,
-    print_line,
-    process::Process,
+    local, print_line,
     table::{Table, with_ratio},
     usage::Usage,
 };
 
 const N_INGESTERS: usize = 3;
-/// How long a cluster may take to start.
-const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// The time after a change of members in which leases end and shards are imported.
 const SETTLE_TIME: Duration = Duration::from_secs(15);
-
-/// An entry of `cluster.json`.
-#[derive(Deserialize)]
-struct Member {
-    role: String,
-    pid: u32,
-}
 
 /// The costs of all ingesters of one cluster. Each sample counts once.
 struct Measurement {
@@ -98,25 +87,17 @@ async fn run_cluster(
     let fleet = FleetProcess::start(flags, dir).await?;
     let (config, data) = (dir.join("prometheus.yml"), dir.join("data"));
     fs::write(&config, scrape_config(&[&fleet.targets], args.interval))?;
-    let local = |verb: &[&str]| {
-        let mut command = Command::new(binary);
-        command.arg("local").args(verb).arg("--data-dir").arg(&data);
-        command
-    };
-    let up = local(&[
-        "up",
+    let sizes = [
         "--discoverers=1",
         &format!("--ingesters={N_INGESTERS}"),
         &format!("--replication-factor={factor}"),
-        &format!("--config.file={}", config.display()),
-        &format!(
-            "--web.listen-address={}",
-            runtime::free_listener()?.local_addr()?
-        ),
-    ]);
-    let starting = Process::start(up, &dir.join("local.log"))?.wait_for("ready", START_TIMEOUT);
-    let cluster = starting.await.context("start the cluster")?;
-    let measured = measure(args, &fleet, &data, local(&["kill", "ingester-0"])).await;
+    ];
+    let web = runtime::free_listener()?.local_addr()?;
+    let cluster = local::up(binary, &data, &config, web, &sizes).await?;
+    let mut kill = Command::new(binary);
+    kill.args(["local", "kill", "ingester-0", "--data-dir"])
+        .arg(&data);
+    let measured = measure(args, &fleet, &data, kill).await;
     cluster.stop().await?;
     fleet.stop().await?;
     measured
@@ -128,7 +109,7 @@ async fn measure(
     data: &Path,
     mut kill: Command,
 ) -> anyhow::Result<Measurement> {
-    let members: Vec<Member> = serde_json::from_slice(&fs::read(data.join("cluster.json"))?)?;
+    let members = local::members(data)?;
     let total = |part: fn(Usage) -> f64| -> anyhow::Result<f64> {
         let ingesters = members.iter().filter(|member| member.role == "ingester");
         ingesters

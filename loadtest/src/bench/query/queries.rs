@@ -20,16 +20,18 @@ enum QueryKind {
     Range(i64, i64),
     /// Label values.
     Values,
+    /// The label sets of series.
+    Series,
 }
 
 const fn query(name: &'static str, text: &'static str, kind: QueryKind) -> DashboardQuery {
     DashboardQuery { name, text, kind }
 }
 
-use QueryKind::{Instant, Range, Values};
+use QueryKind::{Instant, Range, Series, Values};
 
 /// The queries, in the order in which they run.
-pub(super) const QUERIES: [DashboardQuery; 15] = [
+pub(super) const QUERIES: [DashboardQuery; 17] = [
     query(
         "one series, instant",
         r#"http_requests_total{instance="10.0.0.3:8080",path="/api/v1/items/7",code="200",method="GET"}"#,
@@ -100,7 +102,17 @@ pub(super) const QUERIES: [DashboardQuery; 15] = [
         "container_memory_bytes",
         Range(3600, 60),
     ),
+    query(
+        "one series, rate over 1 h at 15 s",
+        r#"rate(http_requests_total{instance="10.0.0.3:8080",path="/api/v1/items/7",code="200",method="GET"}[5m])"#,
+        Range(3600, 15),
+    ),
     query("values of one label", "pod", Values),
+    query(
+        "series of one metric",
+        "http_request_duration_seconds_count",
+        Series,
+    ),
 ];
 
 /// Returns the requests of a dashboard with 20 panels of the six hours up to `end`.
@@ -137,6 +149,12 @@ impl DashboardQuery {
                 parameters.append_pair("end", &end.to_string());
                 parameters.append_pair("step", &step.to_string());
                 format!("/api/v1/query_range?{}", parameters.finish())
+            }
+            Series => {
+                parameters.append_pair("match[]", self.text);
+                parameters.append_pair("start", &(end - 3600).to_string());
+                parameters.append_pair("end", &end.to_string());
+                format!("/api/v1/series?{}", parameters.finish())
             }
             Values => {
                 parameters.append_pair("start", &(end - 3600).to_string());
