@@ -57,10 +57,19 @@ impl<T: Item> Union<T> {
     /// Adds the next batch of a sorted stream. Returns false if no later item of the stream can be in the result.
     pub(crate) fn add(&self, batch: Vec<T>) -> bool {
         let mut items = self.items.lock();
+        let size = |item: &T| 2 * size_of::<T>() + item.n_bytes();
+        // A tree is built much faster from a sorted list than item by item.
+        if items.is_empty()
+            && batch.len() <= self.limit
+            && self.memory.reserve(batch.iter().map(size).sum()).is_ok()
+        {
+            *items = batch.into_iter().collect();
+            return true;
+        }
         for item in batch {
             // One item above the limit shows that the result is truncated.
             if items.len() <= self.limit {
-                let n_bytes = 2 * size_of::<T>() + item.n_bytes();
+                let n_bytes = size(&item);
                 if items.insert(item) && self.memory.reserve(n_bytes).is_err() {
                     self.is_too_large.store(true, Relaxed);
                     return false;

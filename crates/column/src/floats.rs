@@ -318,7 +318,7 @@ pub(crate) fn check(
         Kind::Xor => return Ok(Validity::Unknown),
         Kind::Scaled(encoding) | Kind::Bits(encoding) => encoding,
     };
-    let k = header.seeds.len();
+    let k = header.n_seeds;
     ints::skip_first(reader, encoding, n - k, end.saturating_sub(k))?;
     Ok(match header.kind {
         Kind::Scaled(_) if header.exceptions.is_empty() => Validity::Finite,
@@ -333,7 +333,8 @@ struct Header {
     /// The first integer, and a common divisor of all distances from it.
     divided: Option<(i64, i64)>,
     /// The first value, the first difference and so on. There are fewer than values.
-    seeds: Vec<i64>,
+    seeds: [i64; MAX_SEEDS as usize],
+    n_seeds: usize,
     kind: Kind,
     exponent: u8,
 }
@@ -347,6 +348,7 @@ enum Kind {
 }
 
 impl Header {
+    #[inline]
     fn read(reader: &mut Reader<'_>, n: usize) -> Result<Self, DecodeError> {
         let mut tag = reader.u8()?;
         let mut exceptions = Vec::new();
@@ -372,23 +374,21 @@ impl Header {
             }
             _ => None,
         };
-        let seeds = match tag {
-            SMOOTH => {
-                let count = usize::from(reader.u8()?);
-                if count > usize::from(MAX_SEEDS) || count >= n {
-                    return Err(reader.error("seeds out of bounds"));
-                }
-                let seeds = (0..count).map(|_| reader.varint());
-                let seeds = seeds.collect::<Result<Vec<_>, _>>()?;
-                tag = reader.u8()?;
-                seeds
+        let (mut seeds, mut n_seeds) = ([0; MAX_SEEDS as usize], 0);
+        if tag == SMOOTH {
+            n_seeds = usize::from(reader.u8()?);
+            if n_seeds > seeds.len() || n_seeds >= n {
+                return Err(reader.error("seeds out of bounds"));
             }
-            _ => Vec::new(),
-        };
+            for seed in &mut seeds[..n_seeds] {
+                *seed = reader.varint()?;
+            }
+            tag = reader.u8()?;
+        }
         let (kind, exponent) = (tag & 0xf, tag >> 4);
         let bits = || kind.checked_sub(BITS).and_then(Encoding::from_tag);
         let kind = match kind {
-            XOR if seeds.is_empty() => Kind::Xor,
+            XOR if n_seeds == 0 => Kind::Xor,
             _ => match Encoding::from_tag(kind) {
                 Some(encoding) => Kind::Scaled(encoding),
                 None => Kind::Bits(bits().ok_or_else(|| reader.error("unknown encoding"))?),
@@ -398,6 +398,7 @@ impl Header {
             exceptions,
             divided,
             seeds,
+            n_seeds,
             kind,
             exponent,
         })
@@ -412,9 +413,9 @@ impl Header {
         part: Range<usize>,
         integers: &'i mut Vec<i64>,
     ) -> Result<&'i [i64], DecodeError> {
-        let k = self.seeds.len();
+        let k = self.n_seeds;
         integers.clear();
-        integers.extend_from_slice(&self.seeds);
+        integers.extend_from_slice(&self.seeds[..k]);
         ints::decode_first(
             reader,
             encoding,

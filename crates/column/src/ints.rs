@@ -12,11 +12,11 @@
 use crate::{
     DecodeError, Reader,
     bits::{BitReader, BitWriter},
-    put_uvarint, put_varint, uvarint_len, zigzag,
+    put_uvarint, put_varint, unpack, uvarint_len, zigzag,
 };
 
 /// The number of residuals that share a minimum and a width.
-const PACK: usize = 128;
+const PACK: usize = unpack::MAX_COUNT;
 
 /// An encoding of integers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -264,7 +264,7 @@ pub(super) fn decode_first(
         return Err(reader.error("fewer values than seeds"));
     }
     let (first, end) = (values.len(), end.max(order));
-    values.reserve(n.min(end + PACK));
+    values.reserve(n.min(end + PACK) + 8);
     for _ in 0..order {
         values.push(reader.varint()?);
     }
@@ -368,31 +368,14 @@ impl<'a> Pack<'a> {
             dst.resize(dst.len() + n, minimum);
             return Ok(());
         }
-        let width_bits = width as usize;
-        if width > 57 {
+        if width > unpack::MAX_WIDTH {
             let mut bits = BitReader::new(src);
             for _ in 0..n {
                 dst.push(minimum.wrapping_add(bits.get(width)? as i64));
             }
             return Ok(());
         }
-        // A word of eight bytes contains any number of up to 57 bits, whatever the bit offset in its first byte.
-        let number = |src: &[u8], bit: usize| {
-            let word = src[bit / 8..].first_chunk::<8>().copied();
-            let word = u64::from_be_bytes(word.unwrap_or_default());
-            minimum.wrapping_add((word << (bit % 8) >> (64 - width)) as i64)
-        };
-        // The numbers that begin at least eight bytes before the end.
-        let n_quick = match src.len().checked_sub(8) {
-            Some(last) => n.min(last * 8 / width_bits + 1),
-            None => 0,
-        };
-        dst.extend((0..n_quick).map(|i| number(src, i * width_bits)));
-        // The last bytes are copied into a larger buffer, so that eight bytes can be read there as well.
-        let from = n_quick * width_bits / 8;
-        let (left, mut tail) = (&src[from.min(src.len())..], [0; 16]);
-        tail[..left.len()].copy_from_slice(left);
-        dst.extend((n_quick..n).map(|i| number(&tail, i * width_bits - from * 8)));
+        unpack::unpack(src, width, n, minimum, dst);
         Ok(())
     }
 }

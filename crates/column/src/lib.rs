@@ -6,6 +6,7 @@ mod bytes;
 pub mod floats;
 mod ints;
 pub mod times;
+mod unpack;
 mod values;
 mod xor;
 

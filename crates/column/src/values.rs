@@ -166,6 +166,7 @@ impl Values {
     }
 
     /// Appends a value.
+    #[inline]
     pub fn push(&mut self, value: f64) {
         self.numbers.push(value);
     }
@@ -176,6 +177,10 @@ impl Values {
     /// If `part` exceeds the length of `other`.
     pub fn append(&mut self, other: Self, part: Range<usize>) {
         assert!(part.end <= other.len(), "past the last value");
+        if self.is_empty() && part.len() == other.len() {
+            *self = other;
+            return;
+        }
         let mut first = 0;
         for mut run in other.runs {
             let n = run.part().len();
@@ -200,8 +205,12 @@ impl Values {
             }
         }
         let index = |i: usize| i.max(first) - first;
-        let numbers = &other.numbers[index(part.start)..index(part.end)];
-        self.numbers.extend_from_slice(numbers);
+        let (numbers, part) = (other.numbers, index(part.start)..index(part.end));
+        if self.numbers.is_empty() && part.len() == numbers.len() {
+            self.numbers = numbers;
+        } else {
+            self.numbers.extend_from_slice(&numbers[part]);
+        }
     }
 
     /// Returns all values as floats, decoded into `buffer` if necessary.

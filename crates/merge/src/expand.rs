@@ -60,8 +60,7 @@ impl Rows {
     fn expand(&self, series: &SeriesSlice, buffer: &mut DecodeBuffer, expanded: &mut Series) {
         clear(expanded);
         let values = series.values.numbers(buffer);
-        // Without an early exit, the compiler checks many values at once.
-        let has_deleted = (values.iter()).fold(false, |any, v| any | is_deleted_nan(*v));
+        let has_deleted = !series.values.are_finite() && values.iter().any(|v| is_deleted_nan(*v));
         let is_plain = series.histograms.is_empty() && series.starts.is_empty();
         let is_simple = is_plain && !has_deleted && series.times.is_empty() && self.is_ascending;
         let Some(rows) = series.rows.as_range().filter(|_| is_simple) else {

@@ -1,6 +1,6 @@
 //! Floating-point sums that compensate for rounding errors.
 //!
-//! Source: Prometheus, `util/kahansum/kahansum.go` (Neumaier's variant of KahanSum's summation).
+//! Source: Prometheus, `util/kahansum/kahansum.go` (Neumaier's variant of Kahan's summation).
 
 /// A sum with its rounding error.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -22,15 +22,17 @@ impl KahanSum {
 
     /// Returns the sum with `value` added.
     #[must_use]
+    #[inline]
     pub fn plus(self, value: f64) -> Self {
         let sum = self.sum + value;
-        let compensation = if sum.is_infinite() {
-            0.0
-        } else if self.sum.abs() >= value.abs() {
-            self.compensation + ((self.sum - sum) + value)
+        // Without branches, the compiler can add the values of several steps at once.
+        let (larger, smaller) = if self.sum.abs() >= value.abs() {
+            (self.sum, value)
         } else {
-            self.compensation + ((value - sum) + self.sum)
+            (value, self.sum)
         };
+        let compensation = self.compensation + ((larger - sum) + smaller);
+        let compensation = if sum.is_infinite() { 0.0 } else { compensation };
         Self { sum, compensation }
     }
 

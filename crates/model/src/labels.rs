@@ -1,8 +1,11 @@
 //! Label sets.
+mod pair_list;
+
 use std::{cmp::Ordering, fmt, sync::Arc};
 
 use xxhash_rust::xxh3::Xxh3Default;
 
+pub use self::pair_list::PairList;
 use crate::Fingerprint;
 
 /// The label with the name of the metric.
@@ -78,6 +81,7 @@ impl Labels {
     }
 
     /// Iterates over the pairs of name and value, sorted by name.
+    #[inline]
     pub fn iter(&self) -> Pairs<'_> {
         let (left, rest) = split_number(&self.0);
         Pairs { left, rest }
@@ -110,7 +114,8 @@ impl Labels {
 
     /// Returns the labels for whose names `keep` returns true.
     pub fn filtered(&self, mut keep: impl FnMut(&str) -> bool) -> Self {
-        let kept: Vec<_> = self.iter().filter(|(n, _)| keep(n)).collect();
+        let mut kept = Vec::with_capacity(self.len());
+        kept.extend(self.iter().filter(|(n, _)| keep(n)));
         Self::from_sorted(kept.into_iter())
     }
 
@@ -160,12 +165,11 @@ pub struct Pairs<'a> {
 impl<'a> Iterator for Pairs<'a> {
     type Item = (&'a str, &'a str);
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         self.left = self.left.checked_sub(1)?;
-        let (length, rest) = split_number(self.rest);
-        let (name, rest) = rest.split_at(length);
-        let (length, rest) = split_number(rest);
-        let (value, rest) = rest.split_at(length);
+        let (name, rest) = split_text(self.rest);
+        let (value, rest) = split_text(rest);
         self.rest = rest;
         Some((name, value))
     }
@@ -178,6 +182,7 @@ impl<'a> Iterator for Pairs<'a> {
 impl ExactSizeIterator for Pairs<'_> {}
 
 /// Appends `number` in the encoding of [`Labels`].
+#[inline]
 fn push_number(text: &mut String, mut number: usize) {
     while number >= 64 {
         text.push(char::from(64 | (number & 63) as u8));
@@ -186,8 +191,19 @@ fn push_number(text: &mut String, mut number: usize) {
     text.push(char::from(number as u8));
 }
 
+/// Splits `text` into the name or value at its start and the rest.
+#[inline]
+fn split_text(text: &str) -> (&str, &str) {
+    let (length, rest) = split_number(text);
+    rest.split_at(length)
+}
+
 /// Splits `text` into the number at its start and the rest.
+#[inline]
 fn split_number(text: &str) -> (usize, &str) {
+    if let Some(byte @ ..64) = text.bytes().next() {
+        return (byte.into(), &text[1..]);
+    }
     let (mut number, mut shift) = (0, 0);
     for (i, byte) in text.bytes().enumerate() {
         number |= usize::from(byte & 63) << shift;
@@ -213,8 +229,24 @@ impl PartialOrd for Labels {
 
 impl Ord for Labels {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.iter().cmp(other.iter())
+        let (mut own, mut others) = (self.iter(), other.iter());
+        // Pairs within the common prefix of the encodings are equal, so their texts need no comparison.
+        let n_different =
+            own.rest.len() - common_prefix(own.rest.as_bytes(), others.rest.as_bytes());
+        let mut ahead = own.clone();
+        while ahead.next().is_some() && ahead.rest.len() >= n_different {
+            others.rest = &others.rest[own.rest.len() - ahead.rest.len()..];
+            others.left -= 1;
+            own = ahead.clone();
+        }
+        own.cmp(others)
     }
+}
+
+/// Returns the length of a common prefix, which is at most seven bytes shorter than the longest one.
+fn common_prefix(a: &[u8], b: &[u8]) -> usize {
+    let words = a.as_chunks::<8>().0.iter().zip(b.as_chunks::<8>().0);
+    8 * words.take_while(|(a, b)| a == b).count()
 }
 
 impl<N: AsRef<str>, V: AsRef<str>> FromIterator<(N, V)> for Labels {
@@ -354,5 +386,15 @@ mod tests {
         assert!(of(&[("a", "1")]) < of(&[("a", "1"), ("b", "1")]));
         assert!(of(&[("a", "1"), ("b", "1")]) < of(&[("a", "2")]));
         assert!(of(&[("a", "2")]) < of(&[("b", "1")]));
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn sets_with_a_common_prefix_are_ordered_by_their_pairs(
+            sets in proptest::array::uniform2(proptest::collection::vec(("[a-c]", "(x{9}|x{70})é?"), 0..5)),
+        ) {
+            let [a, b] = sets.map(Labels::from_pairs);
+            assert_eq!(a.cmp(&b), a.iter().cmp(b.iter()));
+        }
     }
 }

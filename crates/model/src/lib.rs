@@ -35,7 +35,7 @@ pub use exemplar::Exemplar;
 pub use histogram::{Histogram, ResetHint};
 pub use kahan::KahanSum;
 pub use labels::{
-    BUCKET_LABEL, INSTANCE_LABEL, JOB_LABEL, Labels, LabelsBuilder, METRIC_NAME, Pairs,
+    BUCKET_LABEL, INSTANCE_LABEL, JOB_LABEL, Labels, LabelsBuilder, METRIC_NAME, PairList, Pairs,
     QUANTILE_LABEL,
 };
 pub use matcher::{MatchOp, Matcher, MatcherError};

@@ -59,6 +59,7 @@ impl Presence {
     }
 
     /// Returns the row at position `i` of the list.
+    #[inline]
     pub fn get(&self, i: usize) -> Option<u32> {
         match &self.0 {
             Form::Run(from, to) if i < (*to - *from) as usize => Some(*from + i as u32),
@@ -68,6 +69,7 @@ impl Presence {
     }
 
     /// Returns the last row.
+    #[inline]
     pub fn last(&self) -> Option<u32> {
         self.get(self.len().checked_sub(1)?)
     }
@@ -134,8 +136,12 @@ impl Presence {
     }
 
     /// Appends `row`, which need not be greater than the last.
+    #[inline]
     pub fn push(&mut self, row: u32) {
-        self.push_run(row..row + 1);
+        match &mut self.0 {
+            Form::Run(_, to) if *to == row => *to += 1,
+            _ => self.push_run(row..row + 1),
+        }
     }
 
     /// Appends consecutive `rows`.
@@ -183,6 +189,7 @@ pub struct Rows<'p> {
 impl Iterator for Rows<'_> {
     type Item = u32;
 
+    #[inline]
     fn next(&mut self) -> Option<u32> {
         self.run.next().or_else(|| self.listed.next())
     }

@@ -3,12 +3,15 @@
 //! The head contains the rows and lists the series of the columns. The columns follow in chunks of a few dozen, each
 //! under a key of its own, so that a query reads only the chunks it needs. A block with a single chunk stores it in the
 //! head.
+mod ordinal_set;
+
 use std::ops::Range;
 
 use column::Values;
 use model::{Presence, RowHeader, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 
+pub(crate) use self::ordinal_set::OrdinalSet;
 use crate::{
     codec::{
         DecodeError, Reader, extras, floats, open, presence, put_bytes, put_uvarint, put_varint,
@@ -277,10 +280,10 @@ impl BlockHead {
             0 => Vec::new(),
             n => times::decode(&mut reader, n)?,
         };
-        let ordinals = ordinals
-            .into_iter()
-            .map(|o| u32::try_from(o).map_err(|_| reader.error("ordinal out of bounds")))
-            .collect::<Result<Vec<_>, _>>()?;
+        if u32::try_from(ordinals.iter().fold(0, |bits, ordinal| bits | ordinal)).is_err() {
+            return Err(reader.error("ordinal out of bounds"));
+        }
+        let ordinals = ordinals.iter().map(|ordinal| *ordinal as u32).collect();
         let inline = match flags & INLINE {
             0 => {
                 reader.finish()?;
@@ -321,7 +324,7 @@ impl BlockHead {
     }
 
     /// Returns the numbers of the chunks that have a column of `wanted`.
-    pub(crate) fn chunks_with(&self, wanted: &RoaringBitmap) -> Vec<u16> {
+    pub(crate) fn chunks_with(&self, wanted: &OrdinalSet) -> Vec<u16> {
         let chunks = self.ordinals.chunks(CHUNK).zip(0..);
         chunks
             .filter(|(ordinals, _)| ordinals.iter().any(|o| wanted.contains(*o)))
@@ -344,7 +347,7 @@ impl BlockHead {
     /// Appends the columns of `wanted` that the head contains.
     pub(crate) fn inline_columns(
         &self,
-        wanted: &RoaringBitmap,
+        wanted: &OrdinalSet,
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
         match &self.inline {
@@ -358,7 +361,7 @@ impl BlockHead {
         &self,
         number: u16,
         chunk: &[u8],
-        wanted: &RoaringBitmap,
+        wanted: &OrdinalSet,
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
         let reader = Reader::new(open(chunk, VERSION)?);
@@ -371,7 +374,7 @@ impl BlockHead {
         &self,
         mut reader: Reader<'_>,
         ordinals: &[u32],
-        wanted: &RoaringBitmap,
+        wanted: &OrdinalSet,
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
         // The next column may share the timestamps of a column that is skipped.

@@ -160,6 +160,8 @@ struct Inner {
     max_time: AtomicI64,
     /// A lower bound of the slots in the head and in segments; `i64::MAX` if there are none.
     active_since: AtomicI64,
+    /// An upper bound of the times of all samples that are in blocks or were evicted. It is raised before they move.
+    inactive_until: AtomicI64,
     changes: Mutex<ChangeLog>,
     backlog: Mutex<Backlog>,
     counters: Counters,
@@ -207,6 +209,7 @@ impl Tsdb {
             min_time: AtomicI64::new(i64::MAX),
             max_time: AtomicI64::new(i64::MIN),
             active_since: AtomicI64::new(i64::MAX),
+            inactive_until: AtomicI64::new(i64::MIN),
             changes: Mutex::new(ChangeLog::new(now)),
             backlog: Mutex::default(),
             counters: Counters::default(),
@@ -217,6 +220,11 @@ impl Tsdb {
         };
         errors.iter().for_each(|error| inner.report_damage(error));
         load::load(&inner)?;
+        let has = |kind| !inner.spans(kind).is_empty();
+        if has(FamilyKind::Blocks) || has(FamilyKind::Index) {
+            let newest = Timestamp::from_millis(inner.max_time.load(Ordering::Relaxed));
+            inner.note_inactive_sample(newest.max(now) + MAX_AHEAD + EXPLICIT_AFTER);
+        }
         inner.maintenance.lock().retention_clock = RetentionClock::new(inner.newest());
         Ok(Self {
             inner: Arc::new(inner),
@@ -300,6 +308,21 @@ impl Inner {
         let mut spans = self.spans(era);
         spans.retain(|span| (first..=last).contains(span));
         spans
+    }
+
+    /// Like [`Self::spans_in`], but without blocks and their indexes if `range` is newer than all of them, as it is for most rules.
+    fn spans_with_samples(&self, kind: FamilyKind, range: TimeRange) -> Vec<i64> {
+        let is_recent = range.start().as_millis() > self.inactive_until.load(Ordering::SeqCst);
+        if is_recent && matches!(kind, FamilyKind::Blocks | FamilyKind::Index) {
+            return Vec::new();
+        }
+        self.spans_in(kind, range)
+    }
+
+    /// Records that a sample of the time `at` is about to be in a block, or to be found only through the index of its day.
+    fn note_inactive_sample(&self, at: Timestamp) {
+        self.inactive_until
+            .fetch_max(at.as_millis(), Ordering::SeqCst);
     }
 
     /// Returns the scraped group `key` if it is in memory.

@@ -4,6 +4,7 @@ mod label_sets;
 use std::collections::{BTreeMap, HashMap};
 
 use model::{GroupKey, InstanceHash, Labels, shrink_to_len};
+use roaring::RoaringBitmap;
 use store::Batch;
 
 use crate::{
@@ -63,7 +64,15 @@ impl Dictionary {
 
     /// Returns the label set of `ordinal`.
     pub(crate) fn labels(&self, ordinal: Ordinal) -> Option<Labels> {
-        self.label_sets.get(ordinal.0 as usize)
+        self.label_sets.get(ordinal.0 as usize, &mut String::new())
+    }
+
+    /// Returns those of `ordinals` that exist, with their label sets.
+    pub(crate) fn labels_of(&self, ordinals: &RoaringBitmap) -> Vec<(u32, Labels)> {
+        let (mut buffer, mut found) = (String::new(), Vec::with_capacity(ordinals.len() as usize));
+        let labels = |ordinal| Some((ordinal, self.label_sets.get(ordinal as usize, &mut buffer)?));
+        found.extend(ordinals.iter().filter_map(labels));
+        found
     }
 
     /// Returns all label sets by ordinal.

@@ -2,7 +2,7 @@
 mod gather;
 pub(crate) mod union;
 
-use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
+use std::{borrow::Cow, sync::Arc};
 
 use column::Values;
 use model::{
@@ -11,7 +11,7 @@ use model::{
 };
 
 use crate::row::{DictionaryId, OWN_TIME, Ordinal, PackedRow, RowValues, SampleExtras};
-use gather::{RowMapping, append_mapped, gather, keep_rows};
+use gather::{RowMapping, concat_columns, gather, keep_rows};
 
 /// For this many columns or more, a row is unpacked once instead of being searched for each column.
 const MANY_COLUMNS: usize = 32;
@@ -58,6 +58,7 @@ impl Column {
     }
 
     /// Appends a sample. `row` must be greater than the rows before it.
+    #[inline]
     pub(crate) fn push(&mut self, row: u32, value: f64, time: i64) {
         if time != OWN_TIME && self.times.is_empty() {
             self.times.resize(self.values.len(), OWN_TIME);
@@ -229,21 +230,11 @@ pub(crate) fn concat(tables: Vec<Table>) -> Table {
         return Table::default();
     };
     let MergedRows { rows, mappings } = merge_rows(&tables);
-    let mut columns = BTreeMap::new();
-    for (table, mapping) in tables.into_iter().zip(mappings) {
-        for column in table.columns {
-            let merged = columns
-                .entry(column.ordinal)
-                .or_insert_with(|| Column::new(column.ordinal));
-            append_mapped(merged, &column, &mapping);
-        }
-    }
     Table {
         dictionary,
         position: 0,
         rows,
-        columns: columns
-            .into_values()
+        columns: concat_columns(tables, &mappings)
             .map(sort_rows)
             .filter(|column| !column.rows.is_empty())
             .collect(),

@@ -2,7 +2,6 @@
 use std::collections::BTreeMap;
 
 use merge::{Merged, Slices};
-use model::Steps;
 use promql::{
     Check, EvalError, Evaluation, Plan,
     partial::Partial,
@@ -11,9 +10,10 @@ use promql::{
 use runtime::{AllocationCounter, Canceled, RequestMemory};
 use tokio::time::Instant;
 
-/// Instant queries of at most this many samples and bytes of text take tens of microseconds, and are evaluated on the
+/// Queries of at most this many samples, steps and bytes of text, with at most this product, take tens of microseconds, and are evaluated on the
 /// reactor.
-const SMALL_SAMPLES: usize = 256;
+const SMALL_SAMPLES: usize = 512;
+const SMALL_PRODUCT: usize = 1 << 23;
 const SMALL_TEXT: usize = 1024;
 
 /// The data that a query needs.
@@ -41,8 +41,10 @@ pub(super) fn is_small(text: &str, plan: &Plan, data: &Data) -> bool {
         .sum();
     // Nested calls of `label_join` and `label_replace` make huge values from a short text.
     let is_simple = text.len() <= SMALL_TEXT && !text.contains("label_");
+    let n_steps = plan.steps.iter().take(SMALL_SAMPLES + 1).count();
     is_simple
-        && matches!(plan.steps, Steps::Instant(_))
+        && n_steps * n_samples * text.len() <= SMALL_PRODUCT
+        && n_steps <= SMALL_SAMPLES
         && !plan.has_subquery
         && n_samples <= SMALL_SAMPLES
 }

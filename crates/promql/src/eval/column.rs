@@ -66,6 +66,11 @@ impl Column {
         }
     }
 
+    /// Returns a float for each step, which is arbitrary at steps without one.
+    pub(crate) fn all_floats(&self) -> &[f64] {
+        &self.floats
+    }
+
     /// Returns the float at step `i`.
     pub(crate) fn float(&self, i: usize) -> Option<f64> {
         self.float_steps.contains(i).then(|| self.floats[i])
@@ -131,11 +136,6 @@ impl Column {
     /// Returns the steps that have a float, with the floats, in ascending order.
     pub(crate) fn floats(&self) -> impl Iterator<Item = (usize, f64)> + '_ {
         self.float_steps.iter().map(|i| (i, self.floats[i]))
-    }
-
-    /// Returns the floats of all steps if every step has one.
-    pub(crate) fn dense_floats(&self) -> Option<&[f64]> {
-        self.float_steps.is_full().then_some(&self.floats[..])
     }
 
     /// Returns the steps that have a histogram, with the histograms, in ascending order.

@@ -19,9 +19,11 @@ pub(crate) fn is_metadata_label(name: &str) -> bool {
 
 /// Returns whether a series has a type or unit label.
 pub(crate) fn has_type_or_unit(labels: &Labels) -> bool {
-    METADATA_LABELS[1..]
-        .iter()
-        .any(|name| labels.get(name).is_some())
+    let names = labels.iter().map(|(name, _)| name);
+    // Names are sorted, and most begin with a lowercase letter, which follows the underscore.
+    names
+        .take_while(|name| name.bytes().next() <= Some(b'_'))
+        .any(|name| METADATA_LABELS[1..].contains(&name))
 }
 
 /// Returns the labels without the metric's name, type and unit.

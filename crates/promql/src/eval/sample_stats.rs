@@ -37,7 +37,7 @@ pub struct SampleCounts {
 }
 
 /// The numbers of samples in the windows of one series.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct WindowSizes {
     /// The size of the largest window.
     pub(super) largest: usize,

@@ -1,9 +1,10 @@
 //! Sets of steps.
+use smallvec::{SmallVec, smallvec};
 
 /// A set of steps of a grid, one bit per step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct StepSet {
-    words: Vec<u64>,
+    words: SmallVec<[u64; 2]>,
     /// The number of steps of the grid, whether or not the set contains them.
     n_steps: usize,
 }
@@ -12,14 +13,14 @@ impl StepSet {
     /// Returns a set that contains none of `n_steps` steps.
     pub(crate) fn empty(n_steps: usize) -> Self {
         Self {
-            words: vec![0; n_steps.div_ceil(64)],
+            words: smallvec![0; n_steps.div_ceil(64)],
             n_steps,
         }
     }
 
     /// Returns a set that contains all of `n_steps` steps.
     pub(crate) fn full(n_steps: usize) -> Self {
-        let mut words = vec![u64::MAX; n_steps.div_ceil(64)];
+        let mut words: SmallVec<_> = smallvec![u64::MAX; n_steps.div_ceil(64)];
         if let Some(last) = words.last_mut().filter(|_| !n_steps.is_multiple_of(64)) {
             *last = (1 << (n_steps % 64)) - 1;
         }
@@ -29,11 +30,6 @@ impl StepSet {
     /// Returns the number of steps in the set.
     pub(crate) fn count(&self) -> usize {
         self.words.iter().map(|w| w.count_ones() as usize).sum()
-    }
-
-    /// Returns whether the set contains every step of the grid.
-    pub(crate) fn is_full(&self) -> bool {
-        self.count() == self.n_steps
     }
 
     /// Returns whether the set contains no step.
@@ -133,7 +129,6 @@ mod tests {
         assert_eq!(steps.complement().count(), 129);
         assert!(!steps.overlaps(&steps.complement()));
         steps.union(&steps.complement());
-        assert!(steps.is_full());
         assert_eq!(StepSet::full(128).count(), 128);
     }
 }

@@ -38,6 +38,7 @@ fn read(
 ) -> Result<(BlockHead, Vec<Column>), DecodeError> {
     let head = BlockHead::decode(&encoded.head)?;
     let mut columns = Vec::new();
+    let wanted = &wanted.into();
     head.inline_columns(wanted, &mut columns)?;
     if !head.is_inline() {
         for number in head.chunks_with(wanted) {
@@ -142,8 +143,8 @@ proptest! {
             let wanted = RoaringBitmap::from_iter([whole.ordinal.0]);
             let mut found = Vec::new();
             match encoded.chunks.get(i / CHUNK) {
-                Some(chunk) => head.chunk_columns((i / CHUNK) as u16, chunk, &wanted, &mut found),
-                None => head.inline_columns(&wanted, &mut found),
+                Some(chunk) => head.chunk_columns((i / CHUNK) as u16, chunk, &(&wanted).into(), &mut found),
+                None => head.inline_columns(&(&wanted).into(), &mut found),
             }.unwrap();
             let mut part = Column::new(whole.ordinal);
             for (at, row) in whole.rows.iter().enumerate() {

@@ -5,7 +5,7 @@ use store::{Batch, Entry, KeyRange, Scan, StoreError, StoreErrorKind};
 
 use super::{EXPLICIT_BEFORE, Inner, select::GroupSelection};
 use crate::{
-    block::{BlockBuilder, BlockHead, EncodedBlock},
+    block::{BlockBuilder, BlockHead, EncodedBlock, OrdinalSet},
     codec::DecodeError,
     error::TsdbError,
     keys::{DATA, FamilyKind, Key, KeyParts},
@@ -120,7 +120,7 @@ impl StoredBlock<'_> {
     /// Appends the columns of `wanted` that the head contains.
     fn inline_columns(
         &self,
-        wanted: &RoaringBitmap,
+        wanted: &OrdinalSet,
         columns: &mut Vec<Column>,
         on_damage: &mut dyn FnMut(TsdbError),
     ) {
@@ -231,7 +231,8 @@ impl Inner {
         wanted: &RoaringBitmap,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Table, TsdbError> {
-        let mut columns = Vec::new();
+        let mut columns = Vec::with_capacity(block.head.ordinals.len().min(wanted.len() as usize));
+        let wanted = &wanted.into();
         if block.head.is_inline() {
             block.inline_columns(wanted, &mut columns, on_damage);
         } else {
@@ -278,6 +279,7 @@ impl Inner {
         ordinals: &RoaringBitmap,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Option<Table>, TsdbError> {
+        let ordinals = &ordinals.into();
         let (mut is_intact, mut columns) = (true, Vec::new());
         let mut on_damage = |error| {
             is_intact = false;
@@ -319,7 +321,7 @@ impl Inner {
         purpose: ReadPurpose,
         block: StoredBlock<'_>,
         number: u16,
-        wanted: &RoaringBitmap,
+        wanted: &OrdinalSet,
         columns: &mut Vec<Column>,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<(), TsdbError> {

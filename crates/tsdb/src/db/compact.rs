@@ -82,6 +82,7 @@ impl Inner {
             &mut index_entries.into_iter().map(Ok),
         )?;
         for SkippedEntry { group, error } in entries.skipped {
+            self.note_inactive_sample(FamilyKind::Segments.start(period + 1));
             self.record_loss(group, FamilyKind::Segments.range(period), &error)?;
         }
         let n_blocks = entries.n_blocks;
@@ -251,6 +252,7 @@ impl Inner {
         let heads = self.block_heads(purpose, family, group, TimeRange::ALL, &mut on_damage)?;
         let mut by_dictionary: BTreeMap<DictionaryId, Segments> = BTreeMap::new();
         for (id, head) in heads {
+            self.note_inactive_sample(id.end);
             let segments = by_dictionary.entry(id.dictionary).or_default();
             segments.push((id, head));
         }

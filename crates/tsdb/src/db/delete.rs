@@ -363,7 +363,7 @@ fn chunks_to_clean(
     selected: &RoaringBitmap,
 ) -> Vec<(Option<u16>, RoaringBitmap)> {
     if !head.is_inline() {
-        let numbers = head.chunks_with(selected).into_iter();
+        let numbers = head.chunks_with(&selected.into()).into_iter();
         return numbers.map(|n| (Some(n), head.chunk_ordinals(n))).collect();
     }
     let all: RoaringBitmap = head.ordinals.iter().copied().collect();

@@ -98,6 +98,7 @@ impl Inner {
             }
             for (id, head) in heads {
                 if ids.contains(&id.dictionary) {
+                    self.note_inactive_sample(id.end);
                     let ordinals = series.entry((*group, id.dictionary)).or_default();
                     ordinals.extend(head.ordinals);
                 }

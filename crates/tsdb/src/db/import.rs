@@ -255,6 +255,7 @@ impl Inner {
                 dictionary: dictionary.id,
                 position: import.next_position,
             };
+            self.note_inactive_sample(end);
             import.next_position += 1;
             let family = FamilyKind::Blocks.family(day);
             for (key, value) in id.entries(block) {
@@ -272,9 +273,7 @@ impl Inner {
         let damaged_days = self.damaged_indexes();
         let dictionaries = &import.dictionaries;
         let mut labels = |_, id: DictionaryId, ordinals: &RoaringBitmap| {
-            let dictionary = &dictionaries[&id];
-            let labels = |ordinal| Some((ordinal, dictionary.labels(Ordinal(ordinal))?));
-            Ok(ordinals.iter().filter_map(labels).collect())
+            Ok(dictionaries[&id].labels_of(ordinals))
         };
         for (day, series) in &import.series {
             // A damaged index will be rebuilt from all blocks, including the new ones.

@@ -9,7 +9,6 @@ use crate::{
     error::TsdbError,
     index::{DayIndex, Postings, matching},
     keys::FamilyKind,
-    row::Ordinal,
 };
 
 impl Tsdb {
@@ -39,7 +38,7 @@ impl Tsdb {
     pub fn label_values(&self, name: &str, query: &SeriesQuery) -> Result<Vec<String>, TsdbError> {
         let limit = query.limit.unwrap_or(usize::MAX);
         // The first `limit` values of the union are among the first `limit` values of each index.
-        let mut values = BTreeSet::new();
+        let (mut values, mut stored) = (Vec::new(), BTreeSet::new());
         if self.inner.has_active_data(query.range) {
             let index = self.inner.index.read();
             let ids = selected_ids(&*index, &query.selectors)?;
@@ -48,9 +47,10 @@ impl Tsdb {
         }
         self.inner.for_each_day_index(query.range, |index| {
             let ids = selected_ids(index, &query.selectors)?;
-            index.values(name, ids.as_ref(), limit, &mut values)
+            index.values(name, ids.as_ref(), limit, &mut stored)
         })?;
-        Ok(values.into_iter().take(limit).collect())
+        values.extend(stored);
+        Ok(first_distinct(values, limit))
     }
 
     /// Returns the label sets of the series, sorted and without duplicates.
@@ -59,7 +59,7 @@ impl Tsdb {
     /// An error of the store, or a damaged index.
     pub fn series(&self, query: &SeriesQuery) -> Result<Vec<Labels>, TsdbError> {
         let limit = query.limit.unwrap_or(usize::MAX);
-        let (mut groups, mut series) = (BTreeMap::new(), BTreeSet::new());
+        let (mut groups, mut series) = (BTreeMap::new(), Vec::new());
         let include_active = self.inner.has_active_data(query.range);
         let all_series = [Vec::new()];
         let selectors = if query.selectors.is_empty() {
@@ -83,17 +83,22 @@ impl Tsdb {
         }
         for (group, selection) in groups {
             let labels = self.inner.series_labels(group, &selection, query.range)?;
-            for (dictionary, ordinals) in selection {
-                let sets = ordinals.iter().map(|o| labels.get(dictionary, Ordinal(o)));
-                series.extend(sets.flatten().cloned());
-            }
-            // Keeps the set small while groups are added.
-            while series.len() > limit {
-                series.pop_last();
+            series.extend(labels.into_sets());
+            // Keeps the list small while groups are added.
+            if series.len() / 2 > limit {
+                series = first_distinct(series, limit);
             }
         }
-        Ok(series.into_iter().collect())
+        Ok(first_distinct(series, limit))
     }
+}
+
+/// Returns the `limit` least of `items`, sorted. The sort is fast for items that consist of a few sorted runs.
+fn first_distinct<T: Ord>(mut items: Vec<T>, limit: usize) -> Vec<T> {
+    items.sort();
+    items.dedup();
+    items.truncate(limit);
+    items
 }
 
 impl Inner {
@@ -103,7 +108,7 @@ impl Inner {
         range: TimeRange,
         mut f: impl FnMut(&DayIndex<'_>) -> Result<(), TsdbError>,
     ) -> Result<(), TsdbError> {
-        for day in self.spans_in(FamilyKind::Index, range) {
+        for day in self.spans_with_samples(FamilyKind::Index, range) {
             let index = DayIndex::new(&*self.store, FamilyKind::Index.family(day));
             f(&index).inspect_err(|error| self.mark_index_damaged(day, error))?;
         }

@@ -163,7 +163,10 @@ impl Inner {
             for run in series.chunk_by(|a, b| (a.group, a.dictionary) == (b.group, b.dictionary)) {
                 let selection = groups.entry(run[0].group).or_default();
                 let ordinals = selection.entry(run[0].dictionary).or_default();
-                ordinals.extend(run.iter().map(|series| series.ordinal.0));
+                let new = run.iter().map(|series| series.ordinal.0);
+                if ordinals.append(new.clone()).is_err() {
+                    *ordinals |= RoaringBitmap::from_iter(new);
+                }
             }
         };
         if include_active {
@@ -173,7 +176,7 @@ impl Inner {
             add(&series);
         }
         let damaged_days = self.damaged_indexes();
-        for day in self.spans_in(FamilyKind::Index, range) {
+        for day in self.spans_with_samples(FamilyKind::Index, range) {
             if damaged_days.contains(&day) {
                 on_damage(TsdbError::Lost {
                     range: FamilyKind::Index.range(day),
@@ -216,7 +219,7 @@ impl Inner {
         }
         self.load_missing_labels(group, selection, range, &mut labels, &mut on_damage)?;
         for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
-            for span in self.spans_in(kind, range) {
+            for span in self.spans_with_samples(kind, range) {
                 let family = kind.family(span);
                 self.read_blocks(
                     &family,

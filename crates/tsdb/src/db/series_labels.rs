@@ -23,11 +23,16 @@ pub(super) struct SeriesLabels {
 impl SeriesLabels {
     /// Adds the labels of `ordinals` from `dictionary`.
     pub(super) fn insert(&mut self, dictionary: &Dictionary, ordinals: &RoaringBitmap) {
-        let labels = ordinals.iter().filter_map(|ordinal| {
-            let labels = dictionary.labels(Ordinal(ordinal))?;
-            Some((ordinal, labels))
-        });
-        self.by_dictionary.insert(dictionary.id, labels.collect());
+        self.by_dictionary
+            .insert(dictionary.id, dictionary.labels_of(ordinals));
+    }
+
+    /// Returns all label sets.
+    pub(super) fn into_sets(self) -> impl Iterator<Item = Labels> {
+        self.by_dictionary
+            .into_values()
+            .flatten()
+            .map(|(_, labels)| labels)
     }
 
     pub(super) fn contains(&self, dictionary: DictionaryId) -> bool {

@@ -14,7 +14,7 @@ const MAX_SERIES: u64 = 32;
 /// The largest number of values that a small request for label values returns.
 const MAX_VALUES: usize = 256;
 /// The longest time range of a small select. A longer one reads many segments.
-const MAX_RANGE: Millis = Millis::from_seconds(3600);
+const MAX_RANGE: Millis = Millis::from_seconds(2 * 3600);
 
 impl Tsdb {
     /// Returns true if [`Tsdb::select`] is cheap for these arguments: the matchers need no scan of label values, they
@@ -33,7 +33,7 @@ impl Tsdb {
             |series: Result<RoaringBitmap, _>| series.is_ok_and(|s| s.len() <= MAX_SERIES);
         are_few(matching(&*inner.index.read(), matchers))
             && inner
-                .spans_in(FamilyKind::Index, range)
+                .spans_with_samples(FamilyKind::Index, range)
                 .into_iter()
                 .all(|day| {
                     let index = DayIndex::new(&*inner.store, FamilyKind::Index.family(day));
@@ -41,13 +41,15 @@ impl Tsdb {
                 })
     }
 
-    /// Returns true if [`Tsdb::label_values`] is cheap for these arguments: the label has few values, and no index of a
+    /// Returns true if [`Tsdb::label_values`] is cheap for these arguments: the label has few active values, and no index of a
     /// day must be read.
     pub fn has_few_label_values(&self, name: &str, query: &SeriesQuery) -> bool {
         let inner = &self.inner;
         let has_few = |index: &ActiveIndex| index.values(name, None).nth(MAX_VALUES).is_none();
         query.selectors.is_empty()
-            && inner.spans_in(FamilyKind::Index, query.range).is_empty()
+            && inner
+                .spans_with_samples(FamilyKind::Index, query.range)
+                .is_empty()
             && has_few(&inner.index.read())
     }
 }
@@ -86,7 +88,7 @@ mod tests {
         let pattern = Matcher::new(MatchOp::Regex, "__name__", "one").unwrap();
         assert!(!is_small(&[pattern], hour));
         assert!(!is_small(&[], hour));
-        assert!(!is_small(&[one], hours(2).unwrap()));
+        assert!(!is_small(&[one], hours(3).unwrap()));
     }
 
     #[test]

@@ -3,15 +3,12 @@ use std::{cmp::Ordering, collections::HashMap, hash::BuildHasher as _, ops::Rang
 
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
-use model::{Labels, METRIC_NAME, shrink_to_len};
+use model::{Labels, METRIC_NAME, PairList, shrink_to_len};
 
 /// A growing list of label sets.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LabelSets {
-    /// The texts of all pairs, each name followed by its value.
-    text: String,
-    /// Where the name and the value of each pair end in `text`.
-    ends: Vec<(u32, u32)>,
+    texts: PairList,
     /// The pair numbers, by the hash of their text.
     numbers: HashTable<u32>,
     /// The pair numbers of all sets, one set after the other.
@@ -55,14 +52,16 @@ impl LabelSets {
         }
     }
 
-    /// Returns the label set at `index`.
-    pub(crate) fn get(&self, index: usize) -> Option<Labels> {
-        (index < self.len()).then(|| Labels::from_sorted(self.pairs_at(index)))
+    /// Returns the label set at `index`. `buffer` is scratch space.
+    pub(crate) fn get(&self, index: usize, buffer: &mut String) -> Option<Labels> {
+        (index < self.len()).then(|| self.texts.labels(self.numbers_of(index), buffer))
     }
 
     /// Returns the label sets from `index` on.
     pub(crate) fn from(&self, index: usize) -> impl Iterator<Item = Labels> {
-        (index..self.len()).map(|index| Labels::from_sorted(self.pairs_at(index)))
+        let mut buffer = String::new();
+        self.pairs(index)
+            .map(move |numbers| self.texts.labels(numbers, &mut buffer))
     }
 
     /// Compares the label set at `index` with `labels`: by metric name, then by labels.
@@ -79,7 +78,7 @@ impl LabelSets {
     ///
     /// Sorts the texts of the pairs first, so that label sets are compared by numbers.
     pub(crate) fn sorted(&self) -> Vec<u32> {
-        let mut by_text: Vec<u32> = (0..self.ends.len() as u32).collect();
+        let mut by_text: Vec<u32> = (0..self.texts.n_pairs()).collect();
         by_text.sort_unstable_by(|a, b| self.pair(*a).cmp(&self.pair(*b)));
         let (mut ranks, mut is_metric) = (vec![0; by_text.len()], vec![false; by_text.len()]);
         for (rank, number) in by_text.iter().enumerate() {
@@ -102,8 +101,7 @@ impl LabelSets {
 
     /// Frees unused capacity.
     pub(crate) fn shrink(&mut self) {
-        self.text = self.text.as_str().to_owned();
-        shrink_to_len(&mut self.ends);
+        self.texts.shrink();
         shrink_to_len(&mut self.pairs);
         shrink_to_len(&mut self.sets);
     }
@@ -134,14 +132,7 @@ impl LabelSets {
 
     /// Returns the name and value of the pair `number`.
     pub(crate) fn pair(&self, number: u32) -> (&str, &str) {
-        let number = number as usize;
-        let start = match number {
-            0 => 0,
-            _ => self.ends[number - 1].1 as usize,
-        };
-        let (middle, end) = self.ends[number];
-        let (middle, end) = (middle as usize, end as usize);
-        (&self.text[start..middle], &self.text[middle..end])
+        self.texts.get(number)
     }
 
     /// Returns the number of a pair, which is added if it is new.
@@ -153,11 +144,7 @@ impl LabelSets {
         if let Some(number) = found {
             return *number;
         }
-        let number = self.ends.len() as u32;
-        self.text.push_str(name);
-        let middle = self.text.len() as u32;
-        self.text.push_str(value);
-        self.ends.push((middle, self.text.len() as u32));
+        let number = self.texts.push(name, value);
         let mut numbers = std::mem::take(&mut self.numbers);
         numbers.insert_unique(hash((name, value)), number, |n| hash(self.pair(*n)));
         self.numbers = numbers;
@@ -198,7 +185,7 @@ mod tests {
             sets.iter().for_each(|set| label_sets.push(set));
             label_sets.shrink();
             prop_assert_eq!(&label_sets.from(0).collect::<Vec<_>>(), &sets);
-            prop_assert_eq!(label_sets.get(sets.len()), None);
+            prop_assert_eq!(label_sets.get(sets.len(), &mut String::new()), None);
             let indexes: Vec<u32> = (0..sets.len() as u32).collect();
             let mut expected = indexes.clone();
             expected.sort_by(|a, b| label_sets.cmp_at(*a as usize, *b as usize));

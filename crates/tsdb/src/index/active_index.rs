@@ -144,9 +144,18 @@ impl ActiveIndex {
         ids.filter(move |id| self.series(*id).is_some_and(|series| wanted(series.group)))
     }
 
-    /// Returns the locations of the series `ids`.
+    /// Returns the locations of the series `ids`, which must exist.
     pub(crate) fn series_refs(&self, ids: &RoaringBitmap) -> impl Iterator<Item = SeriesRef> {
-        ids.iter().filter_map(|id| self.series(id))
+        // Most series have the dictionary of the one before.
+        let mut last: Option<SeriesRef> = None;
+        ids.iter().filter_map(move |id| {
+            let (dictionary, ordinal) = *self.refs.get(id as usize)?;
+            let same = last.filter(|last| last.dictionary == dictionary);
+            last = same
+                .map(|last| SeriesRef { ordinal, ..last })
+                .or_else(|| self.series(id));
+            last
+        })
     }
 
     /// Returns the label names of the series `ids`, or of all series, sorted.

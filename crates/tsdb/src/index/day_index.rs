@@ -182,15 +182,17 @@ impl<'a> DayIndex<'a> {
     pub(crate) fn series_refs(&self, ids: &RoaringBitmap) -> Result<Vec<SeriesRef>, TsdbError> {
         let mut refs = Vec::with_capacity(ids.len() as usize);
         let mut take = |run: &SeriesRun| {
-            let end = run.end().min(u64::from(u32::MAX) + 1);
-            for (id, ordinal) in (u64::from(run.first)..end).zip(&run.ordinals) {
-                if ids.contains(id as u32) {
-                    refs.push(SeriesRef {
-                        group: run.group,
-                        dictionary: run.dictionary,
-                        ordinal: Ordinal(ordinal),
-                    });
-                }
+            let (mut ordinals, mut next) = (run.ordinals.iter(), run.first);
+            for id in ids.range(run.first..) {
+                let Some(ordinal) = ordinals.nth((id - next) as usize) else {
+                    break;
+                };
+                next = id.saturating_add(1);
+                refs.push(SeriesRef {
+                    group: run.group,
+                    dictionary: run.dictionary,
+                    ordinal: Ordinal(ordinal),
+                });
             }
         };
         if ids.len() > FEW_IDS {

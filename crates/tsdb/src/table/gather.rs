@@ -1,7 +1,7 @@
 //! Merges the columns of several tables, series by series.
-use std::ops::Range;
+use std::{collections::BTreeMap, ops::Range};
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashMapExt as _};
 use model::Labels;
 
 use super::{Column, Table};
@@ -33,14 +33,14 @@ pub(super) fn gather<'a>(
     let has_columns = |(table, _): &(Table, &RowMapping)| !table.columns.is_empty();
     let parts = tables.into_iter().zip(mappings).filter(has_columns);
     let parts: Vec<(Table, &RowMapping)> = parts.collect();
-    let n_rows = parts.iter().flat_map(|(_, mapping)| mapping.iter());
-    let n_rows = n_rows.flatten().count();
     // Most selections touch one dictionary, where the ordinal alone identifies a series.
     let has_several_dictionaries = parts
         .windows(2)
         .any(|p| p[0].0.dictionary != p[1].0.dictionary);
-    let mut merged: Vec<(&Labels, Column)> = Vec::new();
-    let mut by_ordinal: HashMap<(DictionaryId, Ordinal), Option<usize>> = HashMap::default();
+    let n_columns = parts.first().map_or(0, |(table, _)| table.columns.len());
+    let mut merged: Vec<(&Labels, Column)> = Vec::with_capacity(n_columns);
+    let mut by_ordinal: HashMap<(DictionaryId, Ordinal), Option<usize>> =
+        HashMap::with_capacity(n_columns);
     let mut by_labels: HashMap<&Labels, usize> = HashMap::default();
     for (table, mapping) in parts {
         let run = RowRun::of(mapping);
@@ -49,12 +49,7 @@ pub(super) fn gather<'a>(
                 *(by_ordinal.entry((table.dictionary, column.ordinal))).or_insert_with(|| {
                     let labels = labels(table.dictionary, column.ordinal)?;
                     let mut add = || {
-                        // A series whose first values are encoded mostly has no others.
-                        let n_numbers = match column.values.runs() {
-                            [] => n_rows,
-                            _ => 0,
-                        };
-                        merged.push((labels, Column::with_capacity(column.ordinal, n_numbers)));
+                        merged.push((labels, Column::new(column.ordinal)));
                         merged.len() - 1
                     };
                     Some(if has_several_dictionaries {
@@ -63,20 +58,46 @@ pub(super) fn gather<'a>(
                         add()
                     })
                 });
-            let Some(target) = index.map(|index| &mut merged[index].1) else {
-                continue;
-            };
-            match run.as_ref().filter(|_| is_appendable(target, &column)) {
-                Some(run) => run.append(target, column),
-                None => append_mapped(target, &column, mapping),
+            if let Some(index) = index {
+                append(&mut merged[index].1, column, mapping, run.as_ref());
             }
         }
     }
     merged
 }
 
+/// Merges the columns of tables with the same dictionary, by ordinal.
+pub(super) fn concat_columns(
+    tables: Vec<Table>,
+    mappings: &[RowMapping],
+) -> impl Iterator<Item = Column> {
+    let mut merged = BTreeMap::new();
+    for (table, mapping) in tables.into_iter().zip(mappings) {
+        let run = RowRun::of(mapping);
+        for column in table.columns {
+            let new = || Column::new(column.ordinal);
+            append(
+                merged.entry(column.ordinal).or_insert_with(new),
+                column,
+                mapping,
+                run.as_ref(),
+            );
+        }
+    }
+    merged.into_values()
+}
+
+/// Appends `part` to `target`. `run` is the `mapping` of its rows, if that is a run.
+#[inline]
+fn append(target: &mut Column, part: Column, mapping: &[Option<u32>], run: Option<&RowRun>) {
+    match run.filter(|_| is_appendable(target, &part)) {
+        Some(run) => run.append(target, part),
+        None => append_mapped(target, &part, mapping),
+    }
+}
+
 /// Appends the samples of `part` whose rows are among the merged rows.
-pub(super) fn append_mapped(target: &mut Column, part: &Column, mapping: &[Option<u32>]) {
+fn append_mapped(target: &mut Column, part: &Column, mapping: &[Option<u32>]) {
     let samples = part.samples();
     for (i, row) in part.rows.iter().enumerate() {
         if let Some(merged) = mapping[row as usize] {

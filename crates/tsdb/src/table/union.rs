@@ -1,11 +1,9 @@
 //! Merges the tables of a pushed group: of several samples of one series and time, the first that was pushed wins.
-use std::collections::BTreeMap;
-
 use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, TimeRange};
 
 use super::{
     Column, MergedRows, Table,
-    gather::{RowMapping, append_mapped, gather, keep_rows},
+    gather::{RowMapping, concat_columns, gather, keep_rows},
     sort_rows,
 };
 use crate::row::{DictionaryId, Ordinal};
@@ -26,11 +24,18 @@ fn merge_rows(tables: &mut [Table]) -> MergedRows {
     // The sort is stable, so the first head of each slot stays.
     rows.sort_by_key(|row| row.slot);
     rows.dedup_by_key(|row| row.slot);
-    let merged_index = |row: &RowHeader| {
-        let found = rows.binary_search_by_key(&row.slot, |row| row.slot);
-        found.ok().map(|index| index as u32)
+    let mapping = |table: &Table| {
+        let mut next = 0;
+        let merged_index = |row: &RowHeader| {
+            // Most tables do not overlap with others.
+            if rows.get(next).is_none_or(|merged| merged.slot != row.slot) {
+                next = rows.partition_point(|merged| merged.slot < row.slot);
+            }
+            next += 1;
+            Some(next as u32 - 1)
+        };
+        table.rows.iter().map(merged_index).collect()
     };
-    let mapping = |table: &Table| table.rows.iter().map(merged_index).collect();
     let mappings = tables.iter().map(mapping).collect();
     MergedRows { rows, mappings }
 }
@@ -64,19 +69,11 @@ pub(crate) fn concat(mut tables: Vec<Table>) -> Table {
         return Table::default();
     };
     let (dictionary, position) = (first.dictionary, first.position);
-    let mut columns = BTreeMap::new();
-    for (table, mapping) in tables.iter().zip(&mappings) {
-        for column in &table.columns {
-            let new = || Column::new(column.ordinal);
-            let merged = columns.entry(column.ordinal).or_insert_with(new);
-            append_mapped(merged, column, mapping);
-        }
-    }
     Table {
         dictionary,
         position,
         rows,
-        columns: (columns.into_values().map(first_of_each_row))
+        columns: (concat_columns(tables, &mappings).map(first_of_each_row))
             .filter(|column| !column.rows.is_empty())
             .collect(),
     }
@@ -131,8 +128,8 @@ fn used_rows(n_rows: usize, tables: &[Table], mappings: &[RowMapping]) -> Vec<bo
     for (table, mapping) in tables.iter().zip(mappings) {
         let mut n_unseen = table.rows.len();
         let mut seen = vec![false; n_unseen];
-        for column in &table.columns {
-            for row in &column.rows {
+        for alike in table.columns.chunk_by(|a, b| a.rows == b.rows) {
+            for row in &alike[0].rows {
                 let seen = &mut seen[row as usize];
                 n_unseen -= usize::from(!*seen);
                 *seen = true;

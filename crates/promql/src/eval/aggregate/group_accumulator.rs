@@ -62,8 +62,9 @@ impl<A: Accumulator> GroupAccumulator<A> {
                 }
             }
         }
-        // Most series and groups have a value at every step, which makes checks per step unnecessary.
-        if let Some(values) = column.dense_floats().filter(|_| self.float_steps.is_full()) {
+        // Most series have values at the same steps as their group. The accumulators of other steps are replaced before they are used.
+        if *column.float_steps() == self.float_steps {
+            let values = column.all_floats();
             let accumulators = self.floats.iter_mut().zip(values);
             return accumulators.for_each(|(accumulator, value)| accumulator.add(*value));
         }

@@ -3,6 +3,7 @@ use std::hash::{BuildHasher as _, Hasher as _};
 
 use foldhash::{HashMap, HashMapExt as _, quality::FixedState};
 use model::{Labels, METRIC_NAME};
+use smallvec::SmallVec;
 
 use crate::{ast::Grouping, eval::merge::is_metadata_label};
 
@@ -76,10 +77,17 @@ impl<G> Groups<G> {
         drop_name: bool,
         new: impl FnOnce() -> G,
     ) -> &mut G {
-        let is_group_label = |(name, _): &(&str, &str)| is_group_label(grouping, name);
+        let n_names = match grouping {
+            Grouping::By(names) => names.len(),
+            Grouping::Without(_) => usize::MAX,
+        };
+        let pairs = labels
+            .iter()
+            .filter(|(name, _)| is_group_label(grouping, name));
+        let pairs: SmallVec<[_; 16]> = pairs.take(n_names).collect();
         self.find_or_insert(
-            hash(labels.iter().filter(is_group_label)),
-            |group| group.iter().eq(labels.iter().filter(is_group_label)),
+            hash(pairs.iter().copied()),
+            |group| group.iter().eq(pairs.iter().copied()),
             || group_labels(grouping, labels),
             drop_name,
             new,

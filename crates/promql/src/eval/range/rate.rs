@@ -31,6 +31,8 @@ pub(super) struct ExtrapolatedRate {
 /// The part of the extrapolation that depends on timestamps only. All durations are in seconds.
 #[derive(Clone, Copy)]
 struct Intervals {
+    /// The indexes of the first and the last sample in their series.
+    indexes: [usize; 2],
     /// The duration from the first to the last sample.
     sampled: f64,
     /// How far the change is extrapolated before the first sample.
@@ -47,7 +49,12 @@ impl Intervals {
     /// Returns the intervals of a window with two samples or more.
     // Cold, and without a `Window` as argument: otherwise the hot path would have to write the window to memory.
     #[cold]
-    fn new(kind: Extrapolation, samples: &[Sample], (start, end): (i64, i64)) -> Self {
+    fn new(
+        kind: Extrapolation,
+        samples: &[Sample],
+        first: usize,
+        (start, end): (i64, i64),
+    ) -> Self {
         let seconds = |from: i64, to: i64| to.saturating_sub(from) as f64 / 1000.0;
         let first_at = samples[0].at.as_millis();
         let last_at = samples[samples.len() - 1].at.as_millis();
@@ -63,6 +70,7 @@ impl Intervals {
             }
         };
         let intervals = Self {
+            indexes: [first, first + samples.len() - 1],
             sampled,
             to_start: extrapolated(seconds(start, first_at)),
             to_end: extrapolated(seconds(last_at, end)),
@@ -73,6 +81,22 @@ impl Intervals {
             factor: intervals.factor(kind, intervals.to_start),
             ..intervals
         }
+    }
+
+    /// Returns the result for a window that begins with the value `first`.
+    #[inline(always)]
+    fn extrapolate(&self, kind: Extrapolation, first: f64, change: f64) -> f64 {
+        let mut factor = self.factor;
+        // A counter is never negative, so the extrapolation must stop where its slope reaches zero. That is usually
+        // long before the window, which this comparison detects without a division.
+        let starts_before = self.sampled * first > self.to_start * change * 1.001;
+        if !starts_before && kind != Extrapolation::Delta && change > 0.0 && first >= 0.0 {
+            let to_zero = self.sampled * (first / change);
+            if to_zero < self.to_start {
+                factor = self.factor(kind, to_zero);
+            }
+        }
+        change * factor
     }
 
     /// Returns the factor for an extrapolation by `to_start` seconds before the first sample.
@@ -142,19 +166,26 @@ impl WindowFunction for ExtrapolatedRate {
             self.intervals.resize(window.step + 1, None);
         }
         let range = (window.start, window.end);
-        let new_intervals = || Intervals::new(self.kind, window.floats, range);
+        let new_intervals = || Intervals::new(self.kind, window.floats, window.first_index, range);
         let intervals = self.intervals[window.step].get_or_insert_with(new_intervals);
-        let mut factor = intervals.factor;
-        // A counter is never negative, so the extrapolation must stop where its slope reaches zero. That is usually
-        // long before the window, which this comparison detects without a division.
-        let starts_before = intervals.sampled * first > intervals.to_start * change * 1.001;
-        if !starts_before && self.kind != Extrapolation::Delta && change > 0.0 && first >= 0.0 {
-            let to_zero = intervals.sampled * (first / change);
-            if to_zero < intervals.to_start {
-                factor = intervals.factor(self.kind, to_zero);
-            }
-        }
-        Ok(Some(change * factor))
+        Ok(Some(intervals.extrapolate(self.kind, first, change)))
+    }
+
+    fn repeat(&self, floats: &[Sample], n_steps: usize) -> Option<Vec<f64>> {
+        let value = |intervals: &Intervals| {
+            let [first, last] = intervals.indexes.map(|index| floats[index].value);
+            intervals.extrapolate(self.kind, first, last - first)
+        };
+        self.resets.is_empty().then(|| {
+            let mut values = Vec::with_capacity(n_steps);
+            values.extend(
+                self.intervals
+                    .iter()
+                    .map(|step| step.as_ref().map_or(0.0, value)),
+            );
+            values.resize(n_steps, 0.0);
+            values
+        })
     }
 }
 

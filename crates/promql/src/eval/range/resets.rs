@@ -38,6 +38,11 @@ impl EventCounts {
         }
     }
 
+    /// Returns true if the series has no event.
+    pub(super) fn is_empty(&self) -> bool {
+        self.totals.is_empty()
+    }
+
     /// Returns the number of events between the samples of a window.
     pub(super) fn in_window(&self, window: &Window<'_>) -> u32 {
         if self.totals.is_empty() {

@@ -10,7 +10,9 @@ use super::{
 use crate::{
     annotations::Notes,
     error::EvalError,
-    eval::{Check, EvalResult, column::Column, grid::Grid, sample_stats::WindowSizes},
+    eval::{
+        Check, EvalResult, column::Column, grid::Grid, sample_stats::WindowSizes, step_set::StepSet,
+    },
     plan::tree::RangeCall,
 };
 
@@ -56,6 +58,8 @@ pub(super) trait SeriesFunction {
 pub(super) struct WindowLoop<F> {
     function: F,
     indexes: WindowIndexes,
+    /// The steps with a value and the sizes of the windows, of a series of floats with the current `indexes`.
+    earlier: Option<(StepSet, WindowSizes)>,
 }
 
 impl<'f, F: WindowFunction + 'f> WindowLoop<F> {
@@ -63,6 +67,7 @@ impl<'f, F: WindowFunction + 'f> WindowLoop<F> {
         Box::new(Self {
             function,
             indexes: WindowIndexes::default(),
+            earlier: None,
         })
     }
 }
@@ -76,14 +81,32 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
     ) -> Result<SeriesResult, EvalError> {
         let (grid, check) = (context.grid, context.check);
         let (matrix, mixed) = (&context.call.matrix, context.call.mixed);
-        let Self { function, indexes } = self;
+        let Self {
+            function,
+            indexes,
+            earlier,
+        } = self;
         let same_windows = indexes.update(matrix, grid, samples);
         function.start_series(&samples.floats, same_windows);
-        let mut column = Column::empty(grid.len);
         let mut notes = Notes::default();
         let has_starts = !samples.starts.is_empty() && mixed.uses_starts();
+        let is_plain = samples.histograms.is_empty() && !has_starts;
+        if !same_windows {
+            *earlier = None;
+        }
+        if let Some((steps, sizes)) = earlier.as_ref().filter(|_| is_plain)
+            && let Some(floats) = function.repeat(&samples.floats, grid.len)
+        {
+            let (column, sizes) = (Column::new(floats, steps.clone()), sizes.clone());
+            return Ok(SeriesResult {
+                column,
+                sizes,
+                notes,
+            });
+        }
+        let mut column = Column::empty(grid.len);
         // Most series have floats only. Their loop does not check for anything else.
-        let sizes = if samples.histograms.is_empty() && !has_starts {
+        let sizes = if is_plain {
             for_each_window(matrix, grid, labels, samples, indexes, check, |window| {
                 set_float(function, window, &mut column)
             })
@@ -100,6 +123,9 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
                 Ok(())
             })
         }?;
+        if is_plain && earlier.is_none() {
+            *earlier = Some((column.float_steps().clone(), sizes.clone()));
+        }
         Ok(SeriesResult {
             column,
             sizes,
