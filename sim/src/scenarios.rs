@@ -31,6 +31,10 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario("slow-targets", &[during(14, 60, Ingester(0), SlowTargets)]),
     scenario("rolling-restart", &[during(25, 38, Cluster, RollingRestart)]),
     scenario("lost-lease", &[during(18, 36, Ingester(0), Partition(Scope::Members))]),
+    scenario("response-during-pause", &[
+        during(20, 29, Ingester(0), Partition(Scope::Everybody)),
+        during(21, 34, Ingester(0), Pause),
+    ]),
     scenario("late-pushes", &[
         during(18, 45, Cluster, LatePushes),
         during(18, 45, Ingester(0), CUT_OFF),

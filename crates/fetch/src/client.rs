@@ -459,6 +459,10 @@ async fn read_until(
     let encoding = head.headers.get(header::CONTENT_ENCODING);
     let body = Body::new(encoding.map(HeaderValue::as_bytes), buffer, limit);
     let body = timeout_at(deadline, read(wire, body, memory, offload)).await;
+    // A process that was paused finds both the response and the expired timer. The response may have been made at any time since.
+    if Instant::now() > deadline {
+        return Err(FetchError::Deadline);
+    }
     Ok(Response {
         status: head.status,
         body: body.unwrap_or(Err(FetchError::Deadline))?,

@@ -129,6 +129,7 @@ mod tests {
         assert_eq!(steps.complement().count(), 129);
         assert!(!steps.overlaps(&steps.complement()));
         steps.union(&steps.complement());
+        assert_eq!(steps, StepSet::full(130));
         assert_eq!(StepSet::full(128).count(), 128);
     }
 }
