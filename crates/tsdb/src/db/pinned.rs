@@ -147,7 +147,11 @@ impl PinnedSelection {
             let head = group
                 .rows
                 .iter()
-                .filter(|row| known.contains(row.values.dictionary()));
+                .filter(|row| known.contains(row.values.dictionary()))
+                .filter(|row| {
+                    let dictionary = group.dictionary(row.values.dictionary());
+                    dictionary.is_none_or(|dictionary| self.view.includes(dictionary, &row.values))
+                });
             rows.extend(head.map(|row| row.header));
         }
         let times = range.union(TimeRange::at(slots.start()));

@@ -12,6 +12,7 @@ use super::{
     series_labels::SeriesLabels,
 };
 use crate::{
+    dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
     index::{DayIndex, SeriesRef, matching},
     keys::FamilyKind,
@@ -38,10 +39,12 @@ impl Tsdb {
     /// # Errors
     /// An error of the store, or a damaged index.
     pub fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<Selection, TsdbError> {
+        let index_version = self.inner.index.read().version;
         // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
         let view = ReadView {
             tombstones: self.inner.tombstones.current(),
             dictionaries: self.inner.dictionary_ids.lock().known(),
+            index_version,
         };
         let (mut groups, mut errors) = (BTreeMap::new(), Vec::new());
         let on_damage = &mut |error| errors.push(error);
@@ -82,6 +85,15 @@ pub struct Selection {
 pub(super) struct ReadView {
     tombstones: TombstoneSet,
     pub(super) dictionaries: KnownDictionaries,
+    index_version: u64,
+}
+
+impl ReadView {
+    /// Returns false for a row with series that the selection cannot have found. They would seem to be absent from it.
+    pub(super) fn includes(&self, dictionary: &Dictionary, row: &PackedRow) -> bool {
+        let (version, n_before) = dictionary.last_growth;
+        version <= self.index_version || row.n_ordinals() <= n_before
+    }
 }
 
 impl Selection {
@@ -215,7 +227,7 @@ impl Inner {
         if group.is_pushed() {
             self.read_pushed_head(group, selection, range, &mut tables, &mut labels)
         } else {
-            self.read_head(group, selection, &mut tables, &mut labels)
+            self.read_head(group, selection, view, &mut tables, &mut labels)
         }
         self.load_missing_labels(group, selection, range, &mut labels, &mut on_damage)?;
         for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
@@ -252,6 +264,7 @@ impl Inner {
         &self,
         group: GroupKey,
         selection: &GroupSelection,
+        view: &ReadView,
         tables: &mut Vec<Table>,
         labels: &mut SeriesLabels,
     ) {
@@ -268,6 +281,7 @@ impl Inner {
                 .rows
                 .iter()
                 .filter(|row| row.values.dictionary() == dictionary.id)
+                .filter(|row| view.includes(dictionary, &row.values))
                 .map(|row| (row.header, &row.values))
                 .collect();
             if !rows.is_empty() {

@@ -33,6 +33,8 @@ pub(crate) struct ActiveIndex {
     /// The group of each dictionary.
     dictionaries: HashMap<DictionaryId, GroupKey, FixedState>,
     free: Vec<u32>,
+    /// Increases whenever series are added.
+    pub(crate) version: u64,
 }
 
 /// The values of one label.
@@ -53,6 +55,8 @@ impl ActiveIndex {
         if n_new == 0 {
             return;
         }
+        self.version += 1;
+        dictionary.last_growth = (self.version, from);
         let mut ids = self.allocate_ids(n_new);
         // Bitmaps are filled fastest in ascending order.
         ids.sort_unstable();

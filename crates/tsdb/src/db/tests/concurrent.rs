@@ -150,3 +150,14 @@ fn a_select_stops_when_its_receiver_returns_false() {
         assert_eq!(n_taken.into_inner(), 1);
     }
 }
+
+#[test]
+fn a_selection_does_not_return_half_of_a_row_with_newer_series() {
+    let db = open(&MemoryStore::new(), 0);
+    let samples = [(series("a", "1"), 1.0), (series("a", "2"), 2.0)];
+    append(&db, head(10), &samples[..1]).unwrap();
+    let selection = db.select(&[], TimeRange::ALL).unwrap();
+    append(&db, head(20), &samples).unwrap();
+    let slices: Vec<_> = selection.map(Result::unwrap).collect();
+    assert_eq!(slices[0].rows, [head(10)]);
+}
