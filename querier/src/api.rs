@@ -104,7 +104,7 @@ impl Api {
     {
         let deadline = Instant::now() + self.engine.timeout();
         let ingesters = &self.engine.ingesters;
-        ingesters.ask(cluster, range, deadline, None, ask).await
+        ingesters.ask(cluster, range, deadline, || None, ask).await
     }
 }
 

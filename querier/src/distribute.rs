@@ -21,7 +21,7 @@ use std::{
 use cluster::{IngesterClient, IngesterError, Pin, SummaryBatch};
 use coverage::Coverage;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use model::{GroupContent, GroupSummary, NodeId};
+use model::{GroupContent, GroupSummary, NodeId, Outcome};
 use parking_lot::Mutex;
 use promql::{Plan, partial::Partial};
 use proto::v1;
@@ -87,6 +87,8 @@ struct Reports {
     surveys: Vec<Mutex<Option<Survey>>>,
     /// The first ingester that declined, and why.
     declined: OnceLock<(NodeId, String)>,
+    /// The hedge delay, until a failed scrape is reported: a slow replica may have succeeded.
+    hedge: Mutex<Option<Duration>>,
 }
 
 impl Distribution<'_> {
@@ -124,6 +126,7 @@ impl Distribution<'_> {
                 answers: &answers,
                 selection,
                 query: query.as_ref(),
+                hedge: reports.hedge(),
                 begun,
             };
             reads.push(async move {
@@ -190,12 +193,13 @@ impl Distribution<'_> {
                 .map(|_| Mutex::new(Some(Survey::default())))
                 .collect(),
             declined: OnceLock::new(),
+            hedge: Mutex::new(self.hedge),
         });
         let Needed { cluster, range, .. } = self.needed;
         let ask = |node, client| Arc::clone(&reports).add_from(node, client, request.clone());
         let answers = self
             .ingesters
-            .ask(cluster, range, self.fetch.deadline, self.hedge, ask)
+            .ask(cluster, range, self.fetch.deadline, || reports.hedge(), ask)
             .await;
         if let Some((node, why)) = reports.declined.get() {
             let why = format!("{}: {why}", id_of(cluster, *node));
@@ -206,6 +210,10 @@ impl Distribution<'_> {
 }
 
 impl Reports {
+    fn hedge(&self) -> Option<Duration> {
+        *self.hedge.lock()
+    }
+
     async fn add_from(
         self: Arc<Self>,
         node: NodeId,
@@ -243,6 +251,9 @@ impl Reports {
         };
         self.fetch
             .count(0, batch.summaries.iter().map(n_bytes).sum::<usize>() as i64);
+        if has_failed_scrape(&batch) {
+            *self.hedge.lock() = None;
+        }
         for summary in batch.summaries {
             survey.add_summary(node, summary);
         }
@@ -251,6 +262,21 @@ impl Reports {
             self.fetch.receive(node, batch.selection, slice);
         }
     }
+}
+
+fn has_failed_scrape(batch: &SummaryBatch) -> bool {
+    let runs = batch
+        .summaries
+        .iter()
+        .flat_map(|summary| match &summary.content {
+            GroupContent::Rows(runs) => &runs[..],
+            GroupContent::Digest(_) => &[],
+        });
+    let rows = batch.slices.iter().flat_map(|slice| &slice.rows);
+    let stamps = runs.filter(|run| run.is_in_range).map(|run| run.stamp);
+    stamps
+        .chain(rows.map(|row| row.stamp))
+        .any(|stamp| stamp.outcome == Outcome::Failed)
 }
 
 /// Returns the approximate memory of a summary in a [`Survey`].

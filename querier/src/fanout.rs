@@ -160,7 +160,7 @@ impl Ingesters {
     }
 
     /// Calls `ask` with a client of every ingester of `cluster` at once, for data in `range`, and collects the answers until
-    /// `deadline`. `ask` also returns the coverage of the ingester, as its client does. With a `hedge` delay, complete answers
+    /// `deadline`. `ask` also returns the coverage of the ingester, as its client does. While `hedge` returns a delay, complete answers
     /// wait only briefly for the rest.
     ///
     /// # Errors
@@ -170,7 +170,7 @@ impl Ingesters {
         cluster: &Cluster,
         range: TimeRange,
         deadline: Instant,
-        hedge: Option<Duration>,
+        hedge: impl Fn() -> Option<Duration>,
         ask: impl Fn(NodeId, IngesterClient) -> F,
     ) -> Result<Answers<T>, Stop>
     where
@@ -238,7 +238,7 @@ impl Ingesters {
             has_all = has_all || answers.are_complete(needed);
             let patience = pending
                 .values()
-                .map(|p| p.standing.patience(begun.elapsed(), hedge));
+                .map(|p| p.standing.patience(begun.elapsed(), hedge()));
             let patience = patience.max().filter(|_| has_all);
             let until = patience.map_or(deadline, |time| deadline.min(Instant::now() + time));
             let Ok(Some((node, outcome))) = tokio::time::timeout_at(until, calls.next()).await
@@ -263,7 +263,7 @@ impl Ingesters {
         }
         for (node, Pending { name, standing, .. }) in pending {
             let error = IngesterError::Failed(LATE.to_owned());
-            if has_all && hedge.is_some() && standing != Standing::Unknown {
+            if has_all && hedge().is_some() && standing != Standing::Unknown {
                 self.record_slow(NodeId(node));
                 answers.failures.push(Failure {
                     member: name,

@@ -34,7 +34,7 @@ pub(super) trait Replicas: Sync {
     fn is_slow(&self, node: NodeId) -> bool;
 
     /// Returns how long a job may take, in addition to twice the time of most ingesters, before others repeat it.
-    fn hedge_delay(&self) -> Duration;
+    fn hedge_delay(&self, job: &Job) -> Duration;
 
     /// Records that other replicas have finished `job` first.
     fn record_slow(&self, job: &Job);
@@ -73,7 +73,7 @@ async fn run<R: Replicas>(
     let mut replacement = pin!(replace(replicas, job, excluded));
     let (result, is_replacement_over) = {
         let hedge = pin!(async {
-            progress.overdue(replicas.hedge_delay()).await;
+            progress.overdue(replicas.hedge_delay(job)).await;
             replacement.as_mut().await
         });
         match select(pin!(replicas.read(job)), hedge).await {

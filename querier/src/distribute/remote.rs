@@ -22,6 +22,8 @@ pub(super) struct RemoteReplicas<'a> {
     pub(super) answers: &'a Answers<Pinned>,
     pub(super) selection: usize,
     pub(super) query: Option<&'a v1::PlannedQuery>,
+    /// The hedge delay of jobs whose groups differ on other replicas.
+    pub(super) hedge: Option<Duration>,
     pub(super) begun: Instant,
 }
 
@@ -142,8 +144,9 @@ impl Replicas for RemoteReplicas<'_> {
         self.distribution.ingesters.is_slow(node)
     }
 
-    fn hedge_delay(&self) -> Duration {
-        self.distribution.hedge.unwrap_or(GRACE)
+    fn hedge_delay(&self, job: &Job) -> Duration {
+        let for_copies = self.distribution.hedge.filter(|_| job.is_replaceable);
+        for_copies.or(self.hedge).unwrap_or(GRACE)
     }
 
     fn record_slow(&self, job: &Job) {

@@ -183,7 +183,7 @@ impl Execution<'_> {
             let ask = |node, ingester| Arc::clone(fetch).add_from(node, ingester);
             let answers = engine
                 .ingesters
-                .ask(cluster, range, self.deadline, None, ask)
+                .ask(cluster, range, self.deadline, || None, ask)
                 .await;
             answers.map_err(Interruption::Stop).map(|answers| {
                 let damage = damage::warning(cluster, range, &answers);

@@ -152,7 +152,7 @@ impl Replicas for Selection<'_> {
         false
     }
 
-    fn hedge_delay(&self) -> Duration {
+    fn hedge_delay(&self, _: &Job) -> Duration {
         super::HEDGE
     }
 
