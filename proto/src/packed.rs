@@ -1,6 +1,6 @@
 //! Converts group slices to and from messages in which each label occurs once.
 use foldhash::HashMap;
-use model::{GroupSlice, Labels};
+use model::{GroupSlice, PairList};
 
 use crate::{WireError, slice::without_labels, v1};
 
@@ -38,16 +38,22 @@ impl TryFrom<&v1::PackedSlice> for GroupSlice {
                 .as_ref()
                 .ok_or(WireError::Missing("a slice"))?,
         )?;
-        let (mut numbers, mut pairs) = (message.label_sets.iter(), Vec::new());
+        let (mut pairs, mut buffer) = (PairList::default(), String::new());
+        for label in &message.labels {
+            pairs.push(&label.name, &label.value);
+        }
+        let mut numbers = &message.label_sets[..];
         let mut next = || {
-            pairs.clear();
-            for _ in 0..*numbers.next()? {
-                let label = message.labels.get(*numbers.next()? as usize)?;
-                pairs.push((label.name.as_str(), label.value.as_str()));
-            }
-            let is_valid = pairs.is_sorted_by(|a, b| a.0 < b.0)
-                && pairs.iter().all(|(_, value)| !value.is_empty());
-            is_valid.then(|| Labels::from_sorted(pairs.iter().copied()))
+            let n_labels = *numbers.split_off_first()? as usize;
+            let set = numbers.split_off(..n_labels)?;
+            let name = |number: &u32| {
+                let label = message.labels.get(*number as usize)?;
+                (!label.value.is_empty()).then_some(&label.name)
+            };
+            let names = [None].into_iter().chain(set.iter().map(name));
+            names
+                .is_sorted_by(|a, b| a < b)
+                .then(|| pairs.labels(set, &mut buffer))
         };
         for series in &mut slice.series {
             series.labels = next().ok_or_else(|| WireError::Column {
@@ -68,7 +74,7 @@ mod tests {
     #[test]
     fn labels_are_sent_once_and_checked() {
         let series = |value| SeriesSlice {
-            labels: Labels::from_pairs([("a", value), ("job", "j")]),
+            labels: model::Labels::from_pairs([("a", value), ("job", "j")]),
             ..SeriesSlice::default()
         };
         let slice = GroupSlice {

@@ -11,6 +11,7 @@ pub struct DecodeError {
 }
 
 /// Appends `n` as a variable-length integer: seven bits per byte, lowest first.
+#[inline]
 pub fn put_uvarint(dst: &mut Vec<u8>, mut n: u64) {
     while n >= 0x80 {
         dst.push(n as u8 | 0x80);
@@ -86,6 +87,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// Fewer bytes are left.
+    #[inline]
     pub fn take(&mut self, n: usize) -> Result<&'a [u8], DecodeError> {
         let bytes = self
             .rest()
@@ -108,6 +110,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// No byte is left.
+    #[inline]
     pub fn u8(&mut self) -> Result<u8, DecodeError> {
         Ok(self.array::<1>()?[0])
     }
@@ -124,6 +127,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// The integer is truncated or longer than 64 bits.
+    #[inline]
     pub fn uvarint(&mut self) -> Result<u64, DecodeError> {
         let (mut n, mut shift) = (0u64, 0u32);
         loop {
@@ -144,6 +148,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// As [`Self::uvarint`].
+    #[inline]
     pub fn varint(&mut self) -> Result<i64, DecodeError> {
         self.uvarint().map(unzigzag)
     }
@@ -152,6 +157,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// The count is greater than `max`, or as [`Self::uvarint`].
+    #[inline]
     pub fn count(&mut self, max: usize) -> Result<usize, DecodeError> {
         let n = self.uvarint()?;
         match usize::try_from(n) {
@@ -164,6 +170,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// Fewer bytes are left than the length says.
+    #[inline]
     pub fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         let n = self.count(self.rest().len())?;
         self.take(n)

@@ -181,7 +181,9 @@ fn compile(pattern: &str, hir: Hir, n_groups: usize) -> Result<meta::Regex, Rege
         0 => WhichCaptures::Implicit,
         _ => WhichCaptures::All,
     };
+    // Building a whole DFA takes longer than most queries.
     let config = meta::Regex::config()
+        .dfa(false)
         .nfa_size_limit(Some(SIZE_LIMIT))
         .which_captures(groups);
     let automaton = meta::Builder::new()

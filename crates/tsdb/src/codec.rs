@@ -6,6 +6,7 @@ pub(crate) mod extras;
 mod frame;
 pub(crate) mod histograms;
 pub(crate) mod presence;
+pub(crate) mod trimmed;
 
 use column::encode_values;
 use model::{Histogram, Presence};

@@ -20,6 +20,13 @@ pub(crate) trait Postings {
     /// Returns the series whose label `name` has the non-empty value `value`.
     fn equal(&self, name: &str, value: &str) -> Result<RoaringBitmap, TsdbError>;
 
+    /// Returns the series that match all of the equality `matchers`, or `None` if there are no matchers.
+    fn all_equal(&self, matchers: &[&Matcher]) -> Result<Option<RoaringBitmap>, TsdbError> {
+        intersect(None, matchers, |matcher| {
+            self.equal(matcher.name(), matcher.value())
+        })
+    }
+
     /// Returns the series whose label `name` has a value that begins with `prefix` and passes `test`.
     fn passing(
         &self,
@@ -38,21 +45,14 @@ pub(crate) fn matching(
 ) -> Result<RoaringBitmap, TsdbError> {
     // A matcher that rejects the empty value selects series that have the label. One that accepts it can only exclude
     // series, by the values that it rejects.
-    let (excluding, mut selecting): (Vec<_>, Vec<_>) =
-        matchers.iter().partition(|m| m.matches_empty());
+    let (excluding, selecting): (Vec<_>, Vec<_>) = matchers.iter().partition(|m| m.matches_empty());
     // Look-ups come before scans of values.
-    selecting.sort_by_key(|m| m.op() != MatchOp::Equal);
-    let mut found: Option<RoaringBitmap> = None;
-    for matcher in selecting {
-        let selected = with_label(postings, matcher)?;
-        found = Some(match found {
-            Some(found) => found & selected,
-            None => selected,
-        });
-        if found.as_ref().is_some_and(RoaringBitmap::is_empty) {
-            return Ok(RoaringBitmap::new());
-        }
-    }
+    let (equal, others): (Vec<_>, Vec<_>) = selecting
+        .into_iter()
+        .partition(|m| m.op() == MatchOp::Equal);
+    let found = intersect(postings.all_equal(&equal)?, &others, |matcher| {
+        with_label(postings, matcher)
+    })?;
     let mut found = match found {
         Some(found) => found,
         None => postings.all()?,
@@ -62,6 +62,22 @@ pub(crate) fn matching(
             break;
         }
         found -= without_label(postings, matcher)?;
+    }
+    Ok(found)
+}
+
+/// Restricts `found` to the series that `select` returns for each of `matchers`. `None` stands for all series.
+fn intersect(
+    mut found: Option<RoaringBitmap>,
+    matchers: &[&Matcher],
+    select: impl Fn(&Matcher) -> Result<RoaringBitmap, TsdbError>,
+) -> Result<Option<RoaringBitmap>, TsdbError> {
+    for matcher in matchers {
+        match &mut found {
+            Some(found) if found.is_empty() => break,
+            Some(found) => *found &= select(matcher)?,
+            None => found = Some(select(matcher)?),
+        }
     }
     Ok(found)
 }

@@ -10,10 +10,10 @@ use model::{
     TimeRange, Timestamp,
 };
 
-use crate::row::{DictionaryId, OWN_TIME, Ordinal, PackedRow, RowValues, SampleExtras};
+use crate::row::{DictionaryId, OWN_TIME, Ordinal, PackedRow, SampleExtras};
 use gather::{RowMapping, concat_columns, gather, keep_rows};
 
-/// For this many columns or more, a row is unpacked once instead of being searched for each column.
+/// For this many columns, or for columns that are close together, a row is unpacked once instead of being searched for each column.
 const MANY_COLUMNS: usize = 32;
 
 /// Some rows of a group and some of their columns.
@@ -156,16 +156,19 @@ impl Table {
     ) -> Self {
         let new = |ordinal| Column::with_capacity(Ordinal(ordinal), rows.len());
         let mut columns: Vec<Column> = ordinals.map(new).collect();
-        let mut dense = RowValues::default();
+        let indexes = || columns.iter().map(|column| column.ordinal.0 as usize);
+        let span = indexes().min().unwrap_or(0)..indexes().max().map_or(0, |last| last + 1);
+        let is_unpacked = columns.len() >= MANY_COLUMNS.min(span.len() / 8);
+        let mut dense = Vec::new();
         for (i, (_, row)) in rows.iter().enumerate() {
-            let is_unpacked = columns.len() >= MANY_COLUMNS;
             if is_unpacked {
-                row.unpack(&mut dense);
+                dense.clear();
+                dense.extend(row.values(span.clone()));
             }
             for column in &mut columns {
                 let index = column.ordinal.0 as usize;
                 let value = if is_unpacked {
-                    dense.get(index)
+                    dense.get(index - span.start).copied().flatten()
                 } else {
                     row.get(index)
                 };

@@ -183,10 +183,15 @@ impl Attempt {
                 .then(|| relay.outgoing(header, values))
                 .transpose();
         }
-        match db.append(key, header, values) {
+        let appended = if is_shipped {
+            db.append_outgoing(key, header, values).map(Some)
+        } else {
+            db.append(key, header, values).map(|_| None)
+        };
+        match appended {
             // The row of another replica has arrived during the scrape, and was flushed.
             Err(TsdbError::OutOfOrder { .. }) if self.state.slots().has_row(self.slot) => Ok(None),
-            appended => appended.map(|_| is_shipped.then(|| db.outgoing(key, header, values))),
+            appended => appended,
         }
     }
 

@@ -98,13 +98,23 @@ impl OutgoingRow {
 }
 
 impl Tsdb {
-    /// Returns a copy of a row that was just appended to `group`, to send it to other databases.
-    pub fn outgoing(&self, group: GroupKey, header: RowHeader, values: &RowValues) -> OutgoingRow {
-        OutgoingRow {
+    /// Like [`Tsdb::append`], but returns a copy of the row, to send it to other databases.
+    ///
+    /// # Errors
+    /// As [`Tsdb::append`].
+    pub fn append_outgoing(
+        &self,
+        group: GroupKey,
+        header: RowHeader,
+        values: &RowValues,
+    ) -> Result<OutgoingRow, TsdbError> {
+        let values = PackedRow::pack(values);
+        self.append_packed(group, header, values.clone())?;
+        Ok(OutgoingRow {
             group: self.inner.group_or_new(group),
             header,
-            values: PackedRow::pack(values),
-        }
+            values,
+        })
     }
 
     /// Appends a row that another database has encoded, and returns the number of its samples.
@@ -200,8 +210,7 @@ mod tests {
     /// Appends a row as a scraper does.
     fn scrape(db: &Tsdb, labels: &[Labels], slot: i64) -> OutgoingRow {
         let row = values(&db.define(GROUP, labels), slot);
-        db.append(GROUP, head(slot), &row).unwrap();
-        db.outgoing(GROUP, head(slot), &row)
+        db.append_outgoing(GROUP, head(slot), &row).unwrap()
     }
 
     #[test]

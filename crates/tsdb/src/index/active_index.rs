@@ -5,7 +5,7 @@ use std::{
 };
 
 use foldhash::fast::FixedState;
-use model::GroupKey;
+use model::{GroupKey, Matcher};
 use roaring::RoaringBitmap;
 
 use super::Postings;
@@ -195,6 +195,19 @@ impl Postings for ActiveIndex {
         Ok(postings.cloned().unwrap_or_default())
     }
 
+    /// Begins with the shortest postings and copies no others.
+    fn all_equal(&self, matchers: &[&Matcher]) -> Result<Option<RoaringBitmap>, TsdbError> {
+        let postings = |m: &&Matcher| self.names.get(m.name())?.postings.get(m.value());
+        let Some(mut all) = matchers.iter().map(postings).collect::<Option<Vec<_>>>() else {
+            return Ok(Some(RoaringBitmap::new()));
+        };
+        all.sort_by_key(|postings| postings.len());
+        Ok(all.split_first().map(|(first, rest)| {
+            rest.iter()
+                .fold((*first).clone(), |found, other| found & *other)
+        }))
+    }
+
     fn passing(
         &self,
         name: &str,
@@ -228,13 +241,33 @@ fn insert_ascending(set: &mut RoaringBitmap, ids: &[u32]) {
     }
 }
 
-/// Returns the label pairs of the series from ordinal `from` on, each with the ID of its series, ascending.
+/// Returns the label pairs of the series from ordinal `from` on, each with the ID of its series, sorted by pair and ordinal.
 fn by_pair(dictionary: &Dictionary, from: usize) -> Vec<(u32, u32)> {
     let sets = dictionary.pairs(from).zip(&dictionary.series_ids[from..]);
     let pairs = sets.flat_map(|(pairs, id)| pairs.iter().map(|pair| (*pair, *id)));
     let mut pairs: Vec<(u32, u32)> = pairs.collect();
-    pairs.sort_unstable();
+    let n_numbers = pairs
+        .iter()
+        .map(|(pair, _)| *pair as usize + 1)
+        .max()
+        .unwrap_or(0);
+    if pairs.len() < n_numbers {
+        pairs.sort_by_key(|(pair, _)| *pair);
+        return pairs;
+    }
+    // A counting sort, which matters when all dictionaries are loaded.
+    let mut next = vec![0; n_numbers + 1];
     pairs
+        .iter()
+        .for_each(|(pair, _)| next[*pair as usize + 1] += 1);
+    (1..n_numbers).for_each(|pair| next[pair] += next[pair - 1]);
+    let mut sorted = vec![(0, 0); pairs.len()];
+    for entry in pairs {
+        let next = &mut next[entry.0 as usize];
+        sorted[*next] = entry;
+        *next += 1;
+    }
+    sorted
 }
 
 #[cfg(test)]

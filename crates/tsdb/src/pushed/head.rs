@@ -1,15 +1,15 @@
 //! The head of a page: the samples that are not in a segment yet, in the order in which they were pushed.
 //!
-//! A sample takes eight bytes, and a run, which is the samples of one batch with the same time, takes sixteen. Runs of the same
+//! A run is the samples of one batch with the same time. Its values are [trimmed] like those of a scraped row. Runs of the same
 //! series share their ordinals. Samples are not grouped by series or row, so that appending is a copy, however the times are distributed. Readers sort what
 //! they need.
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use model::{Histogram, RowHeader, SparseColumn, Stamp, TimeRange, Timestamp};
 
 use super::PAGE;
 use crate::{
-    codec::histograms::n_buckets,
+    codec::{histograms::n_buckets, trimmed},
     keys::FamilyKind,
     row::{DictionaryId, OWN_TIME, Ordinal},
     table::{Column, Table},
@@ -43,6 +43,8 @@ struct Run {
     first: u32,
     /// The index of its ordinal.
     first_ordinal: u32,
+    /// Where the values begin.
+    offset: usize,
 }
 
 /// The head of a page.
@@ -52,7 +54,8 @@ pub(crate) struct HeadSamples {
     /// The stamps, each with the index of the first run that has it.
     stamps: Vec<(u32, Stamp)>,
     ordinals: Vec<u16>,
-    values: Vec<f64>,
+    values: Vec<u8>,
+    n_samples: usize,
     /// By the index of the sample, as are the start timestamps.
     histograms: SparseColumn<Arc<Histogram>>,
     starts: SparseColumn<Timestamp>,
@@ -68,7 +71,7 @@ pub(crate) struct HeadSamples {
 impl HeadSamples {
     /// Returns the number of samples.
     pub(crate) fn len(&self) -> usize {
-        self.values.len()
+        self.n_samples
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -87,7 +90,7 @@ impl HeadSamples {
 
     /// Returns true if the head should be flushed at once.
     pub(crate) fn is_large(&self) -> bool {
-        self.runs.len() >= MAX_RUNS || self.values.len() + self.n_buckets >= MANY_SAMPLES
+        self.runs.len() >= MAX_RUNS || self.n_samples + self.n_buckets >= MANY_SAMPLES
     }
 
     /// Returns the earliest time of a sample.
@@ -105,9 +108,8 @@ impl HeadSamples {
         if self.stamps.last().is_none_or(|(_, last)| *last != stamp) {
             self.stamps.push((self.runs.len() as u32, stamp));
         }
-        reserve(&mut self.values, points.len());
         for run in points.chunk_by(|a, b| a.at == b.at) {
-            let (at, first) = (run[0].at, self.values.len() as u32);
+            let (at, first) = (run[0].at, self.n_samples as u32);
             self.oldest = Some(self.oldest.map_or(at, |oldest| oldest.min(at)));
             self.days.insert(FamilyKind::Series.span_at(at));
             let first_ordinal = self.store_ordinals(run);
@@ -115,6 +117,7 @@ impl HeadSamples {
                 at,
                 first,
                 first_ordinal,
+                offset: self.values.len(),
             });
             for (index, point) in (first..).zip(run) {
                 if let Some(histogram) = &point.histogram {
@@ -125,7 +128,10 @@ impl HeadSamples {
                     self.starts.push(index, start);
                 }
             }
-            self.values.extend(run.iter().map(|point| point.value));
+            let values = trimmed::encode(run.iter().map(|point| Some(point.value)));
+            reserve(&mut self.values, values.len());
+            self.values.extend(values);
+            self.n_samples += run.len();
         }
     }
 
@@ -166,17 +172,23 @@ impl HeadSamples {
             let found = self.ordinals(i).iter().position(|o| *o == ordinal)?;
             let index = samples.start + found;
             let histogram = self.histograms.get(index).map(|h| &**h);
-            Some((self.values[index], histogram))
+            Some((self.values(i, found..found + 1).next()?, histogram))
         })
     }
 
-    fn samples(&self, run: usize) -> std::ops::Range<usize> {
+    fn samples(&self, run: usize) -> Range<usize> {
         let end = self.runs.get(run + 1).map(|next| next.first as usize);
-        self.runs[run].first as usize..end.unwrap_or(self.values.len())
+        self.runs[run].first as usize..end.unwrap_or(self.n_samples)
     }
 
     fn ordinals(&self, run: usize) -> &[u16] {
         &self.ordinals[self.runs[run].first_ordinal as usize..][..self.samples(run).len()]
+    }
+
+    /// Iterates over a `part` of the values of a run.
+    fn values(&self, run: usize, part: Range<usize>) -> impl Iterator<Item = f64> {
+        let bytes = &self.values[self.runs[run].offset..];
+        trimmed::decode(bytes, self.samples(run).len(), part).map(Option::unwrap_or_default)
     }
 
     /// Removes all samples.
@@ -213,20 +225,26 @@ impl HeadSamples {
 
     /// Returns the table of some rows, each given by its runs in the order in which they were pushed.
     fn table(&self, id: DictionaryId, rows: &[&[u32]], wanted: &[u16]) -> Table {
-        let n_expected = (self.values.len() / self.n_series.max(1) + 1).min(rows.len());
+        let n_expected = (self.n_samples / self.n_series.max(1) + 1).min(rows.len());
         let column = |ordinal: &u16| Column::with_capacity(Ordinal((*ordinal).into()), n_expected);
         let mut columns: Vec<Column> = wanted.iter().map(column).collect();
-        let mut filter = SampleFilter::new(wanted);
+        let (mut filter, mut values) = (SampleFilter::new(wanted), Vec::new());
         for (row, runs) in (0..).zip(rows) {
             for run in runs.iter().map(|run| *run as usize) {
                 let samples = self.samples(run);
-                for (index, column) in filter.select(self.ordinals(run)) {
+                let selected = filter.select(self.ordinals(run));
+                let Some(((first, _), (last, _))) = selected.first().zip(selected.last()) else {
+                    continue;
+                };
+                values.clear();
+                values.extend(self.values(run, *first..last + 1));
+                for (index, column) in selected {
                     let (i, column) = (samples.start + index, &mut columns[*column]);
                     if column.rows.last() == Some(row) {
                         continue;
                     }
                     let n = column.values.len() as u32;
-                    column.push(row, self.values[i], OWN_TIME);
+                    column.push(row, values[index - first], OWN_TIME);
                     if let Some(histogram) = self.histograms.get(i) {
                         column.histograms.push(n, Arc::clone(histogram));
                     }

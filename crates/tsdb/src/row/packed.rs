@@ -1,18 +1,13 @@
-//! A row's values without the zero bytes that most floats end in.
-//!
-//! A number of few digits has a short mantissa: the last four of the eight bytes of an integer below a million are
-//! zero, and all bytes of 0 are. For each ordinal, half a byte stores how many leading bytes are kept, so that a value
-//! can be found without decoding those before it.
-use std::sync::Arc;
+//! A row whose values are [trimmed].
+use std::{ops::Range, sync::Arc};
 
 use model::{Histogram, Timestamp};
 
 use super::{DictionaryId, OWN_TIME, Ordinal, RowValues, SampleExtras};
-use crate::codec::{DecodeError, Reader};
-
-/// The length that marks an absent series.
-const ABSENT: u8 = 15;
-const LONGEST: u8 = 8;
+use crate::codec::{
+    DecodeError, Reader,
+    trimmed::{self, ABSENT, length_in},
+};
 
 /// The packed form of [`RowValues`], in which rows are logged and kept in the head.
 #[derive(Clone, Debug, Default)]
@@ -20,8 +15,6 @@ pub(crate) struct PackedRow {
     dictionary: DictionaryId,
     n_ordinals: u32,
     n_present: u32,
-    /// The lengths of all values, two per byte, the first in the lower half; then the leading bytes of each value, most
-    /// significant first.
     bytes: Box<[u8]>,
     /// Empty, or one entry per ordinal: an explicit timestamp or [`OWN_TIME`].
     times: Box<[i64]>,
@@ -40,53 +33,35 @@ impl PackedRow {
     /// Packs `row`.
     pub(crate) fn pack(row: &RowValues) -> Self {
         let n = row.values.len();
-        let mut bytes = vec![0; n.div_ceil(2) + 8 * n];
-        let (lengths, values) = bytes.split_at_mut(n.div_ceil(2));
-        let mut end = 0;
-        for (index, value) in row.values.iter().enumerate() {
-            let length = if row.has(index) {
-                let bits = value.to_bits();
-                // Writes all eight bytes; the next value overwrites the trailing zeros.
-                values[end..end + 8].copy_from_slice(&bits.to_be_bytes());
-                LONGEST - (bits.trailing_zeros() / 8) as u8
-            } else {
-                ABSENT
-            };
-            lengths[index / 2] |= length << (index % 2 * 4);
-            end += usize::from(length % ABSENT);
-        }
+        let bytes = trimmed::encode((0..n).map(|index| row.get(index)));
         Self {
             dictionary: row.dictionary,
             n_ordinals: n as u32,
             n_present: row.n_present as u32,
-            bytes: bytes[..n.div_ceil(2) + end].into(),
+            bytes: bytes[..].into(),
             times: row.times.as_slice().into(),
             extras: row.extras.clone(),
         }
     }
 
-    /// Unpacks the values into `row`, replacing its content.
-    pub(crate) fn unpack(&self, row: &mut RowValues) {
-        row.clear(self.dictionary);
-        row.n_present = self.len();
-        row.values.reserve(self.n_ordinals());
-        row.present.resize(self.n_ordinals().div_ceil(64), 0);
-        let (lengths, mut values) = self.bytes.split_at(self.n_ordinals().div_ceil(2));
-        for index in 0..self.n_ordinals() {
-            let length = length_in(lengths, index);
-            row.present[index / 64] |= u64::from(length != ABSENT) << (index % 64);
-            let length = length % ABSENT;
-            row.values.push(f64::from_bits(bits_at(values, length)));
-            values = &values[usize::from(length)..];
-        }
-        row.times.extend_from_slice(&self.times);
-        row.extras.clone_from(&self.extras);
+    /// Iterates over the values at `indexes`, as far as the row has them.
+    #[inline]
+    pub(crate) fn values(&self, indexes: Range<usize>) -> impl Iterator<Item = Option<f64>> {
+        trimmed::decode(&self.bytes, self.n_ordinals(), indexes)
     }
 
     /// Returns the unpacked values.
     pub(crate) fn to_values(&self) -> RowValues {
-        let mut row = RowValues::default();
-        self.unpack(&mut row);
+        let mut row = RowValues::new(self.dictionary);
+        row.n_present = self.len();
+        row.values.reserve(self.n_ordinals());
+        row.present.resize(self.n_ordinals().div_ceil(64), 0);
+        for (index, value) in self.values(0..self.n_ordinals()).enumerate() {
+            row.present[index / 64] |= u64::from(value.is_some()) << (index % 64);
+            row.values.push(value.unwrap_or_default());
+        }
+        row.times.extend_from_slice(&self.times);
+        row.extras.clone_from(&self.extras);
         row
     }
 
@@ -106,15 +81,9 @@ impl PackedRow {
         let Some(lengths) = lengths.get(..n_lengths) else {
             return Err(reader.error("lengths of values are truncated"));
         };
-        let (mut n_bytes, mut n_present) = (0, 0);
-        for index in 0..n_ordinals {
-            let length = length_in(lengths, index);
-            if length > LONGEST && length != ABSENT {
-                return Err(reader.error("length of a value out of bounds"));
-            }
-            n_present += u32::from(length != ABSENT);
-            n_bytes += usize::from(length % ABSENT);
-        }
+        let Some((n_bytes, n_present)) = trimmed::measure(lengths, n_ordinals) else {
+            return Err(reader.error("length of a value out of bounds"));
+        };
         Ok(Self {
             dictionary,
             n_ordinals: n_ordinals as u32,
@@ -172,13 +141,7 @@ impl PackedRow {
 
     /// Returns the value at `index`, if the series is present.
     pub(crate) fn get(&self, index: usize) -> Option<f64> {
-        if !self.has(index) {
-            return None;
-        }
-        let (lengths, values) = self.bytes.split_at(self.n_ordinals().div_ceil(2));
-        let start = sum_before(lengths, index);
-        let bits = bits_at(&values[start..], length_in(lengths, index));
-        Some(f64::from_bits(bits))
+        self.values(index..index + 1).next()?
     }
 
     pub(crate) fn has_times(&self) -> bool {
@@ -215,44 +178,6 @@ impl PackedRow {
         let extras = self.extras.as_deref_mut().into_iter();
         extras.flat_map(|extras| extras.histograms.iter_mut())
     }
-}
-
-fn length_in(lengths: &[u8], index: usize) -> u8 {
-    lengths[index / 2] >> (index % 2 * 4) & 15
-}
-
-/// Returns the bits of the value whose `length` leading bytes begin `bytes`.
-fn bits_at(bytes: &[u8], length: u8) -> u64 {
-    let mask = u64::MAX.checked_shl(64 - 8 * u32::from(length));
-    let first = match bytes.first_chunk() {
-        Some(whole) => u64::from_be_bytes(*whole),
-        None => {
-            let mut whole = [0; 8];
-            whole[..bytes.len()].copy_from_slice(bytes);
-            u64::from_be_bytes(whole)
-        }
-    };
-    first & mask.unwrap_or(0)
-}
-
-/// Returns the sum of the lengths before `index`. Adds sixteen lengths at a time.
-fn sum_before(lengths: &[u8], index: usize) -> usize {
-    const ONES: u64 = 0x1111_1111_1111_1111;
-    const LOW: u64 = 0x0f0f_0f0f_0f0f_0f0f;
-    let (words, rest) = lengths[..index / 2].as_chunks();
-    let sum_of_word = |word: &[u8; 8]| {
-        let all = u64::from_le_bytes(*word);
-        // Only the mark of an absent series has all four bits set.
-        let absent = all & all >> 1 & all >> 2 & all >> 3 & ONES;
-        let all = all & !(absent * u64::from(ABSENT));
-        let pairs = (all & LOW) + (all >> 4 & LOW);
-        (pairs.wrapping_mul(0x0101_0101_0101_0101) >> 56) as usize
-    };
-    let sum: usize = words.iter().map(sum_of_word).sum();
-    let first = index / 2 * 2 - rest.len() * 2;
-    (first..index).fold(sum, |sum, index| {
-        sum + usize::from(length_in(lengths, index) % ABSENT)
-    })
 }
 
 #[cfg(test)]

@@ -6,7 +6,10 @@ use super::{
     gather::{RowMapping, concat_columns, gather, keep_rows},
     sort_rows,
 };
-use crate::row::{DictionaryId, Ordinal};
+use crate::{
+    keys::FamilyKind,
+    row::{DictionaryId, Ordinal},
+};
 
 /// Sorts `tables` by the order in which their samples were pushed, and merges their rows.
 ///
@@ -15,10 +18,13 @@ use crate::row::{DictionaryId, Ordinal};
 fn merge_rows(tables: &mut [Table]) -> MergedRows {
     let columns = tables.iter_mut().flat_map(|table| &mut table.columns);
     columns.for_each(remove_deleted);
-    // Tables that were flushed together have no sample in common. Sorting them by time makes most columns ascending.
+    // Blocks of different periods, and those that were flushed together, have no sample in common. Sorting them by time makes most
+    // columns ascending. The head may have samples of any period.
     tables.sort_by_key(|table| {
         let first = table.rows.first().map(|row| row.slot);
-        (table.dictionary, table.position, first)
+        let period = first.map(|slot| FamilyKind::Segments.span_at(slot));
+        let is_head = table.position == i64::MAX;
+        (table.dictionary, is_head, period, table.position, first)
     });
     let mut rows: Vec<RowHeader> = tables.iter().flat_map(|t| &t.rows).copied().collect();
     // The sort is stable, so the first head of each slot stays.
