@@ -30,6 +30,8 @@ pub(crate) const START_DELAY: Millis = Millis::from_seconds(1);
 const TICK: Duration = Duration::from_secs(1);
 /// A longer time between two ticks means that the process was paused, and that scrapes were missed.
 const MAX_SILENCE: Millis = Millis::from_seconds(5);
+/// After a longer time between two ticks, scrape loops may have missed slots that they have not recorded yet.
+const MAX_STALL: Millis = Millis::from_seconds(2);
 /// How long after its last confirmed heartbeat nobody skips an ingester: the lease, less the difference of two clocks, with a
 /// reserve.
 const CERTAIN_LEASE: Millis = Millis::from_seconds(8);
@@ -79,6 +81,8 @@ struct State {
     confirmed: Timestamp,
     expired: Timestamp,
     last_tick: Timestamp,
+    /// A short pause that the watermark has not passed yet. Until then, nothing is claimed from its start on.
+    stall: Option<Range<Timestamp>>,
     /// Whether the own coverage has changed since it was saved.
     is_unsaved: bool,
 }
@@ -105,6 +109,7 @@ impl CoverageTracker {
             confirmed: checkpoint.confirmed,
             expired: checkpoint.expired,
             last_tick: now,
+            stall: None,
             is_unsaved: true,
         };
         state.report(now);
@@ -227,6 +232,7 @@ impl CoverageTracker {
         }
         state.last_tick = now;
         state.own.watermark = state.own.watermark.max(watermark);
+        state.stall.take_if(|stall| stall.end <= watermark);
         state.report(now);
         let checkpoint = Checkpoint {
             watermark: state.own.watermark,
@@ -286,6 +292,11 @@ impl State {
             let unconfirmed = self.confirmed + CERTAIN_LEASE..Timestamp::MAX;
             report.rows.remove(&ShardSet::ALL, unconfirmed);
         }
+        if let Some(stall) = &self.stall {
+            report
+                .rows
+                .remove(&ShardSet::ALL, stall.start..Timestamp::MAX);
+        }
         if let Some(newest) = self.reported.back_mut() {
             if (&newest.rows, &newest.heard) == (&report.rows, &report.heard) {
                 *newest = Arc::new(report);
@@ -299,13 +310,16 @@ impl State {
         }
     }
 
-    /// Records a hole if there was no tick for long.
+    /// Records a hole or a stall if there was no tick for long.
     fn record_pause(&mut self, now: Timestamp) {
         if now - self.last_tick > MAX_SILENCE {
             let pause = self.last_tick..now;
             info!(pause = ?(now - self.last_tick).to_std(), "process was paused");
             self.update(now, |own| own.rows.remove(&ShardSet::ALL, pause));
             self.last_tick = now;
+        } else if now - self.last_tick > MAX_STALL {
+            self.stall.get_or_insert(self.last_tick..now).end = now;
+            self.report(now);
         }
     }
 }
@@ -421,10 +435,22 @@ mod tests {
         pass(&tracker, 2..6);
         tracker.set_scraped(shards(&[1, 2]), at(6));
         assert_eq!(covered(&tracker, 2, 7), "");
+        tracker.tick(at(6), at(7));
         tracker.set_owned(1, shards(&[2]), at(8));
         // Writers may have skipped it since the last confirmation.
         assert_eq!(covered(&tracker, 1, 8), "2..5");
         assert_eq!(covered(&tracker, 2, 8), "20..1000");
+    }
+
+    #[test]
+    fn a_short_pause_is_covered_only_when_the_scrape_loops_have_passed_it() {
+        let tracker = tracker(&[1]);
+        pass(&tracker, 2..6);
+        assert_eq!(covered(&tracker, 1, 9), "2..5");
+        tracker.tick(at(5), at(9));
+        assert_eq!(covered(&tracker, 1, 9), "2..5");
+        pass(&tracker, 10..11);
+        assert_eq!(covered(&tracker, 1, 10), "2..1000");
     }
 
     #[test]

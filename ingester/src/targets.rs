@@ -131,7 +131,7 @@ pub(crate) struct Targets {
 struct TargetSet {
     assigned: BTreeMap<GroupKey, Arc<TargetState>>,
     /// Targets that have moved to another ingester and are scraped for one more interval.
-    moved: HashSet<GroupKey>,
+    moved: BTreeMap<GroupKey, Arc<TargetState>>,
     /// Increases whenever a target is added or replaced.
     version: u64,
 }
@@ -158,7 +158,8 @@ impl Targets {
     /// Returns the time up to which the rows of all slots are stored, at most `now`.
     pub(crate) fn watermark(&self, now: Timestamp) -> Timestamp {
         let set = self.set.read();
-        let next = set.assigned.values().filter_map(|state| state.slots().next);
+        let scraped = set.assigned.values().chain(set.moved.values());
+        let next = scraped.filter_map(|state| state.slots().next);
         next.fold(now, |watermark, next| watermark.min(next - Millis::new(1)))
     }
 
@@ -188,6 +189,11 @@ impl Targets {
     /// Returns the assigned target with `key`.
     pub(crate) fn get(&self, key: GroupKey) -> Option<Arc<TargetState>> {
         self.set.read().assigned.get(&key).cloned()
+    }
+
+    /// Returns the target with `key` if it has moved and is still scraped.
+    pub(crate) fn moved(&self, key: GroupKey) -> Option<Arc<TargetState>> {
+        self.set.read().moved.get(&key).cloned()
     }
 
     /// Returns a number that increases whenever a target is added or replaced.
@@ -231,8 +237,8 @@ impl Targets {
     /// Marks a target as moved to another ingester. It counts as scraped until it is removed.
     pub(crate) fn set_moved(&self, key: GroupKey) {
         let mut set = self.set.write();
-        set.assigned.remove(&key);
-        set.moved.insert(key);
+        let state = set.assigned.remove_entry(&key);
+        set.moved.extend(state);
     }
 
     /// Frees metadata that no target has.

@@ -35,6 +35,10 @@ pub const SCENARIOS: &[Scenario] = &[
         during(20, 29, Ingester(0), Partition(Scope::Everybody)),
         during(21, 34, Ingester(0), Pause),
     ]),
+    scenario("move-during-scrape", &[
+        during(24, 35, Ingester(0), SlowTargets),
+        at(29, Leave),
+    ]),
     scenario("late-pushes", &[
         during(18, 45, Cluster, LatePushes),
         during(18, 45, Ingester(0), CUT_OFF),

@@ -124,7 +124,9 @@ impl Pool {
         {
             return;
         }
-        let state = Arc::new(TargetState::new(key, target, rank, zone, current));
+        let moved = self.shared.targets.moved(key);
+        let previous = current.or(moved.as_deref());
+        let state = Arc::new(TargetState::new(key, target, rank, zone, previous));
         self.shared.targets.insert(Arc::clone(&state));
         let scrape_loop = match self.assigned.remove(&key) {
             Some(assigned) => assigned.scrape_loop,

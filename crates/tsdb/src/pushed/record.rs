@@ -131,7 +131,8 @@ mod tests {
     fn golden_bytes() {
         let one = 1.0_f64.to_bits();
         let points = points([((1000, 0), one), ((1000, 1), 0), ((1015, 2), one)]);
-        expect!["03 02 03 01 07 03 03 d0 0f 01 03 1e 01 04 04 00 04 ae 5d f8 f4"].assert_eq(&crate::codec::hex(&encode(&STAMP, 3, &points)));
+        expect!["03 02 03 01 07 03 03 d0 0f 01 03 1e 01 04 04 00 04 ae 5d f8 f4"]
+            .assert_eq(&crate::codec::hex(&encode(&STAMP, 3, &points)));
         let first_version = [
             &b"\x01\x02\x03\x01\x07\x03\x03\xd0\x0f\x01\x03\x1e\x01\x04"[..],
             &one.to_le_bytes(),
