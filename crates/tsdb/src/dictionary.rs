@@ -16,6 +16,11 @@ use crate::{
 use self::label_sets::LabelSets;
 
 const VERSION: u8 = 1;
+/// The error of a chunk whose predecessor is missing.
+pub(crate) const OUT_OF_ORDER: DecodeError = DecodeError {
+    offset: 0,
+    what: "dictionary chunk is out of order",
+};
 /// For how many days a dictionary remembers how much of it is stored.
 const DAYS: usize = 128;
 
@@ -204,8 +209,7 @@ impl Dictionary {
         let chunk = Chunk::decode(value)?;
         let (first, end) = (first as usize, first as usize + chunk.len());
         if first > *stored {
-            let what = "dictionary chunk is out of order";
-            return Err(DecodeError { offset: 0, what });
+            return Err(OUT_OF_ORDER);
         }
         *stored = end.max(*stored);
         if end > self.label_sets.len() {
@@ -243,10 +247,81 @@ pub(crate) fn encode(labels: &[Labels]) -> Vec<u8> {
 /// Decodes the label sets that [`encode`] wrote.
 pub(crate) fn decode(chunk: &[u8]) -> Result<Vec<Labels>, DecodeError> {
     let chunk = Chunk::decode(chunk)?;
-    let text = |number: u32| chunk.texts[number as usize];
-    let labels =
-        |set: &[(u32, u32)]| Labels::from_sorted(set.iter().map(|(n, v)| (text(*n), text(*v))));
-    Ok(chunk.sets(0).map(labels).collect())
+    Ok(chunk
+        .sets(0)
+        .map(|set| labels_of(set, &chunk.texts))
+        .collect())
+}
+
+/// Decodes the label sets of `wanted` from a chunk that begins at the ordinal `first`, and adds them to `found`. Returns the ordinal
+/// after the chunk.
+///
+/// This is several times faster than loading the dictionary if few are wanted.
+pub(crate) fn decode_some(
+    chunk: &[u8],
+    first: u32,
+    wanted: &RoaringBitmap,
+    found: &mut Vec<(u32, Labels)>,
+) -> Result<u32, DecodeError> {
+    let mut reader = Reader::new(open(chunk, VERSION)?);
+    let (texts, mut pairs) = (read_texts(&mut reader)?, Vec::new());
+    let end = first.saturating_add(reader.count(reader.rest().len())? as u32);
+    let mut next = first;
+    for ordinal in wanted.range(first..end) {
+        for _ in next..ordinal {
+            let n_labels = reader.count(reader.rest().len())?;
+            skip_uvarints(&mut reader, 2 * n_labels)?;
+        }
+        next = ordinal + 1;
+        pairs.clear();
+        read_set(&mut reader, &texts, &mut pairs)?;
+        found.push((ordinal, labels_of(&pairs, &texts)));
+    }
+    Ok(end)
+}
+
+fn skip_uvarints(reader: &mut Reader<'_>, mut n: usize) -> Result<(), DecodeError> {
+    // Each one has exactly one byte without the continuation bit.
+    while n > 0 {
+        n = reader.take(n)?.iter().filter(|byte| **byte >= 0x80).count();
+    }
+    Ok(())
+}
+
+fn read_texts<'a>(reader: &mut Reader<'a>) -> Result<Vec<&'a str>, DecodeError> {
+    let n_texts = reader.count(reader.rest().len())?;
+    (0..n_texts).map(|_| reader.text()).collect()
+}
+
+/// Appends the names and values of the next label set to `pairs`, as indexes into `texts`.
+fn read_set(
+    reader: &mut Reader<'_>,
+    texts: &[&str],
+    pairs: &mut Vec<(u32, u32)>,
+) -> Result<(), DecodeError> {
+    let n_labels = reader.count(reader.rest().len())?;
+    let mut last = None;
+    for _ in 0..n_labels {
+        let (name, value) = (reader.uvarint()?, reader.uvarint()?);
+        let text = |number: u64| texts.get(usize::try_from(number).ok()?);
+        let (Some(text), Some(_)) = (text(name), text(value)) else {
+            return Err(reader.error("text number out of bounds"));
+        };
+        if Some(text) <= last {
+            return Err(reader.error("label names do not ascend"));
+        }
+        last = Some(text);
+        pairs.push((name as u32, value as u32));
+    }
+    Ok(())
+}
+
+fn labels_of(pairs: &[(u32, u32)], texts: &[&str]) -> Labels {
+    Labels::from_sorted(
+        pairs
+            .iter()
+            .map(|(name, value)| (texts[*name as usize], texts[*value as usize])),
+    )
 }
 
 /// A decoded chunk of label sets.
@@ -261,28 +336,12 @@ struct Chunk<'a> {
 impl<'a> Chunk<'a> {
     fn decode(chunk: &'a [u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(open(chunk, VERSION)?);
-        let n_texts = reader.count(reader.rest().len())?;
-        let texts: Vec<&str> = (0..n_texts)
-            .map(|_| reader.text())
-            .collect::<Result<_, _>>()?;
+        let texts = read_texts(&mut reader)?;
         let n_sets = reader.count(reader.rest().len())?;
         let mut pairs = Vec::with_capacity(reader.rest().len() / 2);
         let mut ends = Vec::with_capacity(n_sets);
         for _ in 0..n_sets {
-            let n_labels = reader.count(reader.rest().len())?;
-            let mut last = None;
-            for _ in 0..n_labels {
-                let (name, value) = (reader.uvarint()?, reader.uvarint()?);
-                let text = |number: u64| texts.get(usize::try_from(number).ok()?);
-                let (Some(text), Some(_)) = (text(name), text(value)) else {
-                    return Err(reader.error("text number out of bounds"));
-                };
-                if Some(text) <= last {
-                    return Err(reader.error("label names do not ascend"));
-                }
-                last = Some(text);
-                pairs.push((name as u32, value as u32));
-            }
+            read_set(&mut reader, &texts, &mut pairs)?;
             ends.push(pairs.len());
         }
         reader.finish()?;
@@ -357,5 +416,15 @@ mod tests {
             body.extend(bytes);
             let _ = Dictionary::new(DictionaryId(0)).load(0, 0, &seal(body));
         }
+    }
+
+    #[test]
+    fn single_label_sets_are_decoded_from_a_large_chunk() {
+        let set =
+            |i: u32| Labels::from_pairs([("a", i.to_string()), ("b", "x".repeat(i as usize % 3))]);
+        let chunk = encode(&(10..400).map(set).collect::<Vec<_>>());
+        let (wanted, mut found) = ([9, 10, 300, 301, 399, 400].into(), Vec::new());
+        assert_eq!(decode_some(&chunk, 10, &wanted, &mut found), Ok(400));
+        assert_eq!(found, [10, 300, 301, 399].map(|i| (i, set(i))));
     }
 }

@@ -20,7 +20,7 @@ use crate::{
     index::{DayIndex, SeriesSet},
     keys::{FamilyKind, GroupKeyRange},
     pushed::MAX_RUNS,
-    row::{DictionaryId, Ordinal},
+    row::DictionaryId,
     table::{self, Column, Table},
 };
 
@@ -192,26 +192,20 @@ impl Inner {
         ordinals: &RoaringBitmap,
         skipped: &mut Vec<SkippedEntry>,
     ) -> Result<Vec<(u32, Labels)>, TsdbError> {
-        let mut found = SeriesLabels::default();
+        let mut found = None;
         self.for_each_dictionary(group, |in_memory| {
             if in_memory.id == dictionary {
-                found.insert(in_memory, ordinals);
+                found = Some(in_memory.labels_of(ordinals));
             }
         });
-        if !found.contains(dictionary) {
-            let mut on_damage = |error| {
-                let group = Some(group);
-                skipped.push(SkippedEntry { group, error });
-            };
-            let range = TimeRange::at(start);
-            let loaded = self.load_dictionary(group, dictionary, range, &mut on_damage)?;
-            found.insert(&loaded, ordinals);
-        }
-        let labels = ordinals.iter().filter_map(|ordinal| {
-            let labels = found.get(dictionary, Ordinal(ordinal))?;
-            Some((ordinal, labels.clone()))
-        });
-        Ok(labels.collect())
+        let on_damage = &mut |error| {
+            let group = Some(group);
+            skipped.push(SkippedEntry { group, error });
+        };
+        found.map_or_else(
+            || self.load_labels(group, dictionary, ordinals, TimeRange::at(start), on_damage),
+            Ok,
+        )
     }
 
     /// Removes the dictionaries of a group from memory that have data only in blocks, now that `period` is compacted.

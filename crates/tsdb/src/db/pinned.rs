@@ -198,10 +198,10 @@ impl PinnedSelection {
         });
         let on_damage = &mut |error| errors.push(error);
         for (id, ordinals) in series.iter().filter(|(id, _)| !in_memory.contains(id)) {
-            let dictionary = self
+            let series = self
                 .inner
-                .load_dictionary(key, *id, self.range, on_damage)?;
-            dictionary.instances(ordinals.iter(), &mut instances);
+                .load_labels(key, *id, ordinals, self.range, on_damage)?;
+            instances.extend(series.iter().map(|(_, labels)| InstanceHash::of(labels)));
         }
         instances.sort_unstable();
         instances.dedup();

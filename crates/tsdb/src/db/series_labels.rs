@@ -7,7 +7,8 @@ use store::KeyRange;
 
 use super::{Inner, select::GroupSelection};
 use crate::{
-    dictionary::Dictionary,
+    codec::DecodeError,
+    dictionary::{self, Dictionary},
     error::TsdbError,
     keys::{FamilyKind, Key, KeyParts},
     row::{DictionaryId, Ordinal},
@@ -87,11 +88,34 @@ impl Inner {
     ) -> Result<(), TsdbError> {
         for (id, ordinals) in selection {
             if !labels.contains(*id) {
-                let dictionary = self.load_dictionary(group, *id, range, on_damage)?;
-                labels.insert(&dictionary, ordinals);
+                let loaded = self.load_labels(group, *id, ordinals, range, on_damage)?;
+                labels.by_dictionary.insert(*id, loaded);
             }
         }
         Ok(())
+    }
+
+    /// Like [`Self::load_dictionary`], but returns only the labels of `ordinals`, ascending.
+    pub(super) fn load_labels(
+        &self,
+        group: GroupKey,
+        id: DictionaryId,
+        ordinals: &RoaringBitmap,
+        range: TimeRange,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<Vec<(u32, Labels)>, TsdbError> {
+        let (mut wanted, mut found, mut ends) = (ordinals.clone(), Vec::new(), BTreeMap::new());
+        self.for_each_chunk(group, id, range, on_damage, |day, first, chunk| {
+            let end: &mut u32 = ends.entry(day).or_default();
+            if first > *end {
+                return Err(dictionary::OUT_OF_ORDER);
+            }
+            *end = dictionary::decode_some(chunk, first, &wanted, &mut found)?.max(*end);
+            // Each day repeats the label sets.
+            wanted.remove_range(..*end);
+            Ok(())
+        })?;
+        Ok(found)
     }
 
     /// Loads the dictionary `id` of `group` from the families of the days around `range`.
@@ -103,6 +127,21 @@ impl Inner {
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Dictionary, TsdbError> {
         let mut dictionary = Dictionary::new(id);
+        self.for_each_chunk(group, id, range, on_damage, |day, first, chunk| {
+            dictionary.load(day, first, chunk)
+        })?;
+        Ok(dictionary)
+    }
+
+    /// Calls `decode` with the day, the first ordinal and the bytes of each chunk of a dictionary.
+    fn for_each_chunk(
+        &self,
+        group: GroupKey,
+        id: DictionaryId,
+        range: TimeRange,
+        on_damage: &mut dyn FnMut(TsdbError),
+        mut decode: impl FnMut(i64, u32, &[u8]) -> Result<(), DecodeError>,
+    ) -> Result<(), TsdbError> {
         for day in self.spans_in(FamilyKind::Series, range) {
             let family = FamilyKind::Series.family(day);
             let on_damage = &mut |error| {
@@ -116,12 +155,12 @@ impl Inner {
                     continue;
                 };
                 let first = KeyParts(&key[prefix.len()..]).u32().unwrap_or(0);
-                if let Err(source) = dictionary.load(day, first, &value) {
+                if let Err(source) = decode(day, first, &value) {
                     let what = format!("dictionary {} of group {group} from {first}", id.0);
                     on_damage(TsdbError::corrupt(&family, what, source));
                 }
             }
         }
-        Ok(dictionary)
+        Ok(())
     }
 }
