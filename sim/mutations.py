@@ -72,7 +72,7 @@ MUTATIONS = {
         "unnoticed-deletion",
         skip("crates/tsdb/src/db/import.rs", "self.delete_imported(group, &rows, &mut columns, deletion)"),
     ),
-    "stale-querier": ("two-lost-disks", instead("querier/src/fanout.rs", "newest <= asked.version", "true")),
+    "stale-querier": ("stale-querier", instead("querier/src/fanout.rs", "newest <= asked.version", "true")),
     "delete-late": ("unnoticed-deletion", instead("ingester/src/deletions.rs", "shared.db.last_deletion() >= last", "true")),
     "past-watermark": (
         "import-during-scrapes",

@@ -49,6 +49,12 @@ pub const SCENARIOS: &[Scenario] = &[
         during(34, 44, Ingester(1), Kill),
         during(34, 44, Ingester(2), Kill),
     ]),
+    scenario("stale-querier", &[
+        during(16, 48, Querier(0), CUT_OFF),
+        at(18, Join),
+        during(26, 48, Ingester(3), Partition(Scope::Ingesters)),
+        during(27, 32, Ingester(0), Kill),
+    ]),
     scenario("stale-writer", &[
         during(18, 34, Ingester(0), CUT_OFF),
         during(32, 58, Querier(0), CUT_OFF),
