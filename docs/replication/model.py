@@ -401,8 +401,9 @@ class Cluster:
             del member.waiting[key]
             if is_late:
                 member.alone[target] = slot
-            self.started.setdefault(key, []).append((max(member.blocked_until, member.full_until) <= self.now, clock - slot))
             takes = INTERVAL if member.blocked_until > self.now else self.noise.choice((0, 0, 1, 2, INTERVAL))
+            has_space = member.full_until <= self.now + min(takes, deadline(slot) - clock)
+            self.started.setdefault(key, []).append((member.blocked_until <= self.now and has_space, clock - slot))
             member.flights[key] = (clock + takes, self.now + self.noise.randint(0, takes), clock - slot)
             self.requests.setdefault(key, []).append(clock + takes <= deadline(slot))
 
@@ -796,6 +797,9 @@ def main():
     for MUTATION in MUTATIONS if args.mutations else ():
         seed, found = next(((s, v) for s in range(4000) if (v := violation(s, schedule_of(s)))), (4000, "NOT FOUND"))
         print(f"{MUTATION:18} seed {seed:5}  {found[:110]}", flush=True)
+        MUTATION = ""
+        if bug := violation(seed, schedule_of(seed)):
+            sys.exit(f"this seed fails without the mutation, too: {bug}")
     if args.mutations:
         return
     MUTATION, stats, began = args.mutate, collections.Counter(), time.monotonic()

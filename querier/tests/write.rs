@@ -366,3 +366,21 @@ async fn stalled_bodies_count_as_memory_but_delay_no_other_write() {
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(write(2000).await, "204 ");
 }
+
+#[tokio::test(start_paused = true)]
+async fn known_series_are_sent_by_id_unless_that_would_reorder_their_samples() {
+    let cluster = cluster(&[Healthy]).await;
+    let [a, b] = ["a", "b"].map(|name| move |at| series(&[("__name__", name)], &[(at, 1.0)]));
+    assert_eq!(send(&cluster, PROTOBUF, &body(vec![a(0)])).await, "204 ");
+    assert_eq!(
+        send(&cluster, PROTOBUF, &body(vec![b(1), a(1), b(2), a(2)])).await,
+        "204 "
+    );
+    let writes = cluster.writes.lock().unwrap();
+    let counts = writes.iter().map(|write| {
+        let n_by_id = write.by_id.as_ref().map_or(0, |by_id| by_id.values.len());
+        (n_by_id, write.series.len())
+    });
+    // The double knows no IDs, so the second write is repeated with all labels.
+    assert_eq!(counts.collect::<Vec<_>>(), [(0, 1), (2, 2), (0, 4)]);
+}
