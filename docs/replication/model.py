@@ -340,7 +340,7 @@ class Cluster:
         for shard in member.shards.keys() - shards if MUTATION != "end-late" else ():
             disk.has[shard] &= until(disk.confirmed + 1)  # Its new owner may have received pushes since.
         member.shards = {s: member.shards.get(s, gained) for s in shards}
-        member.idle_since = None if shards else member.idle_since or clock
+        member.idle_since = None if shards else member.idle_since or clock + SKEW  # Shipped rows may be ahead of its clock.
         disk.confirmed = max(disk.confirmed, then)
 
     # Ingesters.
@@ -514,7 +514,7 @@ class Cluster:
             pushes[self.noise.randrange(N_SHARDS), max(self.now - age, 0), (writer, self.now)] = None
         for key, attempt in list(pushes.items()):
             if attempt is None:  # The receivers get it at different times.
-                if self.noise.random() < 0.5 and (receivers := state.receivers(key[0])):
+                if (self.noise.random() < 0.5 or self.now % 3 == 0) and (receivers := state.receivers(key[0])):
                     pushes[key] = state, {n: self.now + self.noise.choice((0, 0, 1, 4)) for n in receivers}, []
                 continue
             known, receivers, stored = attempt
@@ -719,8 +719,8 @@ class Cluster:
         for target in range(N_SHARDS):
             slots = range(target + 2 * INTERVAL, END - INTERVAL, INTERVAL)
             for slot in slots:
-                requests, before = (self.requests.get((target, s), []) for s in (slot, slot - INTERVAL))
-                if not what and len(requests) > 1 and all(requests + before):
+                requests, *before = (self.requests.get((target, slot - i * INTERVAL), []) for i in range(3))
+                if not what and len(requests) > 1 and all(sum(before, requests)):
                     raise Violation(f"P5: all is well, and slot {slot} of target {target} has {len(requests)} requests")
                 delays = [[d for ok, d in self.started.get((target, s), []) if ok] for s in (slot, slot - INTERVAL)]
                 if what in (["kill"], ["pause"], ["full"], ["blocked"]):
