@@ -49,6 +49,12 @@ pub(crate) fn limit(interval: Millis) -> Millis {
     interval - MAX_CLOCK_DIFFERENCE.min(Millis::new(interval.as_millis() / 10))
 }
 
+/// Returns how long after its slot a scrape may start if the slot before has no row, as after a pause. Unlike [`limit`], this allows for
+/// the whole difference of clocks from an interval of 1 s on.
+pub(crate) fn limit_after_gap(interval: Millis) -> Millis {
+    interval - Millis::new(interval.as_millis() / 2).min(MAX_CLOCK_DIFFERENCE)
+}
+
 /// Returns the timestamp of the row for `slot` when its scrape started at `started_at`.
 pub(crate) fn row_time(slot: Timestamp, started_at: Timestamp, interval: Millis) -> Timestamp {
     let distance = Millis::new((started_at - slot).as_millis().saturating_abs());

@@ -11,7 +11,7 @@ use super::{
     attempt::Attempt,
     cycle::Cycle,
     plan::Plan,
-    slot::{limit, next_slot, row_time, skipped_slots},
+    slot::{limit, limit_after_gap, next_slot, row_time, skipped_slots},
     turn,
 };
 use crate::{
@@ -89,8 +89,14 @@ impl Scraper {
             *self = Self::new(plan);
             return;
         }
+        let interval = state.target.settings.interval;
+        let latest = if state.slots().has_row(slot - interval) {
+            limit(interval)
+        } else {
+            limit_after_gap(interval)
+        };
         // The process was paused. Others may have scraped later slots.
-        if shared.now() - slot >= limit(state.target.settings.interval) {
+        if shared.now() - slot >= latest {
             shared.coverage.miss(state.key, slot..slot + Millis::new(1));
             return;
         }
