@@ -220,10 +220,11 @@ impl Tsdb {
         };
         errors.iter().for_each(|error| inner.report_damage(error));
         load::load(&inner)?;
-        let has = |kind| !inner.spans(kind).is_empty();
-        if has(FamilyKind::Blocks) || has(FamilyKind::Index) {
-            let newest = Timestamp::from_millis(inner.max_time.load(Ordering::Relaxed));
-            inner.note_inactive_sample(newest.max(now) + MAX_AHEAD + EXPLICIT_AFTER);
+        for kind in [FamilyKind::Blocks, FamilyKind::Index] {
+            inner
+                .spans(kind)
+                .into_iter()
+                .for_each(|day| inner.note_inactive_day(day));
         }
         inner.maintenance.lock().retention_clock = RetentionClock::new(inner.newest());
         Ok(Self {
@@ -323,6 +324,13 @@ impl Inner {
     fn note_inactive_sample(&self, at: Timestamp) {
         self.inactive_until
             .fetch_max(at.as_millis(), Ordering::SeqCst);
+    }
+
+    /// Like [`Self::note_inactive_sample`], for any sample of `day`.
+    ///
+    /// Imports need this: later ones use the same dictionary, whose series a running query must have looked up already.
+    fn note_inactive_day(&self, day: i64) {
+        self.note_inactive_sample(FamilyKind::Blocks.start(day + 1) + MAX_SLOT_DISTANCE);
     }
 
     /// Returns the scraped group `key` if it is in memory.

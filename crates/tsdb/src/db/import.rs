@@ -229,6 +229,7 @@ impl Inner {
         let columns: Vec<&(Labels, Column)> = columns.collect();
         let labels: Vec<Labels> = columns.iter().map(|(labels, _)| labels.clone()).collect();
         let dictionary = self.imported_dictionary(&mut import.batch, *group, day, &labels)?;
+        self.note_inactive_day(day);
         let mut by_ordinal: Vec<Option<&Column>> = vec![None; dictionary.len()];
         for (labels, column) in columns {
             if let Some(Ordinal(ordinal)) = dictionary.find(labels) {
@@ -255,7 +256,6 @@ impl Inner {
                 dictionary: dictionary.id,
                 position: import.next_position,
             };
-            self.note_inactive_sample(end);
             import.next_position += 1;
             let family = FamilyKind::Blocks.family(day);
             for (key, value) in id.entries(block) {

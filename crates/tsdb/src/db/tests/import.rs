@@ -261,6 +261,19 @@ fn a_select_that_began_before_an_import_has_no_rows_without_its_series() {
 }
 
 #[test]
+fn a_select_after_the_first_import_has_the_series_of_the_second() {
+    let [from, to] = [(); 2].map(|()| open(&MemoryStore::new(), HOUR));
+    scrape(&from, head(10), &["a"]);
+    import(&from, &to, from_to(0, 10));
+    scrape(&from, head(30), &["a"]);
+    scrape(&to, head(40), &["a"]);
+    let mut selection = to.select(&[], from_to(20, 40)).unwrap();
+    import(&from, &to, from_to(20, 40));
+    let slice = selection.next().unwrap().unwrap();
+    assert_eq!(slice.series[0].rows.len(), slice.rows.len());
+}
+
+#[test]
 fn an_import_brings_no_deleted_samples_back() {
     let (a, b) = (
         open(&MemoryStore::new(), HOUR),
