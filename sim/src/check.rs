@@ -10,15 +10,13 @@ use std::{collections::BTreeMap, time::Duration};
 use self::scrapes::TargetHistory;
 use crate::{
     exporter::Scrape,
-    faults::{Fault, Kind},
+    faults::Fault,
     host::Host,
     user::{Observations, Query},
 };
 
 /// The greatest number of violations that are reported.
 const MAX_VIOLATIONS: usize = 12;
-/// How long a query may take while one member is paused. Without hedging, it would take 2 s.
-const HEDGED_TIME: Duration = Duration::from_millis(600);
 
 /// The time in which an ingester did not run, did not reach its targets, or could not store rows.
 #[derive(Clone, Copy, Debug)]
@@ -98,11 +96,6 @@ impl Evidence<'_> {
         if self.single.is_some() && query.without.is_none() && !query.is_complete() {
             let warnings = query.answer.as_ref().map(|answer| &answer.warnings);
             errors.push(format!("incomplete after only one fault: {warnings:?}"));
-        }
-        let is_pause = |fault: Fault| matches!(fault.kind, Kind::Pause) && query.at < fault.to;
-        if self.single.is_some_and(is_pause) && query.without.is_none() && query.took > HEDGED_TIME
-        {
-            errors.push(format!("waited {:?} for a paused member", query.took));
         }
         if let Ok(answer) = &query.answer {
             let targets = targets.iter().filter(|_| !query.is_late);

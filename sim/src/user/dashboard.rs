@@ -1,4 +1,4 @@
-//! Refreshes an aggregation, which ingesters compute and the querier caches, and compares it with the evaluation over all replicas.
+//! Refreshes aggregations, which ingesters compute and the querier caches, and compares them with the evaluation over all replicas.
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -13,6 +13,13 @@ use crate::{
     host::Host,
 };
 
+const AGGREGATIONS: [&str; 5] = [
+    "sum(V)",
+    "count(V)",
+    "stddev(V)",
+    "topk(2, V)",
+    "quantile(0.5, V)",
+];
 const PAUSE: Duration = Duration::from_secs(3);
 /// The range of the query, in seconds.
 const RANGE: i64 = 30;
@@ -21,30 +28,29 @@ const N_REPETITIONS: usize = 3;
 
 pub(super) async fn run(session: Session) {
     sleep(START).await;
-    'refresh: loop {
+    'refresh: for aggregation in AGGREGATIONS.into_iter().cycle() {
         sleep(PAUSE).await;
         // After the newest row: which replica's row counts at the edge of a range depends on the range.
         let end = millis(session.now()) / 1000 + 2;
-        let Some(first) = difference(&session, end).await else {
+        let Some(first) = difference(&session, aggregation, end).await else {
             continue;
         };
         for _ in 0..N_REPETITIONS {
-            if difference(&session, end).await.as_ref() != Some(&first) {
+            if difference(&session, aggregation, end).await.as_ref() != Some(&first) {
                 continue 'refresh;
             }
         }
         let [found, expected] = first.map(|answer| answer.series);
-        let text = format!(
-            "the aggregation up to {end} s is {found:?}, but {expected:?} over all replicas"
-        );
+        let text =
+            format!("{aggregation} up to {end} s is {found:?}, but {expected:?} over all replicas");
         session.user.with(|seen| seen.differences.push(text));
     }
 }
 
 /// Returns both answers for the range up to the second `end`, if they are complete and differ.
-async fn difference(session: &Session, end: i64) -> Option<[Answer; 2]> {
-    let expression =
-        format!("sum by (__name__, job) ({{__name__=~\"{CLOCK}|{PUSHED}|{DELETED}\"}})");
+async fn difference(session: &Session, aggregation: &str, end: i64) -> Option<[Answer; 2]> {
+    let selector = format!("{{__name__=~\"{CLOCK}|{PUSHED}|{DELETED}\"}}");
+    let expression = aggregation.replace('V', &selector) + " by (__name__, job)";
     let range = ((end - RANGE) * 1000, end * 1000);
     let ask = |strategy| {
         client::query_range(

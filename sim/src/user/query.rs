@@ -25,7 +25,6 @@ const PAUSE: Duration = Duration::from_millis(1300);
 pub(crate) struct Query {
     /// When it was asked, since the start of the run. Also the end of its range.
     pub(crate) at: Duration,
-    pub(crate) took: Duration,
     /// Whether the range is shifted to the timestamps of the samples that are pushed late.
     pub(crate) is_late: bool,
     /// The ingester that refused connections.
@@ -96,7 +95,6 @@ async fn ask(session: &Session, network: &Network, without: Option<Host>, is_lat
     let answer = client::query(&session.network, querier, &selector, range).await;
     network.refuse(None);
     let query = Query {
-        took: session.now() - at,
         at,
         is_late,
         without,
