@@ -233,6 +233,20 @@ async fn all_discoverers_crash(scene: &Scene) {
 async fn an_ingester_freezes(scene: &Scene) {
     scene.cluster.local(&["pause", "ingester-2"]).await.unwrap();
     assert_eq!(scene.cluster.member("ingester-2").state, "paused");
+    let api = scene.cluster.api();
+    let n_hedged = async || {
+        let (_, metrics) = api.send(Method::GET, "/metrics").await.unwrap();
+        let count = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix("pleiades_querier_hedged_reads_total "));
+        count.unwrap().to_owned()
+    };
+    let before = n_hedged().await;
+    until("a query goes on without the ingester", SOON, async || {
+        api.query("without_failed_scrapes", None).await?;
+        equal(n_hedged().await == before, false)
+    })
+    .await;
     for _ in 0..5 {
         let started = Instant::now();
         scene
