@@ -4,7 +4,7 @@ use std::{fs, time::Duration};
 use axum::{Router, routing::get};
 use tokio::{net::TcpListener, task::JoinSet};
 
-use crate::support::{Api, Cluster, equal, start_all, turn, until};
+use crate::support::{Cluster, equal, start_all, turn, until};
 
 const SOON: Duration = Duration::from_secs(60);
 const PAGE: &str =
@@ -43,9 +43,11 @@ async fn a_replica_receives_samples_metadata_and_exemplars_and_takes_over() {
     let cluster = Cluster::up(dir.path(), &flags).await;
     let scraper = until("an ingester receives rows", SOON, async || {
         for [replica, scraper] in [["ingester-0", "ingester-1"], ["ingester-1", "ingester-0"]] {
-            let api = Api::new(&cluster.member(replica).http);
-            let (_, metrics) = api.send(http::Method::GET, "/metrics").await?;
-            if metrics.contains("pleiades_ingester_received_rows_total 3\n") {
+            if cluster
+                .metric(replica, "pleiades_ingester_received_rows_total")
+                .await?
+                >= 3
+            {
                 return cluster.is_repaired().await.map(|()| scraper);
             }
         }

@@ -238,13 +238,19 @@ impl Cluster {
             if member.role != "ingester" || !member.is_running() {
                 continue;
             }
-            let api = Api::new(&member.http);
-            let (_, page) = api.send(http::Method::GET, "/metrics").await?;
-            let value = |line: &str| line.strip_prefix(metric)?.trim().parse::<u64>().ok();
-            let value = page.lines().find_map(value);
-            sum += value.ok_or_else(|| format!("{} has no metric {metric}", member.id))?;
+            sum += self.metric(&member.id, metric).await?;
         }
         Ok(sum)
+    }
+
+    /// Returns the value of a metric without labels of the member `id`.
+    pub(crate) async fn metric(&self, id: &str, metric: &str) -> Result<u64, String> {
+        let api = Api::new(&self.member(id).http);
+        let (_, page) = api.send(http::Method::GET, "/metrics").await?;
+        let value = |line: &str| line.strip_prefix(metric)?.trim().parse().ok();
+        page.lines()
+            .find_map(value)
+            .ok_or_else(|| format!("{id} has no metric {metric}"))
     }
 
     /// Returns the IDs of all processes, including the supervisor.
