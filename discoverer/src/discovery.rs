@@ -97,8 +97,8 @@ pub(crate) async fn run(
             let zones = Arc::clone(&zones.borrow_and_update());
             let (targets, returned) = offload
                 .run(move || {
-                    let targets = resolver.targets(version, &config, found, &metrics);
-                    let targets = targets.with_zones(&zones).discovered_after(&before, now);
+                    let resolved = resolver.targets(version, &config, found, zones, &metrics);
+                    let targets = before.updated(resolved, now);
                     let addresses = alertmanagers(&config.alerting, alertmanager_groups);
                     (targets.with_alertmanagers(addresses), resolver)
                 })

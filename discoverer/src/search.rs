@@ -91,7 +91,7 @@ fn matches(
         ..Default::default()
     };
     for (job, resolved) in targets.jobs() {
-        let active = resolved.active.iter();
+        let active = resolved.active.iter().map(|target| &**target);
         let active = active.filter(|target| pattern.match_target(target) >= least);
         response
             .active
@@ -120,11 +120,12 @@ fn matches(
 
 #[cfg(test)]
 mod tests {
-    use std::{collections::BTreeSet, sync::Arc};
+    use std::sync::Arc;
 
     use config::{Bundle, Config, ParseContext, TargetGroup};
 
     use super::*;
+    use crate::targets::ResolvedJobs;
 
     #[test]
     fn only_the_best_matches_are_returned() {
@@ -143,7 +144,13 @@ mod tests {
         };
         let resolved = config::targets(&config.jobs[0], &[group]);
         let jobs = vec![("db-jobs".to_owned(), Arc::new(resolved))];
-        let targets = Targets::new(1, BTreeSet::new(), jobs);
+        let targets = Targets::default().updated(
+            ResolvedJobs {
+                jobs,
+                ..ResolvedJobs::default()
+            },
+            model::Timestamp::default(),
+        );
         let found = |text| -> Vec<String> {
             let dropped = search(&targets, text).dropped.into_iter();
             let labels = dropped.map(|target| Labels::from(&target.discovered.unwrap()));

@@ -166,7 +166,7 @@ async fn scrape(fields: &str) -> ScrapeResult {
         }]
     };
     let resolved = targets(&job, &groups(&[EXPORTER, "dropped:1", "dropped:2"]));
-    let target = targets(&job, &groups(&[EXPORTER])).active.remove(0);
+    let target = Arc::unwrap_or_clone(targets(&job, &groups(&[EXPORTER])).active.remove(0));
     let url = target.url();
     let harness = Harness::running(&config, vec![target]).await;
     let headers = Arc::new(Mutex::default());

@@ -9,7 +9,10 @@ mod describe;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, HashSet};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
 use model::{
     INSTANCE_LABEL, JOB_LABEL, Labels, LabelsBuilder, Millis, Target, TargetOverrides,
@@ -46,7 +49,7 @@ const BOOL_LABELS: [(&str, &str); 3] = [
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ResolvedTargets {
     /// The targets to scrape, without duplicates, in the order of discovery.
-    pub active: Vec<Target>,
+    pub active: Vec<Arc<Target>>,
     /// The dropped targets, at most as many as `keep_dropped_targets` allows.
     pub dropped: Vec<DroppedTarget>,
     /// The number of dropped targets.
@@ -97,7 +100,7 @@ pub fn targets(job: &ScrapeJob, groups: &[TargetGroup]) -> ResolvedTargets {
             match target(job, &discovered) {
                 Ok(Some(target)) => {
                     if seen.insert((target.labels.clone(), target.settings.clone())) {
-                        resolved.active.push(target);
+                        resolved.active.push(Arc::new(target));
                     }
                 }
                 Ok(None) => resolved.dropped.push(DroppedTarget {
@@ -123,7 +126,10 @@ pub fn targets(job: &ScrapeJob, groups: &[TargetGroup]) -> ResolvedTargets {
     if limit > 0 && n as u64 > limit {
         let refusal = format!("target_limit exceeded (number of targets: {n}, limit: {limit})");
         for target in &mut resolved.active {
-            let own = target.settings.overrides.get_or_insert_default();
+            let own = Arc::make_mut(target)
+                .settings
+                .overrides
+                .get_or_insert_default();
             own.forced_error = refusal.as_str().into();
         }
     }

@@ -7,6 +7,7 @@ use hashring::{Health, Member, ShardMap, Topology, place};
 use model::{Labels, Millis, ReplicationFactor, TargetSettings};
 
 use super::*;
+use crate::targets::ResolvedJobs;
 
 fn targets(complete: bool, instances: &[(&str, &str)]) -> Targets {
     targets_of(&[("j", complete, instances)])
@@ -16,6 +17,10 @@ fn targets(complete: bool, instances: &[(&str, &str)]) -> Targets {
 type Job<'a> = (&'a str, bool, &'a [(&'a str, &'a str)]);
 
 fn targets_of(jobs: &[Job<'_>]) -> Targets {
+    Targets::default().updated(resolved(jobs), Timestamp::default())
+}
+
+fn resolved(jobs: &[Job<'_>]) -> ResolvedJobs {
     let pending_jobs = jobs.iter().filter(|(_, settled, _)| !settled);
     let pending_jobs = pending_jobs.map(|(job, ..)| (*job).to_owned()).collect();
     let resolved = jobs.iter().map(|(job, _, instances)| {
@@ -34,12 +39,17 @@ fn targets_of(jobs: &[Job<'_>]) -> Targets {
             },
         });
         let resolved = ResolvedTargets {
-            active: active.collect(),
+            active: active.map(Arc::new).collect(),
             ..ResolvedTargets::default()
         };
         ((*job).to_owned(), Arc::new(resolved))
     });
-    Targets::new(1, pending_jobs, resolved.collect())
+    ResolvedJobs {
+        config_version: 1,
+        pending_jobs,
+        jobs: resolved.collect(),
+        zones: Arc::default(),
+    }
 }
 
 fn map(n_nodes: u32) -> Arc<Replicas> {
@@ -262,32 +272,65 @@ fn new_targets_are_scraped_from_two_seconds_after_their_discovery() {
     let at = Timestamp::from_millis;
     let (a, b, c) = (("a", "a:1"), ("b", "b:1"), ("c", "c:1"));
     // An earlier leader may know the targets of jobs whose providers have not reported to this one.
-    let first = targets(false, &[a]).discovered_after(&Targets::default(), at(1000));
+    let first = Targets::default().updated(resolved(&[("j", false, &[a])]), at(1000));
     assert_eq!(from(&first), [0]);
-    let complete = targets(true, &[a, b]).discovered_after(&first, at(2000));
+    let complete = first.updated(resolved(&[("j", true, &[a, b])]), at(2000));
     assert_eq!(from(&complete), [0, 0]);
-    let later = targets(true, &[a, b, c]).discovered_after(&complete, at(3000));
+    let later = complete.updated(resolved(&[("j", true, &[a, b, c])]), at(3000));
     assert_eq!(from(&later), [0, 0, 5000]);
     // After a change of the configuration, the providers of the job start again. The other job is new.
     let (j, k): (Job<'_>, Job<'_>) = (("j", false, &[]), ("k", false, &[a]));
-    let changed = targets_of(&[j, k]).discovered_after(&later, at(4000));
+    let changed = later.updated(resolved(&[j, k]), at(4000));
     assert_eq!(from(&changed), [6000]);
-    let all = targets(true, &[a, b, c]).discovered_after(&changed, at(5000));
+    let all = changed.updated(resolved(&[("j", true, &[a, b, c])]), at(5000));
     assert_eq!(from(&all), [0, 0, 5000]);
     // A target that was removed is new when it comes back.
-    let without = targets(true, &[a, b]).discovered_after(&all, at(6000));
-    let again = targets(true, &[a, b, c]).discovered_after(&without, at(7000));
+    let without = all.updated(resolved(&[("j", true, &[a, b])]), at(6000));
+    let again = without.updated(resolved(&[("j", true, &[a, b, c])]), at(7000));
     assert_eq!(from(&again), [0, 0, 9000]);
 }
 
 #[test]
 fn unchanged_shards_are_shared_with_the_previous_targets() {
     let before = targets(true, &[("a", "a:1"), ("b", "b:1")]);
-    let after = targets(true, &[("a", "a:1"), ("b", "b:2")]);
-    let after = after.discovered_after(&before, Timestamp::from_millis(1));
+    let after = resolved(&[("j", true, &[("a", "a:1"), ("b", "b:2")])]);
+    let after = before.updated(after, Timestamp::from_millis(1));
     let is_shared = |i: usize| {
         let shard = before.jobs()[0].1.active[i].key().shard();
         Arc::ptr_eq(before.shard(shard).unwrap(), after.shard(shard).unwrap())
     };
     assert_eq!([0, 1].map(is_shared), [true, false]);
+}
+
+#[test]
+fn updated_targets_equal_those_that_are_indexed_anew() {
+    // The jobs have targets with the same keys.
+    let mut jobs = resolved(&[
+        ("j", true, &[("a", "a:1"), ("a", "a:2"), ("b", "b:1")]),
+        ("j", true, &[("a", "a:2"), ("a", "a:1")]),
+        ("j", true, &[("b", "b:2"), ("c", "c:1")]),
+    ])
+    .jobs;
+    let on_node = Arc::make_mut(&mut Arc::make_mut(&mut jobs[2].1).active[1]);
+    on_node.discovered = Labels::from_pairs([("__meta_kubernetes_pod_node_name", "n")]);
+    let all = jobs.iter().flat_map(|(_, job)| &job.active);
+    let keys: Vec<_> = all.map(|target| target.key()).collect();
+    let orders: [&[usize]; 6] = [&[], &[0], &[1], &[0, 2], &[2, 0], &[1, 2]];
+    let update = |before: &Targets, case: usize| {
+        let resolved = ResolvedJobs {
+            jobs: orders[case / 2].iter().map(|i| jobs[*i].clone()).collect(),
+            zones: Arc::new([("n".to_owned(), ["x", "y"][case % 2].into())].into()),
+            ..ResolvedJobs::default()
+        };
+        before.updated(resolved, Timestamp::default())
+    };
+    let fresh = |case| update(&Targets::default(), case);
+    for before in 0..2 * orders.len() {
+        for after in 0..2 * orders.len() {
+            let (updated, expected) = (update(&fresh(before), after), fresh(after));
+            for key in &keys {
+                assert_eq!(updated.get(*key), expected.get(*key), "{before} to {after}");
+            }
+        }
+    }
 }

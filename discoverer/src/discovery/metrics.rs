@@ -354,7 +354,7 @@ mod tests {
         metrics.refresh_failed("http");
         metrics.kubernetes_event("EndpointSlice", "add");
         let mut resolver = Resolver::default();
-        resolver.targets(1, &config, found, &metrics);
+        resolver.targets(1, &config, found, Arc::default(), &metrics);
         let page = || {
             let mut page = String::new();
             encode(&mut page, &registry).unwrap();
@@ -381,7 +381,7 @@ mod tests {
         "#]]
         .assert_eq(&page());
         metrics.end();
-        resolver.targets(2, &Config::default(), Vec::new(), &metrics);
+        resolver.targets(2, &Config::default(), Vec::new(), Arc::default(), &metrics);
         expect![[r#"
             prometheus_sd_kubernetes_events_total{role="endpointslice",event="add"} 1
             prometheus_sd_refresh_failures_total{mechanism="http"} 1

@@ -7,7 +7,7 @@ use config::{
 use tracing::warn;
 
 use super::{Groups, Metrics};
-use crate::targets::Targets;
+use crate::{targets::ResolvedJobs, zones::NodeZones};
 
 /// The last result of each job by name.
 #[derive(Default)]
@@ -28,8 +28,9 @@ impl Resolver {
         version: u64,
         config: &Config,
         found: Vec<Vec<Groups>>,
+        zones: Arc<NodeZones>,
         metrics: &Metrics,
-    ) -> Targets {
+    ) -> ResolvedJobs {
         let all = config.jobs.iter().zip(&found);
         let pending_jobs = all.filter(|(_, groups)| groups.iter().any(Option::is_none));
         let pending_jobs = pending_jobs.map(|(job, _)| job.name.clone()).collect();
@@ -55,7 +56,12 @@ impl Resolver {
         }
         let removed = std::mem::replace(&mut self.jobs, resolved_jobs);
         removed.keys().for_each(|job| metrics.forget(job));
-        Targets::new(version, pending_jobs, jobs)
+        ResolvedJobs {
+            config_version: version,
+            pending_jobs,
+            jobs,
+            zones,
+        }
     }
 }
 

@@ -18,7 +18,7 @@ pub(super) fn chunks(
             job: job.clone(),
         };
         let chunk = DiscoveredTargetsResponse {
-            active: take_chunk(&mut active.by_ref().map(|i| (&resolved.active[i]).into())),
+            active: take_chunk(&mut active.by_ref().map(|i| (&*resolved.active[i]).into())),
             dropped: take_chunk(&mut dropped.by_ref().map(dropped_target)),
             n_dropped: n_dropped.take().into_iter().collect(),
         };

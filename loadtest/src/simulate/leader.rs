@@ -1,6 +1,6 @@
 //! A leading discoverer without a network, which records what its work costs.
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -10,7 +10,7 @@ use discoverer::{
     assignment::SentAssignments,
     reconcile::shard_map_command,
     state::{Command, Member, Role, State},
-    targets::Targets,
+    targets::{ResolvedJobs, Targets},
     watcher::Watcher,
 };
 use hashring::Replicas;
@@ -175,8 +175,12 @@ impl Leader {
         let changed =
             changed.map(|(job, groups)| (job.name.clone(), Arc::new(config::targets(job, groups))));
         let jobs = changed.chain(self.targets.jobs().iter().skip(n_changed).cloned());
-        let targets = Targets::new(1, BTreeSet::new(), jobs.collect());
-        self.targets = targets.discovered_after(&self.targets, now());
+        let resolved = ResolvedJobs {
+            config_version: 1,
+            jobs: jobs.collect(),
+            ..ResolvedJobs::default()
+        };
+        self.targets = self.targets.updated(resolved, now());
         self.cost.discovery = start.elapsed();
     }
 

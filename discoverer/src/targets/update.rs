@@ -1,0 +1,117 @@
+//! Indexes targets by shard. Only shards in which a target has changed are built again.
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::Arc,
+};
+
+use model::{GroupKey, Millis, Shard, Target, Timestamp};
+
+use super::{ActiveTarget, ResolvedJobs, Targets};
+use crate::zones::zone_of;
+
+/// The time between the discovery of a target and its first slot, in which all its replicas receive it.
+const LEAD_TIME: Millis = Millis::from_seconds(2);
+
+impl Targets {
+    /// Returns the targets that follow these when the same leader has discovered `resolved` at `now`.
+    ///
+    /// If several targets have the same key, the first one counts, since they would write the same series.
+    #[must_use]
+    pub fn updated(&self, resolved: ResolvedJobs, now: Timestamp) -> Self {
+        let is_inherited = |job: &&String| {
+            self.config_version() == 0
+                || self.inherited_jobs.contains(*job) && !self.is_job_complete(job)
+        };
+        let names = resolved.jobs.iter().map(|(name, _)| name);
+        let mut next = Self {
+            inherited_jobs: names.filter(is_inherited).cloned().collect(),
+            keys: self.keys_of(&resolved),
+            shards: self.shards.clone(),
+            resolved,
+            ..Self::default()
+        };
+        let changed = self.changed_shards(&next);
+        for (shard, targets) in next.index(&changed, self, now) {
+            if targets.is_empty() {
+                next.shards.remove(&shard);
+            } else if self.shard(shard).is_none_or(|before| **before != targets) {
+                next.shards.insert(shard, Arc::new(targets));
+            }
+        }
+        if !next.is_complete() {
+            let known = changed.iter().filter_map(|shard| self.shard(*shard));
+            let known = known.flat_map(|targets| targets.iter());
+            let known = known.map(|(key, target)| (*key, target.from));
+            let known = known.chain(self.absent.clone());
+            next.absent = known.filter(|(key, _)| next.get(*key).is_none()).collect();
+        }
+        next
+    }
+
+    /// Returns the keys of the targets of each job. Those of unchanged jobs are shared.
+    fn keys_of(&self, resolved: &ResolvedJobs) -> Vec<Arc<[GroupKey]>> {
+        let jobs = resolved.jobs.iter().enumerate();
+        jobs.map(|(i, (_, job))| match self.jobs().get(i) {
+            Some((_, before)) if Arc::ptr_eq(before, job) => Arc::clone(&self.keys[i]),
+            _ => job.active.iter().map(|target| target.key()).collect(),
+        })
+        .collect()
+    }
+
+    /// Returns the active targets of the job at `index`, if there is one.
+    fn of_job(&self, index: usize) -> impl DoubleEndedIterator<Item = (GroupKey, &Arc<Target>)> {
+        let job = self.keys.get(index).zip(self.jobs().get(index));
+        job.into_iter()
+            .flat_map(|(keys, (_, job))| keys.iter().copied().zip(&job.active))
+    }
+
+    /// Returns the shards whose targets may differ in `next`.
+    fn changed_shards(&self, next: &Self) -> BTreeSet<Shard> {
+        let mut changed = BTreeSet::new();
+        if self.resolved.zones != next.resolved.zones {
+            changed.extend(self.shards.keys());
+        }
+        for i in 0..self.keys.len().max(next.keys.len()) {
+            let keys = self.keys.get(i).zip(next.keys.get(i));
+            if keys.is_some_and(|(before, after)| Arc::ptr_eq(before, after)) {
+                continue;
+            }
+            // Reversed, so that the first target of a key replaces the others.
+            let [before, after] =
+                [self, next].map(|targets| targets.of_job(i).rev().collect::<HashMap<_, _>>());
+            let removed = before.keys().filter(|key| !after.contains_key(key));
+            let replaced = after.keys().filter(|key| before.get(key) != after.get(key));
+            changed.extend(removed.chain(replaced).map(|key| key.shard()));
+        }
+        changed
+    }
+
+    /// Collects the targets of `shards` from all jobs. Those that `before` does not know were discovered at `now`.
+    fn index(
+        &self,
+        shards: &BTreeSet<Shard>,
+        before: &Self,
+        now: Timestamp,
+    ) -> BTreeMap<Shard, BTreeMap<GroupKey, ActiveTarget>> {
+        let mut index: BTreeMap<_, _> = shards.iter().map(|s| (*s, BTreeMap::new())).collect();
+        for (key, target) in (0..self.keys.len()).flat_map(|i| self.of_job(i)) {
+            let Some(targets) = index.get_mut(&key.shard()) else {
+                continue;
+            };
+            let known = before.get(key).map(|known| &known.from);
+            let from = if let Some(known) = known.or_else(|| before.absent.get(&key)) {
+                *known
+            } else if self.inherited_jobs.contains(&target.job) {
+                Timestamp::from_millis(0)
+            } else {
+                now + LEAD_TIME
+            };
+            targets.entry(key).or_insert_with(|| ActiveTarget {
+                target: Arc::clone(target),
+                from,
+                zone: zone_of(&target.discovered, &self.resolved.zones),
+            });
+        }
+        index
+    }
+}
