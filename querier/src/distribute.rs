@@ -87,7 +87,7 @@ struct Reports {
     surveys: Vec<Mutex<Option<Survey>>>,
     /// The first ingester that declined, and why.
     declined: OnceLock<(NodeId, String)>,
-    /// The hedge delay, until a failed scrape is reported: a slow replica may have succeeded.
+    /// The hedge delay. `None` once an ingester has reported a failed scrape, since a slow replica may have a successful one.
     hedge: Mutex<Option<Duration>>,
 }
 

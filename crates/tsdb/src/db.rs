@@ -160,7 +160,8 @@ struct Inner {
     max_time: AtomicI64,
     /// A lower bound of the slots in the head and in segments; `i64::MAX` if there are none.
     active_since: AtomicI64,
-    /// An upper bound of the times of all samples that are in blocks or were evicted. It is raised before they move.
+    /// An upper bound of the times of all samples that are in blocks or were evicted.
+    /// Compaction and eviction raise it first, so that a concurrent query does not miss their samples.
     inactive_until: AtomicI64,
     changes: Mutex<ChangeLog>,
     backlog: Mutex<Backlog>,
@@ -328,7 +329,8 @@ impl Inner {
 
     /// Like [`Self::note_inactive_sample`], for any sample of `day`.
     ///
-    /// Imports need this: later ones use the same dictionary, whose series a running query must have looked up already.
+    /// An import marks its whole day, because later imports reuse its dictionary. A query that runs meanwhile reads their rows,
+    /// so it must already have looked up the series of that dictionary.
     fn note_inactive_day(&self, day: i64) {
         self.note_inactive_sample(FamilyKind::Blocks.start(day + 1) + MAX_SLOT_DISTANCE);
     }

@@ -62,8 +62,10 @@ pub(super) trait WindowFunction {
     /// Returns the value for a window that has at least one float. Windows are passed in the order of the steps.
     fn value(&mut self, window: Window<'_>) -> Result<Option<f64>, EvalError>;
 
-    /// Returns the values of all `n_steps` steps at once, if the function can. The series has the same timestamps as an earlier one,
-    /// all of whose windows were passed to [`Self::value`], and must have values at the same steps.
+    /// Returns the values of all `n_steps` steps, reusing the windows of an earlier series with the same timestamps.
+    ///
+    /// All windows of that series were passed to [`Self::value`], and the result has values at the same steps. Returns `None` if
+    /// this series must be evaluated window by window.
     fn repeat(&self, _floats: &[Sample], _n_steps: usize) -> Option<Vec<f64>> {
         None
     }
