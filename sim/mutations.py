@@ -33,6 +33,8 @@ def never(file, condition):
 
 
 TRACKER = "ingester/src/coverage.rs"
+HANDOVERS = "crates/coverage/src/handover.rs"
+WRITE = "ingester/src/service/write.rs"
 MEMBERSHIP = "discoverer/src/state/membership.rs"
 INBOX = "ingester/src/ship/inbox.rs"
 SCRAPE_LOOP = "ingester/src/scrape/target.rs"
@@ -45,11 +47,19 @@ MUTATIONS = {
         skip(SCRAPE_LOOP, "shared.coverage.miss(key, skipped)"),
     ),
     "ignore-away": ("lost-lease", never(TRACKER, "expired != state.expired")),
-    "away-exact": ("unnoticed-return", instead(TRACKER, "now + HANDOVER", "now", "CERTAIN_LEASE..{}")),
-    "gain-at-once": ("unnoticed-join", instead(TRACKER, "now + HANDOVER", "now", "&added, {}")),
+    "away-exact": (
+        "unnoticed-return",
+        instead(TRACKER, "state.handovers.begin(&assigned, now)", "state.own.rows.insert(&assigned, now..Timestamp::MAX)"),
+    ),
+    "gain-at-once": (
+        "unnoticed-join",
+        instead(TRACKER, "self.handovers.begin(&added, now)", "self.own.rows.insert(&added, now..Timestamp::MAX)"),
+    ),
+    "timed-handover": ("stale-replicas", instead(HANDOVERS, "watermarks.fold(asked_at, Timestamp::min)", "asked_at - Millis::new(6000)")),
+    "forget-version": ("stale-restart", instead(WRITE, "shared.coverage.cluster_version()", "0")),
     "end-late": ("unnoticed-move", instead(TRACKER, "self.confirmed.min(now)", "now")),
     "skip-maps": ("move-and-return", never(TRACKER, "epoch > state.epoch + 1")),
-    "any-version": ("stale-writer", never("ingester/src/service/write.rs", "request.version < shared.cluster.borrow().version")),
+    "any-version": ("stale-writer", never(WRITE, "request.version < shared.cluster.borrow().version.max(saved_version)")),
     # Arrivals are recorded by the quarter hour, which is longer than a run. Here, a push counts as arrived at its timestamp.
     "first-arrival": ("late-pushes", instead("crates/tsdb/src/db/arrivals.rs", "now", "sampled.start()", "Arrival::of_push({}")),
     "exact-arrival": ("lost-lease", instead("crates/tsdb/src/db/export.rs", "sampled_range(arrived, &arrivals)", "range")),
@@ -60,11 +70,11 @@ MUTATIONS = {
         instead(TRACKER, "report.watermark.min(self.confirmed)", "report.watermark"),
     ),
     "late-targets": ("unnoticed-targets", skip("ingester/src/assignment/follower.rs", "coverage.miss(*key, first..now)")),
-    "new-leader": ("inherited-targets", never("discoverer/src/targets.rs", "inherited_jobs.contains(&target.job)")),
+    "new-leader": ("inherited-targets", never("discoverer/src/targets/update.rs", "self.inherited_jobs.contains(&target.job)")),
     "full-heartbeat": ("full-disk", never("crates/cluster/src/membership.rs", "load.is_disk_failing")),
     "skip-unrecorded": (
         "full-disk",
-        skip("ingester/src/service/write.rs", "shared.coverage.lose_push(shared.now())"),
+        skip(WRITE, "shared.coverage.lose_push(shared.now())"),
         # Scrapes fail at the same time, and their hole would hide the missing one.
         instead("ingester/src/shared.rs", "self.coverage.lose_rows()", "self.coverage.miss(group, Timestamp::MIN..self.now())"),
     ),

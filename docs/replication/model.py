@@ -30,6 +30,8 @@ MUTATIONS = {
     "ignore-away": "the time without a lease is no hole",
     "away-exact": "the hole ends when the lease is renewed, though writers learn that later",
     "gain-at-once": "`rows` has a gained shard at once, though writers learn of the new receiver later",
+    "timed-handover": "a handover ends after a lease, though writers and old receivers may be cut off together for longer",
+    "forget-version": "a restarted ingester accepts pushes by any state until it hears the discoverers",
     "end-late": "`rows` has a shard that moved away until the ingester learns of it, though writers may know earlier",
     "skip-maps": "a member that has missed a shard map assumes that its shards stayed",
     "any-version": "an ingester accepts pushes from writers that know an older state",
@@ -67,11 +69,12 @@ SILENCE = 2  # a scraper that was not heard for so long is replaced
 LEASE = 8  # a member that the leader has not heard for so long is away
 LAG = 2  # a role that hears the discoverers knows their state after so long
 SPREAD = 6  # so long a push takes at most to reach all receivers, by their clocks
-WIDEN = LEASE + LAG + 2 * SKEW  # after a change of receivers, old ones may still be in use for so long
+WIDEN = LEASE + LAG + 2 * SKEW  # a member with a lease knows of a change after so long
 RECENT = INTERVAL + 4  # rows of so long ago may still be on their way
 AGE = 20  # pushed samples may be so old when they are sent first
 LONG = 45  # after so long without a lease, a member's shards move
 DISTURBED, END = 150, 270  # ticks with failures; ticks in all, the rest to heal in
+NEVER = 2 * END
 
 Violation = type("Violation", (Exception,), {})
 
@@ -159,7 +162,7 @@ class Disk:
     confirmed: int = 0  # the discoverers were heard then
     since: int = 0  # the last change of its own health that this member knows
     epoch: int = 0  # the last shard map that this member knows
-    included: int = 0  # the tick from which all writers include it again
+    included: int = 0  # the tick until which writers may have skipped its full disk
     deletions: tuple = ()
 
     def copy(self):
@@ -178,6 +181,7 @@ class Ingester:
         self.number, self.skew, self.state = number, skew, state
         self.synced = disk or Disk()
         self.targets, self.shards = {}, {}  # target -> its first slot; shard -> the tick from which `rows` has it
+        self.handovers = {}  # shard that writers may still skip -> since when this member knows that it receives it
         self.down_until = self.paused_until = self.cut_until = self.full_until = self.blocked_until = 0
         self.importing_until, self.idle_since = 0, None
         self.start(now)
@@ -317,18 +321,17 @@ class Cluster:
         member.state = state
         if len(state.deletions) > len(disk.deletions):
             disk.delete(state.deletions)
-        own = state.members[member.number]
+        own, kept = state.members[member.number], member.shards
         if own.since != disk.since and MUTATION != "ignore-away":
             # It had no lease for some time after it last heard the discoverers. Writers learn late that it has one again.
-            disk.since, disk.included = own.since, clock + (0 if MUTATION == "away-exact" else WIDEN)
+            disk.since, kept = own.since, kept if MUTATION == "away-exact" else {}
             for shard in range(N_SHARDS):
                 disk.has[shard] &= ~span(disk.confirmed + LEASE - 2 * SKEW, clock + 1)
         if state.epoch > disk.epoch + 1 and MUTATION != "skip-maps":
             # Any shard may have moved away and back.
-            disk.has, disk.included = [has & until(disk.confirmed + 1) for has in disk.has], clock + WIDEN
+            disk.has, kept = [has & until(disk.confirmed + 1) for has in disk.has], {}
         disk.epoch = state.epoch
         shards = {s for s in range(N_SHARDS) if member.number in {*state.owners[s], *state.receivers(s)}}
-        gained = clock + (0 if MUTATION == "gain-at-once" else WIDEN)
         for target, first in self.targets.items():
             if shard_of(target) in shards and target not in member.targets and first <= then + LAG + SKEW:
                 member.targets[target] = first
@@ -339,7 +342,10 @@ class Cluster:
         member.relayed = {t for t in self.targets if shard_of(t) not in shards and member.number in state.scrapers(t)}
         for shard in member.shards.keys() - shards if MUTATION != "end-late" else ():
             disk.has[shard] &= until(disk.confirmed + 1)  # Its new owner may have received pushes since.
-        member.shards = {s: member.shards.get(s, gained) for s in shards}
+        if MUTATION == "gain-at-once":
+            kept = {**kept, **dict.fromkeys(shards - member.shards.keys(), clock)}
+        member.shards = {s: kept.get(s, NEVER) for s in shards}
+        member.handovers = {s: member.handovers[s] if s in kept else clock for s in shards if member.shards[s] == NEVER}
         member.idle_since = None if shards else member.idle_since or clock + SKEW  # Shipped rows may be ahead of its clock.
         disk.confirmed = max(disk.confirmed, then)
 
@@ -349,6 +355,7 @@ class Cluster:
         is_full = member.full_until > self.now
         first = min(member.last_tick + 1, clock) if MUTATION == "ignore-pauses" else clock
         is_included = member.state.members[member.number].is_healthy or MUTATION == "ignore-away"
+        self.finish_handovers(member)
         for shard, since in member.shards.items() if is_included else ():
             disk.has[shard] |= span(max(first, since, disk.included), clock + 1)
         for target in (*member.targets, *member.relayed):
@@ -379,6 +386,19 @@ class Cluster:
             self.sync(member)
         if (self.now + member.number) % 3 == 0 and not is_full:
             self.repair(member)
+
+    def finish_handovers(self, member):
+        """Opens `rows` for a gained shard once no push can be acknowledged by an older state: a peer that gets every push of the
+        shard has heard the discoverers since, or all members have."""
+        clock = self.now + member.skew
+        for shard, since in list(member.handovers.items()):
+            peers = self.reachable(member)
+            informed = {peer.number for peer in peers if min(peer.disk.confirmed, peer.disk.watermark) > since}
+            has_witness = any(peer.coverage()[shard] >> since + 1 for peer in peers)
+            is_timed_out = MUTATION == "timed-handover" and clock >= since + WIDEN
+            if has_witness or member.state.current() <= {member.number, *informed} or is_timed_out:
+                member.shards[shard] = clock + SPREAD
+                del member.handovers[shard]
 
     def take_turn(self, member, target, slot):
         """Scrapes a due slot unless its row has arrived, or a member that comes first may still make it."""
@@ -522,6 +542,7 @@ class Cluster:
                 member = self.members.get(number)
                 is_able = member and self.is_running(member)
                 is_old = is_able and member.state.version > known.version and MUTATION != "any-version"
+                is_old = is_old and not (MUTATION == "forget-version" and member.disk.confirmed < member.began)
                 if not is_able or is_old or not self.is_linked(writer, number):
                     pushes[key] = None
                     break
@@ -618,8 +639,10 @@ class Cluster:
             member.cut_until = max(end, member.cut_until)
         elif what == "blind":  # Only this member hears the discoverers.
             for other in self.members.values():
-                other.cut_until = max(self.now + LEASE + 1 if other is not member else 0, other.cut_until)
-            self.writers = {w: [state, self.now + LEASE + 1, pushes] for w, (state, _, pushes) in self.writers.items()}
+                other.cut_until = max(end if other is not member else 0, other.cut_until)
+            self.disturb("stale", who, length)
+        elif what == "stale":  # The writers do not hear the discoverers.
+            self.writers = {w: [state, end, pushes] for w, (state, _, pushes) in self.writers.items()}
         elif what == "leaderless":
             self.leaderless_until = max(self.leaderless_until, end)
             self.later.setdefault(end, []).append(self.elect)
@@ -726,6 +749,9 @@ class Cluster:
                 if what in (["kill"], ["pause"], ["full"], ["blocked"]):
                     if not delays[0]:
                         raise Violation(f"P5: one thing went wrong, and nobody scraped slot {slot} of target {target}")
+                    is_after_kill = what == ["kill"] and slot > self.schedule["events"][0][0]
+                    if is_after_kill and min(delays[0]) >= deadline(0) - 1:
+                        raise Violation(f"P5: slot {slot} of target {target} waited until its end for a silent scraper")
                     if min(sum(delays, [])) >= deadline(0) - 1:
                         raise Violation(f"P5: slot {slot} of target {target} and the one before were scraped at their ends")
 
@@ -748,15 +774,24 @@ class Cluster:
 
 
 KINDS = """kill kill pause cut cut lose restore full lonely lonely blind leaderless join scale_in scale_in roll delete
-    target target blocked""".split()
+    target target blocked stale""".split()
 THEMES = (
     *("lonely blind", "blind join scale_in", "cut lonely", "lonely leaderless target", "kill cut join delete", "roll"),
-    *("scale_in join kill", "scale_in join lonely lose", "full", "kill restore lose", "blocked"),
+    *("scale_in join kill", "scale_in join lonely lose", "full", "kill restore lose", "blocked", "stale lonely kill join"),
+)
+# Schedules that random ones rarely hit. Every tenth seed runs one of them with three members and two replicas.
+SCENARIOS = (
+    [(20, "blind", 0, 60)],
+    [(23, "kill", 0, 30)],
+    [(20, "lonely", 2, 6), (20, "scale_in", 2, 0), (25, "join", 0, 0)],
+    [(20, "lonely", 0, 20), (35, "stale", 0, 80), *((60, what, n, t) for n in (1, 2) for what, t in (("kill", 2), ("lonely", 50)))],
 )
 
 
 def schedule_of(seed):
     """A few kinds of trouble, which then come together."""
+    if seed % 10 == 1:
+        return dict(members=3, rf=2, events=SCENARIOS[seed // 10 % len(SCENARIOS)])
     rng = random.Random(seed)
     rf, events = rng.choice((1, 2, 2, 2, 3)), []
     is_themed = rng.random() < 0.5

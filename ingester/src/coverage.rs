@@ -1,6 +1,6 @@
 //! Records for which shards and times this ingester has all rows.
 //!
-//! From some time after it begins to store the new rows of a shard, the coverage is open towards the future. Whatever interrupts
+//! After the handover of a shard, its coverage is open towards the future. Whatever interrupts
 //! that leaves a hole: a pause of the process, a slot that was skipped, a row that could not be stored, a time without a lease.
 //! [`CoverageTracker::tick`] saves the coverage with a watermark in the log of the rows, so that a crash loses rows only together
 //! with the claim to have them.
@@ -15,7 +15,7 @@ use std::{
 };
 
 use cluster::{Cluster, Membership};
-use coverage::{Coverage, ShardSet};
+use coverage::{Coverage, Handovers, ShardSet, ShardTimes};
 use hashring::Replicas;
 use model::{GroupKey, Millis, NodeId, Shard, Timestamp};
 use parking_lot::Mutex;
@@ -35,8 +35,6 @@ const MAX_STALL: Millis = Millis::from_seconds(2);
 /// How long after its last confirmed heartbeat nobody skips an ingester: the lease, less the difference of two clocks, with a
 /// reserve.
 const CERTAIN_LEASE: Millis = Millis::from_seconds(8);
-/// How long after a change some writers may still use the previous replicas: the lease and a reserve.
-pub(crate) const HANDOVER: Millis = Millis::from_seconds(12);
 /// How long a push may take to reach all replicas. An earlier import would not find its samples.
 const PUSH_TIME: Millis = Millis::from_seconds(6);
 /// Holes are extended to whole hours while the coverage has more pieces than this, so that it stays small on an ingester that is
@@ -66,6 +64,8 @@ pub(crate) struct Checkpoint {
     pub(crate) expired: Timestamp,
     /// The epoch of the last shard map that the coverage accounts for.
     pub(crate) epoch: u64,
+    /// The version of the cluster's state at `confirmed`.
+    pub(crate) cluster_version: u64,
 }
 
 struct State {
@@ -77,7 +77,10 @@ struct State {
     scraped: ShardSet,
     /// The shards of which this ingester is a replica.
     owned: ShardSet,
+    /// The shards that are both, but not covered yet.
+    handovers: Handovers,
     epoch: u64,
+    cluster_version: u64,
     confirmed: Timestamp,
     expired: Timestamp,
     last_tick: Timestamp,
@@ -96,15 +99,21 @@ impl CoverageTracker {
         scraped: ShardSet,
         now: Timestamp,
     ) -> Self {
-        let mut own = saved.restarted();
-        own.rows.insert(&scraped, now + START_DELAY..Timestamp::MAX);
+        let resumed = now + START_DELAY;
+        let mut own = saved.restarted(resumed);
+        // Shards whose handover was not finished are gained again with the first state of the cluster.
+        let owned = scraped.intersection(&own.rows.at(Timestamp::MAX - Millis::new(1)));
+        own.rows
+            .remove(&ShardSet::ALL.difference(&owned), resumed..Timestamp::MAX);
         let mut state = State {
             own,
             reported: VecDeque::new(),
             // Versions increase over restarts, since queriers remember them.
             version: now.as_millis().unsigned_abs(),
-            owned: scraped.clone(),
+            owned,
             scraped,
+            handovers: Handovers::default(),
+            cluster_version: checkpoint.cluster_version,
             epoch: checkpoint.epoch,
             confirmed: checkpoint.confirmed,
             expired: checkpoint.expired,
@@ -144,6 +153,24 @@ impl CoverageTracker {
         self.state.lock().confirmed
     }
 
+    /// Returns the version of the cluster's state at that time. It is kept over restarts.
+    pub(crate) fn cluster_version(&self) -> u64 {
+        self.state.lock().cluster_version
+    }
+
+    /// Returns the gained shards that are not covered yet, each with the time since it was gained.
+    pub(crate) fn handovers(&self) -> ShardTimes {
+        self.state.lock().handovers.pairs().clone()
+    }
+
+    /// Covers the shards that `finish` returns, as soon as the pushes that are under way have arrived.
+    pub(crate) fn open(&self, now: Timestamp, finish: impl FnOnce(&mut Handovers) -> ShardSet) {
+        let mut state = self.state.lock();
+        let shards = finish(&mut state.handovers);
+        let future = push_time(now).end..Timestamp::MAX;
+        state.update(now, |own| own.rows.insert(&shards, future));
+    }
+
     /// Sets the shards whose targets are scraped from `now` on.
     pub(crate) fn set_scraped(&self, shards: ShardSet, now: Timestamp) {
         let mut state = self.state.lock();
@@ -163,15 +190,18 @@ impl CoverageTracker {
         state.assign(scraped, shards, now);
     }
 
-    /// Records that the ingester had a lease and knew the current state of the cluster at `confirmed`. By that state, it last lost
-    /// its lease at `expired`.
-    fn confirm(&self, confirmed: Timestamp, expired: Timestamp, now: Timestamp) {
+    /// Records that the ingester had a lease and knew the current `version` of the cluster's state at `confirmed`. By that state,
+    /// it last lost its lease at `expired`.
+    fn confirm(&self, version: u64, confirmed: Timestamp, expired: Timestamp, now: Timestamp) {
         let mut state = self.state.lock();
         if expired != state.expired {
-            let skipped = state.confirmed + CERTAIN_LEASE..now + HANDOVER;
+            let skipped = state.confirmed + CERTAIN_LEASE..Timestamp::MAX;
             state.expired = expired;
             state.update(now, |own| own.rows.remove(&ShardSet::ALL, skipped));
+            let assigned = state.scraped.intersection(&state.owned);
+            state.handovers.begin(&assigned, now);
         }
+        state.cluster_version = version;
         state.confirmed = state.confirmed.max(confirmed);
     }
 
@@ -207,10 +237,7 @@ impl CoverageTracker {
 
     /// Records at once that samples which were pushed at `now` could not be stored.
     pub(crate) fn lose_push(&self, now: Timestamp) {
-        // Whole seconds, so that not every push makes a new version.
-        let second = now - Millis::new(now.as_millis().rem_euclid(1000));
-        let hole = second..second + Millis::from_seconds(1) + PUSH_TIME;
-        self.update(now, |own| own.rows.remove(&ShardSet::ALL, hole));
+        self.update(now, |own| own.rows.remove(&ShardSet::ALL, push_time(now)));
     }
 
     /// Changes the coverage after an import, whose rows must be stored.
@@ -239,6 +266,7 @@ impl CoverageTracker {
             confirmed: state.confirmed,
             expired: state.expired,
             epoch: state.epoch,
+            cluster_version: state.cluster_version,
         };
         let is_unsaved = std::mem::take(&mut state.is_unsaved);
         (checkpoint, is_unsaved.then(|| state.own.clone()))
@@ -273,9 +301,10 @@ impl State {
         // Writers may have skipped this ingester since it last knew the current state.
         let removed_at = self.confirmed.min(now);
         self.update(now, |own| {
-            own.rows.insert(&added, now + HANDOVER..Timestamp::MAX);
-            own.rows.remove(&removed, removed_at..Timestamp::MAX);
+            own.rows.remove(&removed, removed_at..Timestamp::MAX)
         });
+        self.handovers.cancel(&removed);
+        self.handovers.begin(&added, now);
     }
 
     /// Returns true if others may have begun to skip this ingester.
@@ -324,10 +353,21 @@ impl State {
     }
 }
 
-/// Keeps the coverage current: compares it with the state of the cluster, and saves it with the watermark.
-pub(crate) async fn track(shared: Arc<Shared>, membership: Membership) {
+/// Returns the time in which a push of `now` reaches all replicas. It has whole seconds, so that the coverage changes less often.
+fn push_time(now: Timestamp) -> Range<Timestamp> {
+    let second = now - Millis::new(now.as_millis().rem_euclid(1000));
+    second..second + Millis::from_seconds(1) + PUSH_TIME
+}
+
+/// Keeps the coverage current: compares it with the state of the cluster, and saves it with the watermark. `node` is the number
+/// under which it was saved last.
+pub(crate) async fn track(shared: Arc<Shared>, membership: Membership, node: NodeId) {
     let mut ticks = ticks(TICK);
-    let (mut states, mut known) = (shared.cluster.clone(), Placement::default());
+    let mut states = shared.cluster.clone();
+    let mut known = Placement {
+        node,
+        ..Placement::default()
+    };
     loop {
         let is_tick = tokio::select! {
             _ = ticks.tick() => true,
@@ -363,6 +403,10 @@ fn follow(shared: &Shared, membership: &Membership, cluster: &Cluster, known: &m
     if cluster.member(node).is_none() {
         return;
     }
+    if node != known.node {
+        // Writers may have skipped the previous number.
+        shared.coverage.set_owned(epoch, ShardSet::EMPTY, now);
+    }
     let replicas = Arc::clone(&cluster.replicas);
     if (node, epoch) != (known.node, known.epoch) || !Arc::ptr_eq(&known.replicas, &replicas) {
         let owned = replicas.shards_of(node).collect();
@@ -379,162 +423,11 @@ fn follow(shared: &Shared, membership: &Membership, cluster: &Cluster, known: &m
     if has_lease && let Some(renewed) = membership.confirmed(cluster) {
         let expired = away.map_or(Timestamp::default(), |away| away.start());
         let confirmed = now - Millis::from(renewed.elapsed());
-        shared.coverage.confirm(confirmed, expired, now);
+        shared
+            .coverage
+            .confirm(cluster.version, confirmed, expired, now);
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use coverage::ShardTimes;
-
-    use super::*;
-
-    fn at(seconds: i64) -> Timestamp {
-        Timestamp::from_millis(seconds * 1000)
-    }
-
-    fn shards(shards: &[u16]) -> ShardSet {
-        shards.iter().copied().map(Shard).collect()
-    }
-
-    /// Returns a tracker that was confirmed at second 1 and scrapes `scraped` since.
-    fn tracker(scraped: &[u16]) -> CoverageTracker {
-        let checkpoint = Checkpoint {
-            confirmed: at(1),
-            ..Checkpoint::default()
-        };
-        CoverageTracker::new(Coverage::default(), checkpoint, shards(scraped), at(1))
-    }
-
-    /// Confirms the state of each second up to `end`, in which nothing changes.
-    fn pass(tracker: &CoverageTracker, seconds: Range<i64>) {
-        for second in seconds {
-            let expired = tracker.state.lock().expired;
-            tracker.confirm(at(second), expired, at(second));
-            tracker.tick(at(second - 1), at(second));
-        }
-    }
-
-    /// Returns the ranges of seconds in which `shard` is covered.
-    fn covered(tracker: &CoverageTracker, shard: u16, now: i64) -> String {
-        let (_, coverage) = tracker.current(at(now));
-        let of_shard = ShardTimes::of(Shard(shard).into(), at(0)..at(1000));
-        let covered = coverage.rows.intersection(&of_shard);
-        let seconds = |at: Timestamp| at.as_millis() / 1000;
-        let text = |range: Range<Timestamp>| {
-            let (start, end) = (seconds(range.start), seconds(range.end));
-            format!("{start}..{end}")
-        };
-        let pieces: Vec<String> = covered.pieces().map(|(range, _)| text(range)).collect();
-        pieces.join(", ")
-    }
-
-    #[test]
-    fn shards_are_covered_until_they_move_away() {
-        let tracker = tracker(&[1]);
-        pass(&tracker, 2..6);
-        tracker.set_scraped(shards(&[1, 2]), at(6));
-        assert_eq!(covered(&tracker, 2, 7), "");
-        tracker.tick(at(6), at(7));
-        tracker.set_owned(1, shards(&[2]), at(8));
-        // Writers may have skipped it since the last confirmation.
-        assert_eq!(covered(&tracker, 1, 8), "2..5");
-        assert_eq!(covered(&tracker, 2, 8), "20..1000");
-    }
-
-    #[test]
-    fn a_short_pause_is_covered_only_when_the_scrape_loops_have_passed_it() {
-        let tracker = tracker(&[1]);
-        pass(&tracker, 2..6);
-        assert_eq!(covered(&tracker, 1, 9), "2..5");
-        tracker.tick(at(5), at(9));
-        assert_eq!(covered(&tracker, 1, 9), "2..5");
-        pass(&tracker, 10..11);
-        assert_eq!(covered(&tracker, 1, 10), "2..1000");
-    }
-
-    #[test]
-    fn a_missed_shard_map_leaves_a_hole() {
-        let tracker = tracker(&[1]);
-        pass(&tracker, 2..6);
-        tracker.set_owned(1, shards(&[1]), at(6));
-        assert_eq!(covered(&tracker, 1, 6), "2..1000");
-        tracker.set_owned(3, shards(&[1]), at(7));
-        assert_eq!(covered(&tracker, 1, 7), "2..5, 19..1000");
-    }
-
-    #[test]
-    fn a_restart_a_pause_and_lost_rows_leave_holes() {
-        let tracker = tracker(&[1]);
-        pass(&tracker, 2..5);
-        let (checkpoint, _) = tracker.tick(at(4), at(5));
-        let saved = Coverage {
-            watermark: checkpoint.watermark,
-            ..tracker.state.lock().own.clone()
-        };
-        let tracker = CoverageTracker::new(saved, checkpoint, shards(&[1]), at(10));
-        pass(&tracker, 10..12);
-        assert_eq!(covered(&tracker, 1, 11), "2..4, 11..1000");
-        tracker.confirm(at(20), Timestamp::default(), at(20));
-        assert_eq!(covered(&tracker, 1, 20), "2..4, 20..1000");
-        tracker.tick(at(20), at(21));
-        tracker.lose_rows();
-        tracker.tick(at(22), at(22));
-        assert_eq!(covered(&tracker, 1, 23), "2..4, 22..1000");
-        assert_eq!(tracker.tick(at(23), at(23)).1, None);
-    }
-
-    #[test]
-    fn without_a_lease_only_the_time_in_which_others_skipped_the_ingester_is_missing() {
-        let tracker = tracker(&[1]);
-        pass(&tracker, 2..11);
-        let tick = |seconds: Range<i64>| {
-            for second in seconds {
-                tracker.tick(at(second), at(second));
-            }
-        };
-        tick(11..41);
-        assert_eq!(covered(&tracker, 1, 40), "2..18");
-        // The discoverers were down, but nobody was skipped.
-        tracker.confirm(at(40), Timestamp::default(), at(40));
-        tick(41..42);
-        assert_eq!(covered(&tracker, 1, 41), "2..1000");
-        // Others took over for some time.
-        tick(42..60);
-        tracker.confirm(at(60), at(55), at(60));
-        tracker.tick(at(60), at(60));
-        assert_eq!(covered(&tracker, 1, 60), "2..48, 72..1000");
-    }
-
-    #[test]
-    fn the_hole_of_a_lost_row_includes_the_slot_of_a_slow_scrape() {
-        let tracker = tracker(&[1]);
-        pass(&tracker, 2..6);
-        tracker.tick(at(4), at(8));
-        tracker.lose_rows();
-        tracker.tick(at(9), at(9));
-        assert_eq!(covered(&tracker, 1, 9), "2..4, 9..1000");
-    }
-
-    #[test]
-    fn slots_that_many_targets_missed_are_one_hole() {
-        let tracker = tracker(&[1, 2, 3]);
-        let group = |shard: u64| GroupKey(shard << 48);
-        tracker.miss(group(1), at(3)..at(4));
-        tracker.miss(group(2), at(4)..at(6));
-        for shard in [1, 2] {
-            assert_eq!(covered(&tracker, shard, 2), "2..3, 6..1000");
-        }
-        assert_eq!(covered(&tracker, 3, 2), "2..1000");
-    }
-
-    #[test]
-    fn queries_see_the_version_that_was_valid_before_they_read() {
-        let tracker = tracker(&[1]);
-        let (version, coverage) = tracker.current(at(1));
-        tracker.update(at(2), |own| own.rows.remove(&ShardSet::ALL, at(3)..at(4)));
-        assert_eq!(tracker.version(version), Some(coverage));
-        assert_eq!(tracker.version(version + 2), None);
-        assert_eq!(tracker.version(version - 1), None);
-    }
-}
+mod tests;

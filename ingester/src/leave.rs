@@ -6,14 +6,16 @@ use std::{sync::Arc, time::Duration};
 
 use cluster::{Cluster, Membership};
 use coverage::Leave;
-use model::{NodeId, Timestamp};
+use model::{Millis, NodeId, Timestamp};
 use proto::v1::{LeaveRequest, MemberState, Role};
 use tracing::debug;
 
-use crate::{coverage::HANDOVER, maintenance::ticks, peers::Peers, shared::Shared};
+use crate::{maintenance::ticks, peers::Peers, shared::Shared};
 
 /// How often others are asked for what they have. Within this time they save what they reported.
 const PERIOD: Duration = Duration::from_secs(2);
+/// How long pushes and shipped rows that are already under way may still be stored.
+const DRAIN_TIME: Millis = Millis::from_seconds(12);
 
 /// Returns when this ingester was told to leave and has left.
 pub(crate) async fn until_left(shared: Arc<Shared>, membership: Membership) {
@@ -64,8 +66,7 @@ impl Leaver {
             self.idle_since = None;
             return None;
         }
-        // Until then, writers may send samples by the previous shard map.
-        let until = *self.idle_since.get_or_insert(now) + HANDOVER;
+        let until = *self.idle_since.get_or_insert(now) + DRAIN_TIME;
         if now < until {
             return None;
         }

@@ -18,6 +18,7 @@ mod damage;
 mod deletions;
 mod disk;
 mod error;
+mod handover;
 mod import;
 mod leave;
 mod limits;
@@ -86,7 +87,7 @@ pub async fn run(
     let pages = StatusPages::serve(&mut tasks, &components, listeners.http);
 
     let (storage, saved) = Storage::open(&settings, &components, store).await?;
-    let last_seen = saved.checkpoint.watermark;
+    let (last_seen, saved_node) = (saved.checkpoint.watermark, saved.disk.node);
     let load = LoadStats::new(&storage, &metrics);
     let (disk_to, disk) = watch::channel(saved.disk);
     let membership = join(&mut tasks, &components, &settings, disk, &load);
@@ -98,7 +99,9 @@ pub async fn run(
     start_scraping(&mut tasks, &shared, &settings, &membership, saved);
     maintenance::start(&mut tasks, &shared, settings.sync_interval);
     let left = leave::until_left(Arc::clone(&shared), membership.clone());
-    tasks.spawn_until_stopped("coverage", coverage::track(Arc::clone(&shared), membership));
+    let track = coverage::track(Arc::clone(&shared), membership, saved_node);
+    tasks.spawn_until_stopped("coverage", track);
+    tasks.spawn_until_stopped("handover", handover::run(Arc::clone(&shared)));
     tasks.spawn_until_stopped("load", load.refresh(Arc::clone(&shared)));
     let raise_versions = disk::raise_versions(Arc::clone(&shared), disk_to);
     tasks.spawn_until_stopped("disk version", raise_versions);

@@ -18,8 +18,12 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Peers {
     pub(crate) peers: Vec<Peer>,
     pub(crate) addresses: BTreeMap<NodeId, String>,
+    /// The number of other ingesters, including those that did not answer.
+    pub(crate) n_asked: usize,
     /// Whether an ingester with a valid lease did not answer.
     pub(crate) is_incomplete: bool,
+    /// The lowest watermark of those with a valid lease. They may soon have more to export for later times.
+    pub(crate) watermark: Timestamp,
 }
 
 impl Peers {
@@ -34,8 +38,11 @@ impl Peers {
             let away = cluster.away(NodeId(member.node));
             away.is_none_or(|away| away.end() < Timestamp::MAX)
         };
-        let is_incomplete = (others.iter().zip(&answers))
-            .any(|(member, answer)| answer.is_none() && has_lease(member));
+        let leased = (others.iter().zip(&answers)).filter(|(member, _)| has_lease(member));
+        let is_incomplete = leased.clone().any(|(_, answer)| answer.is_none());
+        let watermarks =
+            leased.filter_map(|(_, answer)| Some(answer.as_ref()?.0.coverage.watermark));
+        let watermark = watermarks.min().unwrap_or(Timestamp::MAX);
         let answers = answers.into_iter().flatten();
         let (peers, addresses) = answers
             .map(|(peer, address)| (peer.clone(), (peer.node, address)))
@@ -43,7 +50,9 @@ impl Peers {
         Self {
             peers,
             addresses,
+            n_asked: others.len(),
             is_incomplete,
+            watermark,
         }
     }
 }

@@ -13,8 +13,8 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::{
-    coverage::START_DELAY, damage::DamageTracker, import, maintenance::ticks, peers::Peers,
-    shared::Shared,
+    coverage::START_DELAY, damage::DamageTracker, handover::STALLED_AFTER, import,
+    maintenance::ticks, peers::Peers, shared::Shared,
 };
 
 /// How often the coverage is compared with that of others.
@@ -33,8 +33,10 @@ pub(crate) struct Repairer {
     shared: Arc<Shared>,
     readiness: Readiness,
     started: Instant,
-    /// The time during which this ingester was down before it started.
+    /// The time during which this ingester was down before it started, and the handover after that.
     missed: Range<Timestamp>,
+    /// Whether new rows of an owned shard were not covered at the last check.
+    is_growing: bool,
     owned: OwnedShards,
     damage: DamageTracker,
     /// The version of the coverage when the others were last asked, and that time. An import that adds something changes the version.
@@ -80,6 +82,7 @@ impl Repairer {
             readiness,
             started: Instant::now(),
             missed,
+            is_growing: false,
             owned: OwnedShards::default(),
             damage: DamageTracker::default(),
             idle: None,
@@ -133,14 +136,21 @@ impl Repairer {
             // The hole before the start still grows.
             return None;
         }
+        if self.is_growing && !self.missed.is_empty() {
+            self.missed.end = self.missed.end.max(own.watermark);
+        }
         let kept = since..own.watermark + Millis::new(1);
         let lacking = ShardTimes::of(owned.clone(), kept.clone()).difference(&own.rows);
         if lacking.within(self.missed.clone()).is_empty() {
             self.missed = NOTHING;
         }
         // While new rows of a shard are missing, too, the hole grows. It is imported as a whole afterwards.
-        let shards = owned.intersection(&own.rows.at(own.watermark));
-        let is_growing = !lacking.shards().is_subset(&shards);
+        // The time before a stalled handover is imported meanwhile, so that it gets its copies.
+        let handovers = self.shared.coverage.handovers();
+        let stalled = handovers.at(own.watermark - STALLED_AFTER);
+        let open = own.rows.at(own.watermark);
+        let shards = owned.intersection(&open.union(&stalled));
+        self.is_growing = !lacking.shards().is_subset(&shards);
         if lacking.shards().intersection(&shards).is_empty() {
             self.shared.metrics.set_lacking(&lacking);
             return None;
@@ -156,6 +166,7 @@ impl Repairer {
             me,
             own: &own,
             shards: &shards,
+            postponed: &handovers,
             since,
             n_copies: cluster.replication_factor,
             peers: &peers.peers,
@@ -163,15 +174,19 @@ impl Repairer {
         let wanted = repair.wanted();
         // No import brings back what only a lost disk had.
         let lost = missing(kept, &[(me, &*own)], &cluster.lifetimes).lost;
-        self.shared.metrics.set_lacking(&wanted.difference(&lost));
+        let growing = lacking.difference(&ShardTimes::of(open, Timestamp::MIN..Timestamp::MAX));
+        self.shared
+            .metrics
+            .set_lacking(&wanted.difference(&lost).union(&growing));
         let import = repair.next();
+        let is_early = !wanted.within(peers.watermark..Timestamp::MAX).is_empty();
         // If nobody who answers has more, only ingesters without a lease can.
-        let is_hopeless = import.is_none() && !peers.is_incomplete;
+        let is_hopeless = import.is_none() && !peers.is_incomplete && !is_early;
         let is_ready = is_hopeless || wanted.within(self.missed.clone()).is_empty();
-        if is_ready && !is_growing {
+        if is_ready && !self.is_growing {
             self.missed = NOTHING;
         }
-        self.idle = Some((version, Instant::now()));
+        self.idle = (import.is_some() || !is_early).then(|| (version, Instant::now()));
         let import = import?;
         let address = peers.addresses.get(&import.from)?.clone();
         Some((import, address))

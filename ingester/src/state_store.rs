@@ -180,7 +180,10 @@ fn encode_checkpoint(checkpoint: Checkpoint) -> Vec<u8> {
         checkpoint.expired,
     ];
     let times = times.iter().flat_map(|at| at.as_millis().to_be_bytes());
-    times.chain(checkpoint.epoch.to_be_bytes()).collect()
+    let numbers = [checkpoint.epoch, checkpoint.cluster_version];
+    times
+        .chain(numbers.into_iter().flat_map(u64::to_be_bytes))
+        .collect()
 }
 
 fn decode_checkpoint(bytes: &[u8]) -> Option<Checkpoint> {
@@ -193,6 +196,7 @@ fn decode_checkpoint(bytes: &[u8]) -> Option<Checkpoint> {
         confirmed: time(confirmed),
         expired: time(expired),
         epoch: rest.first().copied().map_or(0, u64::from_be_bytes),
+        cluster_version: rest.get(1).copied().map_or(0, u64::from_be_bytes),
     })
 }
 
@@ -271,6 +275,7 @@ mod tests {
             confirmed: Timestamp::from_millis(7),
             expired: Timestamp::from_millis(2),
             epoch: 3,
+            cluster_version: 9,
         };
         state_store
             .save_coverage(checkpoint, Some(&coverage))

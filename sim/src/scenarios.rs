@@ -72,6 +72,19 @@ pub const SCENARIOS: &[Scenario] = &[
         during(18, 25, Querier(0), CUT_OFF),
         at(18, Join),
     ]),
+    scenario("stale-replicas", &[
+        during(18, 55, Ingester(0), CUT_OFF),
+        during(18, 55, Ingester(1), CUT_OFF),
+        during(18, 55, Querier(0), CUT_OFF),
+    ]),
+    scenario("stale-restart", &[
+        during(18, 32, Ingester(0), CUT_OFF),
+        during(31, 60, Querier(0), CUT_OFF),
+        during(46, 60, Ingester(1), CUT_OFF),
+        during(46, 60, Ingester(2), CUT_OFF),
+        during(46, 47, Ingester(1), Kill),
+        during(46, 47, Ingester(2), Kill),
+    ]),
     scenario("unnoticed-move", &[
         during(18, 25, Ingester(0), CUT_OFF),
         at(18, Join),

@@ -42,11 +42,11 @@ pub struct Coverage {
 }
 
 impl Coverage {
-    /// Returns the coverage after a restart: the process stored no rows after the watermark.
+    /// Returns the coverage after a restart: the process stored no rows between the watermark and `resumed`.
     #[must_use]
-    pub fn restarted(mut self) -> Self {
+    pub fn restarted(mut self, resumed: Timestamp) -> Self {
         let after = self.watermark + Millis::new(1);
-        self.rows.remove(&ShardSet::ALL, after..Timestamp::MAX);
+        self.rows.remove(&ShardSet::ALL, after..resumed);
         self
     }
 
@@ -191,7 +191,7 @@ mod tests {
         coverage
             .rows
             .insert(&Shard(3).into(), at(0)..Timestamp::MAX);
-        assert_eq!(coverage.restarted(), covered(0..41, 40));
+        assert_eq!(coverage.restarted(Timestamp::MAX), covered(0..41, 40));
     }
 
     #[test]

@@ -7,9 +7,11 @@
 //! shard 2                     ██████████████████ …      the shard moved to this ingester
 //! ```
 //!
-//! [`ShardTimes`] is a set of such pairs. All rules are operations on these sets: what is [`missing`] from an answer, what an
-//! ingester should import ([`Repair`]), and when it may leave ([`Leave`]). `docs/replication` describes the protocol.
+//! [`ShardTimes`] is a set of such pairs. All rules are operations on these sets: what is [`missing`] from an answer, when a
+//! gained shard is covered ([`Handovers`]), what an ingester should import ([`Repair`]), and when it may leave ([`Leave`]).
+//! `docs/replication` describes the protocol.
 mod codec;
+mod handover;
 mod held;
 mod leave;
 mod missing;
@@ -18,6 +20,7 @@ mod shard_set;
 mod shard_times;
 
 pub use codec::DecodeError;
+pub use handover::Handovers;
 pub use held::{Coverage, Lifetime};
 pub use leave::Leave;
 pub use missing::{Missing, missing};

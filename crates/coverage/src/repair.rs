@@ -41,6 +41,8 @@ pub struct Repair<'a> {
     pub own: &'a Coverage,
     /// The shards that the shard map assigns to it.
     pub shards: &'a ShardSet,
+    /// Pairs that are not imported yet.
+    pub postponed: &'a ShardTimes,
     /// The earliest time that is kept.
     pub since: Timestamp,
     /// The number of copies that there should be.
@@ -55,7 +57,7 @@ impl Repair<'_> {
     pub fn wanted(&self) -> ShardTimes {
         let until = self.own.watermark + Millis::new(1);
         let all = ShardTimes::of(self.shards.clone(), self.since..until);
-        let lacking = all.difference(&self.own.rows);
+        let lacking = all.difference(&self.own.rows).difference(self.postponed);
         if lacking.is_empty() {
             return lacking;
         }
@@ -206,6 +208,7 @@ mod tests {
             let mut peers = peers_of(me, cluster);
             peers.retain(|peer| Some(peer.node) != silent);
             let repair = Repair {
+                postponed: &ShardTimes::default(),
                 me,
                 own: &cluster[&me],
                 shards: &shards_of(me),

@@ -50,7 +50,9 @@ pub(crate) async fn write(
     request: v1::WriteRequest,
 ) -> Result<v1::WriteResponse, Status> {
     shared.metrics.count_call("Write");
-    if request.version < shared.cluster.borrow().version {
+    // After a restart, only the saved version is known until the discoverers answer.
+    let saved_version = shared.coverage.cluster_version();
+    if request.version < shared.cluster.borrow().version.max(saved_version) {
         let text = "the cluster has changed since the replicas were chosen";
         return Err(Status::failed_precondition(text));
     }

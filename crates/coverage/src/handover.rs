@@ -1,0 +1,95 @@
+//! When an ingester can be sure that it receives every push of a shard that it has gained.
+//!
+//! Time alone proves nothing: a writer and the previous replicas may be cut off from the discoverers together, and keep using an
+//! old state. One replica that knows the new state ends that, since it rejects the pushes.
+use model::{Millis, Timestamp};
+
+use crate::{Peer, ShardSet, ShardTimes, held::CLOCK_SKEW};
+
+/// The shards that an ingester has gained, but for which writers may still skip it.
+#[derive(Clone, Debug, Default)]
+pub struct Handovers(ShardTimes);
+
+impl Handovers {
+    /// Adds `shards`, of which the ingester is a replica by the state that it knows at `now`.
+    pub fn begin(&mut self, shards: &ShardSet, now: Timestamp) {
+        self.cancel(shards);
+        self.0.insert(shards, now + CLOCK_SKEW..Timestamp::MAX);
+    }
+
+    /// Removes `shards`.
+    pub fn cancel(&mut self, shards: &ShardSet) {
+        self.0.remove(shards, Timestamp::MIN..Timestamp::MAX);
+    }
+
+    /// Returns each shard with the time since its handover began.
+    pub fn pairs(&self) -> &ShardTimes {
+        &self.0
+    }
+
+    /// Removes and returns the shards for which no push by an older state can succeed any more.
+    ///
+    /// `peers` have answered, out of the `n_others` ingesters that were members at `asked_at`. Each of them knows the state as of
+    /// its watermark. That suffices if it receives every push of a shard, or if all others know the state, too.
+    pub fn finish(&mut self, peers: &[Peer], n_others: usize, asked_at: Timestamp) -> ShardSet {
+        let coverages = peers.iter().map(|peer| &peer.coverage);
+        let mut finished = ShardSet::EMPTY;
+        if peers.len() == n_others {
+            let watermarks = coverages.clone().map(|coverage| coverage.watermark);
+            finished = self.0.at(watermarks.fold(asked_at, Timestamp::min));
+        }
+        for coverage in coverages {
+            let known = self
+                .0
+                .within(Timestamp::MIN..coverage.watermark + Millis::new(1));
+            finished = finished.union(&known.intersection(&coverage.rows).shards());
+        }
+        self.cancel(&finished);
+        finished
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{NodeId, Shard};
+
+    use super::*;
+    use crate::Coverage;
+
+    fn at(seconds: i64) -> Timestamp {
+        Timestamp::from_millis(seconds * 1000)
+    }
+
+    /// Returns a replica of `shard`.
+    fn peer(shard: u16, watermark: i64) -> Peer {
+        Peer {
+            node: NodeId(shard.into()),
+            coverage: Coverage {
+                rows: ShardTimes::of(Shard(shard).into(), at(0)..Timestamp::MAX),
+                watermark: at(watermark),
+                ..Coverage::default()
+            },
+            is_staying: true,
+        }
+    }
+
+    #[test]
+    fn a_replica_that_knows_the_new_state_finishes_the_handover_of_its_shards() {
+        let mut handovers = Handovers::default();
+        handovers.begin(&ShardSet::ALL, at(10));
+        let peers = [peer(1, 11), peer(2, 10)];
+        assert_eq!(handovers.finish(&peers, 2, at(1000)), Shard(1).into());
+        assert!(handovers.finish(&peers, 2, at(1000)).is_empty());
+    }
+
+    #[test]
+    fn without_such_a_replica_every_member_must_know_the_new_state() {
+        let mut handovers = Handovers::default();
+        handovers.begin(&Shard(3).into(), at(5));
+        handovers.begin(&Shard(3).into(), at(10));
+        let peers = [peer(1, 11), peer(2, 11)];
+        assert!(handovers.finish(&peers, 3, at(12)).is_empty());
+        assert!(handovers.finish(&peers, 2, at(9)).is_empty());
+        assert_eq!(handovers.finish(&peers, 2, at(12)), Shard(3).into());
+    }
+}
