@@ -3,7 +3,8 @@ use std::time::Duration;
 
 use crate::support::{Api, Cluster, Pages, Series, equal, now, turn, until};
 
-const TARGETS: usize = 1000;
+/// Few enough for ten unoptimized processes on one core. `make chaos` scales under real load.
+const TARGETS: usize = 300;
 /// The scrape interval in seconds.
 const INTERVAL: f64 = 5.0;
 /// How many seconds after its slot a replica may take over a scrape.
