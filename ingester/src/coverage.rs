@@ -51,6 +51,8 @@ pub(crate) struct CoverageTracker {
     missed: Mutex<Option<(BTreeSet<Shard>, Range<Timestamp>)>>,
     /// True if rows could not be stored since the last tick.
     has_lost_rows: AtomicBool,
+    /// Keeps an older coverage from being written after a newer one.
+    saving: tokio::sync::Mutex<()>,
 }
 
 /// What is saved every second.
@@ -126,6 +128,7 @@ impl CoverageTracker {
             state: Mutex::new(state),
             missed: Mutex::new(None),
             has_lost_rows: AtomicBool::new(false),
+            saving: tokio::sync::Mutex::new(()),
         }
     }
 
@@ -375,17 +378,22 @@ pub(crate) async fn track(shared: Arc<Shared>, membership: Membership, node: Nod
         };
         let cluster = Arc::clone(&states.borrow_and_update());
         follow(&shared, &membership, &cluster, &mut known);
-        if !is_tick {
-            continue;
+        if is_tick {
+            save(&shared).await;
         }
-        let now = shared.now();
-        let (checkpoint, changed) = shared.coverage.tick(shared.targets.watermark(now), now);
-        let store = shared.state_store.clone();
-        let save = move || store.save_coverage(checkpoint, changed.as_ref());
-        if let Err(error) = shared.offload().run(save).await {
-            shared.coverage.retry_save();
-            warn!(error = %Chain(&error), "saving the coverage failed");
-        }
+    }
+}
+
+/// Saves the coverage with the current watermark.
+pub(crate) async fn save(shared: &Shared) {
+    let _saving = shared.coverage.saving.lock().await;
+    let now = shared.now();
+    let (checkpoint, changed) = shared.coverage.tick(shared.targets.watermark(now), now);
+    let store = shared.state_store.clone();
+    let save = move || store.save_coverage(checkpoint, changed.as_ref());
+    if let Err(error) = shared.offload().run(save).await {
+        shared.coverage.retry_save();
+        warn!(error = %Chain(&error), "saving the coverage failed");
     }
 }
 

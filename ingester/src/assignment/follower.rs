@@ -128,6 +128,10 @@ impl AssignmentFollower {
         }
         let (n_changes, full) = (changes.len(), delta.full);
         info!(n_changes, epoch, full, "targets changed");
+        // The hole is saved first: after a restart, saved targets no longer count as new.
+        if self.miss_first_slots(&new) {
+            crate::coverage::save(&self.shared).await;
+        }
         let saved = (changes.clone(), shards.clone());
         let save = move |store: &StateStore| store.save_changes(epoch, &saved.0, saved.1.as_ref());
         self.save("targets", save).await;
@@ -143,6 +147,7 @@ impl AssignmentFollower {
             tokio::time::sleep((*from - now).min(MAX_START_DELAY).to_std()).await;
             self.send(later).await?;
         }
+        // More slots may have passed meanwhile.
         self.miss_first_slots(&new);
         if let Some(shards) = shards {
             self.outdated_since = None;
@@ -157,18 +162,22 @@ impl AssignmentFollower {
         sent.map_err(|_| Status::cancelled("the scrape pool ended"))
     }
 
-    /// Records the slots of `new` targets that other replicas may have scraped before this ingester knew the targets.
-    fn miss_first_slots(&self, new: &BTreeMap<GroupKey, Timestamp>) {
+    /// Records the slots of `new` targets that other replicas may have scraped before this ingester knew the targets. Returns true
+    /// if there are any.
+    fn miss_first_slots(&self, new: &BTreeMap<GroupKey, Timestamp>) -> bool {
         let (coverage, now) = (&self.shared.coverage, self.shared.now());
         let complete_until = self.complete_until();
+        let mut has_missed = false;
         for (key, from) in new {
             // A new leader does not know when a target was found.
             let from = (*from).max(complete_until);
             let slot = self.assignment.slot_at_or_after(*key, from);
             if let Some(first) = slot.filter(|first| *first < now) {
                 coverage.miss(*key, first..now);
+                has_missed = true;
             }
         }
+        has_missed
     }
 
     /// Returns the time up to which the assignment has all targets that were discovered.
