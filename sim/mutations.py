@@ -44,6 +44,7 @@ MUTATIONS = {
     "ignore-pauses": (
         "short-pause",
         never(TRACKER, "now - self.last_tick > MAX_SILENCE"),
+        never(TRACKER, "now - self.last_tick > MAX_STALL"),
         skip(SCRAPE_LOOP, "shared.coverage.miss(key, skipped)"),
     ),
     "ignore-away": ("lost-lease", never(TRACKER, "expired != state.expired")),
