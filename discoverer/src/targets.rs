@@ -32,7 +32,7 @@ pub struct ResolvedJobs {
     pub config_version: u64,
     /// The jobs with a provider that has not reported yet.
     pub pending_jobs: BTreeSet<String>,
-    /// The name and the targets of each job. A job that has not changed should keep its pointer.
+    /// The name and the targets of each job. A job with the same `Arc` as before is not indexed again.
     pub jobs: Vec<(String, Arc<ResolvedTargets>)>,
     /// The zones of the nodes.
     pub zones: Arc<NodeZones>,

@@ -103,7 +103,7 @@ impl CoverageTracker {
     ) -> Self {
         let resumed = now + START_DELAY;
         let mut own = saved.restarted(resumed);
-        // Shards whose handover was not finished are gained again with the first state of the cluster.
+        // An unfinished handover starts again when the first state of the cluster arrives.
         let owned = scraped.intersection(&own.rows.at(Timestamp::MAX - Millis::new(1)));
         own.rows
             .remove(&ShardSet::ALL.difference(&owned), resumed..Timestamp::MAX);

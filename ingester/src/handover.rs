@@ -7,9 +7,9 @@ use tracing::warn;
 
 use crate::{peers::Peers, shared::Shared};
 
-/// How often the others are asked.
+/// The time between two requests for the coverage of the other ingesters.
 const PERIOD: Duration = Duration::from_secs(1);
-/// How often they are asked while all handovers are stalled.
+/// The time between two such requests while all handovers are stalled.
 const STALLED_PERIOD: Duration = Duration::from_secs(5);
 /// A handover that takes longer waits for an ingester that is down or cut off.
 pub(crate) const STALLED_AFTER: Millis = Millis::from_seconds(20);

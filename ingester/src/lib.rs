@@ -12,6 +12,7 @@
 mod args;
 mod assignment;
 mod buffers;
+mod catalog_leases;
 mod configuration;
 mod coverage;
 mod damage;

@@ -126,14 +126,7 @@ impl Repairer {
         let since = self.oldest_kept();
         self.close(&cluster, me, since, confirmed);
         let (version, own) = self.shared.coverage.current(self.shared.now());
-        // With one copy, nobody has rows of the first second, so it is not awaited.
-        let ignored = if cluster.replication_factor == 1 {
-            START_DELAY
-        } else {
-            Millis::ZERO
-        };
-        if !self.missed.is_empty() && own.watermark + ignored < self.missed.end {
-            // The hole before the start still grows.
+        if self.is_starting(&cluster, own.watermark) {
             return None;
         }
         if self.is_growing && !self.missed.is_empty() {
@@ -179,17 +172,39 @@ impl Repairer {
             .metrics
             .set_lacking(&wanted.difference(&lost).union(&growing));
         let import = repair.next();
+        self.record_progress(version, &wanted, &peers, import.is_some());
+        let import = import?;
+        let address = peers.addresses.get(&import.from)?.clone();
+        Some((import, address))
+    }
+
+    /// Returns true if the hole that the last restart left still grows at `watermark`.
+    fn is_starting(&self, cluster: &Cluster, watermark: Timestamp) -> bool {
+        // With one copy, nobody has rows of the first second, so it is not awaited.
+        let ignored = if cluster.replication_factor == 1 {
+            START_DELAY
+        } else {
+            Millis::ZERO
+        };
+        !self.missed.is_empty() && watermark + ignored < self.missed.end
+    }
+
+    /// Decides whether the ingester is ready and when it asks `peers` again. Its coverage of `version` lacks `wanted`.
+    fn record_progress(
+        &mut self,
+        version: u64,
+        wanted: &ShardTimes,
+        peers: &Peers,
+        can_import: bool,
+    ) {
         let is_early = !wanted.within(peers.watermark..Timestamp::MAX).is_empty();
         // If nobody who answers has more, only ingesters without a lease can.
-        let is_hopeless = import.is_none() && !peers.is_incomplete && !is_early;
+        let is_hopeless = !can_import && !peers.is_incomplete && !is_early;
         let is_ready = is_hopeless || wanted.within(self.missed.clone()).is_empty();
         if is_ready && !self.is_growing {
             self.missed = NOTHING;
         }
-        self.idle = (import.is_some() || !is_early).then(|| (version, Instant::now()));
-        let import = import?;
-        let address = peers.addresses.get(&import.from)?.clone();
-        Some((import, address))
+        self.idle = (can_import || !is_early).then(|| (version, Instant::now()));
     }
 
     /// Returns the earliest time within retention, to the hour: each change is a new version of the coverage.

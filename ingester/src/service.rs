@@ -172,7 +172,9 @@ impl Ingester for Service {
         request: Request<v1::LabelsRequest>,
     ) -> Result<Response<Self::SeriesStream>, Status> {
         self.wait_for_deletion(request.metadata()).await?;
-        self.read(request.into_inner(), Reader::series, batches::series)
+        let accepts_encoded = request.get_ref().accepts_encoded;
+        let answer = |series| batches::series(series, accepts_encoded);
+        self.read(request.into_inner(), Reader::series, answer)
             .await
     }
 
@@ -182,6 +184,7 @@ impl Ingester for Service {
     ) -> Result<Response<v1::WriteResponse>, Status> {
         self.wait_for_deletion(request.metadata()).await?;
         let response = write(&self.0, request.into_inner()).await?;
+        self.0.catalog_leases.wait_for_holders().await;
         Ok(Response::new(response))
     }
 

@@ -14,6 +14,7 @@ use tsdb::{ErrorKind, Exemplars, Tsdb, TsdbError};
 
 use crate::{
     buffers::PageBuffers,
+    catalog_leases::CatalogLeases,
     coverage::CoverageTracker,
     disk::DiskState,
     limits::SeriesLimiter,
@@ -34,6 +35,7 @@ pub(crate) struct Shared {
     pub(crate) state_store: StateStore,
     pub(crate) targets: Targets,
     pub(crate) coverage: CoverageTracker,
+    pub(crate) catalog_leases: CatalogLeases,
     pub(crate) inbox: Inbox,
     pub(crate) outbox: Outbox,
     pub(crate) started_at: Timestamp,
@@ -76,6 +78,9 @@ impl Shared {
             saved.shards.clone(),
             components.clock.now(),
         );
+        let is_restart = saved.disk.node != NodeId::default();
+        let catalog_leases = CatalogLeases::new(components.clock.now(), is_restart);
+        storage.db.observe_catalog(catalog_leases.observer());
         let n_cores = std::thread::available_parallelism().map_or(1, usize::from);
         let scrape_memory = settings.limits.max_scrape_memory;
         let scrape_memory = scrape_memory.unwrap_or_else(|| components.memory.capacity() / 3);
@@ -88,6 +93,7 @@ impl Shared {
             state_store: storage.state_store,
             targets: storage.targets,
             coverage,
+            catalog_leases,
             inbox: Inbox::default(),
             outbox: Outbox::default(),
             exemplars: storage.exemplars,

@@ -23,6 +23,7 @@ async fn labels_are_sent_in_messages_of_limited_size() {
     seconds(15).await;
     let mut client = harness.client();
     let within = v1::LabelsRequest {
+        accepts_encoded: false,
         selectors: vec![(&[Matcher::equal("__name__", "m")][..]).into()],
         range: Some(TimeRange::ALL.into()),
         limit: 0,

@@ -80,6 +80,7 @@ async fn pushed_samples_are_stored_once_and_invalid_ones_are_rejected() {
     assert_eq!(error.code(), tonic::Code::InvalidArgument);
 
     let within = v1::LabelsRequest {
+        accepts_encoded: false,
         selectors: vec![(&[Matcher::equal("__name__", "a")][..]).into()],
         range: Some(TimeRange::ALL.into()),
         limit: 0,

@@ -29,7 +29,7 @@ mod tree;
 mod tsdb;
 mod write;
 
-use std::{future::Future, sync::Arc};
+use std::{future::Future, sync::Arc, time::Duration};
 
 use ::cluster::{Cluster, Discoverers, IngesterClient};
 use axum::{
@@ -39,7 +39,7 @@ use axum::{
     routing::{get, post},
 };
 use coverage::Coverage;
-use model::{NodeId, TimeRange, Timestamp};
+use model::{NodeId, Timestamp};
 use tokio::time::Instant;
 
 pub(crate) use error::ApiError;
@@ -49,7 +49,7 @@ pub(crate) use write::Receiver;
 
 use crate::{
     Settings,
-    fanout::{Answers, AskError, Stop},
+    fanout::{Answers, AskError, Scope, Stop},
     query::{Engine, QueryError},
 };
 
@@ -71,7 +71,8 @@ impl Api {
     /// Calls `ask` with a client of every ingester.
     async fn ask<T, F>(
         &self,
-        range: TimeRange,
+        scope: &Scope<'_>,
+        hedge: Option<Duration>,
         ask: impl Fn(IngesterClient) -> F,
     ) -> Result<Answers<T>, ApiError>
     where
@@ -80,7 +81,7 @@ impl Api {
     {
         loop {
             let cluster = self.engine.cluster()?;
-            let asked = self.ask_each(&cluster, range, |_, ingester| ask(ingester));
+            let asked = self.ask_each(&cluster, scope, hedge, |_, ingester| ask(ingester));
             match asked.await {
                 Err(Stop::Outdated) => {}
                 asked => return Ok(asked.map_err(QueryError::from)?),
@@ -95,7 +96,8 @@ impl Api {
     async fn ask_each<T, F>(
         &self,
         cluster: &Cluster,
-        range: TimeRange,
+        scope: &Scope<'_>,
+        hedge: Option<Duration>,
         ask: impl Fn(NodeId, IngesterClient) -> F,
     ) -> Result<Answers<T>, Stop>
     where
@@ -104,7 +106,7 @@ impl Api {
     {
         let deadline = Instant::now() + self.engine.timeout();
         let ingesters = &self.engine.ingesters;
-        ingesters.ask(cluster, range, deadline, || None, ask).await
+        ingesters.ask(cluster, scope, deadline, || hedge, ask).await
     }
 }
 

@@ -48,7 +48,7 @@ impl Key {
 #[derive(Clone, Debug)]
 pub(crate) struct DataState {
     pub(crate) last_deletion: u64,
-    /// The reports of the ingesters that answered, which together cover all data.
+    /// The reports of the ingesters that answered. Together, they have all selected series.
     pub(crate) changes: BTreeMap<NodeId, Changes>,
 }
 

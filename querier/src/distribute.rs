@@ -33,7 +33,7 @@ use crate::{
     Strategy,
     completeness::Needed,
     explain::id_of,
-    fanout::{Answers, AskError, Ingesters, Stop},
+    fanout::{Answers, AskError, Ingesters, Scope, Stop},
     fetch::Fetch,
 };
 
@@ -47,6 +47,7 @@ const MAX_PATTERN_BYTES: usize = 4 << 20;
 pub(crate) struct Distribution<'a> {
     pub(crate) ingesters: &'a Ingesters,
     pub(crate) needed: Needed<'a>,
+    pub(crate) scope: Scope<'a>,
     /// Receives the samples.
     pub(crate) fetch: &'a Arc<Fetch>,
     pub(crate) text: &'a str,
@@ -168,7 +169,7 @@ impl Distribution<'_> {
         })
     }
 
-    /// Asks all ingesters what they have. `aggregated` states for each selection whether ingesters may aggregate it.
+    /// Asks the ingesters what they have. `aggregated` states for each selection whether ingesters may aggregate it.
     async fn survey(
         &self,
         aggregated: &[bool],
@@ -195,11 +196,17 @@ impl Distribution<'_> {
             declined: OnceLock::new(),
             hedge: Mutex::new(self.hedge),
         });
-        let Needed { cluster, range, .. } = self.needed;
+        let cluster = self.needed.cluster;
         let ask = |node, client| Arc::clone(&reports).add_from(node, client, request.clone());
         let answers = self
             .ingesters
-            .ask(cluster, range, self.fetch.deadline, || reports.hedge(), ask)
+            .ask(
+                cluster,
+                &self.scope,
+                self.fetch.deadline,
+                || reports.hedge(),
+                ask,
+            )
             .await;
         if let Some((node, why)) = reports.declined.get() {
             let why = format!("{}: {why}", id_of(cluster, *node));

@@ -1,17 +1,19 @@
 //! Calls all ingesters at once, and finds out which data the answers lack.
 //!
-//! A query needs all ingesters, even those without shards today, since history stays where it was written. Once the answers are
-//! complete, the query waits only a short time for the rest, so that a dead or stuck ingester with a healthy replica does not
+//! A query needs all ingesters whose catalog has its names, even those without shards today, since history stays where it was written.
+//! Once the answers are complete, the query waits only a short time for the rest, so that a dead or stuck ingester with a healthy replica does not
 //! delay it. An ingester that has just failed is called only if the others cannot have all data. If data is missing in the
 //! end, the result has a warning.
 //!
 //! Answers name the version of the cluster's state that the ingester knows. If the querier knows an older one, there may be
 //! ingesters that it did not ask, and deletions that it did not name.
+mod answers;
 mod patience;
+mod pruning;
+mod round;
 
 use std::{
-    collections::{BTreeSet, HashMap},
-    fmt,
+    collections::{BTreeMap, BTreeSet, HashMap},
     future::Future,
     sync::{
         Arc,
@@ -20,24 +22,22 @@ use std::{
     time::Duration,
 };
 
-use cluster::{Cluster, CoverageCache, IngesterClient, IngesterError};
+use cluster::{CatalogLease, Cluster, CoverageCache, IngesterClient, IngesterError};
 use coverage::{Coverage, Lifetime};
-use futures::{StreamExt as _, future::Either, stream::FuturesUnordered};
-use model::{NodeId, TimeRange, Timestamp};
+use model::{Matcher, NodeId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use proto::v1;
 use runtime::Components;
 use tokio::{sync::watch, time::Instant};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
-use tracing::Instrument as _;
 
-pub(crate) use self::patience::GRACE;
-use self::patience::Standing;
-use crate::{
-    completeness::{Gap, Missing, Needed},
-    metrics::Metrics,
+use self::{answers::is_complete, patience::Standing, round::Round};
+pub(crate) use self::{
+    answers::{Answers, Failure},
+    patience::GRACE,
 };
+use crate::{completeness::Needed, metrics::Metrics};
 
 /// The error of an ingester that did not answer by the deadline.
 pub(crate) const LATE: &str = "no answer in time";
@@ -59,36 +59,28 @@ pub(crate) struct Ingesters {
     /// When another replica last finished the work of each ingester before it.
     overtaken: Arc<Mutex<HashMap<NodeId, Instant>>>,
     coverages: CoverageCache,
+    leases: Arc<Mutex<BTreeMap<NodeId, CatalogLease>>>,
     cluster: watch::Receiver<Arc<Cluster>>,
     /// The version of the cluster's state for which a query has waited in vain.
     late_state: Arc<AtomicU64>,
     metrics: Arc<Metrics>,
 }
 
-/// The answers of the ingesters.
-#[derive(Debug)]
-pub(crate) struct Answers<T> {
-    /// The answers, sorted by node.
-    pub(crate) answers: Vec<(NodeId, T)>,
-    /// What each ingester that answered has.
-    pub(crate) coverages: Vec<(NodeId, Arc<Coverage>)>,
-    /// The ingesters that did not answer.
-    pub(crate) failures: Vec<Failure>,
-    /// How long each ingester that answered took.
-    pub(crate) times: Vec<(NodeId, Duration)>,
-    /// The data that the answers lack; `None` if they are complete.
-    pub(crate) missing: Option<Missing>,
-    /// The times for which data is missing.
-    pub(crate) gaps: Vec<Gap>,
+/// The data that a call is about.
+pub(crate) struct Scope<'a> {
+    pub(crate) range: TimeRange,
+    /// An ingester is not asked if its catalog excludes all of them. Without selectors, all ingesters are asked.
+    pub(crate) selectors: Vec<&'a [Matcher]>,
 }
 
-/// An ingester that did not answer.
-#[derive(Debug)]
-pub(crate) struct Failure {
-    /// The name and address of the ingester.
-    pub(crate) member: String,
-    /// The cause.
-    pub(crate) error: IngesterError,
+impl Scope<'_> {
+    /// Returns the scope of all series in `range`.
+    pub(crate) fn all(range: TimeRange) -> Self {
+        Self {
+            range,
+            selectors: Vec::new(),
+        }
+    }
 }
 
 /// Why a call returned no answer.
@@ -121,26 +113,6 @@ impl<E: Into<IngesterError>> From<E> for AskError {
     }
 }
 
-impl<T> Answers<T> {
-    /// Returns the warning for missing data.
-    pub(crate) fn warning(&self) -> Option<String> {
-        self.missing.map(|missing| {
-            let failures: Vec<String> = self.failures.iter().map(ToString::to_string).collect();
-            if missing.is_lost {
-                format!("{missing} are missing: the disks that had them were lost")
-            } else {
-                format!("{missing} are missing: {}", failures.join("; "))
-            }
-        })
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.member, self.error)
-    }
-}
-
 impl Ingesters {
     /// Returns clients of the ingesters of `cluster`.
     pub(crate) fn new(
@@ -153,22 +125,23 @@ impl Ingesters {
             failures: Arc::default(),
             overtaken: Arc::default(),
             coverages: CoverageCache::default(),
+            leases: Arc::default(),
             cluster,
             late_state: Arc::default(),
             metrics,
         }
     }
 
-    /// Calls `ask` with a client of every ingester of `cluster` at once, for data in `range`, and collects the answers until
-    /// `deadline`. `ask` also returns the coverage of the ingester, as its client does. While `hedge` returns a delay, complete answers
-    /// wait only briefly for the rest.
+    /// Calls `ask` with a client of every ingester that may have data in `scope` at once, and collects the answers until `deadline`.
+    /// `ask` also returns the coverage of the ingester, as its client does. While `hedge` returns a delay, complete answers wait only
+    /// briefly for the rest.
     ///
     /// # Errors
     /// [`Stop`] if a call returns it, if the answers are incomplete at the deadline, or if `cluster` is outdated.
     pub(crate) async fn ask<T, F>(
         &self,
         cluster: &Cluster,
-        range: TimeRange,
+        scope: &Scope<'_>,
         deadline: Instant,
         hedge: impl Fn() -> Option<Duration>,
         ask: impl Fn(NodeId, IngesterClient) -> F,
@@ -177,102 +150,16 @@ impl Ingesters {
         T: Send + 'static,
         F: Future<Output = Result<(Arc<Coverage>, T), AskError>> + Send + 'static,
     {
-        let begun = Instant::now();
         let needed = Needed {
             cluster,
-            range,
+            range: scope.range,
             now: self.components.clock.now(),
         };
-        let mut calls = FuturesUnordered::new();
-        let mut pending: HashMap<u32, Pending> = HashMap::new();
-        let mut answers = Answers {
-            answers: Vec::new(),
-            coverages: Vec::new(),
-            failures: Vec::new(),
-            times: Vec::new(),
-            missing: None,
-            gaps: Vec::new(),
-        };
-        let members = cluster.members_of(v1::Role::Ingester);
-        let (mut skipped, mut next): (Vec<_>, Vec<_>) =
-            members.partition(|member| self.has_just_failed(member));
-        let mut has_all = false;
-        loop {
-            for member in next.drain(..) {
-                let (node, name) = (member.node, name(member));
-                match self.client(cluster, member) {
-                    Ok(client) => {
-                        let span = tracing::info_span!("ask", ingester = %member.id);
-                        let is_local = client.is_local();
-                        let call = ask(NodeId(node), client);
-                        let call = async move { (node, call.await) }.instrument(span);
-                        // A remote call decodes its answer; in a task of its own, any core can do that. A local call only
-                        // waits for other threads.
-                        calls.push(if is_local {
-                            Either::Left(call)
-                        } else {
-                            Either::Right(join(AbortOnDropHandle::new(tokio::spawn(call))))
-                        });
-                        let last_known = self.coverages.last_known(&member.grpc);
-                        let pending_call = Pending {
-                            name,
-                            standing: self.standing(member),
-                            coverage: last_known.unwrap_or_default(),
-                        };
-                        pending.insert(node, pending_call);
-                    }
-                    Err(error) => answers.failures.push(Failure {
-                        member: name,
-                        error,
-                    }),
-                }
-            }
-            if !skipped.is_empty() && !answers.will_be_complete(&pending, needed) {
-                // Only the skipped ingesters have some of the data, and they may have recovered.
-                next.append(&mut skipped);
-                continue;
-            }
-            if pending.is_empty() {
-                break;
-            }
-            has_all = has_all || answers.are_complete(needed);
-            let patience = pending
-                .values()
-                .map(|p| p.standing.patience(begun.elapsed(), hedge()));
-            let patience = patience.max().filter(|_| has_all);
-            let until = patience.map_or(deadline, |time| deadline.min(Instant::now() + time));
-            let Ok(Some((node, outcome))) = tokio::time::timeout_at(until, calls.next()).await
-            else {
-                break;
-            };
-            let Some(Pending { name, .. }) = pending.remove(&node) else {
-                continue;
-            };
-            match outcome {
-                Ok((coverage, answer)) => {
-                    self.failures.lock().remove(&node);
-                    answers.coverages.push((NodeId(node), coverage));
-                    answers.times.push((NodeId(node), begun.elapsed()));
-                    answers.answers.push((NodeId(node), answer));
-                }
-                Err(AskError::Failed(error)) => {
-                    answers.failures.push(self.failed(node, name, error));
-                }
-                Err(AskError::Stop(stop)) => return Err(stop),
-            }
-        }
-        for (node, Pending { name, standing, .. }) in pending {
-            let error = IngesterError::Failed(LATE.to_owned());
-            if has_all && hedge().is_some() && standing != Standing::Unknown {
-                self.record_slow(NodeId(node));
-                answers.failures.push(Failure {
-                    member: name,
-                    error,
-                });
-            } else {
-                answers.failures.push(self.failed(node, name, error));
-            }
-        }
+        let round = Round::new(self, needed, self.prune(cluster, &scope.selectors));
+        let mut answers = round.run(deadline, hedge, ask).await?;
+        self.metrics
+            .pruned_calls
+            .inc_by(answers.pruned.len() as u64);
         answers.answers.sort_by_key(|(node, _)| *node);
         answers.failures.sort_by(|a, b| a.member.cmp(&b.member));
         answers.missing = match self.missing_version(cluster, deadline).await? {
@@ -288,8 +175,7 @@ impl Ingesters {
             }
         };
         if answers.missing.is_some() {
-            let answered = answers.coverages.iter().map(|(node, c)| (*node, &**c));
-            answers.gaps = needed.gaps(&answered.collect::<Vec<_>>());
+            answers.gaps = needed.gaps(&answers.all_coverages());
         }
         if !is_complete(answers.missing) && deadline <= Instant::now() {
             Err(Stop::Timeout)
@@ -459,14 +345,6 @@ impl Ingesters {
     }
 }
 
-/// An ingester that has not answered yet.
-struct Pending {
-    name: String,
-    standing: Standing,
-    /// Its last known coverage.
-    coverage: Arc<Coverage>,
-}
-
 /// Waits for a task, which is aborted if the caller stops waiting.
 pub(crate) async fn join<T>(task: AbortOnDropHandle<T>) -> T {
     match task.await {
@@ -495,39 +373,6 @@ fn with_unknown_ingester(cluster: &Cluster) -> Cluster {
 
 fn name(member: &v1::Member) -> String {
     format!("{} ({})", member.id, member.grpc)
-}
-
-impl<T> Answers<T> {
-    /// Returns true if the answers are complete, and lack no more data without those of `nodes`.
-    pub(crate) fn are_complete_without(&self, nodes: &[NodeId], needed: Needed<'_>) -> bool {
-        let answered = self.coverages.iter().map(|(node, c)| (*node, &**c));
-        let others: Vec<_> = answered.filter(|(node, _)| !nodes.contains(node)).collect();
-        is_complete(self.missing) && needed.missing_from(&others) == self.missing
-    }
-
-    fn are_complete(&self, needed: Needed<'_>) -> bool {
-        is_complete(self.missing_of(needed))
-    }
-
-    /// Returns true if no data is missing once the ingesters of `pending` have answered, too.
-    fn will_be_complete(&self, pending: &HashMap<u32, Pending>, needed: Needed<'_>) -> bool {
-        let answered = self.coverages.iter().map(|(node, c)| (*node, &**c));
-        let pending = pending
-            .iter()
-            .map(|(node, p)| (NodeId(*node), &*p.coverage));
-        let all: Vec<_> = answered.chain(pending).collect();
-        is_complete(needed.missing_from(&all))
-    }
-
-    fn missing_of(&self, needed: Needed<'_>) -> Option<Missing> {
-        let answered = self.coverages.iter().map(|(node, c)| (*node, &**c));
-        needed.missing_from(&answered.collect::<Vec<_>>())
-    }
-}
-
-/// Returns true if no other ingester could add anything.
-fn is_complete(missing: Option<Missing>) -> bool {
-    missing.is_none_or(|missing| missing.is_lost)
 }
 
 #[cfg(test)]

@@ -94,6 +94,7 @@ pub async fn run(
     let started = components.clock.now();
     let view = view(&mut tasks, &components, membership.cluster());
     let engine = Engine::new(components, view, settings.query, metrics);
+    tasks.spawn_until_stopped("catalogs", engine.ingesters.clone().keep_leases());
 
     let readiness = Readiness::default();
     let (ready, mut cluster) = (readiness.clone(), membership.cluster());

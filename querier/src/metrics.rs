@@ -104,6 +104,8 @@ pub(crate) struct Metrics {
     pub(crate) ingester_failures: Counter,
     /// Reads that another replica finished before the ingester that was asked first.
     pub(crate) hedged_reads: Counter,
+    /// Calls that the catalog of an ingester made unnecessary.
+    pub(crate) pruned_calls: Counter,
     /// Queries that were repeated with the next strategy.
     pub(crate) fallbacks: Counter,
     /// Steps of range queries that came from the cache.
@@ -128,6 +130,7 @@ impl Metrics {
             fetched_samples: Counter::default(),
             ingester_failures: Counter::default(),
             hedged_reads: Counter::default(),
+            pruned_calls: Counter::default(),
             fallbacks: Counter::default(),
             cached_steps: Counter::default(),
         };
@@ -136,6 +139,7 @@ impl Metrics {
             "Reads that another replica finished before the ingester that was asked first",
             metrics.hedged_reads.clone(),
         );
+        registry.register("pleiades_querier_pruned_calls", "Calls that were not made because the ingester has none of the selected metrics or jobs", metrics.pruned_calls.clone());
         registry.register(
             "pleiades_querier_strategy_fallbacks",
             "Queries that were repeated with the next strategy",

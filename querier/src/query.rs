@@ -11,7 +11,7 @@ mod execution;
 use std::{num::NonZeroUsize, sync::Arc, thread::available_parallelism, time::Duration};
 
 use cluster::Cluster;
-use model::{Matcher, Millis, NodeId, Steps};
+use model::{Matcher, Millis, NodeId, Steps, TimeRange};
 use promql::{EvalError, ParseError, Plan, QueryOptions, SampleCounts, ast::Expr};
 use runtime::{Components, MemoryLimits, Offload, RequestMemory};
 use tokio::{
@@ -204,6 +204,13 @@ impl Engine {
     /// Returns the configured timeout.
     pub(crate) fn timeout(&self) -> Duration {
         self.settings.timeout
+    }
+
+    /// Returns the hedge delay for data in `range`; `None` if some of it may have no replica.
+    pub(crate) fn hedge(&self, range: TimeRange) -> Option<Duration> {
+        self.ingesters
+            .is_replicated(range)
+            .then_some(self.settings.hedge_delay)
     }
 
     /// Returns the current state of the cluster.

@@ -13,6 +13,9 @@ use runtime::RequestMemory;
 
 use crate::fanout::Stop;
 
+/// The approximate number of comparisons for inserting one item into a tree.
+const MERGE_RATIO: usize = 16;
+
 /// An item of a [`Union`].
 pub(crate) trait Item: Ord {
     /// Returns the approximate size of its allocations in bytes.
@@ -58,13 +61,14 @@ impl<T: Item> Union<T> {
     pub(crate) fn add(&self, batch: Vec<T>) -> bool {
         let mut items = self.items.lock();
         let size = |item: &T| 2 * size_of::<T>() + item.n_bytes();
-        // A tree is built much faster from a sorted list than item by item.
-        if items.is_empty()
-            && batch.len() <= self.limit
-            && self.memory.reserve(batch.iter().map(size).sum()).is_ok()
-        {
-            *items = batch.into_iter().collect();
-            return true;
+        // Merging two trees is much faster than inserting item by item, unless the batch is small in comparison.
+        if items.len() / MERGE_RATIO <= batch.len() && items.len() + batch.len() <= self.limit {
+            let total = |items: &BTreeSet<T>| items.iter().map(size).sum::<usize>();
+            let before = total(&items);
+            items.append(&mut batch.into_iter().collect());
+            let is_too_large = self.memory.reserve(total(&items) - before).is_err();
+            self.is_too_large.fetch_or(is_too_large, Relaxed);
+            return !is_too_large;
         }
         for item in batch {
             // One item above the limit shows that the result is truncated.

@@ -55,6 +55,10 @@ pub const SCENARIOS: &[Scenario] = &[
         during(26, 48, Ingester(3), Partition(Scope::Ingesters)),
         during(27, 32, Ingester(0), Kill),
     ]),
+    scenario("stale-catalogs", &[
+        during(18, 24, Querier(1), Partition(Scope::Ingesters)),
+        during(31, 37, Querier(0), Partition(Scope::Ingesters)),
+    ]),
     scenario("stale-writer", &[
         during(18, 34, Ingester(0), CUT_OFF),
         during(32, 58, Querier(0), CUT_OFF),

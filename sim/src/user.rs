@@ -2,6 +2,7 @@
 mod admin;
 mod audit;
 mod dashboard;
+mod new_metrics;
 mod push;
 mod query;
 
@@ -41,7 +42,7 @@ pub(crate) struct Observations {
     pub(crate) pushes: Vec<Push>,
     pub(crate) deletions: Vec<Deletion>,
     pub(crate) audits: Vec<Audit>,
-    /// How aggregations differed from their evaluation over all replicas.
+    /// How answers differed from the evaluation over all replicas.
     pub(crate) differences: Vec<String>,
     /// The keys of all targets that an ingester has stored.
     pub(crate) keys: BTreeMap<Target, GroupKey>,
@@ -118,6 +119,7 @@ impl User {
         }
         tasks.spawn_until_stopped("audit", audit::run(session.clone(), channels));
         tasks.spawn_until_stopped("dashboard", dashboard::run(session.clone()));
+        tasks.spawn_until_stopped("new metrics", new_metrics::run(session.clone()));
         tasks.spawn_until_stopped("query", query::run(session, network, seed));
         let ended = tasks.run(Duration::ZERO).await;
         ended.map_err(|error| runtime::Chain(&error).to_string())

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-pub use self::pushdown::{Pin, ReadBatch, SummaryBatch};
+pub use self::pushdown::{CATALOG_LEASE, CatalogLease, Pin, ReadBatch, SummaryBatch};
 use crate::{CoverageCache, LocalIngester};
 
 /// The generated gRPC client.
@@ -221,7 +221,7 @@ impl IngesterClient {
         let request = self.request(v1::LabelsRequest::from(&query));
         let answer = self.rpc.label_names(request).await?;
         let coverage = self.coverage_of(&answer).await?;
-        receive(answer, take, |batch| batch.values).await?;
+        receive(answer, take, |batch| Ok(batch.values)).await?;
         Ok(coverage)
     }
 
@@ -250,7 +250,7 @@ impl IngesterClient {
         let request = self.request(request);
         let answer = self.rpc.label_values(request).await?;
         let coverage = self.coverage_of(&answer).await?;
-        receive(answer, take, |batch| batch.values).await?;
+        receive(answer, take, |batch| Ok(batch.values)).await?;
         Ok(coverage)
     }
 
@@ -270,8 +270,7 @@ impl IngesterClient {
         let request = self.request(v1::LabelsRequest::from(&query));
         let answer = self.rpc.series(request).await?;
         let coverage = self.coverage_of(&answer).await?;
-        let labels = |batch: v1::SeriesResponse| batch.series.iter().map(Labels::from).collect();
-        receive(answer, take, labels).await?;
+        receive(answer, take, label_sets).await?;
         Ok(coverage)
     }
 
@@ -286,7 +285,7 @@ impl IngesterClient {
     ) -> Result<Arc<Coverage>, IngesterError> {
         let answer = self.rpc.metadata(request).await?;
         let coverage = self.coverage_of(&answer).await?;
-        receive(answer, take, |batch| batch.metrics).await?;
+        receive(answer, take, |batch| Ok(batch.metrics)).await?;
         Ok(coverage)
     }
 
@@ -328,15 +327,22 @@ async fn read<T: Send + 'static>(
     Ok(coverage)
 }
 
+fn label_sets(batch: v1::SeriesResponse) -> Result<Vec<Labels>, Status> {
+    let plain = batch.series.iter().map(|labels| Some(labels.into()));
+    let encoded = batch.encoded.iter().map(|text| Labels::from_encoded(text));
+    let sets: Option<_> = plain.chain(encoded).collect();
+    sets.ok_or_else(|| Status::data_loss("the answer has an invalid label set"))
+}
+
 /// Passes the `items` of each message to `take`, until `take` returns false.
 async fn receive<M, T>(
     answer: Response<Streaming<M>>,
     mut take: impl FnMut(Vec<T>) -> bool,
-    items: impl Fn(M) -> Vec<T>,
+    items: impl Fn(M) -> Result<Vec<T>, Status>,
 ) -> Result<(), Status> {
     let mut messages = answer.into_inner();
     while let Some(message) = messages.message().await? {
-        if !take(items(message)) {
+        if !take(items(message)?) {
             break;
         }
     }

@@ -30,7 +30,8 @@ pub use disk::Disk;
 pub use features::{Feature, FeatureArgs};
 pub use identity::{Identity, Listeners, MemberSettings};
 pub use ingester_client::{
-    IngesterClient, IngesterError, IngesterRpc, Pin, ReadBatch, SummaryBatch, request_for,
+    CATALOG_LEASE, CatalogLease, IngesterClient, IngesterError, IngesterRpc, Pin, ReadBatch,
+    SummaryBatch, request_for,
 };
 pub use local_ingester::{LocalIngester, TakeGroup};
 pub use membership::{LEASE, Load, Membership};

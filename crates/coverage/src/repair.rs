@@ -197,6 +197,29 @@ mod tests {
         others.map(peer).collect()
     }
 
+    #[test]
+    fn rows_before_a_stalled_handover_are_imported_meanwhile() {
+        let (me, shards) = (NodeId(1), ShardSet::from(Shard(0)));
+        let own = Coverage {
+            watermark: at(NOW),
+            ..Coverage::default()
+        };
+        let theirs = Coverage {
+            rows: ShardTimes::of(shards.clone(), at(0)..Timestamp::MAX),
+            ..own.clone()
+        };
+        let repair = Repair {
+            me,
+            own: &own,
+            shards: &shards,
+            postponed: &ShardTimes::of(shards.clone(), at(50_000)..Timestamp::MAX),
+            since: at(0),
+            n_copies: N_COPIES,
+            peers: &peers_of(me, &[(NodeId(2), theirs)].into()),
+        };
+        assert_eq!(repair.next().unwrap().range, at(0)..at(50_000));
+    }
+
     /// Imports for `me` until nothing is left to import, while the ingester `silent` does not answer. Returns the number of
     /// imports.
     fn repair(

@@ -1,4 +1,5 @@
 //! Label sets.
+mod encoded;
 mod pair_list;
 
 use std::{cmp::Ordering, fmt, sync::Arc};

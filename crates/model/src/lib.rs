@@ -4,6 +4,7 @@
 //! always sorted, a [`TimeRange`] is never empty and a [`Matcher`] always compiles.
 
 mod cardinality;
+mod catalog;
 mod deletion;
 mod duration;
 mod exemplar;
@@ -29,6 +30,7 @@ mod target;
 mod time;
 
 pub use cardinality::CardinalitySketch;
+pub use catalog::Catalog;
 pub use deletion::Deletion;
 pub use duration::{DurationError, format_duration, parse_duration};
 pub use exemplar::Exemplar;

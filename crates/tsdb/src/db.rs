@@ -3,6 +3,7 @@ mod append;
 mod arrivals;
 mod backlog;
 mod blocks;
+mod catalog;
 mod changes;
 mod clock;
 mod compact;

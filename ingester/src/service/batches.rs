@@ -27,9 +27,20 @@ pub(super) fn messages<T: Message + 'static, M: 'static>(
 }
 
 /// Returns `series` in messages.
-pub(super) fn series(series: Vec<Labels>) -> Messages<v1::SeriesResponse> {
-    let series = series.into_iter().map(|labels| v1::Labels::from(&labels));
-    messages(series, |series| v1::SeriesResponse { series })
+pub(super) fn series(series: Vec<Labels>, accepts_encoded: bool) -> Messages<v1::SeriesResponse> {
+    let message = move |batch: Vec<Labels>| {
+        let mut message = v1::SeriesResponse::default();
+        if accepts_encoded {
+            message.encoded = batch
+                .iter()
+                .map(|labels| labels.as_encoded().to_owned())
+                .collect();
+        } else {
+            message.series = batch.iter().map(Into::into).collect();
+        }
+        Ok(message)
+    };
+    stream::iter(batches(series, BATCH_BYTES, Labels::n_bytes).map(message)).boxed()
 }
 
 /// Splits `items` into batches. A batch ends with the item with which it reaches `min_bytes`.

@@ -1,4 +1,5 @@
 //! The service with which queriers divide a query among the ingesters; see `docs/queries.md`.
+mod catalog;
 mod pins;
 mod read;
 mod summarize;
@@ -106,6 +107,16 @@ impl Pushdown for PushdownService {
         let (version, _) = shared.coverage.current(shared.now());
         let changes = shared.db.changes_since(request.into_inner().into());
         Ok(self.service.with_version(changes.into(), version))
+    }
+
+    async fn lease_catalog(
+        &self,
+        request: Request<v1::LeaseCatalogRequest>,
+    ) -> Result<Response<v1::LeaseCatalogResponse>, Status> {
+        let shared = self.shared();
+        shared.metrics.count_call("LeaseCatalog");
+        let response = catalog::lease(shared, request.into_inner()).await?;
+        Ok(self.service.with_current_version(response))
     }
 }
 

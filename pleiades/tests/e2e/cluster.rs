@@ -21,6 +21,18 @@ struct Scene {
 }
 
 impl Scene {
+    /// Returns the value of a counter of the querier.
+    async fn counter(&self, name: &str) -> u64 {
+        let (_, metrics) = self
+            .cluster
+            .api()
+            .send(Method::GET, "/metrics")
+            .await
+            .unwrap();
+        let value = metrics.lines().find_map(|line| line.strip_prefix(name));
+        value.unwrap().trim().parse().unwrap()
+    }
+
     /// Succeeds if all targets are up in a query result without warnings.
     async fn is_complete(&self) -> Result<(), String> {
         let up = self
@@ -82,6 +94,7 @@ async fn no_sample_is_lost_when_members_crash_freeze_and_restart() {
     an_ingester_crashes_and_restarts(&scene, begun).await;
     the_leader_crashes(&scene).await;
     all_discoverers_crash(&scene).await;
+    ingesters_without_a_job_are_not_asked(&scene).await;
     an_ingester_freezes(&scene).await;
 }
 
@@ -230,17 +243,25 @@ async fn all_discoverers_crash(scene: &Scene) {
     scene.assert_no_gaps(back, led).await;
 }
 
+async fn ingesters_without_a_job_are_not_asked(scene: &Scene) {
+    let n_pruned = async |query| {
+        let name = "pleiades_querier_pruned_calls_total";
+        let before = scene.counter(name).await;
+        scene.cluster.api().query(query, None).await?;
+        Ok::<_, String>(scene.counter(name).await - before)
+    };
+    until("all ingesters are pruned", SOON, async || {
+        equal(n_pruned("up{job=\"other\"}").await?, 3)
+    })
+    .await;
+    assert_eq!(n_pruned("up{job=\"other\"} or up").await, Ok(0));
+}
+
 async fn an_ingester_freezes(scene: &Scene) {
     scene.cluster.local(&["pause", "ingester-2"]).await.unwrap();
     assert_eq!(scene.cluster.member("ingester-2").state, "paused");
     let api = scene.cluster.api();
-    let n_hedged = async || {
-        let (_, metrics) = api.send(Method::GET, "/metrics").await.unwrap();
-        let count = metrics
-            .lines()
-            .find_map(|line| line.strip_prefix("pleiades_querier_hedged_reads_total "));
-        count.unwrap().to_owned()
-    };
+    let n_hedged = async || scene.counter("pleiades_querier_hedged_reads_total").await;
     let before = n_hedged().await;
     until("a query goes on without the ingester", SOON, async || {
         api.query("without_failed_scrapes", None).await?;

@@ -11,6 +11,7 @@ use promql::ast::{Expr, Node};
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
+use crate::fanout::Scope;
 
 /// `/api/v1/query_exemplars`
 pub(super) async fn query(State(api): State<Arc<Api>>, params: Params) -> Answered {
@@ -34,7 +35,7 @@ pub(super) async fn query(State(api): State<Arc<Api>>, params: Params) -> Answer
         let call = |mut rpc: IngesterRpc| async move { rpc.exemplars(request).await };
         async move { Ok(ingester.call(call).await?) }
     };
-    let asked = api.ask(range, ask).await?;
+    let asked = api.ask(&Scope::all(range), None, ask).await?;
     let warning = asked.warning();
     let found = merged(
         asked

@@ -8,6 +8,7 @@ use model::{Labels, SeriesQuery};
 
 use super::{Answered, Api, ApiError, Params, Reply, query::TRUNCATED};
 use crate::{
+    fanout::Scope,
     json::Json,
     query::QueryError,
     union::{Item, Union},
@@ -76,7 +77,11 @@ where
         async move { Ok((answer.await?, ())) }
     };
     let _permit = api.engine.permit().await?;
-    let asked = api.ask(one_more.range, ask).await?;
+    let scope = Scope {
+        range: one_more.range,
+        selectors: one_more.selectors.iter().map(Vec::as_slice).collect(),
+    };
+    let asked = api.ask(&scope, api.engine.hedge(scope.range), ask).await?;
     let (items, is_truncated) = union.take().map_err(QueryError::from)?;
     let truncated = is_truncated.then(|| TRUNCATED.to_owned());
     let warnings = asked.warning().into_iter().chain(truncated);

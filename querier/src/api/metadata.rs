@@ -12,6 +12,7 @@ use runtime::RequestMemory;
 
 use super::{Answered, Api, ApiError, Params, Reply};
 use crate::{
+    fanout::Scope,
     json::{Fields, Json},
     query::QueryError,
     union::{Item, Union},
@@ -132,7 +133,7 @@ async fn entries(
     };
     let _permit = api.engine.permit().await?;
     let now = api.engine.components.clock.now();
-    let asked = api.ask(TimeRange::at(now), ask).await?;
+    let asked = api.ask(&Scope::all(TimeRange::at(now)), None, ask).await?;
     let (entries, _) = union.take().map_err(QueryError::from)?;
     Ok((entries, asked.warning()))
 }

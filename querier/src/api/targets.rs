@@ -10,7 +10,10 @@ use model::{GroupKey, Labels, NodeId, Target, TimeRange, Timestamp, format_durat
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply, times::rfc3339};
-use crate::json::{Fields, Json};
+use crate::{
+    fanout::Scope,
+    json::{Fields, Json},
+};
 
 /// The discovered targets.
 #[derive(Debug, Default)]
@@ -177,7 +180,7 @@ async fn discovered(api: &Api) -> Result<Discovered, String> {
 pub(super) async fn scrapes(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
     let ask = |ingester: IngesterClient| async move { Ok(ingester.targets().await?) };
     let now = api.engine.components.clock.now();
-    let asked = api.ask(TimeRange::at(now), ask).await?;
+    let asked = api.ask(&Scope::all(TimeRange::at(now)), None, ask).await?;
     let warnings = asked.warning().into_iter().collect();
     let mut scrapes = Scrapes::new();
     let statuses = asked.answers.into_iter();

@@ -16,7 +16,7 @@ use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
 use crate::{
-    fanout::{Answers, Stop},
+    fanout::{Answers, Scope, Stop},
     json::Fields,
     query::QueryError,
 };
@@ -103,7 +103,7 @@ pub(super) async fn ask(
             let call = |mut rpc: IngesterRpc| async move { rpc.stats(request).await };
             async move { Ok(ingester.call(call).await?) }
         };
-        let asked = match api.ask_each(&cluster, now, ask).await {
+        let asked = match api.ask_each(&cluster, &Scope::all(now), None, ask).await {
             Err(Stop::Outdated) => {
                 cluster = api.engine.cluster()?;
                 continue;

@@ -94,7 +94,13 @@ impl Execution<'_> {
         let answers = self
             .engine
             .ingesters
-            .ask(&cluster, range, self.deadline, || self.hedge(range), ask)
+            .ask(
+                &cluster,
+                &self.scope(plan, range),
+                self.deadline,
+                || self.hedge(range),
+                ask,
+            )
             .await
             .ok()?;
         answers.missing.is_none().then(|| DataState {

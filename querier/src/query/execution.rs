@@ -24,7 +24,7 @@ use crate::{
     damage,
     distribute::{Distribution, Interruption},
     explain::Explanation,
-    fanout::{Answers, Stop},
+    fanout::{Answers, Scope, Stop},
     fetch::Fetch,
 };
 
@@ -106,9 +106,25 @@ impl Execution<'_> {
 
     /// Returns the hedge delay for data in `range`. Rules have none: they need the newest rows, which only their scraper may have.
     pub(super) fn hedge(&self, range: TimeRange) -> Option<Duration> {
-        let is_hedged = self.query.completeness == Completeness::Warn
-            && self.engine.ingesters.is_replicated(range);
-        is_hedged.then_some(self.engine.settings.hedge_delay)
+        self.engine
+            .hedge(range)
+            .filter(|_| self.query.completeness == Completeness::Warn)
+    }
+
+    /// Returns the scope of `plan`. Rules ask all ingesters: a catalog may lack the names of the newest rows.
+    pub(super) fn scope<'p>(&self, plan: &'p Plan, range: TimeRange) -> Scope<'p> {
+        let strategy = self.query.strategy.max(self.engine.settings.strategy);
+        if self.query.completeness == Completeness::Required || strategy == Strategy::AllReplicas {
+            return Scope::all(range);
+        }
+        let selectors = plan
+            .selections
+            .iter()
+            .map(|selection| &selection.matchers[..]);
+        Scope {
+            range,
+            selectors: selectors.collect(),
+        }
     }
 
     async fn attempt(
@@ -183,7 +199,7 @@ impl Execution<'_> {
             let ask = |node, ingester| Arc::clone(fetch).add_from(node, ingester);
             let answers = engine
                 .ingesters
-                .ask(cluster, range, self.deadline, || None, ask)
+                .ask(cluster, &Scope::all(range), self.deadline, || None, ask)
                 .await;
             answers.map_err(Interruption::Stop).map(|answers| {
                 let damage = damage::warning(cluster, range, &answers);
@@ -201,6 +217,7 @@ impl Execution<'_> {
                 text: &self.query.text,
                 plan,
                 strategy,
+                scope: self.scope(plan, range),
                 hedge: self.hedge(range),
                 max_memory: engine.max_memory,
             };

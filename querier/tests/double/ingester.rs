@@ -256,6 +256,7 @@ impl Ingester for Double {
         let batch = |labels: Labels| {
             Ok(v1::SeriesResponse {
                 series: vec![(&labels).into()],
+                encoded: Vec::new(),
             })
         };
         self.answer(stream::iter(series.into_iter().map(batch)).boxed())
@@ -292,6 +293,7 @@ impl Ingester for Double {
     ) -> Result<Response<v1::ExemplarsResponse>, Status> {
         let request = request.into_inner();
         let within = v1::LabelsRequest {
+            accepts_encoded: false,
             selectors: request.selectors,
             range: request.range,
             limit: 0,

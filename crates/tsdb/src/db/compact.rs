@@ -172,6 +172,7 @@ impl Inner {
         self.ensure_family(&family)?;
         self.store
             .ingest(&family, &mut entries.into_iter().map(Ok))?;
+        self.load_catalog_of(day)?;
         self.mark_index_intact(day);
         Ok(())
     }

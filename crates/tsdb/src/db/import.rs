@@ -230,6 +230,7 @@ impl Inner {
         let labels: Vec<Labels> = columns.iter().map(|(labels, _)| labels.clone()).collect();
         let dictionary = self.imported_dictionary(&mut import.batch, *group, day, &labels)?;
         self.note_inactive_day(day);
+        self.add_to_catalog(labels.iter().flat_map(Labels::iter));
         let mut by_ordinal: Vec<Option<&Column>> = vec![None; dictionary.len()];
         for (labels, column) in columns {
             if let Some(Ordinal(ordinal)) = dictionary.find(labels) {

@@ -8,7 +8,7 @@ use foldhash::fast::FixedState;
 use model::{GroupKey, Matcher};
 use roaring::RoaringBitmap;
 
-use super::Postings;
+use super::{Postings, catalog::VersionedCatalog};
 use crate::{
     dictionary::Dictionary,
     error::TsdbError,
@@ -35,6 +35,8 @@ pub(crate) struct ActiveIndex {
     free: Vec<u32>,
     /// Increases whenever series are added.
     pub(crate) version: u64,
+    /// The names of all series of the database, not only of the active ones.
+    pub(crate) catalog: VersionedCatalog,
 }
 
 /// The values of one label.
@@ -78,6 +80,7 @@ impl ActiveIndex {
             let values = self.names.get_mut(name).expect("just inserted");
             if !values.postings.contains_key(value) {
                 values.postings.insert(value.into(), RoaringBitmap::new());
+                self.catalog.insert(name, value);
             }
             let postings = values.postings.get_mut(value);
             let postings = postings.expect("just inserted");

@@ -1,0 +1,119 @@
+//! The metric names and jobs of all stored series, with which callers avoid selections that find nothing.
+use std::collections::BTreeSet;
+
+use model::{Catalog, TimeRange};
+
+use super::{Inner, Tsdb};
+use crate::{
+    error::TsdbError,
+    index::{CatalogObserver, DayIndex},
+    keys::FamilyKind,
+};
+
+impl Tsdb {
+    /// Returns the version of the catalog, which increases while the database is open, and the catalog. Returns `None` if damage may
+    /// hide names. The first call reads the indexes of all days.
+    ///
+    /// # Errors
+    /// An error of the store, or a damaged index.
+    pub fn catalog(&self) -> Result<Option<(u64, Catalog)>, TsdbError> {
+        let inner = &self.inner;
+        if !inner.damaged_indexes().is_empty()
+            || !inner.losses(TimeRange::ALL, |_| false).is_empty()
+        {
+            return Ok(None);
+        }
+        if !inner.index.read().catalog.is_loaded {
+            inner.load_catalog()?;
+        }
+        let catalog = &inner.index.read().catalog;
+        Ok(Some((catalog.version, catalog.names.clone())))
+    }
+
+    /// Sets the function that is called when the catalog changes.
+    pub fn observe_catalog(&self, observer: CatalogObserver) {
+        self.inner.index.write().catalog.observer = Some(observer);
+    }
+}
+
+impl Inner {
+    /// Adds the labels of series that do not pass through the active index.
+    pub(super) fn add_to_catalog<'a>(&self, labels: impl Iterator<Item = (&'a str, &'a str)>) {
+        let catalog = &mut self.index.write().catalog;
+        labels.for_each(|(name, value)| catalog.insert(name, value));
+    }
+
+    fn load_catalog(&self) -> Result<(), TsdbError> {
+        for day in self.spans(FamilyKind::Index) {
+            self.load_catalog_of(day)?;
+        }
+        self.index.write().catalog.is_loaded = true;
+        Ok(())
+    }
+
+    /// Adds the names in the index of `day`.
+    pub(super) fn load_catalog_of(&self, day: i64) -> Result<(), TsdbError> {
+        let index = DayIndex::new(&*self.store, FamilyKind::Index.family(day));
+        for name in Catalog::LABELS {
+            let mut values = BTreeSet::new();
+            index
+                .values(name, None, usize::MAX, &mut values)
+                .inspect_err(|error| self.mark_index_damaged(day, error))?;
+            self.add_to_catalog(values.iter().map(|value| (name, value.as_str())));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use model::Matcher;
+    use store::MemoryStore;
+
+    use super::*;
+    use crate::db::tests::{append, head, open, select, series};
+
+    /// Returns which of the metrics `a` and `b` the catalog has.
+    fn names(db: &Tsdb) -> String {
+        let (_, catalog) = db.catalog().unwrap().unwrap();
+        let has = |name: &&str| !catalog.excludes(&[Matcher::equal("__name__", name)]);
+        ["a", "b"].into_iter().filter(has).collect()
+    }
+
+    #[test]
+    fn appended_and_imported_names_are_in_the_catalog() {
+        let source = open(&MemoryStore::new(), 0);
+        append(&source, head(10), &[(series("a", "1"), 1.0)]).unwrap();
+        let store = MemoryStore::new();
+        let db = open(&store, 0);
+        let (observer, versions) = mpsc::channel();
+        db.observe_catalog(Box::new(move |version| observer.send(version).unwrap()));
+        assert_eq!(names(&db), "");
+        db.import(select(&source, &[], TimeRange::ALL), &[], 0)
+            .unwrap();
+        assert_eq!(names(&db), "a");
+        append(
+            &db,
+            head(20),
+            &[(series("b", "1"), 1.0), (series("a", "2"), 1.0)],
+        )
+        .unwrap();
+        assert_eq!(names(&db), "ab");
+        assert_eq!(Vec::from_iter(versions.try_iter()), [1, 2]);
+    }
+
+    #[test]
+    fn names_that_only_blocks_have_are_loaded_unless_their_index_is_damaged() {
+        let (source, store) = (open(&MemoryStore::new(), 0), MemoryStore::new());
+        append(&source, head(10), &[(series("a", "1"), 1.0)]).unwrap();
+        open(&store, 0)
+            .import(select(&source, &[], TimeRange::ALL), &[], 0)
+            .unwrap();
+        let db = open(&store, 0);
+        assert_eq!(names(&db), "a");
+        db.inner.damage.rebuild_indexes([0]);
+        assert_eq!(db.catalog().unwrap(), None);
+    }
+}

@@ -1,0 +1,94 @@
+//! The answers of the ingesters to one call, and what they lack.
+use std::{fmt, sync::Arc, time::Duration};
+
+use cluster::IngesterError;
+use coverage::{Coverage, ShardSet};
+use model::NodeId;
+
+use crate::completeness::{Gap, Missing, Needed};
+
+/// The answers of the ingesters.
+#[derive(Debug)]
+pub(crate) struct Answers<T> {
+    /// The answers, sorted by node.
+    pub(crate) answers: Vec<(NodeId, T)>,
+    /// What each ingester that answered has.
+    pub(crate) coverages: Vec<(NodeId, Arc<Coverage>)>,
+    /// The ingesters that were not asked because they have no selected series, sorted by node, with their recent coverage.
+    pub(crate) pruned: Vec<(NodeId, Arc<Coverage>)>,
+    /// The ingesters that did not answer.
+    pub(crate) failures: Vec<Failure>,
+    /// How long each ingester that answered took.
+    pub(crate) times: Vec<(NodeId, Duration)>,
+    /// The data that the answers lack; `None` if they are complete.
+    pub(crate) missing: Option<Missing>,
+    /// The times for which data is missing.
+    pub(crate) gaps: Vec<Gap>,
+}
+
+/// An ingester that did not answer.
+#[derive(Debug)]
+pub(crate) struct Failure {
+    /// The name and address of the ingester.
+    pub(crate) member: String,
+    /// The cause.
+    pub(crate) error: IngesterError,
+}
+
+impl<T> Answers<T> {
+    /// Returns the warning for missing data.
+    pub(crate) fn warning(&self) -> Option<String> {
+        self.missing.map(|missing| {
+            let failures: Vec<String> = self.failures.iter().map(ToString::to_string).collect();
+            if missing.is_lost {
+                format!("{missing} are missing: the disks that had them were lost")
+            } else {
+                format!("{missing} are missing: {}", failures.join("; "))
+            }
+        })
+    }
+
+    /// Returns true if the answers are complete, and lack no more data without those of `nodes`, which were to read `shards`.
+    pub(crate) fn are_complete_without(
+        &self,
+        nodes: &[NodeId],
+        shards: &ShardSet,
+        needed: Needed<'_>,
+    ) -> bool {
+        let mut others = self.all_coverages();
+        others.retain(|(node, _)| !nodes.contains(node));
+        if !is_complete(self.missing) || needed.missing_from(&others) != self.missing {
+            return false;
+        }
+        // The coverage of a pruned ingester may be too old to stand in for another ingester.
+        others.retain(|(node, _)| !self.is_pruned(*node));
+        self.pruned.is_empty() || needed.is_complete_for(shards, &others)
+    }
+
+    pub(super) fn is_pruned(&self, node: NodeId) -> bool {
+        self.pruned
+            .binary_search_by_key(&node, |(node, _)| *node)
+            .is_ok()
+    }
+
+    /// Returns the coverages of the ingesters that answered or were pruned.
+    pub(super) fn all_coverages(&self) -> Vec<(NodeId, &Coverage)> {
+        let all = self.coverages.iter().chain(&self.pruned);
+        all.map(|(node, coverage)| (*node, &**coverage)).collect()
+    }
+
+    pub(super) fn missing_of(&self, needed: Needed<'_>) -> Option<Missing> {
+        needed.missing_from(&self.all_coverages())
+    }
+}
+
+/// Returns true if no other ingester could add anything.
+pub(super) fn is_complete(missing: Option<Missing>) -> bool {
+    missing.is_none_or(|missing| missing.is_lost)
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.member, self.error)
+    }
+}

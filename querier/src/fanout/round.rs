@@ -1,0 +1,217 @@
+//! One call to many ingesters: decides who is asked, and when to stop waiting.
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use cluster::{IngesterClient, IngesterError};
+use coverage::Coverage;
+use futures::{StreamExt as _, future::Either, stream::FuturesUnordered};
+use model::NodeId;
+use proto::v1;
+use tokio::time::{Instant, timeout_at};
+use tokio_util::task::AbortOnDropHandle;
+use tracing::Instrument as _;
+
+use super::{Answers, AskError, Failure, Ingesters, LATE, Standing, Stop, is_complete, join, name};
+use crate::completeness::Needed;
+
+/// A call in progress.
+pub(super) struct Round<'a, T> {
+    ingesters: &'a Ingesters,
+    needed: Needed<'a>,
+    begun: Instant,
+    answers: Answers<T>,
+    /// Whether the answers so far are complete.
+    has_all: bool,
+    /// The ingesters to ask next.
+    next: Vec<&'a v1::Member>,
+    /// The ingesters that have just failed. They are asked only if the others cannot have all data.
+    skipped: Vec<&'a v1::Member>,
+    pending: BTreeMap<NodeId, Pending>,
+}
+
+/// An ingester that has not answered yet.
+struct Pending {
+    name: String,
+    standing: Standing,
+    /// Its last known coverage.
+    coverage: Arc<Coverage>,
+}
+
+impl<'a, T: Send + 'static> Round<'a, T> {
+    pub(super) fn new(
+        ingesters: &'a Ingesters,
+        needed: Needed<'a>,
+        pruned: Vec<(NodeId, Arc<Coverage>)>,
+    ) -> Self {
+        let answers = Answers {
+            answers: Vec::new(),
+            coverages: Vec::new(),
+            pruned,
+            failures: Vec::new(),
+            times: Vec::new(),
+            missing: None,
+            gaps: Vec::new(),
+        };
+        let members = needed.cluster.members_of(v1::Role::Ingester);
+        let (skipped, next) = members
+            .filter(|member| !answers.is_pruned(NodeId(member.node)))
+            .partition(|member| ingesters.has_just_failed(member));
+        Self {
+            ingesters,
+            needed,
+            begun: Instant::now(),
+            answers,
+            has_all: false,
+            next,
+            skipped,
+            pending: BTreeMap::new(),
+        }
+    }
+
+    /// Collects the answers and the failures; see [`Ingesters::ask`].
+    pub(super) async fn run<F>(
+        mut self,
+        deadline: Instant,
+        hedge: impl Fn() -> Option<Duration>,
+        ask: impl Fn(NodeId, IngesterClient) -> F,
+    ) -> Result<Answers<T>, Stop>
+    where
+        F: Future<Output = Result<(Arc<Coverage>, T), AskError>> + Send + 'static,
+    {
+        let mut calls = FuturesUnordered::new();
+        loop {
+            for member in std::mem::take(&mut self.next) {
+                let Some(client) = self.begin_call(member) else {
+                    continue;
+                };
+                let (node, is_local) = (NodeId(member.node), client.is_local());
+                let span = tracing::info_span!("ask", ingester = %member.id);
+                let call = ask(node, client);
+                let call = async move { (node, call.await) }.instrument(span);
+                // A remote call decodes its answer; in a task of its own, any core can do that. A local call only waits for other
+                // threads.
+                calls.push(if is_local {
+                    Either::Left(call)
+                } else {
+                    Either::Right(join(AbortOnDropHandle::new(tokio::spawn(call))))
+                });
+            }
+            if !self.skipped.is_empty() && !self.will_be_complete() {
+                // Only the skipped ingesters have some of the data, and they may have recovered.
+                self.next.append(&mut self.skipped);
+                continue;
+            }
+            let patience = self.patience(hedge());
+            let until = patience.map_or(deadline, |time| deadline.min(Instant::now() + time));
+            match timeout_at(until, calls.next()).await {
+                Ok(Some((node, outcome))) => self.end_call(node, outcome)?,
+                _ if self.needs_pruned() => self.ask_pruned(),
+                _ => return Ok(self.finish(hedge().is_some())),
+            }
+        }
+    }
+
+    fn begin_call(&mut self, member: &v1::Member) -> Option<IngesterClient> {
+        let ingesters = self.ingesters;
+        match ingesters.client(self.needed.cluster, member) {
+            Ok(client) => {
+                let pending = Pending {
+                    name: name(member),
+                    standing: ingesters.standing(member),
+                    coverage: ingesters
+                        .coverages
+                        .last_known(&member.grpc)
+                        .unwrap_or_default(),
+                };
+                self.pending.insert(NodeId(member.node), pending);
+                Some(client)
+            }
+            Err(error) => {
+                self.answers.failures.push(Failure {
+                    member: name(member),
+                    error,
+                });
+                None
+            }
+        }
+    }
+
+    fn end_call(
+        &mut self,
+        node: NodeId,
+        outcome: Result<(Arc<Coverage>, T), AskError>,
+    ) -> Result<(), Stop> {
+        let Some(Pending { name, .. }) = self.pending.remove(&node) else {
+            return Ok(());
+        };
+        let answers = &mut self.answers;
+        match outcome {
+            Ok((coverage, answer)) => {
+                self.ingesters.failures.lock().remove(&node.0);
+                answers.coverages.push((node, coverage));
+                answers.times.push((node, self.begun.elapsed()));
+                answers.answers.push((node, answer));
+            }
+            Err(AskError::Failed(error)) => answers
+                .failures
+                .push(self.ingesters.failed(node.0, name, error)),
+            Err(AskError::Stop(stop)) => return Err(stop),
+        }
+        Ok(())
+    }
+
+    /// Returns how long to wait for the next answer; `None` while data is missing.
+    fn patience(&mut self, hedge: Option<Duration>) -> Option<Duration> {
+        let (pending, elapsed) = (self.pending.values(), self.begun.elapsed());
+        let longest = pending
+            .map(|call| call.standing.patience(elapsed, hedge))
+            .max()?;
+        self.has_all = self.has_all || is_complete(self.answers.missing_of(self.needed));
+        self.has_all.then_some(longest)
+    }
+
+    /// Returns true if no data is missing once the pending ingesters have answered, too.
+    fn will_be_complete(&self) -> bool {
+        let mut all = self.answers.all_coverages();
+        all.extend(
+            self.pending
+                .iter()
+                .map(|(node, call)| (*node, &*call.coverage)),
+        );
+        is_complete(self.needed.missing_from(&all))
+    }
+
+    /// Returns true if an answer is missing. Only the current coverage of the pruned ingesters shows whether data is missing, too.
+    fn needs_pruned(&self) -> bool {
+        let have_all_answered =
+            self.pending.is_empty() && self.skipped.is_empty() && self.answers.failures.is_empty();
+        !self.answers.pruned.is_empty()
+            && (!have_all_answered || !is_complete(self.answers.missing_of(self.needed)))
+    }
+
+    fn ask_pruned(&mut self) {
+        let (pruned, cluster) = (self.answers.pruned.drain(..), self.needed.cluster);
+        self.next
+            .extend(pruned.filter_map(|(node, _)| cluster.member(node)));
+        self.has_all = false;
+        // The slow ingesters have had their time.
+        self.begun = Instant::now();
+    }
+
+    /// Gives up on the pending ingesters.
+    fn finish(mut self, is_hedged: bool) -> Answers<T> {
+        for (node, Pending { name, standing, .. }) in self.pending {
+            let error = IngesterError::Failed(LATE.to_owned());
+            let failure = if self.has_all && is_hedged && standing != Standing::Unknown {
+                self.ingesters.record_slow(node);
+                Failure {
+                    member: name,
+                    error,
+                }
+            } else {
+                self.ingesters.failed(node.0, name, error)
+            };
+            self.answers.failures.push(failure);
+        }
+        self.answers
+    }
+}
