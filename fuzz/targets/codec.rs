@@ -37,6 +37,18 @@ fuzz_target!(|input: &[u8]| {
     let bits = |values: &[f64]| values.iter().map(|v| v.to_bits()).collect::<Vec<_>>();
     assert_eq!(bits(&values), bits(&back));
 
+    // Sums of small decimals reach the entropy coder and the corrections.
+    let sums = input.iter().scan(0.0, |sum, byte| {
+        *sum += f64::from(*byte) / 100.0;
+        Some(*sum)
+    });
+    for values in [values, sums.collect()].iter().filter(|v| !v.is_empty()) {
+        encoded.clear();
+        column::floats::compress(&mut encoded, values);
+        let back = column::floats::decode(&mut column::Reader::new(&encoded), values.len());
+        assert_eq!(bits(values), bits(&back.expect("decode what was encoded")));
+    }
+
     let times: Vec<i64> = words.iter().map(|w| i64::from_le_bytes(*w)).collect();
     encoded.clear();
     column::encode_times(&mut encoded, &times);

@@ -197,6 +197,7 @@ fn decode_times(bytes: &[u8]) -> Option<Vec<Timestamp>> {
 }
 
 fn run_message(run: &EncodedRun) -> v1::EncodedRun {
+    let run = run.to_portable();
     let range = run.part();
     v1::EncodedRun {
         encoded: run.bytes().to_vec(),

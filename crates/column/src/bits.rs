@@ -19,6 +19,7 @@ impl<'a> BitWriter<'a> {
     }
 
     /// Appends the lowest `n` bits of `bits`; `n` is at most 64.
+    #[inline]
     pub(super) fn put(&mut self, bits: u64, n: u32) {
         if n == 0 {
             return;

@@ -42,7 +42,7 @@ impl Encoding {
         Self::Packed2,
     ];
 
-    const fn order(self) -> usize {
+    pub(super) const fn order(self) -> usize {
         match self {
             Self::Runs0 | Self::Packed0 => 0,
             Self::Runs1 | Self::Packed1 => 1,
@@ -110,12 +110,7 @@ pub(super) fn differences(values: &[i64]) -> Vec<i64> {
 /// Returns the size of bit-packed residuals in bytes.
 fn packed_size(residuals: &[i64]) -> usize {
     let runs = residuals.chunks(PACK).map(|pack| {
-        let (minimum, maximum) = pack
-            .iter()
-            .fold((i64::MAX, i64::MIN), |(minimum, maximum), n| {
-                (minimum.min(*n), maximum.max(*n))
-            });
-        let width = 64 - (maximum.wrapping_sub(minimum) as u64).leading_zeros();
+        let (minimum, width) = minimum_and_width(pack);
         uvarint_len(zigzag(minimum)) + 1 + (pack.len() * width as usize).div_ceil(8)
     });
     runs.sum()
@@ -200,20 +195,32 @@ fn each_run(order: usize, values: &[i64], mut visit: impl FnMut(i64, u64)) {
 /// Calls `visit` with the minimum, width in bits and residuals of each pack.
 fn each_pack(order: usize, values: &[i64], mut visit: impl FnMut(i64, u32, &[i64])) {
     let mut pack = [0; PACK];
-    let mut residuals = residuals(order, values);
-    loop {
-        let mut n = 0;
-        for (slot, residual) in pack.iter_mut().zip(&mut residuals) {
-            *slot = residual;
-            n += 1;
+    for start in (order..values.len()).step_by(PACK) {
+        let pack = &mut pack[..PACK.min(values.len() - start)];
+        pack.copy_from_slice(&values[start..start + pack.len()]);
+        // One simple loop for each term can be vectorized.
+        for _ in 0..order {
+            for (residual, before) in pack.iter_mut().zip(&values[start - 1..]) {
+                *residual = residual.wrapping_sub(*before);
+            }
         }
-        let pack = &pack[..n];
-        let (Some(minimum), Some(maximum)) = (pack.iter().min(), pack.iter().max()) else {
-            return;
-        };
-        let width = 64 - (maximum.wrapping_sub(*minimum) as u64).leading_zeros();
-        visit(*minimum, width, pack);
+        if order == 2 {
+            for (residual, before) in pack.iter_mut().zip(&values[start - 2..]) {
+                *residual = residual.wrapping_add(*before);
+            }
+        }
+        let (minimum, width) = minimum_and_width(pack);
+        visit(minimum, width, pack);
     }
+}
+
+/// Returns the least of `residuals`, and the number of bits of the greatest distance from it.
+fn minimum_and_width(residuals: &[i64]) -> (i64, u32) {
+    let minimum = residuals.iter().fold(i64::MAX, |least, n| least.min(*n));
+    let bits = residuals
+        .iter()
+        .fold(0, |bits, n| bits | n.wrapping_sub(minimum));
+    (minimum, 64 - bits.leading_zeros())
 }
 
 /// Appends `values` in an encoding whose order is at most their number.
@@ -232,8 +239,22 @@ pub(super) fn encode(dst: &mut Vec<u8>, encoding: Encoding, values: &[i64]) {
             put_varint(dst, minimum);
             dst.push(width as u8);
             let mut bits = BitWriter::new(dst);
-            for value in pack {
-                bits.put(value.wrapping_sub(minimum) as u64, width);
+            let distance = |value: &i64| value.wrapping_sub(minimum) as u64;
+            // Narrow numbers are written four at a time.
+            let (fours, rest) = if width <= 16 {
+                pack.as_chunks::<4>()
+            } else {
+                (&[][..], pack)
+            };
+            for four in fours {
+                bits.put(
+                    four.iter()
+                        .fold(0, |word, value| word << width | distance(value)),
+                    4 * width,
+                );
+            }
+            for value in rest {
+                bits.put(distance(value), width);
             }
             bits.finish();
         });

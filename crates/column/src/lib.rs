@@ -3,8 +3,11 @@
 //! Decoders never panic. They allocate at most a small multiple of their input, or what a bound of the caller allows.
 mod bits;
 mod bytes;
+mod entropy;
 pub mod floats;
 mod ints;
+mod predicted;
+pub mod relative;
 pub mod times;
 mod unpack;
 mod values;

@@ -6,6 +6,9 @@ use crate::{
     floats::{self, Validity},
 };
 
+/// Fewer floats take no more memory than the labels of their series.
+const MIN_PACKED: usize = 32;
+
 /// The values of one series, oldest first: encoded runs, followed by floats.
 ///
 /// Encoded values take about an eighth of the memory on their way from the disk to the evaluation of a query.
@@ -35,6 +38,23 @@ pub struct EncodedRun {
 pub struct DecodeBuffer {
     integers: Vec<i64>,
     numbers: Vec<f64>,
+}
+
+impl DecodeBuffer {
+    /// Like [`Values::decode`], but into this buffer.
+    ///
+    /// # Errors
+    /// The bytes are malformed.
+    pub fn decode(
+        &mut self,
+        reader: &mut Reader<'_>,
+        n: usize,
+        part: Range<usize>,
+    ) -> Result<&[f64], DecodeError> {
+        self.numbers.clear();
+        floats::decode_part(reader, n, part, &mut self.integers, &mut self.numbers)?;
+        Ok(&self.numbers)
+    }
 }
 
 impl EncodedRun {
@@ -77,6 +97,23 @@ impl EncodedRun {
         self.from as usize..self.to as usize
     }
 
+    /// Returns the run in an encoding that releases before [`floats::compress`] can read.
+    pub fn to_portable(&self) -> Cow<'_, Self> {
+        if !floats::is_compressed(&self.bytes, self.n_encoded()) {
+            return Cow::Borrowed(self);
+        }
+        let mut numbers = Vec::new();
+        self.decode(&mut Vec::new(), &mut numbers);
+        Cow::Owned(Self::packed(&numbers))
+    }
+
+    /// Encodes `numbers`, which must not be empty, in the least time.
+    fn packed(numbers: &[f64]) -> Self {
+        let (mut bytes, n) = (Vec::with_capacity(2 * numbers.len()), numbers.len());
+        floats::pack(&mut bytes, numbers);
+        Self::new(bytes.into(), n, 0..n).expect("packed values can be checked")
+    }
+
     /// Appends the decoded values.
     fn decode(&self, integers: &mut Vec<i64>, numbers: &mut Vec<f64>) {
         let (mut reader, n) = (Reader::new(&self.bytes), self.n as usize);
@@ -89,6 +126,14 @@ impl Values {
     /// Returns no values, with room for `n` floats.
     pub fn with_capacity(n: usize) -> Self {
         Self::from(Vec::with_capacity(n))
+    }
+
+    /// Returns `numbers`, encoded if they are so many that their memory matters.
+    pub fn packed(numbers: &[f64]) -> Self {
+        if numbers.len() < MIN_PACKED {
+            return Self::from(numbers.to_vec());
+        }
+        [EncodedRun::packed(numbers)].into_iter().collect()
     }
 
     /// Reads the values in `part` of `n` values. The caller bounds `n`, which must not be zero. Leaves the values

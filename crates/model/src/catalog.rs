@@ -103,6 +103,6 @@ mod tests {
     #[test]
     fn positions_are_stable() {
         let positions = Catalog::LABELS.map(|name| position(name, "up"));
-        expect![[""]].assert_eq(&format!("{positions:?}"));
+        expect!["[Some((24108, 16)), Some((23639, 16))]"].assert_eq(&format!("{positions:?}"));
     }
 }

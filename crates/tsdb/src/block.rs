@@ -3,6 +3,9 @@
 //! The head contains the rows and lists the series of the columns. The columns follow in chunks of a few dozen, each
 //! under a key of its own, so that a query reads only the chunks it needs. A block with a single chunk stores it in the
 //! head.
+mod builder;
+mod chain;
+mod order;
 mod ordinal_set;
 
 use std::ops::Range;
@@ -11,18 +14,15 @@ use column::Values;
 use model::{Presence, RowHeader, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 
-pub(crate) use self::ordinal_set::OrdinalSet;
+pub(crate) use self::{builder::BlockBuilder, order::compacted_order, ordinal_set::OrdinalSet};
+use self::{builder::encode_chunk, chain::Chain};
 use crate::{
-    codec::{
-        DecodeError, Reader, extras, floats, open, presence, put_bytes, put_uvarint, put_varint,
-        seal, times,
-    },
-    record::{MAX_ORDINALS, put_stamp, read_stamp},
+    codec::{DecodeError, Reader, extras, open_any, presence, times},
+    record::{MAX_ORDINALS, read_stamp},
     row::{OWN_TIME, Ordinal},
     table::Column,
 };
 
-const VERSION: u8 = 1;
 /// The largest number of rows that is decoded. No block has more.
 const MAX_ROWS: usize = 1 << 16;
 /// The number of columns in a chunk.
@@ -44,6 +44,26 @@ const TIMES: u8 = 3;
 /// A column has histograms or start timestamps.
 const EXTRAS: u8 = 4;
 
+/// How the columns of a block are encoded. The number is the version of its entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Compression {
+    /// For segments, which are short-lived and read often.
+    Fast = 1,
+    /// For compacted blocks: with entropy coding, and with columns that are relative to the one before.
+    Small = 2,
+}
+
+/// Returns the compression and the body of a head or a chunk.
+fn open(sealed: &[u8]) -> Result<(Compression, Reader<'_>), DecodeError> {
+    let (version, body) = open_any(sealed)?;
+    let reader = Reader::new(body);
+    match version {
+        1 => Ok((Compression::Fast, reader)),
+        2 => Ok((Compression::Small, reader)),
+        _ => Err(reader.error("unknown version")),
+    }
+}
+
 /// The decoded head of a block.
 #[derive(Clone, Debug)]
 pub(crate) struct BlockHead {
@@ -53,6 +73,7 @@ pub(crate) struct BlockHead {
     pub(crate) ordinals: Vec<u32>,
     /// From the earliest to the latest time of any row or sample.
     pub(crate) bounds: TimeRange,
+    pub(crate) compression: Compression,
     inline: Option<Vec<u8>>,
     /// The rows whose values are read. Columns with explicit timestamps are read whole.
     window: Range<usize>,
@@ -66,99 +87,6 @@ pub(crate) struct EncodedBlock {
     pub(crate) head: Vec<u8>,
     /// Empty if the head contains the columns.
     pub(crate) chunks: Vec<Vec<u8>>,
-}
-
-/// Encodes columns chunk by chunk, so that a large block need not be in memory as a whole.
-#[derive(Debug)]
-pub(crate) struct BlockBuilder {
-    rows: Vec<RowHeader>,
-    ordinals: Vec<i64>,
-    bounds: TimeRange,
-    has_explicit_times: bool,
-    chunks: Vec<Vec<u8>>,
-    pending: Vec<Column>,
-}
-
-impl BlockBuilder {
-    /// Begins a block of `rows`, which ascend by slot and are not empty.
-    pub(crate) fn new(rows: Vec<RowHeader>) -> Self {
-        let bounds = rows.iter().map(|row| TimeRange::at(row.at));
-        let bounds = bounds.reduce(TimeRange::union);
-        Self {
-            bounds: bounds.expect("a block has at least one row"),
-            rows,
-            ordinals: Vec::new(),
-            has_explicit_times: false,
-            chunks: Vec::new(),
-            pending: Vec::new(),
-        }
-    }
-
-    /// Appends a column, which must have a sample.
-    pub(crate) fn push(&mut self, column: Column) {
-        self.ordinals.push(i64::from(column.ordinal.0));
-        for time in column.times.iter().filter(|time| **time != OWN_TIME) {
-            let time = TimeRange::at(Timestamp::from_millis(*time));
-            self.bounds = self.bounds.union(time);
-            self.has_explicit_times = true;
-        }
-        self.pending.push(column);
-        if self.pending.len() > CHUNK {
-            // There are more columns than the head can contain.
-            let last = self.pending.pop();
-            self.finish_chunk();
-            self.pending.extend(last);
-        }
-    }
-
-    fn finish_chunk(&mut self) {
-        self.chunks.push(encode_chunk(&self.pending, &self.rows));
-        self.pending.clear();
-    }
-
-    /// Returns the latest time of any row or sample, and the block.
-    pub(crate) fn finish(mut self) -> (Timestamp, EncodedBlock) {
-        let inline = self.chunks.is_empty();
-        if !inline && !self.pending.is_empty() {
-            self.finish_chunk();
-        }
-        let mut dst = vec![
-            VERSION,
-            u8::from(inline) * INLINE + u8::from(self.has_explicit_times) * EXPLICIT_TIMES,
-        ];
-        put_rows(&mut dst, &self.rows);
-        if self.has_explicit_times {
-            put_varint(&mut dst, self.bounds.start().as_millis());
-            put_varint(&mut dst, self.bounds.end().as_millis());
-        }
-        put_uvarint(&mut dst, self.ordinals.len() as u64);
-        if !self.ordinals.is_empty() {
-            times::encode(&mut dst, &self.ordinals);
-        }
-        if inline {
-            put_columns(&mut dst, &self.pending, &self.rows);
-        }
-        let encoded = EncodedBlock {
-            head: seal(dst),
-            chunks: self.chunks,
-        };
-        (self.bounds.end(), encoded)
-    }
-}
-
-fn put_rows(dst: &mut Vec<u8>, rows: &[RowHeader]) {
-    put_uvarint(dst, rows.len() as u64);
-    let slots: Vec<i64> = rows.iter().map(|row| row.slot.as_millis()).collect();
-    let delays: Vec<i64> = rows
-        .iter()
-        .map(|row| row.at.as_millis().wrapping_sub(row.slot.as_millis()))
-        .collect();
-    times::encode(dst, &slots);
-    times::encode(dst, &delays);
-    for run in rows.chunk_by(|a, b| a.stamp == b.stamp) {
-        put_stamp(dst, &run[0].stamp);
-        put_uvarint(dst, run.len() as u64);
-    }
 }
 
 fn read_rows(reader: &mut Reader<'_>) -> Result<Vec<RowHeader>, DecodeError> {
@@ -188,56 +116,6 @@ fn read_rows(reader: &mut Reader<'_>) -> Result<Vec<RowHeader>, DecodeError> {
     }
 }
 
-fn encode_chunk(columns: &[Column], rows: &[RowHeader]) -> Vec<u8> {
-    let mut body = vec![VERSION];
-    put_columns(&mut body, columns, rows);
-    seal(body)
-}
-
-fn put_columns(dst: &mut Vec<u8>, columns: &[Column], rows: &[RowHeader]) {
-    let mut before: Option<&Column> = None;
-    let mut body = Vec::new();
-    for column in columns {
-        body.clear();
-        let has_same_times = |b: &Column| b.rows == column.rows && b.times == column.times;
-        let kind = if column.times.is_empty() {
-            TIMES_OWN
-        } else if before.is_some_and(has_same_times) {
-            TIMES_SAME
-        } else {
-            TIMES_FOLLOW
-        };
-        body.push(kind + u8::from(!column.is_plain()) * EXTRAS);
-        presence::encode(&mut body, &column.rows, rows.len());
-        if !column.is_plain() {
-            let mut extras = Vec::new();
-            let n = column.values.len();
-            extras::encode(&mut extras, n, &column.histograms, &column.starts);
-            put_bytes(&mut body, &extras);
-        }
-        floats::encode(&mut body, &column.values.to_numbers());
-        if kind == TIMES_FOLLOW {
-            put_times(&mut body, column, rows);
-        }
-        put_bytes(dst, &body);
-        before = Some(column);
-    }
-}
-
-/// Appends which samples have an explicit timestamp, then the distance of each timestamp from its row's time.
-fn put_times(dst: &mut Vec<u8>, column: &Column, rows: &[RowHeader]) {
-    let explicit = (0..).zip(&column.times).filter(|(_, t)| **t != OWN_TIME);
-    let samples: Presence = explicit.clone().map(|(i, _)| i).collect();
-    let distances: Vec<i64> = explicit
-        .map(|(i, time)| {
-            let row = column.rows.get(i as usize).expect("each time has a row");
-            time.wrapping_sub(rows[row as usize].at.as_millis())
-        })
-        .collect();
-    presence::encode(dst, &samples, column.times.len());
-    times::encode(dst, &distances);
-}
-
 fn read_times(
     reader: &mut Reader<'_>,
     present: &Presence,
@@ -260,7 +138,7 @@ fn read_times(
 impl BlockHead {
     /// Decodes the head of a block.
     pub(crate) fn decode(head: &[u8]) -> Result<Self, DecodeError> {
-        let mut reader = Reader::new(open(head, VERSION)?);
+        let (compression, mut reader) = open(head)?;
         let flags = reader.u8()?;
         let rows = read_rows(&mut reader)?;
         let bounds = match flags & EXPLICIT_TIMES {
@@ -297,6 +175,7 @@ impl BlockHead {
             rows,
             ordinals,
             bounds,
+            compression,
             inline,
         })
     }
@@ -341,7 +220,7 @@ impl BlockHead {
 
     /// Encodes a chunk of `columns`.
     pub(crate) fn encode_chunk(&self, columns: &[Column]) -> Vec<u8> {
-        encode_chunk(columns, &self.rows)
+        encode_chunk(columns, &self.rows, self.compression)
     }
 
     /// Appends the columns of `wanted` that the head contains.
@@ -364,7 +243,7 @@ impl BlockHead {
         wanted: &OrdinalSet,
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
-        let reader = Reader::new(open(chunk, VERSION)?);
+        let (_, reader) = open(chunk)?;
         let from = (number as usize * CHUNK).min(self.ordinals.len());
         let to = (from + CHUNK).min(self.ordinals.len());
         self.read_columns(reader, &self.ordinals[from..to], wanted, dst)
@@ -380,8 +259,15 @@ impl BlockHead {
         // The next column may share the timestamps of a column that is skipped.
         let mut skipped: Option<&[u8]> = None;
         let mut last: Option<Column> = None;
+        let mut chain = Chain::default();
         for ordinal in ordinals {
             let body = reader.bytes()?;
+            if chain.push(body) {
+                if wanted.contains(*ordinal) {
+                    dst.extend(chain.last_column(self, Ordinal(*ordinal))?);
+                }
+                continue;
+            }
             let times = body.first().map(|kind| kind & TIMES);
             if times == Some(TIMES_FOLLOW) {
                 skipped = Some(body);
@@ -407,6 +293,11 @@ impl BlockHead {
             dst.push(column);
         }
         reader.finish()
+    }
+
+    /// Returns the indexes of the samples in `rows` that are read.
+    fn part_of(&self, rows: &Presence) -> Range<usize> {
+        rows.count_below(self.window.start as u32)..rows.count_below(self.window.end as u32)
     }
 
     /// Reads the `part` of `n` values. In a narrowed block, values that `may_stay_encoded` do.
@@ -443,8 +334,7 @@ impl BlockHead {
         let (n, times) = (rows.len(), kind & !EXTRAS);
         let (mut part, mut values, mut explicit) = (0..n, Values::default(), Vec::new());
         if times == TIMES_OWN && self.window != (0..self.rows.len()) {
-            let index = |row: usize| rows.count_below(row as u32);
-            part = index(self.window.start)..index(self.window.end);
+            part = self.part_of(&rows);
             if !part.is_empty() {
                 values = self.read_values(&mut reader, n, part.clone(), extras.is_none())?;
             }

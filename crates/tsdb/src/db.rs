@@ -82,7 +82,9 @@ pub use stats::Stats;
 pub use verify::VerifyReport;
 
 /// The version of the storage format that this release writes.
-const FORMAT: u64 = 2;
+const FORMAT: u64 = 3;
+/// The format without entropy-coded blocks, which needs no conversion.
+const PREVIOUS_FORMAT: u64 = 2;
 
 /// Rows further ahead of the clock are rejected: a single wrong clock must not advance retention.
 pub(crate) const MAX_AHEAD: Millis = Millis::from_seconds(3600);
@@ -398,15 +400,15 @@ impl Inner {
 
 fn check_format(store: &dyn Store) -> Result<(), TsdbError> {
     store.create_family(META)?;
-    let Some(found) = store.get(META, FORMAT_KEY)? else {
-        let mut batch = Batch::new();
-        batch.put(META, FORMAT_KEY, FORMAT.to_string());
-        return Ok(store.write_synced(batch)?);
-    };
-    let found = str::from_utf8(&found).ok().and_then(|v| v.parse().ok());
-    match found.unwrap_or(u64::MAX) {
-        FORMAT => Ok(()),
-        found => Err(TsdbError::NewerFormat {
+    let parse = |found: Vec<u8>| String::from_utf8_lossy(&found).parse().unwrap_or(u64::MAX);
+    match store.get(META, FORMAT_KEY)?.map(parse) {
+        Some(FORMAT) => Ok(()),
+        None | Some(PREVIOUS_FORMAT) => {
+            let mut batch = Batch::new();
+            batch.put(META, FORMAT_KEY, FORMAT.to_string());
+            Ok(store.write_synced(batch)?)
+        }
+        Some(found) => Err(TsdbError::NewerFormat {
             found,
             known: FORMAT,
         }),

@@ -1,6 +1,6 @@
 //! Golden bytes, sizes and round trips.
 use super::*;
-use crate::{Reader, decode_values, encode_values, hex};
+use crate::{EncodedRun, Reader, Values, decode_values, encode_values, hex};
 use expect_test::{Expect, expect};
 use proptest::prelude::*;
 
@@ -61,7 +61,7 @@ fn noise(seed: u64) -> impl FnMut() -> f64 {
 }
 
 /// Returns the size per sample in hundredths of a byte.
-fn hundredths(values: &[f64]) -> usize {
+fn hundredths(encode: fn(&mut Vec<u8>, &[f64]), values: &[f64]) -> usize {
     let mut dst = Vec::new();
     encode(&mut dst, values);
     let back = decode(&mut Reader::new(&dst), values.len()).unwrap();
@@ -100,9 +100,56 @@ fn typical_series_are_small() {
         &reset,
         &wave,
         &waves,
+        &durations(480),
     ];
-    let sizes = all.map(hundredths);
-    expect!["[65, 65, 78, 0, 702, 116, 442, 40]"].assert_eq(&format!("{sizes:?}"));
+    let sizes = all.map(|values| hundredths(encode, values));
+    expect!["[65, 65, 78, 0, 702, 116, 442, 40, 537]"].assert_eq(&format!("{sizes:?}"));
+    let sizes = all.map(|values| hundredths(compress, values));
+    expect!["[60, 60, 78, 0, 702, 62, 442, 25, 90]"].assert_eq(&format!("{sizes:?}"));
+}
+
+/// Returns the sum of a histogram that observes milliseconds.
+fn durations(n: usize) -> Vec<f64> {
+    let (mut random, mut sum) = (noise(0x9e37_79b9), 1000.0);
+    let next = |_| {
+        sum += (random().powi(9) * 900.0).ceil() / 1000.0;
+        sum
+    };
+    (0..n).map(next).collect()
+}
+
+#[test]
+fn golden_bytes_of_compressed_values() {
+    let mut dst = Vec::new();
+    compress(&mut dst, &durations(64));
+    expect!["1b 14 03 00 01 02 54 95 15 61 55 15 55 45 46 15 25 49 15 55 55 54 3e 00 82 89 7a 04 00 3f 10 7f 07 50 57 75 77 8a 8a 2b b8 91 48 66 0d 95 2f 34 86 ad ea 71 7a 59 f4 3f df 6e 97 9c cb 7a 60 4c d1 a2 05 07 83 c4 2d 07 b6 30 86 d7 2f 1a 7b ce 08 a0 01"].assert_eq(&hex(&dst));
+}
+
+/// Returns random walks with steps of any size and few outliers, as whole numbers and as sums of decimals.
+fn walks() -> impl Strategy<Value = Vec<f64>> {
+    let odd = prop::option::of(prop_oneof![
+        Just(STALE_NAN),
+        Just(-0.0),
+        Just(0.0),
+        any::<f64>()
+    ]);
+    (any::<u64>(), 1..500_usize, 0..56, 0..10, 0..3, odd).prop_map(
+        |(seed, n, n_bits, exponent, order, odd)| {
+            let mut random = noise(seed);
+            let step = |_| {
+                ((2.0 * random() - 1.0).powi(5) * 2_f64.powi(n_bits)).floor()
+                    / 10_f64.powi(exponent)
+            };
+            let mut values: Vec<f64> = (0..n).map(step).collect();
+            for _ in 0..order {
+                (1..n).for_each(|i| values[i] += values[i - 1]);
+            }
+            if let Some(odd) = odd {
+                values[seed as usize % n] = odd;
+            }
+            values
+        },
+    )
 }
 
 fn columns() -> impl Strategy<Value = Vec<f64>> {
@@ -138,6 +185,36 @@ fn columns() -> impl Strategy<Value = Vec<f64>> {
 }
 
 proptest! {
+    #[test]
+    fn any_part_of_compressed_floats_round_trips(values in prop_oneof![1 => columns(), 4 => walks()], bounds: [prop::sample::Index; 2]) {
+        let (mut dst, n) = (Vec::new(), values.len());
+        compress(&mut dst, &values);
+        let mut reader = Reader::new(&dst);
+        prop_assert_eq!(bits(&decode(&mut reader, n).unwrap()), bits(&values));
+        prop_assert!(reader.finish().is_ok());
+        let [a, b] = bounds.map(|bound| bound.index(n));
+        let part = a.min(b)..a.max(b) + 1;
+        let read = Values::read(&mut Reader::new(&dst), n, part.clone()).unwrap();
+        prop_assert_eq!(bits(&read.to_numbers()), bits(&values[part]));
+        for run in read.runs() {
+            let portable = run.to_portable().into_owned();
+            prop_assert!(!is_compressed(portable.bytes(), portable.n_encoded()));
+            prop_assert_eq!(&Values::from_iter([portable]), &read);
+        }
+    }
+
+    #[test]
+    fn damaged_floats_that_pass_the_check_are_decoded(values in walks(), index in 0..24_usize, byte: u8) {
+        let (mut dst, n) = (Vec::new(), values.len());
+        compress(&mut dst, &values);
+        let index = index % dst.len();
+        dst[index] = byte;
+        if let Ok(run) = EncodedRun::new(dst.into(), n, 0..n) {
+            let read = Values::from_iter([run]);
+            prop_assert!(read.to_numbers().iter().all(|value| value.is_finite()) || !read.are_finite());
+        }
+    }
+
     #[test]
     fn floats_round_trip_bit_for_bit(values in columns()) {
         let mut dst = Vec::new();

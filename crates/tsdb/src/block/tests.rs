@@ -1,6 +1,6 @@
 //! Golden bytes, round trips and corrupt input.
 use super::*;
-use crate::codec::{hex, histograms::tests::histogram};
+use crate::codec::{hex, histograms::tests::histogram, seal};
 use expect_test::expect;
 use model::{Histogram, NodeId, Outcome, Stamp, histogram::Buckets};
 use proptest::prelude::*;
@@ -27,7 +27,11 @@ fn column(ordinal: u32, samples: &[(u32, f64, Option<i64>)]) -> Column {
 }
 
 fn block(rows: &[RowHeader], columns: &[Column]) -> EncodedBlock {
-    let mut builder = BlockBuilder::new(rows.to_vec());
+    block_with(Compression::Fast, rows, columns)
+}
+
+fn block_with(compression: Compression, rows: &[RowHeader], columns: &[Column]) -> EncodedBlock {
+    let mut builder = BlockBuilder::new(rows.to_vec(), compression);
     columns.iter().for_each(|c| builder.push(c.clone()));
     builder.finish().1
 }
@@ -160,7 +164,7 @@ proptest! {
     #[test]
     fn any_bytes_decode_or_fail_without_panic(mut body: Vec<u8>, columns in columns(3), at: prop::sample::Index, byte: u8) {
         let all = RoaringBitmap::from_iter(0..200);
-        body.insert(0, VERSION);
+        body.insert(0, Compression::Small as u8);
         let mut corrupt = EncodedBlock { head: seal(body), chunks: Vec::new() };
         let _ = read(&corrupt, &all);
         // Changes one byte of a block and corrects its checksum.
@@ -170,5 +174,71 @@ proptest! {
         head[at] = byte;
         corrupt = EncodedBlock { head: seal(head), chunks: whole.chunks };
         let _ = read(&corrupt, &all);
+    }
+}
+
+/// Returns the rows of a block, and `n` columns in them, each of which counts the events of the one before and a few more.
+fn buckets(n: u32, n_rows: u32) -> (Vec<RowHeader>, Vec<Column>) {
+    let value = |bucket: u32, row: u32| {
+        let events: u32 = (0..row).map(|i| i * i * 7919 % 1009).sum();
+        f64::from(events * (1 + bucket / 2) + bucket * row / 9)
+    };
+    let bucket = |bucket| {
+        column(
+            bucket,
+            &Vec::from_iter((0..n_rows).map(|row| (row, value(bucket, row), None))),
+        )
+    };
+    (
+        (0..n_rows).map(|i| row(i64::from(i) * 7000, 1)).collect(),
+        (0..n).map(bucket).collect(),
+    )
+}
+
+#[test]
+fn golden_bytes_of_relative_columns() {
+    let (rows, columns) = buckets(3, 40);
+    expect!["02 01 28 01 00 b0 6d 00 00 00 00 02 01 00 01 28 03 01 00 02 00 37 00 00 03 00 00 0a 00 35 86 36 81 90 cd 38 8a 3f 4a ad 4d 32 92 29 97 94 6b 7a 2d cb 3d b9 06 57 48 29 9b 18 a6 0e 67 cd ce 1d dd f8 55 19 b7 36 db 30 f9 79 59 f0 9c 0a 08 03 00 00 01 00 80 40 20 10 0d 18 00 00 00 40 02 00 01 07 83 c1 e0 f0 43 6b a6 1c"].assert_eq(&hex(&block_with(Compression::Small, &rows, &columns).head));
+}
+
+#[test]
+fn buckets_take_a_fraction_of_their_separate_size() {
+    let (rows, columns) = buckets(12, 480);
+    let sizes = [Compression::Fast, Compression::Small]
+        .map(|compression| block_with(compression, &rows, &columns).head.len());
+    assert!(sizes[1] < sizes[0] / 3, "{sizes:?}");
+}
+
+proptest! {
+    #[test]
+    fn any_part_of_relative_columns_is_read(
+        wanted in prop::collection::vec(0..20_u32, 0..20),
+        (first, length) in (0..80_i64, 0..80_i64),
+        others in columns(80),
+        odd in prop_oneof![Just(-0.0), Just(0.5), Just(1e17), Just(model::STALE_NAN)],
+    ) {
+        let (rows, mut columns) = buckets(20, 80);
+        columns[7].values.numbers_mut()[0] = odd;
+        for (index, other) in [12, 13].into_iter().zip(others) {
+            columns[index] = Column { ordinal: Ordinal(index as u32), ..other };
+        }
+        let [fast, small] = [Compression::Fast, Compression::Small].map(|compression| {
+            let mut head = BlockHead::decode(&block_with(compression, &rows, &columns).head).unwrap();
+            head.narrow(|row| (first..first + length).contains(&(row.slot.as_millis() / 7000)));
+            let mut read = Vec::new();
+            head.inline_columns(&(&RoaringBitmap::from_iter(&wanted)).into(), &mut read).unwrap();
+            read
+        });
+        prop_assert!(same(&fast, &small));
+    }
+
+    #[test]
+    fn damaged_relative_columns_are_read_without_panic(index: prop::sample::Index, byte: u8) {
+        let (rows, columns) = buckets(4, 60);
+        let mut encoded = block_with(Compression::Small, &rows, &columns);
+        encoded.head.truncate(encoded.head.len() - 4);
+        *index.get_mut(&mut encoded.head) = byte;
+        encoded.head = seal(encoded.head);
+        let _ = read(&encoded, &(0..4).collect());
     }
 }

@@ -69,7 +69,7 @@ impl BlockId {
             let key = self.key(CHUNK).u16(number).bytes();
             return (key, head.encode_chunk(&columns));
         }
-        let mut builder = BlockBuilder::new(head.rows.clone());
+        let mut builder = BlockBuilder::new(head.rows.clone(), head.compression);
         for column in columns {
             builder.push(column);
         }

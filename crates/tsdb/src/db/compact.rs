@@ -15,7 +15,7 @@ use super::{
     series_labels::SeriesLabels,
 };
 use crate::{
-    block::{BlockBuilder, BlockHead, EncodedBlock},
+    block::{BlockBuilder, BlockHead, Compression, EncodedBlock, compacted_order},
     error::{ErrorKind, TsdbError},
     index::{DayIndex, SeriesSet},
     keys::{FamilyKind, GroupKeyRange},
@@ -256,7 +256,12 @@ impl Inner {
         let mut blocks = Vec::new();
         for (dictionary, segments) in by_dictionary {
             let ordinals: RoaringBitmap = segments.iter().flat_map(|(_, h)| &h.ordinals).collect();
-            let order = self.column_order(group, dictionary, &ordinals, &segments);
+            let order = self.column_order(
+                group,
+                dictionary,
+                &ordinals,
+                FamilyKind::range_of(family).start(),
+            )?;
             let labels = if tombstones.is_empty() {
                 SeriesLabels::default()
             } else {
@@ -304,29 +309,19 @@ impl Inner {
         Ok(blocks)
     }
 
-    /// Returns `ordinals` in the order in which a block stores its columns.
+    /// Returns `ordinals` in the order in which a block stores its columns. `start` is within the day of their data.
     fn column_order(
         &self,
         group: GroupKey,
         id: DictionaryId,
         ordinals: &RoaringBitmap,
-        segments: &[(BlockId, BlockHead)],
-    ) -> Vec<u32> {
-        let mut order = None;
-        self.for_each_dictionary(group, |dictionary| {
-            if dictionary.id == id {
-                let all = dictionary.order().iter().copied();
-                order = Some(all.filter(|o| ordinals.contains(*o)).collect::<Vec<u32>>());
-            }
-        });
-        // A damaged dictionary may contain fewer series than the segments.
-        if let Some(order) = order.filter(|order| order.len() as u64 == ordinals.len()) {
-            return order;
-        }
-        // Without the dictionary, the order of the segments is kept.
-        let mut seen = RoaringBitmap::new();
-        let ordinals = segments.iter().flat_map(|(_, head)| &head.ordinals);
-        ordinals.copied().filter(|o| seen.insert(*o)).collect()
+        start: Timestamp,
+    ) -> Result<Vec<u32>, TsdbError> {
+        // Damaged labels are reported when the series are indexed. Their columns come last.
+        let mut order =
+            compacted_order(self.find_labels(start, group, id, ordinals, &mut Vec::new())?);
+        order.extend(ordinals - RoaringBitmap::from_iter(&order));
+        Ok(order)
     }
 
     /// Merges segments of one dictionary into a block with columns in the given order. Returns the ordinals of the
@@ -363,7 +358,7 @@ impl Inner {
             first.is_some_and(|(dictionary, at)| deletions.cover(dictionary, at, column))
         };
         let mut present = RoaringBitmap::new();
-        let mut builder = BlockBuilder::new(rows);
+        let mut builder = BlockBuilder::new(rows, Compression::Small);
         for ordinals in order.chunks(COLUMNS_AT_ONCE) {
             let wanted: RoaringBitmap = ordinals.iter().copied().collect();
             let columns = concat(read(&wanted)?).columns;

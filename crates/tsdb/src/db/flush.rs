@@ -6,7 +6,7 @@ use store::Batch;
 
 use super::{Inner, blocks::BlockId, flush_marks};
 use crate::{
-    block::BlockBuilder,
+    block::{BlockBuilder, Compression},
     error::TsdbError,
     group::{Group, HeadRow},
     keys::FamilyKind,
@@ -41,7 +41,7 @@ impl Inner {
             let rows: Vec<(RowHeader, &PackedRow)> =
                 rows.iter().map(|row| (row.header, &row.values)).collect();
             let table = Table::of_rows(dictionary_id, &rows, dictionary.order().iter().copied());
-            let mut builder = BlockBuilder::new(table.rows);
+            let mut builder = BlockBuilder::new(table.rows, Compression::Fast);
             for column in table.columns {
                 builder.push(column);
             }

@@ -13,7 +13,7 @@ use store::Batch;
 
 use super::{EXPLICIT_BEFORE, Inner, Tsdb, arrivals::Arrival, blocks::BlockId, compact::MAX_ROWS};
 use crate::{
-    block::BlockBuilder,
+    block::{BlockBuilder, Compression, compacted_order},
     dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
     index::{DayIndex, SeriesSet},
@@ -237,8 +237,8 @@ impl Inner {
                 by_ordinal[ordinal as usize] = Some(column);
             }
         }
-        let in_order = dictionary.order().iter();
-        let columns = in_order.filter_map(|o| Some((Ordinal(*o), by_ordinal[*o as usize]?)));
+        let in_order = compacted_order((0..).zip(dictionary.all_labels())).into_iter();
+        let columns = in_order.filter_map(|o| Some((Ordinal(o), by_ordinal[o as usize]?)));
         let columns: Vec<(Ordinal, &Column)> = columns.collect();
         let series = import.series.entry(day).or_default();
         let ordinals = series.entry((*group, dictionary.id)).or_default();
@@ -320,7 +320,10 @@ fn build_block(
     columns: &[(Ordinal, &Column)],
 ) -> (BlockBuilder, u64) {
     let (first, last) = (new[0] as u32, new[new.len() - 1] as u32);
-    let mut builder = BlockBuilder::new(new.iter().map(|row| rows[*row]).collect());
+    let mut builder = BlockBuilder::new(
+        new.iter().map(|row| rows[*row]).collect(),
+        Compression::Small,
+    );
     let mut n_samples = 0;
     for (ordinal, column) in columns {
         let samples = column.samples();

@@ -230,9 +230,10 @@ impl Inner {
             self.read_head(group, selection, view, &mut tables, &mut labels)
         }
         self.load_missing_labels(group, selection, range, &mut labels, &mut on_damage)?;
+        let mut has_blocks = false;
         for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
             for span in self.spans_with_samples(kind, range) {
-                let family = kind.family(span);
+                let (family, n_before) = (kind.family(span), tables.len());
                 self.read_blocks(
                     &family,
                     group,
@@ -241,6 +242,7 @@ impl Inner {
                     &mut tables,
                     &mut on_damage,
                 )?;
+                has_blocks |= kind == FamilyKind::Blocks && tables.len() > n_before;
             }
         }
         tables.retain(|table| view.dictionaries.contains(table.dictionary));
@@ -251,12 +253,17 @@ impl Inner {
             });
         }
         let labels = |dictionary, ordinal| labels.get(dictionary, ordinal);
-        Ok(if group.is_pushed() {
+        let mut slice = if group.is_pushed() {
             union::slice(group, tables, range, labels)
         } else {
             let slice = slice(group, tables, RowRange::Times(range), labels);
             (!slice.series.is_empty()).then_some(slice)
-        })
+        };
+        if has_blocks && let Some(slice) = &mut slice {
+            // Blocks store buckets in an order of their own, which results must not show.
+            slice.series.sort_by(|a, b| a.labels.cmp(&b.labels));
+        }
+        Ok(slice)
     }
 
     /// Appends the head of `group`, and the labels of the selected series whose dictionary is in memory.

@@ -6,7 +6,7 @@ use store::Batch;
 
 use super::super::{Inner, blocks::BlockId, flush_marks};
 use crate::{
-    block::BlockBuilder,
+    block::{BlockBuilder, Compression},
     error::TsdbError,
     keys::FamilyKind,
     pushed::{Page, PushedGroup},
@@ -58,7 +58,7 @@ impl Inner {
             table
                 .columns
                 .sort_by_key(|column| column_index[column.ordinal.0 as usize]);
-            let mut builder = BlockBuilder::new(table.rows);
+            let mut builder = BlockBuilder::new(table.rows, Compression::Fast);
             for column in table.columns {
                 builder.push(column);
             }

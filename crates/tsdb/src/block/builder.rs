@@ -1,0 +1,176 @@
+//! Encodes blocks.
+use model::{Presence, RowHeader, TimeRange, Timestamp};
+
+use super::{
+    CHUNK, Compression, EXPLICIT_TIMES, EXTRAS, EncodedBlock, INLINE, TIMES_FOLLOW, TIMES_OWN,
+    TIMES_SAME, chain,
+};
+use crate::{
+    codec::{extras, floats, presence, put_bytes, put_uvarint, put_varint, seal, times},
+    record::put_stamp,
+    row::OWN_TIME,
+    table::Column,
+};
+
+/// Encodes columns chunk by chunk, so that a large block need not be in memory as a whole.
+#[derive(Debug)]
+pub(crate) struct BlockBuilder {
+    rows: Vec<RowHeader>,
+    compression: Compression,
+    ordinals: Vec<i64>,
+    bounds: TimeRange,
+    has_explicit_times: bool,
+    chunks: Vec<Vec<u8>>,
+    pending: Vec<Column>,
+}
+
+impl BlockBuilder {
+    /// Begins a block of `rows`, which ascend by slot and are not empty.
+    pub(crate) fn new(rows: Vec<RowHeader>, compression: Compression) -> Self {
+        let bounds = rows.iter().map(|row| TimeRange::at(row.at));
+        let bounds = bounds.reduce(TimeRange::union);
+        Self {
+            bounds: bounds.expect("a block has at least one row"),
+            rows,
+            compression,
+            ordinals: Vec::new(),
+            has_explicit_times: false,
+            chunks: Vec::new(),
+            pending: Vec::new(),
+        }
+    }
+
+    /// Appends a column, which must have a sample.
+    pub(crate) fn push(&mut self, column: Column) {
+        self.ordinals.push(i64::from(column.ordinal.0));
+        for time in column.times.iter().filter(|time| **time != OWN_TIME) {
+            let time = TimeRange::at(Timestamp::from_millis(*time));
+            self.bounds = self.bounds.union(time);
+            self.has_explicit_times = true;
+        }
+        self.pending.push(column);
+        if self.pending.len() > CHUNK {
+            // There are more columns than the head can contain.
+            let last = self.pending.pop();
+            self.finish_chunk();
+            self.pending.extend(last);
+        }
+    }
+
+    fn finish_chunk(&mut self) {
+        self.chunks
+            .push(encode_chunk(&self.pending, &self.rows, self.compression));
+        self.pending.clear();
+    }
+
+    /// Returns the latest time of any row or sample, and the block.
+    pub(crate) fn finish(mut self) -> (Timestamp, EncodedBlock) {
+        let inline = self.chunks.is_empty();
+        if !inline && !self.pending.is_empty() {
+            self.finish_chunk();
+        }
+        let mut dst = vec![
+            self.compression as u8,
+            u8::from(inline) * INLINE + u8::from(self.has_explicit_times) * EXPLICIT_TIMES,
+        ];
+        put_rows(&mut dst, &self.rows);
+        if self.has_explicit_times {
+            put_varint(&mut dst, self.bounds.start().as_millis());
+            put_varint(&mut dst, self.bounds.end().as_millis());
+        }
+        put_uvarint(&mut dst, self.ordinals.len() as u64);
+        if !self.ordinals.is_empty() {
+            times::encode(&mut dst, &self.ordinals);
+        }
+        if inline {
+            put_columns(&mut dst, &self.pending, &self.rows, self.compression);
+        }
+        let encoded = EncodedBlock {
+            head: seal(dst),
+            chunks: self.chunks,
+        };
+        (self.bounds.end(), encoded)
+    }
+}
+
+fn put_rows(dst: &mut Vec<u8>, rows: &[RowHeader]) {
+    put_uvarint(dst, rows.len() as u64);
+    let slots: Vec<i64> = rows.iter().map(|row| row.slot.as_millis()).collect();
+    let delays: Vec<i64> = rows
+        .iter()
+        .map(|row| row.at.as_millis().wrapping_sub(row.slot.as_millis()))
+        .collect();
+    times::encode(dst, &slots);
+    times::encode(dst, &delays);
+    for run in rows.chunk_by(|a, b| a.stamp == b.stamp) {
+        put_stamp(dst, &run[0].stamp);
+        put_uvarint(dst, run.len() as u64);
+    }
+}
+
+pub(super) fn encode_chunk(
+    columns: &[Column],
+    rows: &[RowHeader],
+    compression: Compression,
+) -> Vec<u8> {
+    let mut body = vec![compression as u8];
+    put_columns(&mut body, columns, rows, compression);
+    seal(body)
+}
+
+fn put_columns(
+    dst: &mut Vec<u8>,
+    columns: &[Column],
+    rows: &[RowHeader],
+    compression: Compression,
+) {
+    let mut last: Option<&Column> = None;
+    let mut body = Vec::new();
+    for column in columns {
+        body.clear();
+        let before = last.replace(column);
+        let base = before.filter(|_| compression == Compression::Small);
+        if let Some(relative) = base.and_then(|base| chain::encode(column, base)) {
+            put_bytes(dst, &relative);
+            continue;
+        }
+        let has_same_times = |b: &Column| b.rows == column.rows && b.times == column.times;
+        let kind = if column.times.is_empty() {
+            TIMES_OWN
+        } else if before.is_some_and(has_same_times) {
+            TIMES_SAME
+        } else {
+            TIMES_FOLLOW
+        };
+        body.push(kind + u8::from(!column.is_plain()) * EXTRAS);
+        presence::encode(&mut body, &column.rows, rows.len());
+        if !column.is_plain() {
+            let mut extras = Vec::new();
+            let n = column.values.len();
+            extras::encode(&mut extras, n, &column.histograms, &column.starts);
+            put_bytes(&mut body, &extras);
+        }
+        match compression {
+            Compression::Fast => floats::encode(&mut body, &column.values.to_numbers()),
+            Compression::Small => floats::compress(&mut body, &column.values.to_numbers()),
+        }
+        if kind == TIMES_FOLLOW {
+            put_times(&mut body, column, rows);
+        }
+        put_bytes(dst, &body);
+    }
+}
+
+/// Appends which samples have an explicit timestamp, then the distance of each timestamp from its row's time.
+fn put_times(dst: &mut Vec<u8>, column: &Column, rows: &[RowHeader]) {
+    let explicit = (0..).zip(&column.times).filter(|(_, t)| **t != OWN_TIME);
+    let samples: Presence = explicit.clone().map(|(i, _)| i).collect();
+    let distances: Vec<i64> = explicit
+        .map(|(i, time)| {
+            let row = column.rows.get(i as usize).expect("each time has a row");
+            time.wrapping_sub(rows[row as usize].at.as_millis())
+        })
+        .collect();
+    presence::encode(dst, &samples, column.times.len());
+    times::encode(dst, &distances);
+}
