@@ -5,11 +5,11 @@ groups:
     rules:
       - record: instance:node_num_cpu:sum
         expr: count without (cpu, mode) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
+      # A ratio of two rates is also right during the first five minutes of a node, unlike 1 minus the idle rate.
       - record: instance:node_cpu_utilisation:rate5m
         expr: |
-          1 - avg without (cpu) (
-            sum without (mode) (rate(node_cpu_seconds_total{job="node-exporter", mode=~"idle|iowait|steal"}[5m]))
-          )
+          sum without (cpu, mode) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal"}[5m]))
+            / sum without (cpu, mode) (rate(node_cpu_seconds_total{job="node-exporter"}[5m]))
       - record: instance:node_load1_per_cpu:ratio
         expr: node_load1{job="node-exporter"} / instance:node_num_cpu:sum
       - record: instance:node_memory_utilisation:ratio

@@ -673,11 +673,11 @@ data:
         rules:
           - record: instance:node_num_cpu:sum
             expr: count without (cpu, mode) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
+          # A ratio of two rates is also right during the first five minutes of a node, unlike 1 minus the idle rate.
           - record: instance:node_cpu_utilisation:rate5m
             expr: |
-              1 - avg without (cpu) (
-                sum without (mode) (rate(node_cpu_seconds_total{job="node-exporter", mode=~"idle|iowait|steal"}[5m]))
-              )
+              sum without (cpu, mode) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal"}[5m]))
+                / sum without (cpu, mode) (rate(node_cpu_seconds_total{job="node-exporter"}[5m]))
           - record: instance:node_load1_per_cpu:ratio
             expr: node_load1{job="node-exporter"} / instance:node_num_cpu:sum
           - record: instance:node_memory_utilisation:ratio
@@ -1002,7 +1002,7 @@ data:
           "gridPos": {"x": 0, "y": 0, "w": 4, "h": 4},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "targets": [{"refId": "A", "expr": "count(count by (node) (up{job=\"kubelet\"}))", "instant": true}],
-          "fieldConfig": {"defaults": {"unit": "short"}}
+          "fieldConfig": {"defaults": {"unit": "short", "color": {"mode": "fixed", "fixedColor": "blue"}}}
         },
         {
           "id": 2,
@@ -1033,11 +1033,11 @@ data:
         {
           "id": 3,
           "type": "stat",
-          "title": "Pods",
+          "title": "Running pods",
           "gridPos": {"x": 8, "y": 0, "w": 4, "h": 4},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "targets": [{"refId": "A", "expr": "sum(kubelet_running_pods)", "instant": true}],
-          "fieldConfig": {"defaults": {"unit": "short"}}
+          "fieldConfig": {"defaults": {"unit": "short", "color": {"mode": "fixed", "fixedColor": "blue"}}}
         },
         {
           "id": 4,
@@ -1471,7 +1471,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "apiserver_request:availability30d{verb=\"all\"}",
+              "expr": "apiserver_request:availability30d{verb=\"all\"} or on () 1 - sum(verb:apiserver_requests_bad:rate5m) / sum(verb:apiserver_requests:rate5m)",
               "instant": true
             }
           ],
@@ -1536,7 +1536,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "cluster_quantile:apiserver_request_sli_duration_seconds:histogram_quantile{verb=\"read\"}",
+              "expr": "cluster_quantile:apiserver_request_sli_duration_seconds:histogram_quantile{resource!=\"\", verb=\"read\"}",
               "legendFormat": "{{ "{{" }}resource}}"
             }
           ],
@@ -1552,7 +1552,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "cluster_quantile:apiserver_request_sli_duration_seconds:histogram_quantile{verb=\"write\"}",
+              "expr": "cluster_quantile:apiserver_request_sli_duration_seconds:histogram_quantile{resource!=\"\", verb=\"write\"}",
               "legendFormat": "{{ "{{" }}resource}}"
             }
           ],
@@ -3565,7 +3565,7 @@ data:
         {
           "id": 10,
           "type": "timeseries",
-          "title": "Database size",
+          "title": "Database size, without the write-ahead log",
           "gridPos": {"x": 0, "y": 24, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "targets": [{"refId": "A", "expr": "pleiades_ingester_file_bytes", "legendFormat": "{{ "{{" }}pod}}"}],
@@ -3734,7 +3734,7 @@ data:
           "gridPos": {"x": 16, "y": 0, "w": 4, "h": 4},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "targets": [{"refId": "A", "expr": "sum(pleiades_ingester_active_series)", "instant": true}],
-          "fieldConfig": {"defaults": {"unit": "short"}}
+          "fieldConfig": {"defaults": {"unit": "short", "color": {"mode": "fixed", "fixedColor": "blue"}}}
         },
         {
           "id": 6,
@@ -3743,7 +3743,7 @@ data:
           "gridPos": {"x": 20, "y": 0, "w": 4, "h": 4},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "targets": [{"refId": "A", "expr": "max(pleiades_discoverer_targets)", "instant": true}],
-          "fieldConfig": {"defaults": {"unit": "short"}}
+          "fieldConfig": {"defaults": {"unit": "short", "color": {"mode": "fixed", "fixedColor": "blue"}}}
         },
         {
           "id": 7,

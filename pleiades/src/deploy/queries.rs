@@ -231,13 +231,28 @@ fn dashboard_queries() -> Vec<(String, String)> {
         let dashboard: serde_json::Value =
             serde_json::from_str(&fs::read_to_string(&path).unwrap()).unwrap();
         let title = dashboard["title"].as_str().unwrap();
+        let mut add = |place: &serde_json::Value, query: String| {
+            let query = variables
+                .iter()
+                .fold(query, |query, (name, value)| query.replace(name, value));
+            queries.push((format!("{title}, {place}"), query));
+        };
+        for variable in dashboard["templating"]["list"].as_array().unwrap() {
+            if let Some(arguments) = variable["query"]
+                .as_str()
+                .unwrap()
+                .strip_prefix("label_values(")
+            {
+                let (selector, label) = arguments.trim_end_matches(')').rsplit_once(", ").unwrap();
+                add(
+                    &variable["name"],
+                    format!("{selector} unless on ({label}) vector(0)"),
+                );
+            }
+        }
         for panel in dashboard["panels"].as_array().unwrap() {
             for target in panel["targets"].as_array().into_iter().flatten() {
-                let mut query = target["expr"].as_str().unwrap().to_owned();
-                for (name, value) in &variables {
-                    query = query.replace(name, value);
-                }
-                queries.push((format!("{title}, {}", panel["title"]), query));
+                add(&panel["title"], target["expr"].as_str().unwrap().to_owned());
             }
         }
     }
@@ -264,6 +279,12 @@ fn dashboards_are_complete() {
             );
             let place = |name: &str| panel["gridPos"][name].as_u64().unwrap();
             assert!(place("x") + place("w") <= 24, "{panel}");
+            // Grafana's default shows any number above 80 in red.
+            let has = |name| panel["fieldConfig"]["defaults"].get(name).is_some();
+            assert!(
+                panel["type"] != "stat" || has("thresholds") || has("color"),
+                "{panel}"
+            );
         }
     }
 }
