@@ -17,6 +17,8 @@ use crate::error::EvalError;
 
 /// The number of samples and steps that justify one more thread, whose start takes tens of microseconds.
 const SAMPLES_PER_THREAD: usize = 1 << 15;
+/// The work for a series apart from its samples, as a number of samples. It dominates instant queries.
+const SERIES_OVERHEAD: usize = 96;
 /// How many parts per thread may wait in memory for the calling thread to consume them.
 const MAX_PARTS_AHEAD: usize = 4;
 
@@ -38,7 +40,7 @@ impl Evaluator<'_> {
     ) -> EvalResult {
         let (source, check) = (self.source, self.check);
         let size = source.size(selection);
-        let n_values = size.n_samples + size.n_series.saturating_mul(n_steps);
+        let n_values = size.n_samples + size.n_series.saturating_mul(n_steps + SERIES_OVERHEAD);
         let n_threads = (n_values / SAMPLES_PER_THREAD)
             .min(size.n_parts)
             .clamp(1, self.options.threads.get());
