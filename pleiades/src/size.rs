@@ -15,7 +15,7 @@ const GIB: f64 = 1024.0 * MIB;
 const CPU_PER_SAMPLE: f64 = 1.74e-6;
 /// Resident memory for an active series.
 const MEMORY_PER_SERIES: f64 = 781.0;
-/// Size of a sample on disk.
+/// Size of a sample on disk, if many values have full precision. Most data takes less.
 const DISK_PER_SAMPLE: f64 = 1.53;
 /// Memory of the leading discoverer for a target with its labels.
 const MEMORY_PER_TARGET: f64 = 16_384.0;

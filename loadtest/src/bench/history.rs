@@ -37,6 +37,9 @@ pub(super) struct History {
     /// The interval between samples.
     #[arg(long, default_value = "15s", value_parser = duration)]
     interval: Millis,
+    /// Round the values that are sent by remote write to this many decimals. Otherwise a quarter of the series has full precision.
+    #[arg(long)]
+    decimals: Option<u8>,
 }
 
 /// The data set that all systems have stored.
@@ -48,6 +51,11 @@ pub(super) struct Dataset {
 }
 
 impl History {
+    fn round(&self, value: f64) -> f64 {
+        let power = self.decimals.map(|decimals| 10_f64.powi(decimals.into()));
+        power.map_or(value, |power| (value * power).round() / power)
+    }
+
     /// Sends the samples to all systems and waits until they have processed them. The newest sample is a few minutes older
     /// than `age`.
     pub(super) async fn fill(&self, age: Millis, systems: &[Receiver]) -> anyhow::Result<Dataset> {
@@ -80,7 +88,7 @@ impl History {
                     let sample = move |i| {
                         (
                             start + interval * i,
-                            series.value((interval * i) as f64 / 1e3),
+                            self.round(series.value((interval * i) as f64 / 1e3)),
                         )
                     };
                     (

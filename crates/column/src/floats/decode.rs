@@ -152,7 +152,7 @@ enum Coding {
 }
 
 impl<'a> Header<'a> {
-    #[inline]
+    #[inline(always)]
     fn read(reader: &mut Reader<'a>, n: usize) -> Result<Self, DecodeError> {
         let mut tag = reader.u8()?;
         let mut exceptions = Vec::new();

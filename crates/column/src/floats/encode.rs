@@ -10,8 +10,9 @@ use crate::{
     predicted, put_bytes, put_uvarint, put_varint, uvarint_len, xor, zigzag,
 };
 
-/// Entropy coding takes longer to decode. It must save one of this many parts of the size, and this many bytes.
-const MIN_GAIN_PARTS: usize = 32;
+/// Entropy coding takes longer to decode. It must save a byte per this many values or one of this many parts of the size, and some bytes.
+const VALUES_PER_GAINED_BYTE: usize = 20;
+const MIN_GAIN_PARTS: usize = 4;
 const MIN_GAIN_BYTES: usize = 8;
 /// Of a smaller column, the header of entropy coding would take most of the gain.
 const MIN_COMPRESSED_BYTES: usize = 32;
@@ -60,7 +61,8 @@ impl<'a> IntegerPlan<'a> {
             .fold(integers, |rest, _| ints::differences(&rest).into());
         if let Some(predicted) = predicted::encode(&rest) {
             let size = 1 + seeds_size(seeds) + predicted.len();
-            if size + (best.size / MIN_GAIN_PARTS).max(MIN_GAIN_BYTES) <= best.size {
+            let min_gain = (rest.len() / VALUES_PER_GAINED_BYTE).min(best.size / MIN_GAIN_PARTS);
+            if size + min_gain.max(MIN_GAIN_BYTES) <= best.size {
                 best.seeds.truncate(seeds.len());
                 (best.predicted, best.size) = (Some(predicted), size);
             }
