@@ -26,7 +26,7 @@ pub use self::{
     encode::{compress, encode},
 };
 pub(crate) use self::{
-    decode::{Validity, check, decode_part, is_compressed},
+    decode::{Validity, check, decode_part, is_compressed, repack},
     encode::pack,
     scale::are_whole,
 };

@@ -6,8 +6,9 @@ use crate::{
     predicted::{BIT, cost},
 };
 
-/// Reading the column takes its base as well, so the distances must save this many bits, and one of this many parts of the size.
+/// Reading a relative column decodes its base as well, so the distances must save this many bits.
 const MIN_GAIN_BITS: u64 = 256;
+/// They must also save one of this many parts of the size.
 const MIN_GAIN_PARTS: u64 = 8;
 
 /// Returns a factor and the distances of `values` from that multiple of `base`, if they take much less space than `values`.

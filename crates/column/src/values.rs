@@ -102,6 +102,12 @@ impl EncodedRun {
         if !floats::is_compressed(&self.bytes, self.n_encoded()) {
             return Cow::Borrowed(self);
         }
+        if let Some(bytes) = floats::repack(&self.bytes, self.n_encoded()) {
+            return Cow::Owned(Self {
+                bytes: bytes.into(),
+                ..*self
+            });
+        }
         let mut numbers = Vec::new();
         self.decode(&mut Vec::new(), &mut numbers);
         Cow::Owned(Self::packed(&numbers))

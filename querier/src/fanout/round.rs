@@ -193,7 +193,7 @@ impl<'a, T: Send + 'static> Round<'a, T> {
         self.next
             .extend(pruned.filter_map(|(node, _)| cluster.member(node)));
         self.has_all = false;
-        // The slow ingesters have had their time.
+        // The time that was spent waiting must not extend the next hedge delay.
         self.begun = Instant::now();
     }
 

@@ -122,6 +122,28 @@ pub(crate) fn is_compressed(bytes: &[u8], n: usize) -> bool {
     })
 }
 
+/// Returns `n` encoded values with packed differences in place of predicted integers. Scale, divisor and exceptions remain.
+///
+/// Returns `None` if the integers are not predicted, or have corrections.
+pub(crate) fn repack(bytes: &[u8], n: usize) -> Option<Vec<u8>> {
+    let mut reader = Reader::new(bytes);
+    let header = Header::read(&mut reader, n).ok()?;
+    let first = match (header.kind, header.corrections) {
+        (Kind::Scaled(Coding::Predicted), None) => 0,
+        (Kind::Bits(Coding::Predicted), None) => BITS,
+        _ => return None,
+    };
+    // The header ends with the tag of the integers.
+    let mut dst = bytes[..bytes.len() - reader.rest().len() - 1].to_vec();
+    dst.push((first + Encoding::Packed1.tag()) | header.exponent << 4);
+    let mut integers = Vec::new();
+    PredictedInts::read(&mut reader)
+        .ok()?
+        .decode(n - header.n_seeds, &mut integers);
+    ints::encode(&mut dst, Encoding::Packed1, &integers);
+    Some(dst)
+}
+
 /// The fields before the numbers of a column.
 struct Header<'a> {
     /// A column of integers that are added to the bits of the values.

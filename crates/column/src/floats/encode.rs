@@ -10,11 +10,13 @@ use crate::{
     predicted, put_bytes, put_uvarint, put_varint, uvarint_len, xor, zigzag,
 };
 
-/// Entropy coding takes longer to decode. It must save a byte per this many values or one of this many parts of the size, and some bytes.
+/// Entropy coding takes longer to decode, so it must save one byte for this many values.
 const VALUES_PER_GAINED_BYTE: usize = 20;
+/// In a column that is too small for that, it must save one of this many parts of the size.
 const MIN_GAIN_PARTS: usize = 4;
+/// The least saving that justifies a slower encoding.
 const MIN_GAIN_BYTES: usize = 8;
-/// Of a smaller column, the header of entropy coding would take most of the gain.
+/// Smaller columns are not entropy-coded: the header would take most of the gain.
 const MIN_COMPRESSED_BYTES: usize = 32;
 
 /// Which encodings are tried.
@@ -134,16 +136,10 @@ pub fn compress(dst: &mut Vec<u8>, values: &[f64]) {
     if dst.len() - start < MIN_COMPRESSED_BYTES || scale::are_whole(values) {
         return;
     }
-    if let Some(scaled) =
-        scale::approximate(values).filter(|scaled| scaled.corrections.iter().any(|c| *c != 0))
-    {
-        let mut corrected = Vec::new();
-        put_scaled(
-            &mut corrected,
-            values,
-            &scaled,
-            &plan(&scaled.integers, Effort::Thorough),
-        );
+    let is_inexact = |scaled: &Scaled| scaled.corrections.iter().any(|c| *c != 0);
+    if let Some(scaled) = scale::approximate(values).filter(is_inexact) {
+        let (mut corrected, plan) = (Vec::new(), plan(&scaled.integers, Effort::Thorough));
+        put_scaled(&mut corrected, values, &scaled, &plan);
         if corrected.len() + MIN_GAIN_BYTES <= dst.len() - start {
             dst.truncate(start);
             dst.extend(corrected);
@@ -153,19 +149,11 @@ pub fn compress(dst: &mut Vec<u8>, values: &[f64]) {
 
 /// Appends `values`, which must not be empty, as packed differences, without comparing encodings.
 pub(crate) fn pack(dst: &mut Vec<u8>, values: &[f64]) {
+    let all = values.iter().copied();
     let (first, integers): (_, Vec<i64>) = if scale::are_whole(values) {
-        (
-            0,
-            values
-                .iter()
-                .map(|value| scale::to_integer(*value))
-                .collect(),
-        )
+        (0, all.map(scale::to_integer).collect())
     } else {
-        (
-            BITS,
-            values.iter().map(|value| value.to_bits() as i64).collect(),
-        )
+        (BITS, all.map(|value| value.to_bits() as i64).collect())
     };
     dst.push(first + Encoding::Packed1.tag());
     ints::encode(dst, Encoding::Packed1, &integers);
@@ -180,14 +168,10 @@ fn encode_with(dst: &mut Vec<u8>, values: &[f64], effort: Effort) {
     // Tries the other encodings only if the result is not small already.
     if size > 2 + values.len() / 2 {
         let bits: Vec<i64> = values.iter().map(|v| v.to_bits() as i64).collect();
-        let bits = IntegerPlan::best(
-            Cow::Owned(bits),
-            if size > 2 * values.len() {
-                effort
-            } else {
-                Effort::Fast
-            },
-        );
+        // Entropy-coded bits rarely beat integers of up to two bytes.
+        let is_large = size > 2 * values.len();
+        let effort = if is_large { effort } else { Effort::Fast };
+        let bits = IntegerPlan::best(Cow::Owned(bits), effort);
         let xor_size = 1 + xor::size(values);
         if xor_size < size && xor_size <= bits.size {
             dst.push(XOR);

@@ -7,7 +7,7 @@ const MAX_INTEGER: f64 = 9_007_199_254_740_992.0;
 
 /// Sums of a few integers with this many bits are exact.
 const WHOLE_BITS: u32 = 50;
-/// The floats around this number are the integers, so their bits count them.
+/// Near this number, consecutive floats differ by exactly 1. Adding it rounds a value and moves it into the low bits.
 const ORIGIN: f64 = (3_u64 << 51) as f64;
 /// The number of changes that show whether values are close to decimals.
 const N_PROBES: usize = 12;
@@ -78,7 +78,7 @@ fn integer(value: f64, exponent: u8) -> Option<i64> {
     (exact && (rounded as i64 as f64).to_bits() == rounded.to_bits()).then_some(rounded as i64)
 }
 
-/// Returns `values` as integers of a common scale with corrections, if they are decimals with rounding errors. Sums of durations are.
+/// Returns `values` as integers of a common scale with corrections, if they are decimals with rounding errors, such as sums of durations.
 pub(super) fn approximate(values: &[f64]) -> Option<Scaled> {
     let exponent = exponent_of_changes(values)?;
     let power = POWERS[usize::from(exponent)];
@@ -128,7 +128,7 @@ fn exponent_of_changes(values: &[f64]) -> Option<u8> {
 
 /// Returns true if all `values` are integers that can be added without rounding.
 pub(crate) fn are_whole(values: &[f64]) -> bool {
-    // Any set bit marks a value that is not. Without branches, the loop is vectorized.
+    // A set bit marks a fraction, minus zero or a value that is too large. Without branches, the loop is vectorized.
     let defects = values.iter().map(|value| {
         let rounding = (value + ORIGIN - ORIGIN).to_bits() ^ value.to_bits();
         rounding | (to_integer(*value).wrapping_add(1 << WHOLE_BITS) as u64) >> (WHOLE_BITS + 1)

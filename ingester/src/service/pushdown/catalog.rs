@@ -7,7 +7,7 @@ use tonic::Status;
 use super::decline;
 use crate::{error::status, shared::Shared};
 
-/// Grants or renews a lease, and responds when the caller has something to learn or must renew again.
+/// Grants or renews a lease, and responds when the catalog or the cluster's state changes, or the next renewal is due.
 pub(super) async fn lease(
     shared: &Shared,
     request: v1::LeaseCatalogRequest,
