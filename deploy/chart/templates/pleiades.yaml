@@ -1815,7 +1815,7 @@ data:
             "name": "node",
             "type": "query",
             "datasource": {"type": "prometheus", "uid": "${datasource}"},
-            "query": "label_values(kubelet_node_name, node)",
+            "query": "label_values(up{job=\"kubelet\"}, node)",
             "refresh": 2,
             "sort": 1,
             "label": "Node",
