@@ -36,6 +36,7 @@ async fn aggregate(harness: &Harness, text: &str) -> (Pin, Result<f64, IngesterE
             selector: Some(plan.selections[0].matchers[..].into()),
             range: Some(plan.selections[0].range.into()),
             with_instances: true,
+            with_running_digests: true,
         }],
         max_memory: 4 << 20,
     };

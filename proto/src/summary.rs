@@ -17,17 +17,18 @@ impl From<GroupSummary> for v1::GroupSummary {
             stamp: Some(stamp_run(run.stamp, run.n_rows)),
             is_in_range: run.is_in_range,
         };
-        let (rows, digest) = match summary.content {
-            GroupContent::Rows(runs) => (runs.into_iter().map(run).collect(), None),
-            GroupContent::Digest(digest) => (Vec::new(), Some(digest)),
-        };
-        Self {
+        let mut message = Self {
             group: summary.group.0,
             n_series: summary.n_series,
             instances: summary.instances.into_iter().map(|hash| hash.0).collect(),
-            rows,
-            digest,
+            ..Self::default()
+        };
+        match summary.content {
+            GroupContent::Rows(runs) => message.rows = runs.into_iter().map(run).collect(),
+            GroupContent::Digest(digest) => message.digest = Some(digest),
+            GroupContent::RunningDigest(digest) => message.running_digest = Some(digest),
         }
+        message
     }
 }
 
@@ -47,9 +48,10 @@ impl From<v1::GroupSummary> for GroupSummary {
             group: GroupKey(message.group),
             n_series: message.n_series,
             instances: message.instances.into_iter().map(InstanceHash).collect(),
-            content: match message.digest {
-                Some(digest) => GroupContent::Digest(digest),
-                None => GroupContent::Rows(message.rows.into_iter().map(run).collect()),
+            content: match (message.digest, message.running_digest) {
+                (Some(digest), _) => GroupContent::Digest(digest),
+                (_, Some(digest)) => GroupContent::RunningDigest(digest),
+                _ => GroupContent::Rows(message.rows.into_iter().map(run).collect()),
             },
         }
     }

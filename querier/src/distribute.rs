@@ -28,7 +28,7 @@ use proto::v1;
 use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::assign::Handling;
-use self::{assign::Survey, dispatch::dispatch, remote::RemoteReplicas};
+use self::{assign::{Survey, needs_exact_digests}, dispatch::dispatch, remote::RemoteReplicas};
 use crate::{
     Strategy,
     completeness::Needed,
@@ -53,6 +53,8 @@ pub(crate) struct Distribution<'a> {
     pub(crate) text: &'a str,
     pub(crate) plan: &'a Plan,
     pub(crate) strategy: Strategy,
+    /// Whether replicas of pushed groups are compared without reading their samples, where possible.
+    pub(crate) with_running_digests: bool,
     /// The hedge delay, unless the query waits for slow ingesters.
     pub(crate) hedge: Option<Duration>,
     /// The memory that the query may take in each ingester, in bytes.
@@ -79,6 +81,8 @@ pub(crate) enum Interruption {
     Stop(Stop),
     /// The query must be repeated with this strategy, for this reason.
     Fallback(Strategy, String),
+    /// The query must be repeated without running digests, since too many of them differ.
+    DigestsDiffer,
 }
 
 /// What the ingesters report in response to `Summarize`.
@@ -119,6 +123,9 @@ impl Distribution<'_> {
                 .take()
                 .unwrap_or_default()
                 .into_groups(aggregated[selection], has_answered);
+            if needs_exact_digests(&groups) {
+                return Err(Interruption::DigestsDiffer);
+            }
             for group in &groups {
                 *counts.entry(group.handling).or_default() += 1;
             }
@@ -181,6 +188,7 @@ impl Distribution<'_> {
                     selector: Some(selection.matchers[..].into()),
                     range: Some(selection.range.into()),
                     with_instances: *is_aggregated,
+                    with_running_digests: self.with_running_digests,
                 },
             );
         let request = v1::SummarizeRequest {
@@ -277,7 +285,7 @@ fn has_failed_scrape(batch: &SummaryBatch) -> bool {
         .iter()
         .flat_map(|summary| match &summary.content {
             GroupContent::Rows(runs) => &runs[..],
-            GroupContent::Digest(_) => &[],
+            GroupContent::Digest(_) | GroupContent::RunningDigest(_) => &[],
         });
     let rows = batch.slices.iter().flat_map(|slice| &slice.rows);
     let stamps = runs.filter(|run| run.is_in_range).map(|run| run.stamp);
@@ -290,7 +298,7 @@ fn has_failed_scrape(batch: &SummaryBatch) -> bool {
 fn n_bytes(summary: &GroupSummary) -> usize {
     let rows = match &summary.content {
         GroupContent::Rows(runs) => size_of_val(&runs[..]),
-        GroupContent::Digest(_) => 0,
+        GroupContent::Digest(_) | GroupContent::RunningDigest(_) => 0,
     };
     rows + 3 * (size_of_val(summary) + size_of_val(&summary.instances[..]))
 }

@@ -47,8 +47,11 @@ impl InstanceHash {
 pub enum GroupContent {
     /// The rows of a scraped group, ascending by slot. Rows with the same slot and stamp are copies of one scrape.
     Rows(Vec<RowRun>),
-    /// A hash of the samples of a pushed group, whose stamps say nothing about them.
+    /// A hash of the selected samples of a pushed group, whose stamps say nothing about them.
     Digest(u64),
+    /// A hash of all samples of a pushed group in and around the range, which is known without reading them. Replicas with different
+    /// hashes may still have the same selected samples.
+    RunningDigest(u64),
 }
 
 /// Evenly spaced rows with the same stamp.

@@ -27,6 +27,7 @@ mod read_slots;
 mod relay;
 mod repair;
 mod retention;
+mod running_digests;
 mod select;
 mod series_labels;
 mod ship;
@@ -71,7 +72,7 @@ use generations::Generations;
 pub use import::ImportOutcome;
 use maintain::Maintenance;
 pub use maintain::MaintenanceStats;
-pub use pinned::PinnedSelection;
+pub use pinned::{PinnedSelection, SummaryOptions};
 pub use pushed::{PushOutcome, PushedSamples, RejectReason, RejectedSample, SeriesName};
 pub use relay::RelayGroup;
 pub use repair::DamagedRange;
@@ -166,6 +167,8 @@ struct Inner {
     /// An upper bound of the times of all samples that are in blocks or were evicted.
     /// Compaction and eviction raise it first, so that a concurrent query does not miss their samples.
     inactive_until: AtomicI64,
+    /// An upper bound of the times of the pushed samples that are stored, but not part of a running digest.
+    undigested_until: AtomicI64,
     changes: Mutex<ChangeLog>,
     backlog: Mutex<Backlog>,
     counters: Counters,
@@ -214,6 +217,7 @@ impl Tsdb {
             max_time: AtomicI64::new(i64::MIN),
             active_since: AtomicI64::new(i64::MAX),
             inactive_until: AtomicI64::new(i64::MIN),
+            undigested_until: AtomicI64::new(i64::MIN),
             changes: Mutex::new(ChangeLog::new(now)),
             backlog: Mutex::default(),
             counters: Counters::default(),
@@ -229,6 +233,10 @@ impl Tsdb {
                 .spans(kind)
                 .into_iter()
                 .for_each(|day| inner.note_inactive_day(day));
+        }
+        if !inner.spans(FamilyKind::Series).is_empty() {
+            // After a crash, the time range may lack the newest blocks, which are older than `now`.
+            inner.invalidate_digests(now.max(inner.latest_time()));
         }
         inner.maintenance.lock().retention_clock = RetentionClock::new(inner.newest());
         Ok(Self {
@@ -377,6 +385,11 @@ impl Inner {
     fn extend_time_range(&self, at: Timestamp) {
         self.min_time.fetch_min(at.as_millis(), Ordering::Relaxed);
         self.max_time.fetch_max(at.as_millis(), Ordering::Relaxed);
+    }
+
+    /// Returns an upper bound of the times of all stored samples.
+    fn latest_time(&self) -> Timestamp {
+        Timestamp::from_millis(self.max_time.load(Ordering::Relaxed))
     }
 
     /// Records that the head or a segment has a row with this slot.

@@ -34,7 +34,7 @@ mod tombstone;
 pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, EncodedRow, Export, ImportOutcome, MaintenanceStats,
-    Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries,
+    Options, OutgoingRow, PinnedSelection, SummaryOptions, PushOutcome, PushedSamples, ReceivedSeries,
     RejectReason, RejectedSample, RelayGroup, Retention, Selection, SentSeries, SeriesName,
     SeriesOrdinals, Stats, StoredDay, TakeSlice, Tsdb, VerifyReport,
 };

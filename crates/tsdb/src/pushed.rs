@@ -11,8 +11,10 @@
 //! Each batch has a sequence number within its group, which is part of the key of its records. Of several values for
 //! one series and time, the first that was pushed wins: the one with the lower dictionary ID, then with the lower
 //! sequence number.
+pub(crate) mod digest;
 mod head;
 pub(crate) mod record;
+mod running_digest;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +27,7 @@ use crate::{
     row::{DictionaryId, Ordinal},
 };
 pub(crate) use head::{HeadSamples, MAX_RUNS, Point};
+pub(crate) use running_digest::RunningDigest;
 
 /// The largest number of series in a page. Many series share timestamps then; if each has its own, 32 samples of each
 /// series still fit into one segment.
@@ -43,6 +46,7 @@ pub(crate) struct PushedGroup {
     pub(crate) sequence: u64,
     /// True once the group was removed from the table of groups. Whoever still has it must look it up again.
     pub(crate) evicted: bool,
+    pub(crate) digest: RunningDigest,
     /// The location of each series, in the last page that contains it.
     locations: HashTable<SeriesLocation>,
 }
@@ -60,7 +64,7 @@ pub(crate) struct SeriesLocation {
 pub(crate) struct Page {
     pub(crate) dictionary: Dictionary,
     /// The fingerprint of each series.
-    fingerprints: Vec<Fingerprint>,
+    pub(crate) fingerprints: Vec<Fingerprint>,
     /// The newest sample of each series, if it is known.
     newest: Vec<Option<Sample>>,
     pub(crate) head: HeadSamples,
@@ -76,12 +80,13 @@ pub(crate) struct Page {
 
 impl PushedGroup {
     /// Creates a group without pages. Its batches have sequence numbers above `sequence`.
-    pub(crate) fn new(key: GroupKey, sequence: u64) -> Self {
+    pub(crate) fn new(key: GroupKey, sequence: u64, digest: RunningDigest) -> Self {
         Self {
             key,
             pages: Vec::new(),
             sequence,
             evicted: false,
+            digest,
             locations: HashTable::new(),
         }
     }
@@ -187,6 +192,9 @@ impl PushedGroup {
             self.pages = used;
             return Vec::new();
         }
+        for newest in unused.iter().flat_map(|page| &page.newest).flatten() {
+            self.digest.record_eviction(newest.at);
+        }
         self.locations.clear();
         for page in used {
             self.load_page(page);
@@ -291,7 +299,7 @@ mod tests {
 
     #[test]
     fn active_series_move_out_of_a_page_that_became_silent() {
-        let mut group = PushedGroup::new(GroupKey(1), 0);
+        let mut group = PushedGroup::new(GroupKey(1), 0, RunningDigest::after(Timestamp::MIN));
         assert!(group.open_page().is_none());
         group.add_page(DictionaryId(3), 32);
         for i in 0..PAGE {

@@ -1,7 +1,7 @@
 //! Ingesters aggregate their series, and `pleiades query explain` shows it.
 use std::time::Duration;
 
-use crate::support::{Cluster, equal, pleiades, turn, until};
+use crate::support::{Cluster, Pages, equal, pleiades, turn, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
@@ -43,4 +43,39 @@ async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
         })
         .await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pushed_series_are_aggregated_by_one_replica_even_if_only_one_has_a_running_digest() {
+    let _turn = turn().await;
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
+    let rules = "groups: [{name: g, rules: [{record: 'copy:known', expr: known}]}]";
+    let config = pages.config_with_known_values(8, "2s") + "rule_files: [rules.yml]\n";
+    std::fs::write(dir.path().join("rules.yml"), rules).unwrap();
+    std::fs::write(dir.path().join("prometheus.yml"), config).unwrap();
+    let cluster = Cluster::up(dir.path(), &["--discoverers=1", "--ingesters=2"]).await;
+    let api = cluster.api();
+    let is_pushed_down = async || {
+        cluster.is_repaired().await?;
+        equal(api.value("count(copy:known)").await?, 200.0)?;
+        let data = api
+            .data("/api/v1/query?query=count(copy:known)&explain=true")
+            .await?;
+        let text = data["explanation"].to_string();
+        let ingesters = data["explanation"]["ingesters"].as_array().unwrap();
+        let have_answered =
+            ingesters.len() == 2 && ingesters.iter().all(|one| one["error"].is_null());
+        (have_answered && text.contains("aggregated by one replica"))
+            .then_some(())
+            .ok_or(text)
+    };
+    until(
+        "both have running digests",
+        Duration::from_secs(60),
+        is_pushed_down,
+    )
+    .await;
+    cluster.local(&["kill", "ingester-0"]).await.unwrap();
+    cluster.local(&["start", "ingester-0"]).await.unwrap();
+    until("one has none", Duration::from_secs(60), is_pushed_down).await;
 }

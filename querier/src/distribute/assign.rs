@@ -4,6 +4,11 @@ use std::{collections::BTreeMap, sync::Arc};
 use foldhash::{HashMap, HashSet};
 use model::{GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, NodeId};
 
+/// Sending a series from all replicas takes about as long as reading this many for their digests.
+const SEND_COST: u64 = 8;
+/// Another call to the ingesters takes about as long as reading this many series.
+const CALL_COST: u64 = 1000;
+
 /// Whether a group is aggregated by an ingester, or why its samples are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Handling {
@@ -142,6 +147,19 @@ impl Group {
             .retain(|(_, other)| own.is_none_or(|(_, own)| own != other));
         rest
     }
+}
+
+/// Returns true if comparing the selected samples of all `groups` is cheaper than sending those whose running digests differ.
+pub(super) fn needs_exact_digests(groups: &[Group]) -> bool {
+    let is_undecided = |group: &&Group| {
+        let mut contents = group.replicas.iter().map(|(_, content)| &**content);
+        group.handling == Handling::ReplicasDiffer
+            && contents.any(|content| matches!(content, GroupContent::RunningDigest(_)))
+    };
+    let n_series = |group: &Group| group.n_series;
+    let n_undecided: u64 = groups.iter().filter(is_undecided).map(n_series).sum();
+    let pushed = groups.iter().filter(|group| group.key.is_pushed());
+    n_undecided * SEND_COST > pushed.map(n_series).sum::<u64>() + CALL_COST
 }
 
 /// Assigns each group to one of its best replicas, or to all replicas if there is no best one. Ingesters get about the same number

@@ -198,6 +198,7 @@ async fn a_divided_query_has_the_result_of_merging_all_replicas() {
                 databases: &history.databases,
                 behaviours,
                 n_dispensable: 0,
+                with_running_digests: dice.percent(70),
                 text,
                 plan,
             };
@@ -329,6 +330,7 @@ async fn sum(
         databases,
         behaviours: &behaviours,
         n_dispensable,
+        with_running_digests: true,
         text,
         plan,
     })

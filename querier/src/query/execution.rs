@@ -72,7 +72,7 @@ impl Execution<'_> {
     pub(super) async fn run(&self, plan: Plan) -> Result<Answer, QueryError> {
         let (plan, begun) = (Arc::new(plan), Instant::now());
         let mut strategy = self.query.strategy.max(self.engine.settings.strategy);
-        let mut fallbacks = Vec::new();
+        let (mut fallbacks, mut with_running_digests) = (Vec::new(), true);
         loop {
             let span = tracing::info_span!(
                 "attempt",
@@ -81,7 +81,7 @@ impl Execution<'_> {
                 fallback = field::Empty
             );
             match self
-                .attempt(&plan, strategy, begun)
+                .attempt(&plan, strategy, with_running_digests, begun)
                 .instrument(span.clone())
                 .await
             {
@@ -94,6 +94,10 @@ impl Execution<'_> {
                 Err(Setback::Error(error)) => return Err(error),
                 Err(Setback::Interruption(Interruption::Stop(Stop::Outdated))) => {}
                 Err(Setback::Interruption(Interruption::Stop(stop))) => return Err(stop.into()),
+                Err(Setback::Interruption(Interruption::DigestsDiffer)) => {
+                    span.record("fallback", "running digests differ");
+                    with_running_digests = false;
+                }
                 Err(Setback::Interruption(Interruption::Fallback(next, why))) => {
                     self.engine.metrics.fallbacks.inc();
                     span.record("fallback", &why);
@@ -131,6 +135,7 @@ impl Execution<'_> {
         &self,
         plan: &Arc<Plan>,
         strategy: Strategy,
+        with_running_digests: bool,
         begun: Instant,
     ) -> Result<Answer, Setback> {
         let (query, memory) = (self.query, self.engine.new_request());
@@ -139,7 +144,7 @@ impl Execution<'_> {
             incomplete,
             sources,
             mut explanation,
-        } = self.fetch(plan, strategy, &memory).await?;
+        } = self.fetch(plan, strategy, with_running_digests, &memory).await?;
         let fetching = begun.elapsed();
         if query.completeness == Completeness::Required
             && let Some(Incomplete {
@@ -181,6 +186,7 @@ impl Execution<'_> {
         &self,
         plan: &Plan,
         strategy: Strategy,
+        with_running_digests: bool,
         memory: &Arc<RequestMemory>,
     ) -> Result<Fetched, Setback> {
         let Some(range) = range_of(plan) else {
@@ -217,6 +223,7 @@ impl Execution<'_> {
                 text: &self.query.text,
                 plan,
                 strategy,
+                with_running_digests,
                 scope: self.scope(plan, range),
                 hedge: self.hedge(range),
                 max_memory: engine.max_memory,

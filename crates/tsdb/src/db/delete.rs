@@ -222,6 +222,7 @@ impl Inner {
             self.store.write_synced(batch)?;
             Ok(tombstone)
         });
+        self.invalidate_digests(deletion.range.end().min(self.latest_time()));
         let mut state = self.tombstones.state.write();
         state.pending = None;
         Arc::make_mut(&mut state.stored).insert(number, stored?);

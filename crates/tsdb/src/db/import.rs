@@ -117,6 +117,9 @@ impl Inner {
         };
         for slice in slices {
             let imported = self.find_new_rows(slice, deletion)?;
+            if let Some(last) = imported.new.last().filter(|_| imported.group.is_pushed()) {
+                self.invalidate_digest(imported.group, imported.rows[*last].slot);
+            }
             let day = |row: &usize| FamilyKind::Blocks.span_at(imported.rows[*row].slot);
             for new in imported.new.chunk_by(|a, b| day(a) == day(b)) {
                 self.stage_day(&mut import, &imported, day(&new[0]), new)?;

@@ -1,6 +1,4 @@
 //! Selections whose groups are summarized first, and read later if the caller needs them.
-mod digest;
-
 use std::{
     borrow::Cow,
     collections::BTreeMap,
@@ -15,7 +13,7 @@ use super::{
     blocks::ReadPurpose,
     select::{GroupSelection, ReadView},
 };
-use crate::{error::TsdbError, keys::FamilyKind};
+use crate::{error::TsdbError, keys::FamilyKind, pushed::digest};
 
 /// The series that a selection has found. Its groups can be read in any order, repeatedly and from any thread.
 ///
@@ -26,6 +24,15 @@ pub struct PinnedSelection {
     groups: BTreeMap<GroupKey, PinnedGroup>,
     range: TimeRange,
     view: ReadView,
+}
+
+/// What a summary contains.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SummaryOptions {
+    /// Whether it lists the instances of the selected series.
+    pub with_instances: bool,
+    /// Whether a pushed group may be described by [`GroupContent::RunningDigest`].
+    pub with_running_digests: bool,
 }
 
 #[derive(Debug)]
@@ -80,23 +87,27 @@ impl PinnedSelection {
 
     /// Returns the summary of a group, or `None` if it certainly has no selected sample.
     ///
-    /// Reads only the row headers of a scraped group. Reads the samples of a pushed group, and keeps them for [`Self::read`].
+    /// Reads only the row headers of a scraped group. Reads the samples of a pushed group without a running digest, and keeps them for
+    /// [`Self::read`].
     ///
     /// # Errors
     /// An error of the store, or damaged data.
     pub fn summarize(
         &self,
         key: GroupKey,
-        with_instances: bool,
+        options: SummaryOptions,
     ) -> Result<Option<GroupSummary>, TsdbError> {
         let Some(group) = self.groups.get(&key) else {
             return Ok(None);
         };
-        let content = if key.is_pushed() {
+        let running = options.with_running_digests.then(|| self.running_digest(key));
+        let content = if let Some(digest) = running.flatten() {
+            (digest != 0).then_some(GroupContent::RunningDigest(digest))
+        } else if key.is_pushed() {
             let slice = self
                 .read(key)?
                 .map(|slice| group.slice.get_or_init(|| slice.into_owned()));
-            slice.map(|slice| GroupContent::Digest(digest::of(slice)))
+            slice.map(|slice| GroupContent::Digest(digest::of_slice(slice)))
         } else {
             let rows = intact(|errors| self.rows(key, errors))?;
             (!rows.is_empty()).then(|| GroupContent::of_rows(&rows, self.range))
@@ -105,7 +116,7 @@ impl PinnedSelection {
             return Ok(None);
         };
         let instances =
-            with_instances.then(|| intact(|errors| self.instances(key, &group.series, errors)));
+            options.with_instances.then(|| intact(|errors| self.instances(key, &group.series, errors)));
         Ok(Some(GroupSummary {
             group: key,
             n_series: self.n_series(key),
@@ -130,6 +141,10 @@ impl PinnedSelection {
                 .read_group(key, series, self.range, &self.view, errors)
         })?;
         Ok(slice.map(Cow::Owned))
+    }
+
+    fn running_digest(&self, key: GroupKey) -> Option<u64> {
+        self.inner.pushed_group(key)?.lock().digest.of(self.range)
     }
 
     /// Returns the best row of each slot of a scraped group that may have a sample in the range.

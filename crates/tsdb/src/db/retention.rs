@@ -34,8 +34,7 @@ impl Inner {
         for kind in KINDS {
             for span in self.spans(kind) {
                 if kind.start(span + 1) <= oldest {
-                    self.drop_family(&kind.family(span))?;
-                    self.record_change(Timestamp::MIN);
+                    self.drop_span(kind, span)?;
                     n_dropped += 1;
                 }
             }
@@ -56,14 +55,13 @@ impl Inner {
     }
 
     fn limit_size(&self, max_bytes: u64) -> Result<usize, TsdbError> {
-        let mut days: BTreeMap<i64, (Vec<String>, u64)> = BTreeMap::new();
+        let mut days: BTreeMap<i64, (Vec<(FamilyKind, i64)>, u64)> = BTreeMap::new();
         for kind in KINDS {
             for span in self.spans(kind) {
-                let family = kind.family(span);
                 let day = FamilyKind::Blocks.span_at(kind.start(span));
                 let (families, size) = days.entry(day).or_default();
-                *size += self.store.size_bytes(&family)?;
-                families.push(family);
+                *size += self.store.size_bytes(&kind.family(span))?;
+                families.push((kind, span));
             }
         }
         let mut total: u64 = days.values().map(|(_, size)| size).sum();
@@ -73,14 +71,20 @@ impl Inner {
             let Some((_, (families, size))) = days.pop_first() else {
                 break;
             };
-            for family in families {
-                self.drop_family(&family)?;
-                self.record_change(Timestamp::MIN);
+            for (kind, span) in families {
+                self.drop_span(kind, span)?;
                 n_dropped += 1;
             }
             total -= size;
         }
         Ok(n_dropped)
+    }
+
+    fn drop_span(&self, kind: FamilyKind, span: i64) -> Result<(), TsdbError> {
+        self.invalidate_digests(kind.range(span).end());
+        self.drop_family(&kind.family(span))?;
+        self.record_change(Timestamp::MIN);
+        Ok(())
     }
 
     /// Stores the time range of the stored samples for the next start.

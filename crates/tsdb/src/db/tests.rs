@@ -317,3 +317,4 @@ mod history;
 mod import;
 mod model_based;
 mod pushed;
+mod running_digests;

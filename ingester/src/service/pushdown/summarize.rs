@@ -6,7 +6,7 @@ use prost::Message;
 use proto::v1::{self, summarize_request::Selection};
 use runtime::Canceled;
 use tonic::Status;
-use tsdb::{PinnedSelection, Tsdb};
+use tsdb::{PinnedSelection, SummaryOptions, Tsdb};
 
 use super::{
     PushdownService, decline,
@@ -44,7 +44,7 @@ impl PushdownService {
                     let described = if is_quick || is_small(&db, selection) {
                         slices(&pinned, check)?
                     } else {
-                        summaries(&pinned, selection.with_instances, check)?
+                        summaries(&pinned, selection, check)?
                     };
                     messages.extend(described.into_iter().map(|message| v1::SummarizeResponse {
                         selection: index,
@@ -123,13 +123,17 @@ fn slices(
 
 fn summaries(
     pinned: &PinnedSelection,
-    with_instances: bool,
+    selection: &Selection,
     check: &Check<'_>,
 ) -> Result<Vec<v1::SummarizeResponse>, Status> {
+    let options = SummaryOptions {
+        with_instances: selection.with_instances,
+        with_running_digests: selection.with_running_digests,
+    };
     let mut all = Vec::new();
     for key in pinned.groups() {
         let summary = pinned
-            .summarize(key, with_instances)
+            .summarize(key, options)
             .map_err(|error| status(&error))?;
         all.extend(summary.map(v1::GroupSummary::from));
         check(0).map_err(decline)?;

@@ -5,7 +5,7 @@ use cluster::{IngesterError, partial};
 use merge::{Groups, Slices};
 use model::{GroupKey, GroupSlice, NodeId};
 use promql::{Plan, partial::Partial};
-use tsdb::{PinnedSelection, Tsdb};
+use tsdb::{PinnedSelection, SummaryOptions, Tsdb};
 
 use crate::{
     distribute::{
@@ -32,6 +32,7 @@ pub(super) struct Trial<'a> {
     pub(super) behaviours: &'a [Behaviour],
     /// The number of ingesters without which the others cover all data.
     pub(super) n_dispensable: usize,
+    pub(super) with_running_digests: bool,
     pub(super) text: &'a str,
     pub(super) plan: &'a Plan,
 }
@@ -55,12 +56,16 @@ impl Trial<'_> {
             };
             let pins: Vec<_> = self.databases.iter().map(pin).collect();
             let is_aggregated = may_aggregate && !self.plan.cuts_of(index).is_empty();
+            let options = SummaryOptions {
+                with_instances: is_aggregated,
+                with_running_digests: self.with_running_digests,
+            };
             let (mut survey, mut slices) = (Survey::default(), Slices::default());
             for (node, pin) in pins.iter().enumerate() {
                 for key in pin.groups() {
                     if self.behaviours[node] != Behaviour::SendsAtOnce {
                         let sent = pin
-                            .summarize(key, is_aggregated)
+                            .summarize(key, options)
                             .unwrap()
                             .map(proto::v1::GroupSummary::from);
                         sent.into_iter()

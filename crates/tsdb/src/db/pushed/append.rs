@@ -27,6 +27,8 @@ pub(super) struct PageBatch {
     pub(super) points: Vec<Point>,
     /// The time range of the new samples and of those that are stored already.
     times: Option<TimeRange>,
+    /// The latest time of an out-of-order point, which may be a duplicate of a sample in a segment.
+    out_of_order_until: Option<Timestamp>,
     /// Whether any point is a histogram.
     pub(super) has_histograms: bool,
     /// The newest samples that points replaced, so that they can be restored in reverse order.
@@ -120,7 +122,10 @@ impl Inner {
         if let Some(group) = self.pushed_group(key) {
             return group;
         }
-        let new = || Arc::new(Mutex::new(PushedGroup::new(key, self.first_sequence)));
+        let new = || {
+            let group = PushedGroup::new(key, self.first_sequence, self.new_running_digest());
+            Arc::new(Mutex::new(group))
+        };
         let mut groups = self.pushed_groups.write();
         groups.entry(key).or_insert_with(new).clone()
     }
@@ -201,11 +206,16 @@ impl Inner {
             stamp,
             pages,
         } = batch;
+        let group = &mut **group;
         let (mut is_due, mut is_large) = (false, false);
         for (p, staged) in pages.iter().filter(|(_, staged)| !staged.points.is_empty()) {
             let (page, points) = (&mut group.pages[*p], &staged.points);
             let was_due = page.is_due();
             page.head.extend(points, *stamp);
+            group.digest.add(points, &page.fingerprints);
+            if let Some(until) = staged.out_of_order_until {
+                group.digest.invalidate_until(until);
+            }
             *page.records.entry(generation).or_default() += 1;
             is_due |= page.is_due() && !was_due;
             is_large |= page.head.is_large();
@@ -269,6 +279,8 @@ impl PageBatch {
             {
                 self.replaced_newest.push((ordinal, newest));
             }
+        } else {
+            self.out_of_order_until = self.out_of_order_until.max(Some(at));
         }
         self.points.push(point);
     }

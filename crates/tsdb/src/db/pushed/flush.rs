@@ -117,6 +117,7 @@ impl Inner {
             index.remove(&dictionary);
         }
         if group.pages.is_empty() {
+            self.note_undigested(group.digest.evicted_until());
             group.evicted = true;
             groups.remove(&key);
         }

@@ -93,7 +93,7 @@ impl LoadedPushedGroup {
 
     /// Returns the group and adds its series to the active index.
     pub(in crate::db) fn into_group(self, inner: &Inner, key: GroupKey) -> PushedGroup {
-        let mut group = PushedGroup::new(key, inner.first_sequence);
+        let mut group = PushedGroup::new(key, inner.first_sequence, inner.new_running_digest());
         let mut pages: BTreeMap<DictionaryId, Page> = BTreeMap::new();
         for (id, mut dictionary) in self.dictionaries {
             dictionary.sort();

@@ -5,10 +5,12 @@ use std::hash::{BuildHasher as _, Hash as _, Hasher};
 
 use column::DecodeBuffer;
 use foldhash::quality::FixedState;
-use model::{GroupSlice, Histogram};
+use model::{Fingerprint, GroupSlice, Histogram};
+
+use super::Point;
 
 /// Returns the digest of `slice`.
-pub(super) fn of(slice: &GroupSlice) -> u64 {
+pub(crate) fn of_slice(slice: &GroupSlice) -> u64 {
     let (state, mut buffer) = (FixedState::default(), DecodeBuffer::default());
     let mut rows = state.build_hasher();
     slice.rows.iter().for_each(|row| row.at.hash(&mut rows));
@@ -28,6 +30,19 @@ pub(super) fn of(slice: &GroupSlice) -> u64 {
         hasher.finish()
     });
     series.fold(rows.finish(), u64::wrapping_add)
+}
+
+/// Returns the hash of one sample of a series.
+pub(super) fn of_point(series: Fingerprint, point: &Point) -> u64 {
+    let mut hasher = FixedState::default().build_hasher();
+    (series.0[0], series.0[1], point.at, point.value.to_bits()).hash(&mut hasher);
+    if let Some(start) = point.start {
+        start.hash(&mut hasher);
+    }
+    if let Some(histogram) = &point.histogram {
+        hash_histogram(histogram, &mut hasher);
+    }
+    hasher.finish()
 }
 
 fn hash_histogram(histogram: &Histogram, hasher: &mut impl Hasher) {

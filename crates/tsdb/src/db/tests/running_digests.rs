@@ -1,0 +1,159 @@
+//! A running digest depends only on the samples that a query returns, however they were stored.
+use model::{GroupContent, Sample};
+use proptest::prelude::*;
+
+use super::{differential::cases, *};
+use crate::PushedSamples;
+
+/// The time between two possible samples. Each has a bucket of its own.
+const STEP: i64 = 40 * 60_000;
+const N_STEPS: i64 = 12;
+const DAY: i64 = 86_400_000;
+/// The first step. A day ends after the third.
+const START: i64 = DAY - 3 * STEP;
+const NOW: i64 = START + N_STEPS * STEP;
+
+/// The number of a series, a step and a value.
+type TestSample = (u8, i64, u8);
+
+#[derive(Clone, Debug)]
+enum Operation {
+    Push(TestSample),
+    Import(TestSample),
+    /// Deletes a series up to a step.
+    Delete(u8, i64),
+    Compact,
+    DropFirstDay,
+    Restart,
+}
+
+fn operation() -> impl Strategy<Value = Operation> {
+    let sample = || (0..3_u8, 0..N_STEPS, 0..2_u8);
+    prop_oneof![
+        12 => sample().prop_map(Operation::Push),
+        1 => sample().prop_map(Operation::Import),
+        1 => (0..3_u8, 0..N_STEPS).prop_map(|(pod, step)| Operation::Delete(pod, step)),
+        4 => Just(Operation::Compact),
+        1 => Just(Operation::DropFirstDay),
+        1 => Just(Operation::Restart),
+    ]
+}
+
+fn time(step: i64) -> Timestamp {
+    at(START + step * STEP)
+}
+
+fn empty() -> Tsdb {
+    open(&MemoryStore::new(), NOW)
+}
+
+fn store(db: &Tsdb, labels: &Labels, at: Timestamp, value: f64) {
+    let samples = [Sample { at, value }];
+    db.backfill(&[PushedSamples::floats(labels, &samples)], &|_| head(0).stamp)
+        .unwrap();
+}
+
+fn push(db: &Tsdb, (pod, step, value): TestSample) {
+    store(db, &series("a", &pod.to_string()), time(step), value.into());
+}
+
+/// Returns a new database with the samples that `db` returns.
+fn copy(db: &Tsdb) -> Tsdb {
+    let copy = empty();
+    for slice in select(db, &[], TimeRange::ALL) {
+        for series in &slice.series {
+            for (row, value) in series.rows.iter().zip(&*series.values.to_numbers()) {
+                store(&copy, &series.labels, slice.rows[row as usize].at, *value);
+            }
+        }
+    }
+    copy
+}
+
+/// Returns the content of the only group from the step `first` on.
+fn content(db: &Tsdb, first: i64) -> Option<GroupContent> {
+    let range = TimeRange::new(time(first), at(NOW)).unwrap();
+    let pinned = db.select(&[], range).unwrap().pin().unwrap();
+    let options = SummaryOptions {
+        with_instances: false,
+        with_running_digests: true,
+    };
+    let summary = pinned.summarize(pinned.groups().next()?, options);
+    Some(summary.unwrap()?.content)
+}
+
+fn is_running(content: Option<&GroupContent>) -> bool {
+    matches!(content, Some(GroupContent::RunningDigest(_)))
+}
+
+fn apply(operation: &Operation, db: &mut Tsdb, store: &MemoryStore) {
+    match *operation {
+        Operation::Push(sample) => push(db, sample),
+        Operation::Import(sample) => {
+            let other = empty();
+            push(&other, sample);
+            let slices = select(&other, &[], TimeRange::ALL);
+            db.import(slices, &[], db.last_deletion()).unwrap();
+        }
+        Operation::Delete(pod, step) => {
+            let range = TimeRange::new(time(0), time(step)).unwrap();
+            delete(db, &[Matcher::equal("pod", &pod.to_string())], range, NOW);
+        }
+        Operation::Compact => {
+            db.compact(at(NOW)).unwrap();
+        }
+        Operation::DropFirstDay => {
+            db.compact(at(NOW)).unwrap();
+            db.set_retention(Retention {
+                time: None,
+                bytes: Some(1),
+            });
+            db.inner.apply_retention().unwrap();
+        }
+        Operation::Restart => *db = open(store, NOW),
+    }
+}
+
+#[test]
+fn replicas_have_the_same_digest_if_they_have_the_same_samples() {
+    let replica = |samples: &[TestSample]| {
+        let db = empty();
+        samples.iter().for_each(|sample| push(&db, *sample));
+        content(&db, 0)
+    };
+    let one = replica(&[(0, 1, 0), (0, 2, 1), (1, 1, 1)]);
+    assert!(is_running(one.as_ref()));
+    assert_eq!(one, replica(&[(1, 1, 1), (0, 1, 0), (0, 1, 0), (0, 2, 1)]));
+    for other in [(2, 1, 1), (1, 2, 1), (1, 1, 0)] {
+        assert_ne!(one, replica(&[(0, 1, 0), (0, 2, 1), other]));
+    }
+}
+
+#[test]
+fn an_out_of_order_sample_invalidates_the_digests_up_to_its_time() {
+    let db = empty();
+    push(&db, (0, 5, 0));
+    push(&db, (0, 3, 0));
+    assert!(matches!(content(&db, 3), Some(GroupContent::Digest(_))));
+    assert!(is_running(content(&db, 4).as_ref()));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(4 * cases()))]
+
+    #[test]
+    fn a_running_digest_is_that_of_the_stored_samples(operations in prop::collection::vec(operation(), 1..16)) {
+        let store = MemoryStore::new();
+        let mut db = open(&store, NOW);
+        for operation in &operations {
+            apply(operation, &mut db, &store);
+            let copy = copy(&db);
+            for first in 0..N_STEPS {
+                let found = content(&db, first);
+                if found.is_none() || is_running(found.as_ref()) {
+                    prop_assert_eq!(found, content(&copy, first), "from step {}", first);
+                }
+            }
+        }
+    }
+}
