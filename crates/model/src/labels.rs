@@ -230,24 +230,37 @@ impl PartialOrd for Labels {
 
 impl Ord for Labels {
     fn cmp(&self, other: &Self) -> Ordering {
-        let (mut own, mut others) = (self.iter(), other.iter());
-        // Pairs within the common prefix of the encodings are equal, so their texts need no comparison.
-        let n_different =
-            own.rest.len() - common_prefix(own.rest.as_bytes(), others.rest.as_bytes());
-        let mut ahead = own.clone();
-        while ahead.next().is_some() && ahead.rest.len() >= n_different {
-            others.rest = &others.rest[own.rest.len() - ahead.rest.len()..];
-            others.left -= 1;
-            own = ahead.clone();
+        let (own, others) = (self.iter().rest, other.iter().rest);
+        let n_equal = common_prefix(own.as_bytes(), others.as_bytes());
+        if n_equal == own.len().min(others.len()) {
+            return own.len().cmp(&others.len());
         }
-        own.cmp(others)
+        // The first name or value that does not lie within the common prefix of the encodings decides.
+        let (bytes, mut start) = (own.as_bytes(), 0);
+        loop {
+            let end = match bytes[start] {
+                length @ ..64 => start + 1 + usize::from(length),
+                _ => own.len() - split_text(&own[start..]).1.len(),
+            };
+            if end > n_equal {
+                return split_text(&own[start..])
+                    .0
+                    .cmp(split_text(&others[start..]).0);
+            }
+            start = end;
+        }
     }
 }
 
-/// Returns the length of a common prefix, which is at most seven bytes shorter than the longest one.
+/// Returns the length of the longest common prefix.
 fn common_prefix(a: &[u8], b: &[u8]) -> usize {
     let words = a.as_chunks::<8>().0.iter().zip(b.as_chunks::<8>().0);
-    8 * words.take_while(|(a, b)| a == b).count()
+    let n = 8 * words.take_while(|(a, b)| a == b).count();
+    n + a[n..]
+        .iter()
+        .zip(&b[n..])
+        .take_while(|(a, b)| a == b)
+        .count()
 }
 
 impl<N: AsRef<str>, V: AsRef<str>> FromIterator<(N, V)> for Labels {

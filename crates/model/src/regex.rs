@@ -4,10 +4,11 @@
 //! Unicode digits, `[a&&b]` is an intersection, and `\Qa.b\E` an error. The result is the syntax tree of these
 //! crates.
 //!
-//! Most patterns in queries are alternatives of literals, or literals and `.*`. [`shape`] recognizes them, and they are
+//! Most patterns in queries are alternatives of literals, or literals, `.` and `.*`. [`shape`] recognizes them, and they are
 //! matched without an automaton.
 
 mod class;
+mod glob;
 mod parse;
 mod shape;
 mod template;

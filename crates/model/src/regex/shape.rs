@@ -1,6 +1,8 @@
 //! Recognizes patterns that can be matched without an automaton.
 use regex_syntax::hir::{Class, Hir, HirKind, Look};
 
+use super::glob::Glob;
+
 /// The maximum number of literals from a product such as `[ab][cd]`. Plain alternatives `a|b|…` are not limited.
 const MAX_PRODUCT: usize = 256;
 
@@ -14,6 +16,8 @@ pub(super) enum Shape {
     Set(Vec<String>),
     /// Literals separated by `.*`, at least two of them. Literals may be empty.
     Wildcards(Vec<String>),
+    /// Like `Wildcards`, but with `.` among the characters, as in `5..` and `api-.+`.
+    Glob(Glob),
     /// The pattern `.+`.
     NonEmpty,
     /// Any other pattern, which requires an automaton.
@@ -44,7 +48,7 @@ impl Shape {
                     Err(_) => return Self::Other,
                 },
                 _ if at_least_any(part) == Some(0) => literals.push(String::new()),
-                _ => return Self::Other,
+                _ => return Glob::of(parts).map_or(Self::Other, Self::Glob),
             }
         }
         Self::Wildcards(literals)
@@ -56,6 +60,7 @@ impl Shape {
             Self::Set(literals) | Self::Wildcards(literals) => {
                 literals.iter().map(|l| size_of::<String>() + l.len()).sum()
             }
+            Self::Glob(glob) => glob.n_bytes(),
             Self::NonEmpty | Self::Other => 0,
         }
     }
@@ -72,6 +77,7 @@ impl Shape {
                 Some(literals.binary_search_by(|l| l.as_str().cmp(text)).is_ok())
             }
             Self::Wildcards(literals) => Some(wildcards_match(literals, text)),
+            Self::Glob(glob) => Some(glob.is_match(text)),
             Self::NonEmpty => Some(!text.is_empty()),
             Self::Other => None,
         }
@@ -208,20 +214,21 @@ fn choices(hir: &Hir) -> Option<Vec<String>> {
 }
 
 /// Returns the minimum of an unbounded repetition of any character: 0 for `.*`, 1 for `.+`.
-fn at_least_any(hir: &Hir) -> Option<u32> {
+pub(super) fn at_least_any(hir: &Hir) -> Option<u32> {
     match hir.kind() {
         HirKind::Repetition(repetition) if repetition.max.is_none() => {
-            match inner(&repetition.sub).kind() {
-                HirKind::Class(Class::Unicode(class)) if is_any(class) => Some(repetition.min),
-                _ => None,
-            }
+            is_any(&repetition.sub).then_some(repetition.min)
         }
         HirKind::Capture(capture) => at_least_any(&capture.sub),
         _ => None,
     }
 }
 
-fn is_any(class: &regex_syntax::hir::ClassUnicode) -> bool {
+/// Returns true for `.`.
+pub(super) fn is_any(hir: &Hir) -> bool {
+    let HirKind::Class(Class::Unicode(class)) = inner(hir).kind() else {
+        return false;
+    };
     matches!(class.ranges(), [all] if all.start() == '\0' && all.end() == char::MAX)
 }
 

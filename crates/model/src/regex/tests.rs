@@ -287,6 +287,16 @@ proptest! {
         }
     }
 
+    #[test]
+    fn globs_match_like_the_automaton(pattern in r"(a|é|\.|\.\*|\.\+){1,6}", texts in prop::collection::vec("[aé\n]{0,6}", 30)) {
+        let regex = Regex::new(&pattern).unwrap();
+        prop_assert!(regex.automaton.is_none());
+        let automaton = compile(&pattern, parse::parse(&pattern).unwrap().hir, 0).unwrap();
+        for text in &texts {
+            prop_assert_eq!(regex.is_match(text), automaton.is_match(anchored(text)), "{:?} on {:?}", pattern, text);
+        }
+    }
+
     /// Matching by shape agrees with the automaton, which this test always builds.
     #[test]
     fn shapes_match_like_the_automaton(pattern in r"(a|b|\.|\.\*|\.\+|\||\(|\)|\^|\$|\[ab\]|\?|\(\?i\)|\(\?-s\)){1,8}", texts in prop::collection::vec("[abAB\n]{0,5}", 12)) {
