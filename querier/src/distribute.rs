@@ -28,7 +28,11 @@ use proto::v1;
 use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::assign::Handling;
-use self::{assign::{Survey, needs_exact_digests}, dispatch::dispatch, remote::RemoteReplicas};
+use self::{
+    assign::{Survey, needs_exact_digests},
+    dispatch::dispatch,
+    remote::RemoteReplicas,
+};
 use crate::{
     Strategy,
     completeness::Needed,

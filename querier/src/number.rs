@@ -14,13 +14,11 @@ pub(crate) fn push_float(text: &mut String, value: f64) {
     if size < 1e15 && whole as f64 == value && !(whole == 0 && value.is_sign_negative()) {
         return push_whole(text, whole);
     }
-    let mut buffer = zmij::Buffer::new();
-    let shortest = buffer.format_finite(value);
     // `zmij` switches to exponents earlier than Go.
-    if shortest.contains('e') || shortest.ends_with(".0") {
-        push(text, format_args!("{value}"));
+    if (1e-4..1e15).contains(&size) {
+        text.push_str(zmij::Buffer::new().format_finite(value));
     } else {
-        text.push_str(shortest);
+        push(text, format_args!("{value}"));
     }
 }
 
@@ -79,6 +77,8 @@ mod tests {
             (1e20, "100000000000000000000"),
             (1e21, "1e+21"),
             (-2.5e300, "-2.5e+300"),
+            (0.000_1, "0.0001"),
+            (999_999_999_999_999.9, "999999999999999.9"),
             (0.000_001, "0.000001"),
             (0.000_000_999, "9.99e-07"),
             (5e-324, "5e-324"),

@@ -144,7 +144,9 @@ impl Execution<'_> {
             incomplete,
             sources,
             mut explanation,
-        } = self.fetch(plan, strategy, with_running_digests, &memory).await?;
+        } = self
+            .fetch(plan, strategy, with_running_digests, &memory)
+            .await?;
         let fetching = begun.elapsed();
         if query.completeness == Completeness::Required
             && let Some(Incomplete {
