@@ -16,7 +16,7 @@ use crate::{DecodeError, Reader, put_bytes};
 
 const STATE_BITS: u32 = 7;
 const N_STATES: usize = 1 << STATE_BITS;
-/// The relative frequency for each code.
+/// The relative frequencies that a class can have. The header stores an index into this table, its frequency code, for each class.
 const FREQUENCIES: [u32; 16] = [0, 1, 2, 3, 5, 8, 12, 17, 24, 34, 48, 68, 96, 136, 192, 272];
 /// The distance between the states that a class receives one after the other. It is odd, and spreads them evenly.
 const SPREAD: usize = N_STATES / 2 + N_STATES / 8 + 3;

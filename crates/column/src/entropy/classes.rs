@@ -1,6 +1,7 @@
 //! Divides the integers into classes whose sizes are powers of two.
 //!
 //! Zero has a class of its own. On both sides of it, the sizes are 1, 1, 1, 1, 2, 2, 4, 4, 16, 32, 64 … times `2^shift`.
+//! The **rank** of a class is its position on its side, from 0 for the class next to zero.
 
 pub(super) const N_CLASSES: usize = 128;
 /// The class of zero.
@@ -18,9 +19,9 @@ const NEAR: [(u64, u32); 8] = [
     (8, 2),
     (12, 2),
 ];
-/// The index in [`NEAR`] for each distance.
+/// The rank of the class of each small residual, at the index `(|residual| - 1) >> shift`.
 const NEAR_RANKS: [u8; 16] = [0, 1, 2, 3, 4, 4, 5, 5, 6, 6, 6, 6, 7, 7, 7, 7];
-/// How much greater the rank of a later class is than the logarithm of its start.
+/// A class beyond [`NEAR`] that starts at `2^n` has the rank `n + FAR_RANK`.
 const FAR_RANK: u32 = NEAR.len() as u32 - NEAR_RANKS.len().ilog2();
 
 /// A division of the integers.

@@ -105,7 +105,9 @@ pub(super) fn approximate(values: &[f64]) -> Option<Scaled> {
     })
 }
 
-/// Returns the number of decimals of most changes between `values`. Rounding errors add up in the values, but not in their changes.
+/// Returns the number of decimals that most differences between neighboring `values` have.
+///
+/// A sum of decimals, such as a counter of seconds, accumulates rounding errors, while its increments remain short decimals.
 fn exponent_of_changes(values: &[f64]) -> Option<u8> {
     let changes = values.windows(2).map(|pair| pair[1] - pair[0]);
     let changes: Vec<f64> = changes

@@ -47,7 +47,7 @@ pub(super) struct Chain<'a> {
     rows: Presence,
     /// The indexes of the samples that are read.
     part: Range<usize>,
-    /// These samples of the last decoded column.
+    /// The values in `part` of the column that was decoded last.
     numbers: Vec<f64>,
     buffer: DecodeBuffer,
 }
