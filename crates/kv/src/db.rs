@@ -13,6 +13,7 @@ use rocksdb::{
     IngestExternalFileOptions, IteratorMode, MultiThreaded, Options, ReadOptions, SstFileWriter,
     WriteBatch, WriteOptions, checkpoint::Checkpoint,
 };
+use rustix::fs::{FallocateFlags, fallocate};
 use store::{Batch, Change, Entry, KeyRange, Scan, Store, StoreError, StoreErrorKind, StoreUsage};
 
 use crate::{
@@ -147,7 +148,10 @@ impl Db {
     /// halfway, a family exists that cannot be used before a restart.
     fn check_room(&self) -> Result<(), StoreError> {
         let probe = self.path.join(PROBE);
-        let written = fs::write(&probe, vec![0; PROBE_BYTES]);
+        // Allocating is cheaper than writing, but not all file systems support it.
+        let allocate = |file| fallocate(file, FallocateFlags::empty(), 0, PROBE_BYTES as u64);
+        let written = fs::File::create(&probe)
+            .and_then(|file| allocate(file).or_else(|_| fs::write(&probe, vec![0; PROBE_BYTES])));
         let removed = fs::remove_file(&probe);
         written.and(removed).map_err(|source| {
             let kind = match source.kind() {

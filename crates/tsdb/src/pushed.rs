@@ -68,8 +68,8 @@ pub(crate) struct Page {
     /// The newest sample of each series, if it is known.
     newest: Vec<Option<Sample>>,
     pub(crate) head: HeadSamples,
-    /// The number of log records of the head in each generation.
-    pub(crate) records: BTreeMap<i64, usize>,
+    /// The sequence numbers of the log records of the head, by generation.
+    pub(crate) records: BTreeMap<i64, Vec<u64>>,
     /// The periods of two hours that have segments of this page.
     pub(crate) periods: BTreeSet<i64>,
     /// True if the series of the page move to another page with their next sample.
@@ -262,8 +262,8 @@ impl Page {
         days
     }
 
-    /// Clears the head after it was flushed. Returns the number of its log records in each generation.
-    pub(crate) fn clear_head(&mut self, rows_per_segment: usize) -> BTreeMap<i64, usize> {
+    /// Clears the head after it was flushed. Returns its log records.
+    pub(crate) fn clear_head(&mut self, rows_per_segment: usize) -> BTreeMap<i64, Vec<u64>> {
         self.head.clear();
         self.flush_threshold = rows_per_segment.max(1);
         std::mem::take(&mut self.records)

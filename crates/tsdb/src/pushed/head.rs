@@ -18,7 +18,7 @@ use crate::{
 /// A page with more runs is flushed at once, since each run may become a row.
 pub(crate) const MAX_RUNS: usize = 1 << 15;
 /// A page with more samples and histogram buckets is flushed at once.
-const MANY_SAMPLES: usize = 1 << 18;
+const MANY_SAMPLES: usize = 1 << 17;
 
 /// The number of earlier runs whose ordinals a new one may share. Each connection of a sender has other series of a page.
 const RECENT_RUNS: usize = 16;

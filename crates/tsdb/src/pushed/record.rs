@@ -1,19 +1,30 @@
 //! The log record of the samples that one batch adds to a page.
 use std::sync::Arc;
 
-use model::{SparseColumn, Stamp, Timestamp};
+use model::{GroupKey, SparseColumn, Stamp, Timestamp};
 
 use super::{PAGE, Point};
 use crate::{
     codec::{
         DecodeError, Reader, changes, extras, open_any, presence, put_uvarint, put_varint, seal,
     },
+    keys::{DATA, Key},
     record::{put_stamp, read_stamp},
+    row::DictionaryId,
 };
 
 const VERSION: u8 = 3;
 /// The versions with eight bytes for each value, which are only read.
 const UNCOMPRESSED: [u8; 2] = [1, 2];
+
+/// Returns the key of the record of a batch for the page with the dictionary `id`.
+pub(crate) fn key(group: GroupKey, sequence: u64, id: DictionaryId) -> Vec<u8> {
+    Key::tag(DATA)
+        .group(group)
+        .u64(sequence)
+        .dictionary(id)
+        .bytes()
+}
 
 /// Encodes `points`, which must ascend by time and ordinal, of a page with `n_ordinals` series.
 pub(crate) fn encode(stamp: &Stamp, n_ordinals: usize, points: &[Point]) -> Vec<u8> {

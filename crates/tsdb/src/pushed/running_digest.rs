@@ -42,7 +42,8 @@ impl RunningDigest {
         if let Some(last) = points[..n_unchecked].last() {
             self.invalidate_until(last.at);
         }
-        let hash = |point: &Point| digest::of_point(fingerprints[usize::from(point.ordinal)], point);
+        let hash =
+            |point: &Point| digest::of_point(fingerprints[usize::from(point.ordinal)], point);
         for row in points.chunk_by(|a, b| a.at == b.at) {
             let sum = row.iter().map(hash).fold(0, u64::wrapping_add);
             self.add_to_bucket(bucket(row[0].at), sum);

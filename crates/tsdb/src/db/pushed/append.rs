@@ -17,7 +17,7 @@ use super::{
 use crate::{
     dictionary::PendingLabels,
     error::TsdbError,
-    keys::{DATA, FamilyKind, Key},
+    keys::FamilyKind,
     pushed::{Page, Point, PushedGroup, SeriesLocation, record},
 };
 
@@ -216,7 +216,10 @@ impl Inner {
             if let Some(until) = staged.out_of_order_until {
                 group.digest.invalidate_until(until);
             }
-            *page.records.entry(generation).or_default() += 1;
+            page.records
+                .entry(generation)
+                .or_default()
+                .push(group.sequence + 1);
             is_due |= page.is_due() && !was_due;
             is_large |= page.head.is_large();
             self.extend_time_range(points[0].at);
@@ -340,11 +343,7 @@ impl GroupBatch<'_> {
             }
             sort_into_rows(points);
             let dictionary = &page.dictionary;
-            let key = Key::tag(DATA)
-                .group(group.key)
-                .u64(group.sequence + 1)
-                .dictionary(dictionary.id)
-                .bytes();
+            let key = record::key(group.key, group.sequence + 1, dictionary.id);
             let value = record::encode(&self.stamp, dictionary.len(), points);
             writes.put(&family, key, value);
             let mut days = page.days();

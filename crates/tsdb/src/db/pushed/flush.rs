@@ -9,8 +9,11 @@ use crate::{
     block::{BlockBuilder, Compression},
     error::TsdbError,
     keys::FamilyKind,
-    pushed::{Page, PushedGroup},
+    pushed::{Page, PushedGroup, record},
 };
+
+/// Log records with this many samples on average are much larger than the entries that delete them.
+const LARGE_RECORD: usize = 32;
 
 impl Inner {
     /// Flushes the pages for which `is_due` returns true. Returns the number of segments. The caller must hold the lock
@@ -85,6 +88,13 @@ impl Inner {
         let mark = flush_marks::value(position, newest);
         let family = FamilyKind::Rows.family(generation);
         batch.put(&family, flush_marks::key(key, id), mark);
+        // Records that are deleted while they are in the write buffer of the store are never written a second time.
+        let n_records: usize = page.records.values().map(Vec::len).sum();
+        if page.head.len() >= n_records * LARGE_RECORD {
+            for sequence in page.records.get(&generation).into_iter().flatten() {
+                batch.delete(&family, record::key(key, *sequence, id));
+            }
+        }
         self.write(batch)?;
         for (period, labels) in written {
             page.periods.insert(period);
@@ -94,8 +104,8 @@ impl Inner {
         }
         let records = page.clear_head(self.options.rows_per_segment);
         let mut generations = self.generations.lock();
-        for (generation, n) in records {
-            generations.remove(generation, n);
+        for (generation, sequences) in records {
+            generations.remove(generation, sequences.len());
         }
         Ok(n_segments)
     }

@@ -102,7 +102,7 @@ impl LoadedPushedGroup {
             page.periods = self.periods.get(&id).cloned().unwrap_or_default();
             pages.insert(id, page);
         }
-        for ((_, id), mut batch) in self.batches {
+        for ((sequence, id), mut batch) in self.batches {
             let Some(page) = pages.get_mut(&id) else {
                 continue;
             };
@@ -111,7 +111,7 @@ impl LoadedPushedGroup {
             let (n_series, n_points) = (page.dictionary.len(), batch.points.len());
             batch.points.retain(|p| usize::from(p.ordinal) < n_series);
             page.closed |= batch.points.len() < n_points;
-            load_points(inner, page, &batch);
+            load_points(inner, page, sequence, &batch);
         }
         for page in pages.into_values() {
             if page.is_due() {
@@ -123,7 +123,7 @@ impl LoadedPushedGroup {
     }
 }
 
-fn load_points(inner: &Inner, page: &mut Page, batch: &LoadedBatch) {
+fn load_points(inner: &Inner, page: &mut Page, sequence: u64, batch: &LoadedBatch) {
     let (Some(first), Some(last)) = (batch.points.first(), batch.points.last()) else {
         return;
     };
@@ -139,5 +139,8 @@ fn load_points(inner: &Inner, page: &mut Page, batch: &LoadedBatch) {
     }
     page.head.extend(&batch.points, batch.stamp);
     inner.generations.lock().load(batch.generation, 1);
-    *page.records.entry(batch.generation).or_default() += 1;
+    page.records
+        .entry(batch.generation)
+        .or_default()
+        .push(sequence);
 }

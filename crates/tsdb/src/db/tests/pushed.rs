@@ -43,6 +43,24 @@ fn reasons(written: &PushOutcome) -> Vec<(usize, RejectReason)> {
 }
 
 #[test]
+fn a_flush_deletes_large_log_records() {
+    let store = MemoryStore::new();
+    let db = open(&store, 0);
+    for (name, n_series) in [("large", 100), ("small", 2)] {
+        let samples: Vec<_> = (0..n_series)
+            .map(|pod| (named(name, pod), 10, 1.0))
+            .collect();
+        push(&db, &samples);
+    }
+    let before = text(&select(&db, &[], TimeRange::ALL));
+    db.close().unwrap();
+    let records = store.scan("rows-0", store::KeyRange::prefix(&[crate::keys::DATA]));
+    assert_eq!(records.unwrap().count(), 1);
+    store.crash();
+    assert_eq!(text(&select(&open(&store, 0), &[], TimeRange::ALL)), before);
+}
+
+#[test]
 fn series_of_one_source_share_a_group_with_partial_rows() {
     let store = MemoryStore::new();
     let db = open(&store, 0);
