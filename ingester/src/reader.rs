@@ -109,6 +109,10 @@ impl LocalIngester for Reader {
         self.0.db.has_few_label_values(name, query)
     }
 
+    fn has_few_series(&self, query: &SeriesQuery) -> bool {
+        self.0.db.has_few_series(query)
+    }
+
     fn series(&self, query: &SeriesQuery) -> Result<Vec<Labels>, IngesterError> {
         Self::series(self, query).map_err(local_error)
     }

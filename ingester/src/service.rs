@@ -28,7 +28,7 @@ use runtime::{Listener, Tasks, serve_grpc};
 use tonic::{
     Request, Response, Status, metadata::MetadataMap, service::interceptor::InterceptedService,
 };
-use tsdb::TsdbError;
+use tsdb::{Tsdb, TsdbError};
 
 use self::batches::Messages;
 pub(crate) use self::write::write;
@@ -104,22 +104,25 @@ impl Service {
         deletions::wait_for(&self.0, last).await
     }
 
-    /// Runs `read` with the query of `request` off the reactor. Returns `answer` of the result, with the version of the
+    /// Runs `read` with the query of `request`, off the reactor unless it `is_small`. Returns `answer` of the result, with the version of the
     /// coverage that was valid before.
     async fn read<T: Send + 'static, A>(
         &self,
         request: v1::LabelsRequest,
+        is_small: impl FnOnce(&Tsdb, &SeriesQuery) -> bool,
         read: impl FnOnce(&Reader, &SeriesQuery) -> Result<T, TsdbError> + Send + 'static,
         answer: impl FnOnce(T) -> A,
     ) -> Result<Response<A>, Status> {
         let (version, _) = self.0.coverage.current(self.0.now());
         let reader = Reader(Arc::clone(&self.0));
+        let is_small = request.selectors.iter().all(is_plain)
+            && SeriesQuery::try_from(request.clone())
+                .is_ok_and(|query| is_small(&self.0.db, &query));
         let read = move || {
-            // Compiling regular expressions may take long.
             let query = SeriesQuery::try_from(request)?;
             read(&reader, &query).map_err(|error| status(&error))
         };
-        let result = self.0.offload().run(read).await?;
+        let result = self.0.offload().unless(is_small).run(read).await?;
         Ok(self.with_version(answer(result), version))
     }
 }
@@ -152,8 +155,13 @@ impl Ingester for Service {
         request: Request<v1::LabelsRequest>,
     ) -> Result<Response<Self::LabelNamesStream>, Status> {
         self.wait_for_deletion(request.metadata()).await?;
-        self.read(request.into_inner(), Reader::label_names, batches::strings)
-            .await
+        self.read(
+            request.into_inner(),
+            |_, _| false,
+            Reader::label_names,
+            batches::strings,
+        )
+        .await
     }
 
     async fn label_values(
@@ -163,8 +171,10 @@ impl Ingester for Service {
         self.wait_for_deletion(request.metadata()).await?;
         let v1::LabelValuesRequest { name, within } = request.into_inner();
         let within = within.ok_or(WireError::Missing("a request's bounds"))?;
-        let read = move |reader: &Reader, query: &_| reader.label_values(&name, query);
-        self.read(within, read, batches::strings).await
+        let is_small = |db: &Tsdb, query: &_| db.has_few_label_values(&name, query);
+        let owned = name.clone();
+        let read = move |reader: &Reader, query: &_| reader.label_values(&owned, query);
+        self.read(within, is_small, read, batches::strings).await
     }
 
     async fn series(
@@ -174,8 +184,13 @@ impl Ingester for Service {
         self.wait_for_deletion(request.metadata()).await?;
         let accepts_encoded = request.get_ref().accepts_encoded;
         let answer = |series| batches::series(series, accepts_encoded);
-        self.read(request.into_inner(), Reader::series, answer)
-            .await
+        self.read(
+            request.into_inner(),
+            Tsdb::has_few_series,
+            Reader::series,
+            answer,
+        )
+        .await
     }
 
     async fn write(
@@ -297,6 +312,12 @@ impl Ingester for Service {
             coverage: Some((&*coverage).into()),
         }))
     }
+}
+
+/// Returns true if `selector` has no regular expression, which may take long to compile.
+fn is_plain(selector: &v1::Selector) -> bool {
+    let mut matchers = selector.matchers.iter();
+    matchers.all(|matcher| matcher.op() == v1::matcher::Op::Equal)
 }
 
 fn time_range(range: Option<v1::TimeRange>) -> Result<TimeRange, WireError> {

@@ -265,7 +265,8 @@ impl IngesterClient {
         take: impl FnMut(Vec<Labels>) -> bool,
     ) -> Result<Arc<Coverage>, IngesterError> {
         if let Some(local) = self.local().await? {
-            return read(self.offload, take, local, move |local| local.series(&query)).await;
+            let offload = self.offload.unless(local.has_few_series(&query));
+            return read(offload, take, local, move |local| local.series(&query)).await;
         }
         let request = self.request(v1::LabelsRequest::from(&query));
         let answer = self.rpc.series(request).await?;

@@ -71,6 +71,9 @@ pub trait LocalIngester: Send + Sync {
     /// Returns true if `label_values` would take only tens of microseconds.
     fn has_few_label_values(&self, name: &str, query: &SeriesQuery) -> bool;
 
+    /// Returns true if `series` would take only tens of microseconds.
+    fn has_few_series(&self, query: &SeriesQuery) -> bool;
+
     /// Returns the label sets of the selected series, sorted.
     ///
     /// # Errors

@@ -8,6 +8,7 @@ mod changes;
 mod clock;
 mod compact;
 mod damage;
+mod day_lookups;
 mod days;
 mod delete;
 mod dictionary_ids;
@@ -64,6 +65,7 @@ use backlog::Backlog;
 use changes::ChangeLog;
 use clock::RetentionClock;
 use damage::Damage;
+use day_lookups::DayLookups;
 pub use days::StoredDay;
 use delete::Tombstones;
 use dictionary_ids::DictionaryIds;
@@ -148,6 +150,7 @@ struct Inner {
     groups: RwLock<HashMap<GroupKey, Arc<Mutex<Group>>>>,
     pushed_groups: RwLock<HashMap<GroupKey, Arc<Mutex<PushedGroup>>>>,
     index: RwLock<ActiveIndex>,
+    day_lookups: DayLookups,
     generations: Mutex<Generations>,
     dictionary_ids: Mutex<DictionaryIds>,
     /// Less than all sequence numbers of this run and greater than those of earlier runs.
@@ -209,6 +212,7 @@ impl Tsdb {
             groups: RwLock::default(),
             pushed_groups: RwLock::default(),
             index: RwLock::default(),
+            day_lookups: DayLookups::default(),
             generations: Mutex::new(Generations::new(now)),
             flush_queue: Mutex::default(),
             clock: AtomicI64::new(now.as_millis()),
@@ -295,10 +299,16 @@ impl Inner {
     /// Writes `batch` and creates its column families where necessary.
     fn write(&self, batch: Batch) -> Result<(), TsdbError> {
         let families: BTreeSet<&str> = batch.changes().map(|(family, _)| family).collect();
+        let mut indexes = Vec::new();
         for family in families {
             self.ensure_family(family)?;
+            indexes.extend(FamilyKind::Index.span_of(family));
         }
-        Ok(self.store.write(batch)?)
+        let written = self.store.write(batch);
+        indexes
+            .into_iter()
+            .for_each(|day| self.day_lookups.invalidate(day));
+        Ok(written?)
     }
 
     /// Drops the column family `name` with all its entries.
@@ -306,6 +316,9 @@ impl Inner {
         let mut families = self.families.lock();
         self.store.drop_family(name)?;
         families.remove(name);
+        if let Some(day) = FamilyKind::Index.span_of(name) {
+            self.day_lookups.invalidate(day);
+        }
         Ok(())
     }
 

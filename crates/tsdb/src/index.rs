@@ -2,6 +2,7 @@
 mod active_index;
 mod cardinality;
 mod catalog;
+mod day_cache;
 mod day_index;
 
 use model::{MatchOp, Matcher};
@@ -12,6 +13,7 @@ use crate::error::TsdbError;
 pub(crate) use active_index::{ActiveIndex, SeriesRef};
 pub use cardinality::{CardinalityStats, LabelCardinality, LabelUsage};
 pub use catalog::CatalogObserver;
+pub(crate) use day_cache::DayCache;
 pub(crate) use day_index::{DayIndex, SeriesSet};
 
 /// The postings of an index: of the active series, in memory, or of one day, in the store.

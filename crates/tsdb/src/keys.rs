@@ -100,16 +100,18 @@ impl FamilyKind {
             Self::Blocks,
             Self::Index,
         ];
-        let range = |kind: Self| {
-            let number = family.strip_prefix(kind.name())?.parse().ok()?;
-            Some(kind.range(number))
-        };
+        let range = |kind: Self| Some(kind.range(kind.span_of(family)?));
         kinds.into_iter().find_map(range).unwrap_or(TimeRange::ALL)
     }
 
     /// Returns the name of the family for span `number`.
     pub(crate) fn family(self, number: i64) -> String {
         format!("{}{number}", self.name())
+    }
+
+    /// Returns the span number of `family`, if it is of this kind.
+    pub(crate) fn span_of(self, family: &str) -> Option<i64> {
+        family.strip_prefix(self.name())?.parse().ok()
     }
 
     /// Returns true if `family` is of this kind.
@@ -121,7 +123,7 @@ impl FamilyKind {
     pub(crate) fn spans<'a>(self, families: impl IntoIterator<Item = &'a String>) -> Vec<i64> {
         let mut numbers: Vec<i64> = families
             .into_iter()
-            .filter_map(|name| name.strip_prefix(self.name())?.parse().ok())
+            .filter_map(|name| self.span_of(name))
             .collect();
         numbers.sort_unstable();
         numbers

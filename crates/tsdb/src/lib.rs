@@ -34,9 +34,9 @@ mod tombstone;
 pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, EncodedRow, Export, ImportOutcome, MaintenanceStats,
-    Options, OutgoingRow, PinnedSelection, SummaryOptions, PushOutcome, PushedSamples, ReceivedSeries,
+    Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries,
     RejectReason, RejectedSample, RelayGroup, Retention, Selection, SentSeries, SeriesName,
-    SeriesOrdinals, Stats, StoredDay, TakeSlice, Tsdb, VerifyReport,
+    SeriesOrdinals, Stats, StoredDay, SummaryOptions, TakeSlice, Tsdb, VerifyReport,
 };
 pub use error::{ErrorKind, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

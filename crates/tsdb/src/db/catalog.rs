@@ -4,11 +4,7 @@ use std::collections::BTreeSet;
 use model::{Catalog, TimeRange};
 
 use super::{Inner, Tsdb};
-use crate::{
-    error::TsdbError,
-    index::{CatalogObserver, DayIndex},
-    keys::FamilyKind,
-};
+use crate::{error::TsdbError, index::CatalogObserver, keys::FamilyKind};
 
 impl Tsdb {
     /// Returns the version of the catalog, which increases while the database is open, and the catalog. Returns `None` if damage may
@@ -53,7 +49,7 @@ impl Inner {
 
     /// Adds the names in the index of `day`.
     pub(super) fn load_catalog_of(&self, day: i64) -> Result<(), TsdbError> {
-        let index = DayIndex::new(&*self.store, FamilyKind::Index.family(day));
+        let index = self.day_index(day);
         for name in Catalog::LABELS {
             let mut values = BTreeSet::new();
             index

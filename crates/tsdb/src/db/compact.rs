@@ -77,10 +77,7 @@ impl Inner {
             &entries.series,
             &mut entries.skipped,
         )?;
-        self.store.ingest(
-            &FamilyKind::Index.family(day),
-            &mut index_entries.into_iter().map(Ok),
-        )?;
+        self.ingest_index(day, index_entries)?;
         for SkippedEntry { group, error } in entries.skipped {
             self.note_inactive_sample(FamilyKind::Segments.start(period + 1));
             self.record_loss(group, FamilyKind::Segments.range(period), &error)?;
@@ -104,7 +101,7 @@ impl Inner {
         if self.tombstones.current().is_empty() {
             return Ok(SeriesSet::new());
         }
-        match DayIndex::new(&*self.store, FamilyKind::Index.family(day)).all_series() {
+        match self.day_index(day).all_series() {
             Err(error) if error.kind() == ErrorKind::Corrupt => {
                 self.mark_index_damaged(day, &error);
                 Ok(SeriesSet::new())
@@ -121,7 +118,7 @@ impl Inner {
         skipped: &mut Vec<SkippedEntry>,
     ) -> Result<Vec<Entry>, TsdbError> {
         let day = FamilyKind::Index.span_at(start);
-        let index = DayIndex::new(&*self.store, FamilyKind::Index.family(day));
+        let index = self.day_index(day);
         let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
             self.find_labels(start, group, dictionary, ordinals, skipped)
         };
@@ -170,8 +167,7 @@ impl Inner {
         }
         self.drop_family(&family)?;
         self.ensure_family(&family)?;
-        self.store
-            .ingest(&family, &mut entries.into_iter().map(Ok))?;
+        self.ingest_index(day, entries)?;
         self.load_catalog_of(day)?;
         self.mark_index_intact(day);
         Ok(())

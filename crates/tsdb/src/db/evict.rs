@@ -9,7 +9,7 @@ use super::{Inner, blocks::ReadPurpose, compact::SkippedEntry};
 use crate::{
     error::{ErrorKind, TsdbError},
     group::Group,
-    index::{DayIndex, SeriesSet},
+    index::SeriesSet,
     keys::FamilyKind,
     row::DictionaryId,
 };
@@ -110,19 +110,17 @@ impl Inner {
 
     /// Adds `series` to the index of `day`. Returns false if the index is damaged.
     fn add_to_index(&self, day: i64, series: &SeriesSet) -> Result<bool, TsdbError> {
-        let family = FamilyKind::Index.family(day);
-        self.ensure_family(&family)?;
+        self.ensure_family(&FamilyKind::Index.family(day))?;
         let mut skipped: Vec<SkippedEntry> = Vec::new();
         let start = FamilyKind::Index.start(day);
         let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
             self.find_labels(start, group, dictionary, ordinals, &mut skipped)
         };
-        let entries = DayIndex::new(&*self.store, family.clone()).additions(series, &mut labels);
+        let entries = self.day_index(day).additions(series, &mut labels);
         match entries {
             Ok(entries) => {
                 if !entries.is_empty() {
-                    let mut entries = entries.into_iter().map(Ok);
-                    self.store.ingest(&family, &mut entries)?;
+                    self.ingest_index(day, entries)?;
                 }
                 Ok(true)
             }

@@ -16,7 +16,7 @@ use crate::{
     block::{BlockBuilder, Compression, compacted_order},
     dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
-    index::{DayIndex, SeriesSet},
+    index::SeriesSet,
     keys::FamilyKind,
     row::{DictionaryId, Ordinal},
     table::Column,
@@ -285,7 +285,7 @@ impl Inner {
                 continue;
             }
             let family = FamilyKind::Index.family(*day);
-            match DayIndex::new(&*self.store, family.clone()).additions(series, &mut labels) {
+            match self.day_index(*day).additions(series, &mut labels) {
                 Ok(entries) => {
                     for (key, value) in entries {
                         import.batch.put(&family, key, value);

@@ -7,7 +7,7 @@ use roaring::RoaringBitmap;
 use super::{Inner, Tsdb};
 use crate::{
     error::TsdbError,
-    index::{DayIndex, Postings, matching},
+    index::{Postings, matching},
     keys::FamilyKind,
 };
 
@@ -24,8 +24,9 @@ impl Tsdb {
             let ids = selected_ids(&*index, &query.selectors)?;
             names.extend(index.names(ids.as_ref()).map(str::to_owned));
         }
-        self.inner.for_each_day_index(query.range, |index| {
-            let ids = selected_ids(index, &query.selectors)?;
+        self.inner.for_each_day(query.range, |day| {
+            let index = self.inner.day_index(day);
+            let ids = selected_ids(&index, &query.selectors)?;
             index.names(ids.as_ref(), &mut names)
         })?;
         Ok(names.into_iter().take(limit).collect())
@@ -45,8 +46,13 @@ impl Tsdb {
             let first = index.values(name, ids.as_ref()).take(limit);
             values.extend(first.map(str::to_owned));
         }
-        self.inner.for_each_day_index(query.range, |index| {
-            let ids = selected_ids(index, &query.selectors)?;
+        self.inner.for_each_day(query.range, |day| {
+            if query.selectors.is_empty() && query.limit.is_none() {
+                stored.extend(self.inner.values_of_day(day, name)?.iter().cloned());
+                return Ok(());
+            }
+            let index = self.inner.day_index(day);
+            let ids = selected_ids(&index, &query.selectors)?;
             index.values(name, ids.as_ref(), limit, &mut stored)
         })?;
         values.extend(stored);
@@ -102,15 +108,14 @@ fn first_distinct<T: Ord>(mut items: Vec<T>, limit: usize) -> Vec<T> {
 }
 
 impl Inner {
-    /// Calls `f` with the index of each day in `range`. An index that turns out to be corrupt is marked as damaged.
-    fn for_each_day_index(
+    /// Calls `f` with each day in `range` that has an index. An index that turns out to be corrupt is marked as damaged.
+    fn for_each_day(
         &self,
         range: TimeRange,
-        mut f: impl FnMut(&DayIndex<'_>) -> Result<(), TsdbError>,
+        mut f: impl FnMut(i64) -> Result<(), TsdbError>,
     ) -> Result<(), TsdbError> {
         for day in self.spans_with_samples(FamilyKind::Index, range) {
-            let index = DayIndex::new(&*self.store, FamilyKind::Index.family(day));
-            f(&index).inspect_err(|error| self.mark_index_damaged(day, error))?;
+            f(day).inspect_err(|error| self.mark_index_damaged(day, error))?;
         }
         Ok(())
     }

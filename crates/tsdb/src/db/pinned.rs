@@ -100,7 +100,9 @@ impl PinnedSelection {
         let Some(group) = self.groups.get(&key) else {
             return Ok(None);
         };
-        let running = options.with_running_digests.then(|| self.running_digest(key));
+        let running = options
+            .with_running_digests
+            .then(|| self.running_digest(key));
         let content = if let Some(digest) = running.flatten() {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
         } else if key.is_pushed() {
@@ -115,8 +117,9 @@ impl PinnedSelection {
         let Some(content) = content else {
             return Ok(None);
         };
-        let instances =
-            options.with_instances.then(|| intact(|errors| self.instances(key, &group.series, errors)));
+        let instances = options
+            .with_instances
+            .then(|| intact(|errors| self.instances(key, &group.series, errors)));
         Ok(Some(GroupSummary {
             group: key,
             n_series: self.n_series(key),

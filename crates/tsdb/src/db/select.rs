@@ -14,7 +14,7 @@ use super::{
 use crate::{
     dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
-    index::{DayIndex, SeriesRef, matching},
+    index::{SeriesRef, matching},
     keys::FamilyKind,
     row::{DictionaryId, PackedRow},
     table::{RowRange, Table, slice, union},
@@ -170,7 +170,10 @@ impl Inner {
         groups: &mut BTreeMap<GroupKey, GroupSelection>,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<(), TsdbError> {
-        let mut add = |series: &[SeriesRef]| {
+        if include_active {
+            let index = self.index.read();
+            let series: Vec<SeriesRef> = index.series_refs(&matching(&*index, matchers)?).collect();
+            drop(index);
             // The series of a dictionary mostly follow each other.
             for run in series.chunk_by(|a, b| (a.group, a.dictionary) == (b.group, b.dictionary)) {
                 let selection = groups.entry(run[0].group).or_default();
@@ -180,12 +183,6 @@ impl Inner {
                     *ordinals |= RoaringBitmap::from_iter(new);
                 }
             }
-        };
-        if include_active {
-            let index = self.index.read();
-            let series: Vec<SeriesRef> = index.series_refs(&matching(&*index, matchers)?).collect();
-            drop(index);
-            add(&series);
         }
         let damaged_days = self.damaged_indexes();
         for day in self.spans_with_samples(FamilyKind::Index, range) {
@@ -196,10 +193,16 @@ impl Inner {
                 });
                 continue;
             }
-            let index = DayIndex::new(&*self.store, FamilyKind::Index.family(day));
-            let found = matching(&index, matchers).and_then(|ids| index.series_refs(&ids));
-            match found {
-                Ok(series) => add(&series),
+            match self.series_of_day(day, matchers) {
+                Ok(series) => {
+                    for ((group, dictionary), ordinals) in &*series {
+                        *groups
+                            .entry(*group)
+                            .or_default()
+                            .entry(*dictionary)
+                            .or_default() |= ordinals;
+                    }
+                }
                 Err(error) if error.kind() == ErrorKind::Corrupt => {
                     self.mark_index_damaged(day, &error);
                     on_damage(error);

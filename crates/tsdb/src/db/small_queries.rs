@@ -4,15 +4,12 @@ use model::{MatchOp, Matcher, Millis, SeriesQuery, TimeRange};
 use roaring::RoaringBitmap;
 
 use super::Tsdb;
-use crate::{
-    index::{ActiveIndex, DayIndex, matching},
-    keys::FamilyKind,
-};
+use crate::{index::matching, keys::FamilyKind};
 
-/// The largest number of series of a small select.
+/// The largest number of series of a small select, and of dictionaries that a small query may read from the store.
 const MAX_SERIES: u64 = 32;
-/// The largest number of values that a small request for label values returns.
-const MAX_VALUES: usize = 256;
+/// The largest number of label values or label sets in a small list.
+const MAX_ITEMS: usize = 256;
 /// The longest time range of a small select. A longer one reads many segments.
 const MAX_RANGE: Millis = Millis::from_seconds(2 * 3600);
 
@@ -20,37 +17,60 @@ impl Tsdb {
     /// Returns true if [`Tsdb::select`] is cheap for these arguments: the matchers need no scan of label values, they
     /// select few active and few older series, and the time range is short.
     pub fn is_small_select(&self, matchers: &[Matcher], range: TimeRange) -> bool {
-        let is_look_up = |m: &Matcher| m.op() == MatchOp::Equal && !m.value().is_empty();
-        !matchers.is_empty()
-            && matchers.iter().all(is_look_up)
-            && range.end() - range.start() <= MAX_RANGE
-            && self.selects_few_series(matchers, range)
+        range.end() - range.start() <= MAX_RANGE
+            && self.selects_at_most(MAX_SERIES, matchers, range)
     }
 
-    fn selects_few_series(&self, matchers: &[Matcher], range: TimeRange) -> bool {
+    /// Returns true if [`Tsdb::series`] is cheap for `query`.
+    pub fn has_few_series(&self, query: &SeriesQuery) -> bool {
+        let [matchers] = &query.selectors[..] else {
+            return false;
+        };
+        query.range.end() - query.range.start() <= MAX_RANGE
+            && self.selects_at_most(MAX_ITEMS as u64, matchers, query.range)
+    }
+
+    /// Returns true if `matchers` need no scan of label values, and select at most `n` series in each index.
+    fn selects_at_most(&self, n: u64, matchers: &[Matcher], range: TimeRange) -> bool {
         let inner = &self.inner;
-        let are_few =
-            |series: Result<RoaringBitmap, _>| series.is_ok_and(|s| s.len() <= MAX_SERIES);
-        are_few(matching(&*inner.index.read(), matchers))
+        let is_look_up = |m: &Matcher| m.op() == MatchOp::Equal && !m.value().is_empty();
+        let has_few = |day| match inner.day_lookups.cached_series(day, matchers) {
+            Some(series) => {
+                series.len() as u64 <= MAX_SERIES
+                    && series.values().map(RoaringBitmap::len).sum::<u64>() <= n
+            }
+            None => {
+                matching(&inner.day_index(day), matchers).is_ok_and(|ids| ids.len() <= MAX_SERIES)
+            }
+        };
+        !matchers.is_empty()
+            && matchers.iter().all(is_look_up)
+            && matching(&*inner.index.read(), matchers).is_ok_and(|ids| ids.len() <= n)
             && inner
                 .spans_with_samples(FamilyKind::Index, range)
                 .into_iter()
-                .all(|day| {
-                    let index = DayIndex::new(&*inner.store, FamilyKind::Index.family(day));
-                    are_few(matching(&index, matchers))
-                })
+                .all(has_few)
     }
 
-    /// Returns true if [`Tsdb::label_values`] is cheap for these arguments: the label has few active values, and no index of a
+    /// Returns true if [`Tsdb::label_values`] is cheap for these arguments: the label has few values, and no index of a
     /// day must be read.
     pub fn has_few_label_values(&self, name: &str, query: &SeriesQuery) -> bool {
         let inner = &self.inner;
-        let has_few = |index: &ActiveIndex| index.values(name, None).nth(MAX_VALUES).is_none();
+        let has_few = |day| {
+            let values = inner.day_lookups.cached_values(day, name);
+            query.limit.is_none() && values.is_some_and(|values| values.len() <= MAX_ITEMS)
+        };
         query.selectors.is_empty()
             && inner
                 .spans_with_samples(FamilyKind::Index, query.range)
-                .is_empty()
-            && has_few(&inner.index.read())
+                .into_iter()
+                .all(has_few)
+            && inner
+                .index
+                .read()
+                .values(name, None)
+                .nth(MAX_ITEMS)
+                .is_none()
     }
 }
 
@@ -60,7 +80,7 @@ mod tests {
     use store::MemoryStore;
 
     use super::*;
-    use crate::db::tests::{append, head, open, series};
+    use crate::db::tests::{append, head, open, select, series};
 
     #[test]
     fn looking_up_a_few_series_is_a_small_select() {
@@ -92,9 +112,42 @@ mod tests {
     }
 
     #[test]
+    fn a_list_from_the_index_of_a_day_is_small_once_it_is_cached() {
+        let (source, db) = (open(&MemoryStore::new(), 0), open(&MemoryStore::new(), 0));
+        let import = |slot, n_pods: usize| {
+            let pods = (0..n_pods).map(|i| (series("m", &format!("p{i}")), 0.0));
+            append(&source, head(slot), &pods.collect::<Vec<_>>()).unwrap();
+            db.import(select(&source, &[], TimeRange::ALL), &[], 0)
+                .unwrap();
+        };
+        let all = SeriesQuery {
+            selectors: Vec::new(),
+            range: TimeRange::at(Timestamp::from_millis(0)),
+            limit: None,
+        };
+        let of_metric = SeriesQuery {
+            selectors: vec![vec![Matcher::equal("__name__", "m")]],
+            ..all.clone()
+        };
+        let are_small = || {
+            [
+                db.has_few_label_values("pod", &all),
+                db.has_few_series(&of_metric),
+            ]
+        };
+        for (slot, n_pods, is_small) in [(0, MAX_ITEMS, true), (1, MAX_ITEMS + 1, false)] {
+            import(slot, n_pods);
+            assert_eq!(are_small(), [false; 2]);
+            assert_eq!(db.label_values("pod", &all).unwrap().len(), n_pods);
+            assert_eq!(db.series(&of_metric).unwrap().len(), n_pods);
+            assert_eq!(are_small(), [is_small; 2]);
+        }
+    }
+
+    #[test]
     fn few_values_without_matchers_are_a_small_request() {
         let db = open(&MemoryStore::default(), 0);
-        let pods = (0..=MAX_VALUES).map(|i| (series("m", &format!("p{i}")), 0.0));
+        let pods = (0..=MAX_ITEMS).map(|i| (series("m", &format!("p{i}")), 0.0));
         append(&db, head(0), &pods.collect::<Vec<_>>()).unwrap();
         let some = [vec![Matcher::equal("pod", "p1")]];
         let has_few = |name: &str, selectors: &[Vec<Matcher>]| {

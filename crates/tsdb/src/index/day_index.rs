@@ -178,26 +178,23 @@ impl<'a> DayIndex<'a> {
         Ok((u64::from(id) < run.end()).then_some(run))
     }
 
-    /// Returns the locations of the series `ids`.
-    pub(crate) fn series_refs(&self, ids: &RoaringBitmap) -> Result<Vec<SeriesRef>, TsdbError> {
-        let mut refs = Vec::with_capacity(ids.len() as usize);
+    /// Returns the series with the IDs `ids`.
+    pub(crate) fn series(&self, ids: &RoaringBitmap) -> Result<SeriesSet, TsdbError> {
+        let mut series = SeriesSet::new();
         let mut take = |run: &SeriesRun| {
             let (mut ordinals, mut next) = (run.ordinals.iter(), run.first);
-            for id in ids.range(run.first..) {
-                let Some(ordinal) = ordinals.nth((id - next) as usize) else {
-                    break;
-                };
-                next = id.saturating_add(1);
-                refs.push(SeriesRef {
-                    group: run.group,
-                    dictionary: run.dictionary,
-                    ordinal: Ordinal(ordinal),
-                });
+            let found = ids.range(run.first..).map_while(|id| {
+                let n_skipped = id - std::mem::replace(&mut next, id.saturating_add(1));
+                ordinals.nth(n_skipped as usize)
+            });
+            let found = RoaringBitmap::from_sorted_iter(found).expect("a bitmap ascends");
+            if !found.is_empty() {
+                *series.entry((run.group, run.dictionary)).or_default() |= found;
             }
         };
         if ids.len() > FEW_IDS {
             self.series_runs()?.iter().for_each(take);
-            return Ok(refs);
+            return Ok(series);
         }
         let mut done = 0;
         for id in ids {
@@ -209,7 +206,7 @@ impl<'a> DayIndex<'a> {
                 done = run.end();
             }
         }
-        Ok(refs)
+        Ok(series)
     }
 
     /// Adds the label names of the series `ids`, or of all series, to `dst`.
@@ -479,16 +476,15 @@ mod tests {
         merge(&[(1, &[0, 1, 2]), (3, &[1])]);
         let found = |matcher| {
             let ids = matching(&index, &[matcher]).unwrap();
-            let places = index.series_refs(&ids).unwrap();
-            places
-                .iter()
-                .map(|p| (p.group.0, p.ordinal.0))
+            let series = index.series(&ids).unwrap().into_iter();
+            series
+                .flat_map(|((group, _), ordinals)| ordinals.into_iter().map(move |o| (group.0, o)))
                 .collect::<Vec<_>>()
         };
         assert_eq!(found(Matcher::equal("__name__", "b")), [(1, 1), (3, 1)]);
         assert_eq!(
             found(Matcher::equal("pod", "1")),
-            [(1, 0), (2, 0), (1, 1), (3, 1)]
+            [(1, 0), (1, 1), (2, 0), (3, 1)]
         );
         let not = Matcher::new(MatchOp::NotEqual, "pod", "1").unwrap();
         assert_eq!(found(not), [(1, 2)]);

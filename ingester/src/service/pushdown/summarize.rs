@@ -17,7 +17,7 @@ use crate::{
     error::status,
     service::{
         batches::{BATCH_BYTES, Messages, batches},
-        time_range,
+        is_plain, time_range,
     },
 };
 
@@ -81,11 +81,7 @@ fn is_small(db: &Tsdb, selection: &Selection) -> bool {
     let (Some(selector), Ok(range)) = (&selection.selector, time_range(selection.range)) else {
         return false;
     };
-    // Compiling regular expressions may take long.
-    selector
-        .matchers
-        .iter()
-        .all(|matcher| matcher.op() == v1::matcher::Op::Equal)
+    is_plain(selector)
         && Vec::<Matcher>::try_from(selector)
             .is_ok_and(|matchers| db.is_small_select(&matchers, range))
 }

@@ -49,8 +49,10 @@ fn empty() -> Tsdb {
 
 fn store(db: &Tsdb, labels: &Labels, at: Timestamp, value: f64) {
     let samples = [Sample { at, value }];
-    db.backfill(&[PushedSamples::floats(labels, &samples)], &|_| head(0).stamp)
-        .unwrap();
+    db.backfill(&[PushedSamples::floats(labels, &samples)], &|_| {
+        head(0).stamp
+    })
+    .unwrap();
 }
 
 fn push(db: &Tsdb, (pod, step, value): TestSample) {
