@@ -31,7 +31,7 @@ const fn query(name: &'static str, text: &'static str, kind: QueryKind) -> Dashb
 use QueryKind::{Instant, Range, Series, Values};
 
 /// The queries, in the order in which they run.
-pub(super) const QUERIES: [DashboardQuery; 17] = [
+pub(super) const QUERIES: [DashboardQuery; 18] = [
     query(
         "one series, instant",
         r#"http_requests_total{instance="10.0.0.3:8080",path="/api/v1/items/7",code="200",method="GET"}"#,
@@ -106,6 +106,11 @@ pub(super) const QUERIES: [DashboardQuery; 17] = [
         "one series, rate over 1 h at 15 s",
         r#"rate(http_requests_total{instance="10.0.0.3:8080",path="/api/v1/items/7",code="200",method="GET"}[5m])"#,
         Range(3600, 15),
+    ),
+    query(
+        "one series of each instance, instant",
+        "service_info",
+        Instant,
     ),
     query("values of one label", "pod", Values),
     query(
