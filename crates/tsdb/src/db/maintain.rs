@@ -54,8 +54,8 @@ pub struct MaintenanceStats {
 impl Tsdb {
     /// Does the maintenance that is due at the instant `now`. Must be called every few seconds.
     ///
-    /// Every call flushes the groups with enough rows. Every 5 minutes, idle series are evicted from memory. Every 15
-    /// minutes, flushed log records are dropped, periods that have ended are compacted, and retention is applied. A large
+    /// Every call flushes the groups with enough rows, and drops flushed generations of log records. Every 5 minutes, idle series
+    /// are evicted from memory. Every 15 minutes, periods that have ended are compacted, and retention is applied. A large
     /// backfill is compacted as soon as it ends.
     ///
     /// # Errors
@@ -93,6 +93,8 @@ impl Tsdb {
             inner.finish_backfill(&mut stats)?;
         }
         if maintenance.last_generation == Some(generation) {
+            // A start reads all records that are left.
+            stats.n_dropped += inner.drop_generations()?;
             if inner.spans(FamilyKind::Segments).len() > MAX_PERIODS {
                 inner.compact_due(now, &mut stats)?;
             }
