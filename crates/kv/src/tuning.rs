@@ -78,6 +78,8 @@ impl Shared {
         blocks.set_cache_index_and_filter_blocks(true);
         blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
         blocks.set_block_size(16 << 10);
+        // The files of a generation overlap, so without a filter, a read would search each of them.
+        blocks.set_bloom_filter(10.0, false);
         let mut options = Options::default();
         options.set_block_based_table_factory(&blocks);
         options.set_write_buffer_size(self.tuning.write_buffer_bytes / 2);

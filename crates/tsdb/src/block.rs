@@ -188,6 +188,12 @@ impl BlockHead {
         self.lazy = true;
     }
 
+    /// Returns the approximate size in memory.
+    pub(crate) fn n_bytes(&self) -> usize {
+        let columns = self.inline.as_ref().map_or(0, Vec::len);
+        size_of::<Self>() + size_of_val(&self.rows[..]) + size_of_val(&self.ordinals[..]) + columns
+    }
+
     /// Returns true if the head contains the columns.
     pub(crate) fn is_inline(&self) -> bool {
         self.inline.is_some()

@@ -18,6 +18,7 @@ mod export;
 mod flush;
 mod flush_marks;
 mod generations;
+mod head_cache;
 mod import;
 mod label_queries;
 mod load;
@@ -36,15 +37,17 @@ mod small_queries;
 mod stats;
 mod unreplicated;
 mod verify;
+mod writes;
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::BTreeSet,
     sync::{
         Arc,
         atomic::{AtomicI64, Ordering},
     },
 };
 
+use foldhash::HashMap;
 use model::{GroupKey, Millis, TimeRange, Timestamp};
 use parking_lot::{Mutex, RwLock};
 use store::{Batch, Store};
@@ -71,6 +74,7 @@ use delete::Tombstones;
 use dictionary_ids::DictionaryIds;
 pub use export::Export;
 use generations::Generations;
+use head_cache::HeadCache;
 pub use import::ImportOutcome;
 use maintain::Maintenance;
 pub use maintain::MaintenanceStats;
@@ -151,6 +155,7 @@ struct Inner {
     pushed_groups: RwLock<HashMap<GroupKey, Arc<Mutex<PushedGroup>>>>,
     index: RwLock<ActiveIndex>,
     day_lookups: DayLookups,
+    head_cache: HeadCache,
     generations: Mutex<Generations>,
     dictionary_ids: Mutex<DictionaryIds>,
     /// Less than all sequence numbers of this run and greater than those of earlier runs.
@@ -213,6 +218,7 @@ impl Tsdb {
             pushed_groups: RwLock::default(),
             index: RwLock::default(),
             day_lookups: DayLookups::default(),
+            head_cache: HeadCache::default(),
             generations: Mutex::new(Generations::new(now)),
             flush_queue: Mutex::default(),
             clock: AtomicI64::new(now.as_millis()),
@@ -284,42 +290,6 @@ impl Inner {
 
     fn out_of_order_window(&self) -> Millis {
         Millis::new(self.out_of_order_window.load(Ordering::Relaxed))
-    }
-
-    /// Creates the column family `name` if it does not exist.
-    fn ensure_family(&self, name: &str) -> Result<(), TsdbError> {
-        let mut families = self.families.lock();
-        if !families.contains(name) {
-            self.store.create_family(name)?;
-            families.insert(name.to_owned());
-        }
-        Ok(())
-    }
-
-    /// Writes `batch` and creates its column families where necessary.
-    fn write(&self, batch: Batch) -> Result<(), TsdbError> {
-        let families: BTreeSet<&str> = batch.changes().map(|(family, _)| family).collect();
-        let mut indexes = Vec::new();
-        for family in families {
-            self.ensure_family(family)?;
-            indexes.extend(FamilyKind::Index.span_of(family));
-        }
-        let written = self.store.write(batch);
-        indexes
-            .into_iter()
-            .for_each(|day| self.day_lookups.invalidate(day));
-        Ok(written?)
-    }
-
-    /// Drops the column family `name` with all its entries.
-    fn drop_family(&self, name: &str) -> Result<(), TsdbError> {
-        let mut families = self.families.lock();
-        self.store.drop_family(name)?;
-        families.remove(name);
-        if let Some(day) = FamilyKind::Index.span_of(name) {
-            self.day_lookups.invalidate(day);
-        }
-        Ok(())
     }
 
     /// Returns the spans for which a family of `kind` exists, ascending.

@@ -164,10 +164,26 @@ impl Inner {
         range: TimeRange,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Vec<(BlockId, BlockHead)>, TsdbError> {
+        // No block is longer than a span of segments, so the blocks after one that begins this late lie after the range.
+        let last_start = range.end() + EXPLICIT_BEFORE + FamilyKind::Segments.span_length();
+        let is_far_ahead = |head: &BlockHead| head.rows[0].slot > last_start;
+        let miss = match (purpose, self.head_cache.get(family, group, range.start())) {
+            (ReadPurpose::Query, Ok(heads)) => {
+                let heads = heads.iter().filter(|(id, _)| id.end >= range.start());
+                return Ok(heads
+                    .take_while(|(_, head)| !is_far_ahead(head))
+                    .cloned()
+                    .collect());
+            }
+            (ReadPurpose::Query, Err(miss)) => Some(miss),
+            (ReadPurpose::Maintenance, _) => None,
+        };
         let key = |part| Key::tag(DATA).group(group).byte(part);
         let from = key(HEAD).time(range.start()).bytes();
         let keys = KeyRange::between(from, key(CHUNK).bytes());
+        let mut is_intact = true;
         let on_damage = &mut |error| {
+            is_intact = false;
             if self.note_damage(Some(group), FamilyKind::range_of(family)) {
                 on_damage(error);
             }
@@ -190,12 +206,14 @@ impl Inner {
                     continue;
                 }
             };
-            // No block is longer than a span of segments, so all later blocks begin after the range.
-            let last_start = range.end() + EXPLICIT_BEFORE + FamilyKind::Segments.span_length();
-            if head.rows[0].slot > last_start {
-                break;
+            if is_far_ahead(&head) {
+                return Ok(heads);
             }
             heads.push((id, head));
+        }
+        if let Some(miss) = miss.filter(|_| is_intact) {
+            self.head_cache
+                .insert(miss, family, group, range.start(), &heads);
         }
         Ok(heads)
     }

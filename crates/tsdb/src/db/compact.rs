@@ -67,7 +67,7 @@ impl Inner {
         };
         let blocks = FamilyKind::Blocks.family(day);
         self.ensure_family(&blocks)?;
-        let ingested = self.store.ingest(&blocks, &mut entries);
+        let ingested = self.ingest(&blocks, &mut entries);
         if let Some(error) = entries.error {
             return Err(error);
         }
@@ -77,7 +77,10 @@ impl Inner {
             &entries.series,
             &mut entries.skipped,
         )?;
-        self.ingest_index(day, index_entries)?;
+        self.ingest(
+            &FamilyKind::Index.family(day),
+            index_entries.into_iter().map(Ok),
+        )?;
         for SkippedEntry { group, error } in entries.skipped {
             self.note_inactive_sample(FamilyKind::Segments.start(period + 1));
             self.record_loss(group, FamilyKind::Segments.range(period), &error)?;
@@ -167,7 +170,7 @@ impl Inner {
         }
         self.drop_family(&family)?;
         self.ensure_family(&family)?;
-        self.ingest_index(day, entries)?;
+        self.ingest(&family, entries.into_iter().map(Ok))?;
         self.load_catalog_of(day)?;
         self.mark_index_intact(day);
         Ok(())

@@ -1,8 +1,7 @@
-//! Cached look-ups in the indexes of days, and the writes that invalidate them.
+//! Cached look-ups in the indexes of days.
 use std::{collections::BTreeSet, fmt::Write as _, sync::Arc};
 
 use model::Matcher;
-use store::Entry;
 
 use super::Inner;
 use crate::{
@@ -81,13 +80,5 @@ impl Inner {
                 .values(name, None, usize::MAX, &mut values)?;
             Ok(values.into_iter().collect())
         })
-    }
-
-    /// Adds `entries` to the index of `day`.
-    pub(super) fn ingest_index(&self, day: i64, entries: Vec<Entry>) -> Result<(), TsdbError> {
-        let family = FamilyKind::Index.family(day);
-        let ingested = self.store.ingest(&family, &mut entries.into_iter().map(Ok));
-        self.day_lookups.invalidate(day);
-        Ok(ingested?)
     }
 }

@@ -336,7 +336,7 @@ impl Inner {
         for number in &done {
             batch.delete(META, key(*number));
         }
-        self.store.write_synced(batch)?;
+        self.write_synced(batch)?;
         Arc::make_mut(&mut state.stored).retain(|number, _| !done.contains(number));
         self.tombstones.any.store(!state.stored.is_empty(), Relaxed);
         Ok(())

@@ -110,7 +110,8 @@ impl Inner {
 
     /// Adds `series` to the index of `day`. Returns false if the index is damaged.
     fn add_to_index(&self, day: i64, series: &SeriesSet) -> Result<bool, TsdbError> {
-        self.ensure_family(&FamilyKind::Index.family(day))?;
+        let family = FamilyKind::Index.family(day);
+        self.ensure_family(&family)?;
         let mut skipped: Vec<SkippedEntry> = Vec::new();
         let start = FamilyKind::Index.start(day);
         let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
@@ -120,7 +121,7 @@ impl Inner {
         match entries {
             Ok(entries) => {
                 if !entries.is_empty() {
-                    self.ingest_index(day, entries)?;
+                    self.ingest(&family, entries.into_iter().map(Ok))?;
                 }
                 Ok(true)
             }

@@ -141,7 +141,7 @@ impl Inner {
             }
         }
         if !batch.is_empty() {
-            self.store.write_synced(batch)?;
+            self.write_synced(batch)?;
             // The indexes may list series that have no other blocks.
             let indexed = self.spans(FamilyKind::Index);
             days.retain(|day| indexed.contains(day));
