@@ -130,10 +130,9 @@ fn a_flipped_bit_is_reported_by_queries_or_on_opening() {
                 Err(error) => {
                     // The footer of a table is read on opening.
                     let begin = format!("open the store at {}: ", folder.path().display());
-                    assert!(
-                        error.starts_with(&begin) && error.contains(&*name),
-                        "{error}"
-                    );
+                    // RocksDB does not name the table if the order of its properties is damaged.
+                    let is_named = error.contains(&*name) || error.contains("properties unsorted");
+                    assert!(error.starts_with(&begin) && is_named, "{error}");
                     n_refused += 1;
                 }
             }

@@ -113,8 +113,25 @@ impl HeadCache {
 
 #[cfg(test)]
 mod tests {
+    use model::TimeRange;
+    use store::MemoryStore;
+
     use super::*;
-    use crate::db::tests::{GROUP, at};
+    use crate::db::tests::{GROUP, append, at, head, open, select, series};
+
+    #[test]
+    fn a_query_finds_the_segments_that_were_flushed_since_the_last_one() {
+        let db = open(&MemoryStore::new(), 0);
+        for n_rows in 1..=3 {
+            append(&db, head(n_rows), &[(series("a", "1"), 1.0)]).unwrap();
+            db.inner.flush_all(|group| group.rows.len()).unwrap();
+            assert_eq!(
+                select(&db, &[], TimeRange::ALL)[0].rows.len() as i64,
+                n_rows
+            );
+            assert!(db.inner.head_cache.get("segments-0", GROUP, at(0)).is_ok());
+        }
+    }
 
     #[test]
     fn an_entry_serves_later_ranges_until_its_group_changes() {

@@ -116,6 +116,46 @@ fn apply(operation: &Operation, db: &mut Tsdb, store: &MemoryStore) {
     }
 }
 
+/// Checks after each operation that the running digests are those of a database that has received only the stored samples.
+fn check(operations: &[Operation]) {
+    let store = MemoryStore::new();
+    let mut db = open(&store, NOW);
+    for operation in operations {
+        apply(operation, &mut db, &store);
+        let copy = copy(&db);
+        for first in 0..N_STEPS {
+            let found = content(&db, first);
+            if found.is_none() || is_running(found.as_ref()) {
+                assert_eq!(
+                    found,
+                    content(&copy, first),
+                    "{operation:?}, from step {first}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn dropped_samples_are_in_no_digest() {
+    let pushes = [0, 4, N_STEPS - 1].map(|step| Operation::Push((0, step, 0)));
+    check(&[&pushes[..], &[Operation::DropFirstDay]].concat());
+}
+
+#[test]
+fn a_duplicate_of_a_sample_whose_page_has_left_memory_is_in_no_digest() {
+    let db = empty();
+    // They fill the first page, so that the newest sample keeps only the second one in memory.
+    for pod in 0..crate::pushed::PAGE {
+        store(&db, &series("a", &pod.to_string()), time(0), 0.0);
+    }
+    store(&db, &series("a", "new"), time(N_STEPS - 1), 0.0);
+    db.compact(at(NOW)).unwrap();
+    assert!(is_running(content(&db, 0).as_ref()));
+    push(&db, (0, 0, 1));
+    assert!(matches!(content(&db, 0), Some(GroupContent::Digest(_))));
+}
+
 #[test]
 fn replicas_have_the_same_digest_if_they_have_the_same_samples() {
     let replica = |samples: &[TestSample]| {
@@ -145,17 +185,6 @@ proptest! {
 
     #[test]
     fn a_running_digest_is_that_of_the_stored_samples(operations in prop::collection::vec(operation(), 1..16)) {
-        let store = MemoryStore::new();
-        let mut db = open(&store, NOW);
-        for operation in &operations {
-            apply(operation, &mut db, &store);
-            let copy = copy(&db);
-            for first in 0..N_STEPS {
-                let found = content(&db, first);
-                if found.is_none() || is_running(found.as_ref()) {
-                    prop_assert_eq!(found, content(&copy, first), "from step {}", first);
-                }
-            }
-        }
+        check(&operations);
     }
 }
