@@ -17,6 +17,7 @@ configMapGenerator:
   - name: pleiades-config
     files:
       - prometheus.yml
+      - rules.yml
       - rules/control-plane.rules.yml
       - rules/kubernetes.rules.yml
       - rules/node.rules.yml

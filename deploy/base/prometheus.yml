@@ -5,9 +5,10 @@ global:
   scrape_timeout: 10s
   evaluation_interval: 15s
 
-# Add files with this ending to the ConfigMap pleiades-config for rules of your own.
+# For rules of your own, add files that end in .rules.yml to the ConfigMap pleiades-config, or replace its rules.yml.
 rule_files:
   - "*.rules.yml"
+  - rules.yml
 
 # The Alertmanagers of components/alertmanager, if they run. For others, replace kubernetes_sd_configs by static_configs.
 alerting:

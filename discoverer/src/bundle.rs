@@ -21,9 +21,15 @@ pub(crate) fn parse(bundle: &ConfigBundle) -> Result<Config, LoadError> {
     cluster::read_config(&parser_input(bundle))
 }
 
-/// Logs the parts of `config` that are accepted but not implemented.
+/// Logs the parts of `config` that are accepted but do nothing.
 pub(crate) fn warn_without_effect(config: &Config) {
     for part in config.without_effect() {
         warn!(part, "this part of the configuration has no effect yet");
+    }
+    for file in &config.missing_rule_files {
+        warn!(
+            file,
+            "rule file does not exist: create it or remove it from rule_files"
+        );
     }
 }

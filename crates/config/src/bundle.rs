@@ -3,12 +3,17 @@
 //! A bundle is read from disk once, on the node where the user edits it. From then on it is sent to the other members
 //! as text, so that every role parses the same files, whatever its own disk contains.
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs, io,
     path::{Path, PathBuf},
 };
 
-use crate::{Config, Error, RuleError, generated, glob, parse_rules, print, yaml};
+use crate::{Config, Error, RuleError, RuleGroup, generated, glob, parse_rules, print, yaml};
+
+/// The first line of a rule file whose rules apply only if no other file has a rule of the same name.
+///
+/// It lets `deploy/base/rules.yml` serve configurations that name only this file, without doubling alerts in the others.
+const FALLBACK_MARK: &str = "# pleiades:fallback";
 
 /// The main file and all files that its patterns match: rule files and files with scrape jobs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -238,18 +243,50 @@ impl Config {
     /// [`GeneratedSummary`](crate::GeneratedSummary).
     pub fn from_bundle(bundle: &Bundle, context: &ParseContext<'_>) -> Result<Self, LoadError> {
         let mut config = bundle.parse_without_rules(context)?;
-        for (path, text) in bundle.matching(&config.rule_files.clone()) {
+        let mut fallback_files = Vec::new();
+        for (path, text) in bundle.matching(&config.rule_files) {
             let groups = parse_rules(path, text, config.global.names, context);
             let mut groups = groups.map_err(|errors| LoadError::Rules {
                 path: path.to_owned(),
                 errors,
             })?;
             config.rule_groups.append(&mut groups);
+            if text.lines().next() == Some(FALLBACK_MARK) {
+                fallback_files.push(path);
+            }
         }
+        remove_redefined(&mut config.rule_groups, &fallback_files);
+        let is_missing =
+            |name: &&String| !glob::has_wildcard(name) && !bundle.files.contains_key(*name);
+        config.missing_rule_files = config
+            .rule_files
+            .iter()
+            .filter(is_missing)
+            .cloned()
+            .collect();
         generated::merge(&mut config, &bundle.generated, bundle.directory(), context);
         Ok(config)
     }
 }
+
+/// Removes the rules of `fallback_files` whose name a rule of another file has, and the groups that this empties.
+fn remove_redefined(groups: &mut Vec<RuleGroup>, fallback_files: &[&str]) {
+    if fallback_files.is_empty() {
+        return;
+    }
+    let is_fallback = |group: &RuleGroup| fallback_files.contains(&group.file.as_str());
+    let others = groups.iter().filter(|group| !is_fallback(group));
+    let rules = others.flat_map(|group| &group.rules);
+    let defined: BTreeSet<String> = rules.map(|rule| rule.name().to_owned()).collect();
+    groups.retain_mut(|group| {
+        if !is_fallback(group) {
+            return true;
+        }
+        group.rules.retain(|rule| !defined.contains(rule.name()));
+        !group.rules.is_empty()
+    });
+}
+
 fn read(path: &Path) -> Result<String, LoadError> {
     fs::read_to_string(path).map_err(|cause| LoadError::Read {
         path: path.display().to_string(),
@@ -352,6 +389,50 @@ mod tests {
             let shown = config.redacted_yaml(&redacted).unwrap();
             assert_eq!(shown, original.redacted_yaml(&bundle).unwrap());
         }
+    }
+
+    fn with_rule_files(patterns: &str, files: &[(&str, &str)]) -> Config {
+        let file = |(name, text): &(&str, &str)| (format!("/p/{name}"), (*text).to_owned());
+        let bundle = Bundle {
+            path: "/p/prometheus.yml".into(),
+            main: format!("rule_files: [{patterns}]"),
+            files: files.iter().map(file).collect(),
+            ..Bundle::default()
+        };
+        Config::from_bundle(&bundle, &ParseContext::default()).unwrap()
+    }
+
+    #[test]
+    fn a_rule_file_without_wildcards_that_does_not_exist_is_named() {
+        let patterns = "a.yml, b.yml, '*.rules', 'c?.yml', /d.yml";
+        let config = with_rule_files(patterns, &[("a.yml", "")]);
+        assert_eq!(config.missing_rule_files, ["/p/b.yml", "/d.yml"]);
+    }
+
+    #[test]
+    fn only_the_rules_of_a_fallback_file_yield_to_those_of_the_same_name() {
+        let group = |names: &[&str]| {
+            let rules = names
+                .iter()
+                .map(|name| format!("{{alert: {name}, expr: up}},"));
+            format!(
+                "groups: [{{name: g, rules: [{}]}}]",
+                String::from_iter(rules)
+            )
+        };
+        let loaded = |first: &str| {
+            let config = with_rule_files("a, b", &[("a", first), ("b", &group(&["X"]))]);
+            let names = |g: &RuleGroup| g.rules.iter().map(crate::Rule::name).collect();
+            config
+                .rule_groups
+                .iter()
+                .map(names)
+                .collect::<Vec<String>>()
+        };
+        let fallback = |names| format!("{FALLBACK_MARK}\r\n{}", group(names));
+        assert_eq!(loaded(&group(&["X", "Y"])), ["XY", "X"]);
+        assert_eq!(loaded(&fallback(&["X", "Y"])), ["Y", "X"]);
+        assert_eq!(loaded(&fallback(&["X"])), ["X"]);
     }
 
     #[test]

@@ -40,6 +40,8 @@ pub struct Config {
     pub tracing: Option<Tracing>,
     /// The groups of all rule files, file by file.
     pub rule_groups: Vec<RuleGroup>,
+    /// The entries of `rule_files` that have no wildcards and name no existing file.
+    pub missing_rule_files: Vec<String>,
     /// The result of adding generated jobs and rules.
     pub generated: GeneratedSummary,
 }
@@ -117,6 +119,7 @@ impl Config {
             otlp,
             tracing,
             rule_groups: Vec::new(),
+            missing_rule_files: Vec::new(),
             generated: GeneratedSummary::default(),
         })
     }

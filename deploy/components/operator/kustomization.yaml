@@ -7,7 +7,6 @@ resources:
   - rbac.yaml
 configMapGenerator:
   - name: pleiades-config
-    namespace: pleiades
     behavior: merge
     files:
       - prometheus.yml

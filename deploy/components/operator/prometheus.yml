@@ -5,6 +5,7 @@ global:
   evaluation_interval: 15s
 rule_files:
   - pleiades.rules.yml
+  - rules.yml
 scrape_configs:
   - job_name: pleiades
     kubernetes_sd_configs:
