@@ -51,6 +51,7 @@ pub use settings::Settings;
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use cluster::{Disk, Load, Membership};
+use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
 use store::Store;
@@ -112,124 +113,126 @@ pub enum Error {
 ///
 /// # Errors
 /// [`Error`]
-pub async fn run(
+pub fn run(
     mut settings: Settings,
     components: Components,
     store: Arc<dyn Store>,
     shutdown: CancellationToken,
-) -> Result<(), Error> {
-    if settings.member.identity.grpc.is_empty() {
-        return Err(Error::NoAddress(settings.member.identity.id));
-    }
-    let listeners = settings.member.listen(&components).await?;
-    let config_source = ConfigSource {
-        path: settings.config_file.clone(),
-        language: settings.language,
-        skip_unsupported_sd: settings.skip_unsupported_sd,
-        offload: components.offload,
-    };
-    if let Err(source) = config_source.load(None).await
-        && !raft::has_configuration(Arc::clone(&store), components.offload).await?
-    {
-        let path = settings.config_file;
-        return Err(Error::Configuration { path, source });
-    }
-    let manifest = match settings.operator_file.clone() {
-        Some(path) => {
-            let read = Manifest::read(path.clone(), components.offload).await;
-            Some(read.map_err(|source| Error::Manifest { path, source })?)
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(async move {
+        if settings.member.identity.grpc.is_empty() {
+            return Err(Error::NoAddress(settings.member.identity.id));
         }
-        None => None,
-    };
-    let mut tasks = Tasks::new(shutdown);
-    let peers = settings.peers.clone();
-    let id = settings.member.identity.id.clone();
-    let group = Group::start(&id, peers, store, &components, &mut tasks).await?;
+        let listeners = settings.member.listen(&components).await?;
+        let config_source = ConfigSource {
+            path: settings.config_file.clone(),
+            language: settings.language,
+            skip_unsupported_sd: settings.skip_unsupported_sd,
+            offload: components.offload,
+        };
+        if let Err(source) = config_source.load(None).await
+            && !raft::has_configuration(Arc::clone(&store), components.offload).await?
+        {
+            let path = settings.config_file;
+            return Err(Error::Configuration { path, source });
+        }
+        let manifest = match settings.operator_file.clone() {
+            Some(path) => {
+                let read = Manifest::read(path.clone(), components.offload).await;
+                Some(read.map_err(|source| Error::Manifest { path, source })?)
+            }
+            None => None,
+        };
+        let mut tasks = Tasks::new(shutdown);
+        let peers = settings.peers.clone();
+        let id = settings.member.identity.id.clone();
+        let group = Group::start(&id, peers, store, &components, &mut tasks).await?;
 
-    let mut registry = Registry::default();
-    let metrics = Arc::new(Metrics::new(&mut registry));
-    let _exposed = components.exposed.add(registry);
-    let reloader = Reloader {
-        source: config_source,
-        group: group.clone(),
-        metrics: Arc::clone(&metrics),
-    };
-    let (targets_sender, targets) = watch::channel(Arc::default());
-    let leases = LeaseTable::new();
-    let service = Service {
-        id: id.clone(),
-        group: group.clone(),
-        leases: leases.clone(),
-        clock: Arc::clone(&components.clock),
-        reloader: reloader.clone(),
-        targets: targets.clone(),
-        metrics: Arc::clone(&metrics),
-        streams: Arc::default(),
-        pods: Pods::connect(&components).await.ok(),
-    };
-    let generator = manifest.as_ref().map(|manifest| Generator {
-        group: group.clone(),
-        components: components.clone(),
-        metrics: Arc::clone(&metrics),
-        settings: manifest.settings(),
-        api: generated::own_cluster(),
-        intervals: Intervals::default(),
-    });
-    if let Some(manifest) = manifest {
-        tasks.spawn_until_stopped("manifest", manifest.watch());
-    }
-    // Followers watch the zones, too, so that no target changes its scraper after an election.
-    let (zones_sender, zones) = watch::channel(Arc::default());
-    if let Some(pods) = service.pods.clone() {
-        tasks.spawn_until_stopped("zones", pods.watch_zones(zones_sender));
-    }
-    let leader = Leader {
-        zones,
-        group: group.clone(),
-        leases,
-        components: components.clone(),
-        replication: settings.replication,
-        targets: targets_sender,
-        metrics: Arc::clone(&metrics.discovery),
-        generator,
-    };
-    let readiness = Readiness::default();
-    let (skipped_sender, skipped) = watch::channel(Vec::new());
-    let status_page = status::StatusPage {
-        id,
-        group: group.clone(),
-        targets: targets.clone(),
-        skipped,
-    };
-    let report_skipped = report_skipped_discovery(
-        group.clone(),
-        components.offload,
-        skipped_sender,
-        metrics.clone(),
-    );
-    tasks.spawn_until_stopped("skipped discovery", report_skipped);
-    let update_metrics = update_metrics(group.clone(), targets, readiness.clone(), metrics);
-    tasks.spawn_until_stopped("metrics", update_metrics);
-    let leadership = group.leadership();
-    tasks.spawn_until_stopped("configuration", async move {
-        reloader.watch(leadership).await;
-    });
-    tasks.spawn_until_stopped("leader", leader.run());
-    let routes = tonic::service::Routes::new(group.service()).add_service(service.server());
-    tasks.spawn("grpc", |stop| serve_grpc(listeners.grpc, routes, stop));
+        let mut registry = Registry::default();
+        let metrics = Arc::new(Metrics::new(&mut registry));
+        let _exposed = components.exposed.add(registry);
+        let reloader = Reloader {
+            source: config_source,
+            group: group.clone(),
+            metrics: Arc::clone(&metrics),
+        };
+        let (targets_sender, targets) = watch::channel(Arc::default());
+        let leases = LeaseTable::new();
+        let service = Service {
+            id: id.clone(),
+            group: group.clone(),
+            leases: leases.clone(),
+            clock: Arc::clone(&components.clock),
+            reloader: reloader.clone(),
+            targets: targets.clone(),
+            metrics: Arc::clone(&metrics),
+            streams: Arc::default(),
+            pods: Pods::connect(&components).await.ok(),
+        };
+        let generator = manifest.as_ref().map(|manifest| Generator {
+            group: group.clone(),
+            components: components.clone(),
+            metrics: Arc::clone(&metrics),
+            settings: manifest.settings(),
+            api: generated::own_cluster(),
+            intervals: Intervals::default(),
+        });
+        if let Some(manifest) = manifest {
+            tasks.spawn_until_stopped("manifest", manifest.watch());
+        }
+        // Followers watch the zones, too, so that no target changes its scraper after an election.
+        let (zones_sender, zones) = watch::channel(Arc::default());
+        if let Some(pods) = service.pods.clone() {
+            tasks.spawn_until_stopped("zones", pods.watch_zones(zones_sender));
+        }
+        let leader = Leader {
+            zones,
+            group: group.clone(),
+            leases,
+            components: components.clone(),
+            replication: settings.replication,
+            targets: targets_sender,
+            metrics: Arc::clone(&metrics.discovery),
+            generator,
+        };
+        let readiness = Readiness::default();
+        let (skipped_sender, skipped) = watch::channel(Vec::new());
+        let status_page = status::StatusPage {
+            id,
+            group: group.clone(),
+            targets: targets.clone(),
+            skipped,
+        };
+        let report_skipped = report_skipped_discovery(
+            group.clone(),
+            components.offload,
+            skipped_sender,
+            metrics.clone(),
+        );
+        tasks.spawn_until_stopped("skipped discovery", report_skipped);
+        let update_metrics = update_metrics(group.clone(), targets, readiness.clone(), metrics);
+        tasks.spawn_until_stopped("metrics", update_metrics);
+        let leadership = group.leadership();
+        tasks.spawn_until_stopped("configuration", async move {
+            reloader.watch(leadership).await;
+        });
+        tasks.spawn_until_stopped("leader", leader.run());
+        let routes = tonic::service::Routes::new(group.service()).add_service(service.server());
+        tasks.spawn("grpc", |stop| serve_grpc(listeners.grpc, routes, stop));
 
-    // The discoverer joins the cluster as well, so that users see it among the members.
-    Membership::start(
-        &mut tasks,
-        &components,
-        &settings.member,
-        Disk::none(),
-        Load::default,
-    );
-    let pages =
-        base_router(components.exposed.clone(), readiness).merge(status::router(status_page));
-    tasks.spawn("http", |stop| listeners.http.serve(pages, stop));
-    Ok(tasks.run(SHUTDOWN_TIMEOUT).await?)
+        // The discoverer joins the cluster as well, so that users see it among the members.
+        Membership::start(
+            &mut tasks,
+            &components,
+            &settings.member,
+            Disk::none(),
+            Load::default,
+        );
+        let pages =
+            base_router(components.exposed.clone(), readiness).merge(status::router(status_page));
+        tasks.spawn("http", |stop| listeners.http.serve(pages, stop));
+        Ok(tasks.run(SHUTDOWN_TIMEOUT).await?)
+    })
 }
 
 /// Reports the discovery mechanisms that each committed configuration uses and that are skipped.

@@ -47,6 +47,7 @@ mod targets;
 use std::sync::Arc;
 
 use cluster::{Disk, Identity, LocalIngester, Membership};
+use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use runtime::{Components, Tasks};
 use store::Store;
@@ -73,61 +74,63 @@ const MAX_PENDING_CHANGES: usize = 16;
 ///
 /// # Errors
 /// [`Error`] if the ingester cannot start, or if one of its tasks fails.
-pub async fn run(
+pub fn run(
     mut settings: Settings,
     components: Components,
     store: Arc<dyn Store>,
     shutdown: CancellationToken,
-) -> Result<(), Error> {
-    let listeners = settings.member.listen(&components).await?;
-    let mut registry = Registry::default();
-    let metrics = Metrics::new(&mut registry);
-    let _exposed = components.exposed.add(registry);
-    let mut tasks = Tasks::new(shutdown);
-    // Health and metrics are served before the database is open, which can take minutes.
-    let pages = StatusPages::serve(&mut tasks, &components, listeners.http);
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(async move {
+        let listeners = settings.member.listen(&components).await?;
+        let mut registry = Registry::default();
+        let metrics = Metrics::new(&mut registry);
+        let _exposed = components.exposed.add(registry);
+        let mut tasks = Tasks::new(shutdown);
+        // Health and metrics are served before the database is open, which can take minutes.
+        let pages = StatusPages::serve(&mut tasks, &components, listeners.http);
 
-    let (storage, saved) = Storage::open(&settings, &components, store).await?;
-    let (last_seen, saved_node) = (saved.checkpoint.watermark, saved.disk.node);
-    let load = LoadStats::new(&storage, &metrics);
-    let (disk_to, disk) = watch::channel(saved.disk);
-    let membership = join(&mut tasks, &components, &settings, disk, &load);
-    let (db, offload) = (storage.db.clone(), components.offload);
-    let cluster = deletions::apply(&mut tasks, db, offload, membership.cluster());
-    let shared = Shared::new(&settings, components, metrics, cluster, storage, &saved);
-    let shared = Arc::new(shared);
+        let (storage, saved) = Storage::open(&settings, &components, store).await?;
+        let (last_seen, saved_node) = (saved.checkpoint.watermark, saved.disk.node);
+        let load = LoadStats::new(&storage, &metrics);
+        let (disk_to, disk) = watch::channel(saved.disk);
+        let membership = join(&mut tasks, &components, &settings, disk, &load);
+        let (db, offload) = (storage.db.clone(), components.offload);
+        let cluster = deletions::apply(&mut tasks, db, offload, membership.cluster());
+        let shared = Shared::new(&settings, components, metrics, cluster, storage, &saved);
+        let shared = Arc::new(shared);
 
-    start_scraping(&mut tasks, &shared, &settings, &membership, saved);
-    maintenance::start(&mut tasks, &shared, settings.sync_interval);
-    let left = leave::until_left(Arc::clone(&shared), membership.clone());
-    let track = coverage::track(Arc::clone(&shared), membership, saved_node);
-    tasks.spawn_until_stopped("coverage", track);
-    tasks.spawn_until_stopped("handover", handover::run(Arc::clone(&shared)));
-    tasks.spawn_until_stopped("load", load.refresh(Arc::clone(&shared)));
-    let raise_versions = disk::raise_versions(Arc::clone(&shared), disk_to);
-    tasks.spawn_until_stopped("disk version", raise_versions);
-    if let Some(interval) = settings.scrub_interval {
-        tasks.spawn_until_stopped("scrub", scrub::run(Arc::clone(&shared), interval));
-    }
-
-    service::serve(&mut tasks, &shared, listeners.grpc);
-    let readiness = pages.enable(&shared);
-    let repairer = Repairer::new(Arc::clone(&shared), readiness.clone(), last_seen);
-    tasks.spawn_until_stopped("repair", async move {
-        tokio::select! {
-            () = repairer.run() => {}
-            () = left => readiness.set(false),
+        start_scraping(&mut tasks, &shared, &settings, &membership, saved);
+        maintenance::start(&mut tasks, &shared, settings.sync_interval);
+        let left = leave::until_left(Arc::clone(&shared), membership.clone());
+        let track = coverage::track(Arc::clone(&shared), membership, saved_node);
+        tasks.spawn_until_stopped("coverage", track);
+        tasks.spawn_until_stopped("handover", handover::run(Arc::clone(&shared)));
+        tasks.spawn_until_stopped("load", load.refresh(Arc::clone(&shared)));
+        let raise_versions = disk::raise_versions(Arc::clone(&shared), disk_to);
+        tasks.spawn_until_stopped("disk version", raise_versions);
+        if let Some(interval) = settings.scrub_interval {
+            tasks.spawn_until_stopped("scrub", scrub::run(Arc::clone(&shared), interval));
         }
-    });
-    let reader: Arc<dyn LocalIngester> = Arc::new(Reader(Arc::clone(&shared)));
-    let address = settings.member.identity.grpc;
-    let _registration = shared.components.local.register(address, reader);
 
-    let ended = tasks.run(settings.grace).await;
-    let db = shared.db.clone();
-    let synced = shared.offload().run(move || db.close()).await;
-    ended?;
-    synced.map_err(Error::Sync)
+        service::serve(&mut tasks, &shared, listeners.grpc);
+        let readiness = pages.enable(&shared);
+        let repairer = Repairer::new(Arc::clone(&shared), readiness.clone(), last_seen);
+        tasks.spawn_until_stopped("repair", async move {
+            tokio::select! {
+                () = repairer.run() => {}
+                () = left => readiness.set(false),
+            }
+        });
+        let reader: Arc<dyn LocalIngester> = Arc::new(Reader(Arc::clone(&shared)));
+        let address = settings.member.identity.grpc;
+        let _registration = shared.components.local.register(address, reader);
+
+        let ended = tasks.run(settings.grace).await;
+        let db = shared.db.clone();
+        let synced = shared.offload().run(move || db.close()).await;
+        ended?;
+        synced.map_err(Error::Sync)
+    })
 }
 
 /// Starts the tasks that make this process a member of the cluster.

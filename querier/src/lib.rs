@@ -38,6 +38,7 @@ pub use settings::{QuerySettings, Settings, Strategy};
 use std::{sync::Arc, time::Duration};
 
 use cluster::{Cluster, Disk, Load, Membership};
+use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use proto::v1::querier_server::QuerierServer;
 use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
@@ -68,61 +69,63 @@ pub enum Error {
 ///
 /// # Errors
 /// [`Error`]
-pub async fn run(
+pub fn run(
     mut settings: Settings,
     components: Components,
     shutdown: CancellationToken,
-) -> Result<(), Error> {
-    let listeners = settings.member.listen(&components).await?;
-    let mut tasks = Tasks::new(shutdown);
-    let membership = Membership::start(
-        &mut tasks,
-        &components,
-        &settings.member,
-        Disk::none(),
-        Load::default,
-    );
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(async move {
+        let listeners = settings.member.listen(&components).await?;
+        let mut tasks = Tasks::new(shutdown);
+        let membership = Membership::start(
+            &mut tasks,
+            &components,
+            &settings.member,
+            Disk::none(),
+            Load::default,
+        );
 
-    let mut registry = Registry::default();
-    let metrics = Arc::new(Metrics::new(&mut registry));
-    let receiver = Receiver::new(
-        WriteMetrics::new(&mut registry),
-        components.memory.capacity(),
-    );
-    let exposed = components.exposed.clone();
-    let _exposed = exposed.add(registry);
-    let started = components.clock.now();
-    let view = view(&mut tasks, &components, membership.cluster());
-    let engine = Engine::new(components, view, settings.query, metrics);
-    tasks.spawn_until_stopped("catalogs", engine.ingesters.clone().keep_leases());
+        let mut registry = Registry::default();
+        let metrics = Arc::new(Metrics::new(&mut registry));
+        let receiver = Receiver::new(
+            WriteMetrics::new(&mut registry),
+            components.memory.capacity(),
+        );
+        let exposed = components.exposed.clone();
+        let _exposed = exposed.add(registry);
+        let started = components.clock.now();
+        let view = view(&mut tasks, &components, membership.cluster());
+        let engine = Engine::new(components, view, settings.query, metrics);
+        tasks.spawn_until_stopped("catalogs", engine.ingesters.clone().keep_leases());
 
-    let readiness = Readiness::default();
-    let (ready, mut cluster) = (readiness.clone(), membership.cluster());
-    tasks.spawn("readiness", |stop| async move {
-        tokio::select! {
-            biased;
-            () = stop.cancelled() => {}
-            // Fails only when the cluster is no longer followed, which ends the process elsewhere.
-            _ = cluster.wait_for(|cluster| cluster.version > 0) => ready.set(true),
-        }
-        stop.cancelled().await;
-        ready.set(false);
-        Ok::<_, TaskError>(())
-    });
-    let service = QuerierServer::new(grpc::Service(engine.clone()))
-        .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
-    let api = Arc::new(Api {
-        engine,
-        discoverers: membership.discoverers().clone(),
-        receiver,
-        settings,
-        started,
-    });
-    let router = api::router(api).merge(base_router(exposed, readiness));
-    tasks.spawn("http", |stop| listeners.http.serve(router, stop));
-    let routes = tonic::service::Routes::new(service);
-    tasks.spawn("grpc", |stop| serve_grpc(listeners.grpc, routes, stop));
-    Ok(tasks.run(GRACE).await?)
+        let readiness = Readiness::default();
+        let (ready, mut cluster) = (readiness.clone(), membership.cluster());
+        tasks.spawn("readiness", |stop| async move {
+            tokio::select! {
+                biased;
+                () = stop.cancelled() => {}
+                // Fails only when the cluster is no longer followed, which ends the process elsewhere.
+                _ = cluster.wait_for(|cluster| cluster.version > 0) => ready.set(true),
+            }
+            stop.cancelled().await;
+            ready.set(false);
+            Ok::<_, TaskError>(())
+        });
+        let service = QuerierServer::new(grpc::Service(engine.clone()))
+            .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
+        let api = Arc::new(Api {
+            engine,
+            discoverers: membership.discoverers().clone(),
+            receiver,
+            settings,
+            started,
+        });
+        let router = api::router(api).merge(base_router(exposed, readiness));
+        tasks.spawn("http", |stop| listeners.http.serve(router, stop));
+        let routes = tonic::service::Routes::new(service);
+        tasks.spawn("grpc", |stop| serve_grpc(listeners.grpc, routes, stop));
+        Ok(tasks.run(GRACE).await?)
+    })
 }
 
 /// Starts to follow the cluster's state and configuration.

@@ -4,6 +4,7 @@ use std::{error::Error as _, time::Duration};
 use base64::Engine as _;
 use bytes::Bytes;
 use config::{Auth, HttpClient, SecretSource};
+use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use http_body_util::{BodyExt as _, Full};
 use hyper::{body::Incoming, ext::ReasonPhrase};
@@ -304,42 +305,44 @@ impl Client {
         Err(get_error(&location, "stopped after 10 redirects"))
     }
 
-    async fn send(
-        &self,
+    fn send<'a>(
+        &'a self,
         method: Method,
-        url: &Url,
-        first: &Url,
-        headers: &HeaderMap,
+        url: &'a Url,
+        first: &'a Url,
+        headers: &'a HeaderMap,
         body: Bytes,
-    ) -> Result<http::Response<Incoming>, FetchError> {
-        let uri: Uri = url
-            .as_str()
-            .parse()
-            .map_err(|e: http::uri::InvalidUri| get_error(url.as_str(), &e.to_string()))?;
-        // Secrets must not be sent to the hosts that a target redirects to.
-        let secrets = if is_same_site(first, url) {
-            self.secrets(url).await?
-        } else {
-            HeaderMap::new()
-        };
-        // A connection that the server closed while it was idle fails only when it is used, so the request is sent once
-        // more.
-        for last in [false, true] {
-            let mut message = http::Request::new(Full::from(body.clone()));
-            *message.method_mut() = method.clone();
-            *message.uri_mut() = uri.clone();
-            *message.headers_mut() = headers.clone();
-            for name in secrets.keys() {
-                message.headers_mut().remove(name);
+    ) -> BoxFuture<'a, Result<http::Response<Incoming>, FetchError>> {
+        Box::pin(async move {
+            let uri: Uri = url
+                .as_str()
+                .parse()
+                .map_err(|e: http::uri::InvalidUri| get_error(url.as_str(), &e.to_string()))?;
+            // Secrets must not be sent to the hosts that a target redirects to.
+            let secrets = if is_same_site(first, url) {
+                self.secrets(url).await?
+            } else {
+                HeaderMap::new()
+            };
+            // A connection that the server closed while it was idle fails only when it is used, so the request is sent once
+            // more.
+            for last in [false, true] {
+                let mut message = http::Request::new(Full::from(body.clone()));
+                *message.method_mut() = method.clone();
+                *message.uri_mut() = uri.clone();
+                *message.headers_mut() = headers.clone();
+                for name in secrets.keys() {
+                    message.headers_mut().remove(name);
+                }
+                message.headers_mut().extend(secrets.clone());
+                match self.hyper.request(message).await {
+                    Ok(response) => return Ok(response),
+                    Err(error) if !last && !error.is_connect() && is_disconnected(&error) => {}
+                    Err(error) => return Err(get_error(url.as_str(), &reason(&error))),
+                }
             }
-            message.headers_mut().extend(secrets.clone());
-            match self.hyper.request(message).await {
-                Ok(response) => return Ok(response),
-                Err(error) if !last && !error.is_connect() && is_disconnected(&error) => {}
-                Err(error) => return Err(get_error(url.as_str(), &reason(&error))),
-            }
-        }
-        Err(get_error(url.as_str(), "EOF"))
+            Err(get_error(url.as_str(), "EOF"))
+        })
     }
 
     async fn secrets(&self, url: &Url) -> Result<HeaderMap, FetchError> {

@@ -1,4 +1,7 @@
 //! Runs blocking and CPU-bound work off the reactor.
+use std::any::Any;
+
+use futures::future::BoxFuture;
 
 /// Where blocking and CPU-bound work runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,14 +24,26 @@ impl Offload {
     pub async fn run<T: Send + 'static>(self, work: impl FnOnce() -> T + Send + 'static) -> T {
         match self {
             Self::Inline => work(),
-            Self::Threads => match tokio::task::spawn_blocking(work).await {
-                Ok(result) => result,
-                Err(error) => match error.try_into_panic() {
-                    Ok(panic) => std::panic::resume_unwind(panic),
-                    // The runtime is shutting down: nobody waits for the result.
-                    Err(_) => std::future::pending().await,
-                },
-            },
+            Self::Threads => {
+                let result = on_thread(Box::new(|| Box::new(work()))).await;
+                *result.downcast().expect("the work returns a T")
+            }
         }
     }
+}
+
+type AnyResult = Box<dyn Any + Send>;
+
+/// Runs `work` on a blocking thread. The types are erased, because tokio's task is compiled anew for each type.
+fn on_thread(work: Box<dyn FnOnce() -> AnyResult + Send>) -> BoxFuture<'static, AnyResult> {
+    Box::pin(async move {
+        match tokio::task::spawn_blocking(work).await {
+            Ok(result) => result,
+            Err(error) => match error.try_into_panic() {
+                Ok(panic) => std::panic::resume_unwind(panic),
+                // The runtime is shutting down: nobody waits for the result.
+                Err(_) => std::future::pending().await,
+            },
+        }
+    })
 }

@@ -1,6 +1,7 @@
 //! gRPC servers with the middleware that every role needs.
 use std::{io, time::Duration};
 
+use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 use tower::limit::GlobalConcurrencyLimitLayer;
 use tracing::Span;
@@ -22,43 +23,45 @@ const GRACE: Duration = Duration::from_millis(300);
 ///
 /// # Errors
 /// If the listener fails.
-pub async fn serve_grpc(
+pub fn serve_grpc(
     listener: Box<dyn Listener>,
     routes: tonic::service::Routes,
     stop: CancellationToken,
-) -> Result<(), tonic::transport::Error> {
-    // Connections run in tasks of their own, which would outlive the server.
-    let cut = CancellationToken::new();
-    let _cut_at_end = cut.clone().drop_guard();
-    let incoming = futures::stream::unfold(listener, move |mut listener| {
-        let cut = cut.clone();
-        async move {
-            let connection = Cut::new(listener.accept().await, cut);
-            Some((Ok::<_, io::Error>(connection), listener))
+) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
+    Box::pin(async move {
+        // Connections run in tasks of their own, which would outlive the server.
+        let cut = CancellationToken::new();
+        let _cut_at_end = cut.clone().drop_guard();
+        let incoming = futures::stream::unfold(listener, move |mut listener| {
+            let cut = cut.clone();
+            async move {
+                let connection = Cut::new(listener.accept().await, cut);
+                Some((Ok::<_, io::Error>(connection), listener))
+            }
+        });
+        let server = tonic::transport::Server::builder()
+            .trace_fn(span)
+            .timeout(GRPC_TIMEOUT)
+            .load_shed(true)
+            .layer(GlobalConcurrencyLimitLayer::new(GRPC_CONCURRENCY))
+            .layer(tower::util::MapResponseLayer::new(without_date))
+            // A process that was paused finds many calls that their callers have given up.
+            .http2_max_pending_accept_reset_streams(Some(GRPC_CONCURRENCY))
+            .http2_keepalive_interval(Some(KEEP_ALIVE))
+            .initial_stream_window_size(4 << 20)
+            .initial_connection_window_size(16 << 20)
+            .add_routes(routes)
+            .serve_with_incoming_shutdown(incoming, stop.clone().cancelled_owned());
+        let overdue = async {
+            stop.cancelled().await;
+            tokio::time::sleep(GRACE).await;
+        };
+        tokio::select! {
+            biased;
+            served = server => served,
+            () = overdue => Ok(()),
         }
-    });
-    let server = tonic::transport::Server::builder()
-        .trace_fn(span)
-        .timeout(GRPC_TIMEOUT)
-        .load_shed(true)
-        .layer(GlobalConcurrencyLimitLayer::new(GRPC_CONCURRENCY))
-        .layer(tower::util::MapResponseLayer::new(without_date))
-        // A process that was paused finds many calls that their callers have given up.
-        .http2_max_pending_accept_reset_streams(Some(GRPC_CONCURRENCY))
-        .http2_keepalive_interval(Some(KEEP_ALIVE))
-        .initial_stream_window_size(4 << 20)
-        .initial_connection_window_size(16 << 20)
-        .add_routes(routes)
-        .serve_with_incoming_shutdown(incoming, stop.clone().cancelled_owned());
-    let overdue = async {
-        stop.cancelled().await;
-        tokio::time::sleep(GRACE).await;
-    };
-    tokio::select! {
-        biased;
-        served = server => served,
-        () = overdue => Ok(()),
-    }
+    })
 }
 
 /// Keeps hyper from adding the date, which gRPC does not need: its size would change the course of simulations.

@@ -7,6 +7,7 @@ use axum::{
     http::{HeaderName, HeaderValue, Request, StatusCode, Uri},
     response::{IntoResponse as _, Redirect, Response},
 };
+use futures::future::BoxFuture;
 use http_body::Body as _;
 use hyper::{body::Incoming, server::conn, service::service_fn};
 use hyper_util::{
@@ -71,38 +72,45 @@ impl Server {
     ///
     /// # Errors
     /// None.
-    pub async fn serve(mut self, router: Router, stop: CancellationToken) -> io::Result<()> {
-        let site = Arc::new(Site {
-            router: router
-                .layer(CompressionLayer::new())
-                .layer(CatchPanicLayer::new()),
-            configurations: self.configurations,
-            route_prefix: self.settings.route_prefix,
-            read_timeout: self.settings.read_timeout,
-        });
-        let clients = Clients::new(self.settings.max_connections);
-        let (mut connections, shutdown) = (JoinSet::new(), GracefulShutdown::new());
-        loop {
-            let connection = tokio::select! {
-                biased;
-                () = stop.cancelled() => break,
-                Some(_) = connections.join_next() => continue,
-                connection = self.listener.accept() => connection,
-            };
-            let client = clients.connect(connection.peer().address().map(|address| address.ip()));
-            let serving =
-                Arc::clone(&site).serve(connection, Arc::clone(&client), shutdown.watcher());
-            connections.spawn(async move {
-                tokio::select! {
-                    biased;
-                    () = client.expired() => debug!("idle connection closed"),
-                    () = serving => {}
-                }
+    pub fn serve(
+        mut self,
+        router: Router,
+        stop: CancellationToken,
+    ) -> BoxFuture<'static, io::Result<()>> {
+        Box::pin(async move {
+            let site = Arc::new(Site {
+                router: router
+                    .layer(CompressionLayer::new())
+                    .layer(CatchPanicLayer::new()),
+                configurations: self.configurations,
+                route_prefix: self.settings.route_prefix,
+                read_timeout: self.settings.read_timeout,
             });
-        }
-        drop(self.listener);
-        shutdown.shutdown().await;
-        Ok(())
+            let clients = Clients::new(self.settings.max_connections);
+            let (mut connections, shutdown) = (JoinSet::new(), GracefulShutdown::new());
+            loop {
+                let connection = tokio::select! {
+                    biased;
+                    () = stop.cancelled() => break,
+                    Some(_) = connections.join_next() => continue,
+                    connection = self.listener.accept() => connection,
+                };
+                let client =
+                    clients.connect(connection.peer().address().map(|address| address.ip()));
+                let serving =
+                    Arc::clone(&site).serve(connection, Arc::clone(&client), shutdown.watcher());
+                connections.spawn(async move {
+                    tokio::select! {
+                        biased;
+                        () = client.expired() => debug!("idle connection closed"),
+                        () = serving => {}
+                    }
+                });
+            }
+            drop(self.listener);
+            shutdown.shutdown().await;
+            Ok(())
+        })
     }
 }
 

@@ -2,6 +2,7 @@
 use std::{sync::Arc, time::Duration};
 
 use config::{Config, ScrapeJob, TargetGroup};
+use futures::future::BoxFuture;
 use runtime::Components;
 use tokio::sync::Notify;
 
@@ -9,20 +10,27 @@ use super::provider::Providers;
 
 /// Returns the target groups that the mechanisms of `job` have found after `within`, in the order of the configuration.
 /// Mechanisms that have not responded by then are missing.
-pub async fn once(job: &ScrapeJob, within: Duration, components: &Components) -> Vec<TargetGroup> {
-    let config = Config {
-        jobs: vec![job.clone()],
-        ..Config::default()
-    };
-    let mut providers = Providers::new(components.clone(), Arc::new(Notify::new()), Arc::default());
-    providers.apply(&config);
-    tokio::time::sleep(within).await;
-    let found = providers
-        .job_groups(&config)
-        .into_iter()
-        .flatten()
-        .flatten();
-    found.flat_map(|groups| groups.to_vec()).collect()
+pub fn once<'a>(
+    job: &'a ScrapeJob,
+    within: Duration,
+    components: &'a Components,
+) -> BoxFuture<'a, Vec<TargetGroup>> {
+    Box::pin(async move {
+        let config = Config {
+            jobs: vec![job.clone()],
+            ..Config::default()
+        };
+        let mut providers =
+            Providers::new(components.clone(), Arc::new(Notify::new()), Arc::default());
+        providers.apply(&config);
+        tokio::time::sleep(within).await;
+        let found = providers
+            .job_groups(&config)
+            .into_iter()
+            .flatten()
+            .flatten();
+        found.flat_map(|groups| groups.to_vec()).collect()
+    })
 }
 
 #[cfg(test)]
