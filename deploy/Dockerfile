@@ -1,15 +1,12 @@
 # syntax=docker/dockerfile:1
 # make image
-FROM node:22-bookworm-slim AS ui
-WORKDIR /src
-COPY scripts/ui scripts/
-COPY ui ui
-RUN scripts/ui
+FROM node:22-bookworm-slim AS node
 
 FROM rust:1.95-bookworm AS build
+COPY --from=node /usr/local /opt/node
+ENV PATH=$PATH:/opt/node/bin
 WORKDIR /src
 COPY . .
-COPY --from=ui /src/ui/dist ui/dist
 RUN scripts/setup && cargo build --locked --profile dist -p pleiades && \
     install -D "$(scripts/target-dir)/dist/pleiades" /out/pleiades && \
     strip --strip-debug /out/pleiades

@@ -34,11 +34,6 @@ use rustix::fs::Mode;
 
 use crate::memory::WithMemory;
 
-/// The allocator of this program and of RocksDB. Its heap stays compact under series churn; `scripts/setup` configures
-/// how soon it returns memory to the system.
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
-
 /// Prometheus-compatible monitoring that scales by adding ingesters.
 #[derive(Debug, Parser)]
 #[command(name = "pleiades", version, arg_required_else_help = true)]
@@ -103,9 +98,7 @@ impl Command {
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    // A few small long-lived allocations keep a whole huge page resident: at 500,000 series this costs a quarter of
-    // all memory. Kernels without this setting use more memory, which is no reason to fail.
-    let _ = rustix::thread::disable_transparent_huge_pages(true);
+    allocator::disable_huge_pages();
     // Data directories and snapshots contain the configuration with its secrets.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
     rustls::crypto::ring::default_provider()

@@ -1,6 +1,6 @@
 //! The web UI: a page for each URL that Prometheus has, and the files that it loads.
 //!
-//! `make ui` builds them from `ui/`. Without that step, the page explains how to build them.
+//! `build.rs` bundles them from `ui/`. If it finds no Node.js, the page says so.
 use std::{
     collections::hash_map::RandomState,
     hash::{BuildHasher as _, Hasher as _},

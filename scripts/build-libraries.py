@@ -1,0 +1,137 @@
+#!/usr/bin/env python3
+"""Builds the static libraries of RocksDB and jemalloc from the sources in their crates, unless the cache has them, and prints
+their directory.
+
+Usage: build-libraries.py CARGO_LOCK CACHE_DIR
+
+The crates would build them again for each profile. librocksdb-sys also compiles each file on its own, which takes over 30 CPU
+minutes, mostly for headers. This script compiles a few large translation units, and only the parts that Pleiades uses.
+"""
+
+import concurrent.futures
+import fcntl
+import hashlib
+import os
+import platform
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+FILES_PER_UNIT = 36
+# Only functions of the C API that Pleiades never calls refer to these files, and the linker discards such functions. If it
+# reports an undefined symbol of RocksDB, remove the file that defines it from this list.
+UNUSED = re.compile(
+    r"""test_util/ | tools/ | db/(experimental|repair)\. | table/(adaptive/|sst_file_dumper|sst_file_reader)
+    | utilities/(agg_merge|backup|blob_db|cache_dump|debug|env_mirror|fault_injection|leveldb_options|option_change_migration
+        |persistent_cache|secondary_index|simulator_cache|sorted_run_builder|transactions/(?!snapshot_checker))""",
+    re.VERBOSE,
+)
+# Writes, reads, flushes and compactions of Pleiades spend no time in these files, so they are optimized less.
+COLD = re.compile(
+    r"""options/ | trace_replay/ | utilities/ | cache/(clock|compressed|secondary|tiered) | table/(cuckoo|plain|external)
+    | db/(blob/|wide/|c\.|db_info|error_handler|event_helpers|external_sst|forward_it|import_column|internal_stats|wal_manager)
+    | db/compaction/compaction_(picker|service) | db/db_impl/(compacted|db_impl_(debug|exp|follower|open|readonly|secondary))
+    | env/(env_chroot|env_encryption|file_system_tracer|fs_on_demand|fs_remap|mock_env) | memtable/(hash_|vector|wbwi)
+    | monitoring/(in_memory|persistent|thread_status) | table/block_based/block_based_table_factory""",
+    re.VERBOSE,
+)
+FLAGS = """-std=c++20 -fPIC -ffunction-sections -fdata-sections -w -include cstdint -DLZ4=1 -DZSTD=1 -DNDEBUG=1 -DHAVE_ALIGNED_NEW
+-DHAVE_UINT128_EXTENSION -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX"""
+FLAGS_OF_SYSTEM = {
+    "Darwin": "-DOS_MACOSX",
+    "Linux": """-DOS_LINUX -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT
+    -DROCKSDB_RANGESYNC_PRESENT""",
+}
+# Checksums are computed in hardware.
+FLAGS_OF_MACHINE = {"x86_64": "-msse4.2 -mpclmul"}
+
+
+def crate(lock: str, name: str) -> str:
+    """Returns the name of the crate with the version that the lock file has."""
+    [version] = re.findall(rf'name = "{name}"\nversion = "([^"]+)"', lock)
+    return f"{name}-{version}"
+
+
+def crate_source(lock: str, name: str) -> Path:
+    home = Path(os.environ.get("CARGO_HOME", Path.home() / ".cargo"))
+    return next(home.glob(f"registry/src/*/{crate(lock, name)}"))
+
+
+def units(source: Path) -> list[tuple[str, list[Path]]]:
+    """Returns the optimization flag and the files of each translation unit, the slowest first."""
+    names = (source / "rocksdb_lib_sources.txt").read_text().split()
+    names = [name for name in names if name != "util/build_version.cc" and not UNUSED.match(name)]
+    names.sort(key=os.path.split)
+    hot = [source / "rocksdb" / name for name in names if not COLD.match(name)]
+    cold = [source / "rocksdb" / name for name in names if COLD.match(name)] + [source / "build_version.cc"]
+    return [
+        (level, files[start : start + FILES_PER_UNIT])
+        for level, files in [("-O2", hot), ("-O1", cold)]
+        for start in range(0, len(files), FILES_PER_UNIT)
+    ]
+
+
+def build_jemalloc(lock: str, work: Path) -> Path:
+    """Builds jemalloc as the build script of its crate would with the features of this workspace. Returns the library."""
+    source, tree = crate_source(lock, "tikv-jemalloc-sys"), work / "jemalloc"
+    shutil.copytree(source / "jemalloc", tree)
+    shutil.copy(source / "configure/configure", tree)
+    options = ["--disable-cxx", "--disable-doc", "--disable-shared", "--disable-stats", "--with-private-namespace=_rjem_"]
+    options += [f"--with-version={source.name.split('+')[1]}", "EXTRA_CFLAGS=-g0"]
+    if platform.system() == "Darwin":
+        options += ["--with-jemalloc-prefix=_rjem_"]
+    for command in [["sh", "./configure", *options], ["make", "lib/libjemalloc_pic.a"]]:
+        result = subprocess.run(command, cwd=tree, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        if result.returncode:
+            sys.exit(f"{result.stdout}setup: cannot build jemalloc in {tree}")
+    return tree / "lib/libjemalloc_pic.a"
+
+
+def build(lock: str, out: Path) -> None:
+    subprocess.run(["cargo", "fetch", "--locked", "--quiet"], check=True)
+    source = crate_source(lock, "librocksdb-sys")
+    includes = [source / "rocksdb/include", source / "rocksdb", source]
+    includes += [crate_source(lock, "lz4-sys") / "liblz4/lib", crate_source(lock, "zstd-sys") / "zstd/lib"]
+    flags = f"{FLAGS} {FLAGS_OF_SYSTEM[platform.system()]} {FLAGS_OF_MACHINE.get(platform.machine(), '')}"
+    compiler = ["c++", *flags.split(), *(f"-I{directory}" for directory in includes)]
+    work = out / "work"
+    shutil.rmtree(out, ignore_errors=True)
+    work.mkdir(parents=True)
+
+    def compile_unit(number: int, level: str, files: list[Path]) -> str:
+        (work / f"{number}.cc").write_text("".join(f'#include "{file}"\n' for file in files))
+        subprocess.run([*compiler, level, "-c", f"{number}.cc"], cwd=work, check=True)
+        return f"{number}.o"
+
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        jemalloc = pool.submit(build_jemalloc, lock, work)
+        jobs = [pool.submit(compile_unit, number, *unit) for number, unit in enumerate(units(source))]
+        for n_done, job in enumerate(concurrent.futures.as_completed(jobs), 1):
+            job.result()
+            print(f"    {n_done} of {len(jobs)} parts", file=sys.stderr)
+    jemalloc.result().rename(out / "libjemalloc_pic.a")
+    subprocess.run(["ar", "crs", "librocksdb.a", *(job.result() for job in jobs)], cwd=work, check=True)
+    (work / "librocksdb.a").rename(out / "librocksdb.a")
+    shutil.rmtree(work)
+
+
+def main() -> None:
+    if platform.system() not in FLAGS_OF_SYSTEM:
+        sys.exit(f"setup: {platform.system()} is not supported: build with `cargo build --release -p pleiades`")
+    lock, cache = Path(sys.argv[1]).read_text(), Path(sys.argv[2]).absolute()
+    recipe = [Path(__file__).read_text(), crate(lock, "librocksdb-sys"), crate(lock, "tikv-jemalloc-sys"), platform.machine()]
+    out = cache / f"libraries-{hashlib.sha256(repr(recipe).encode()).hexdigest()[:12]}"
+    cache.mkdir(parents=True, exist_ok=True)
+    with open(cache / "setup.lock", "w") as mutex:
+        # A second call waits, since it would delete the files of the first.
+        fcntl.flock(mutex, fcntl.LOCK_EX)
+        if not (out / "librocksdb.a").exists():
+            print("==> Compiling RocksDB and jemalloc (once, about 4 minutes on two cores)", file=sys.stderr)
+            build(lock, out)
+    print(out)
+
+
+if __name__ == "__main__":
+    main()
