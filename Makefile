@@ -1,5 +1,5 @@
-# setup         Install packages, build RocksDB once, and write .cargo/config.toml.
-# build         Build the web UI and the release binary bin/pleiades.
+# setup         Install packages, build RocksDB and jemalloc once, and write .cargo/config.toml.
+# build         Build bin/pleiades with its web UI. PROFILE=profiling keeps line numbers for profilers.
 # run           Run a local cluster in the foreground. DATA=dir, WEB=host:port
 # test          Run all tests, with a short form of ui-test.
 # conformance   Run test data of Prometheus and other projects, which is not part of this repository. CORPUS=dir
@@ -16,13 +16,14 @@
 # manifests     Validate the kustomize manifests against the schemas of Kubernetes.
 # image         Build the container image. IMAGE=name:tag
 # test-image    Start the container image and query it. IMAGE=name:tag
-# ui            Build the web UI into ui/dist, from where the querier embeds it.
+# ui            Install the tools of the web UI, and bundle it into ui/dist for its tests.
 # ui-test       Run all tests of the web UI in Chromium against local clusters. CHROMIUM=path
 # screenshots   Take screenshots of every page of the web UI into ui/screenshots.
 # verify        Check formatting, lints and types, and run cargo-deny if it is installed.
 # fix           Format the code and apply clippy's suggestions.
 .PHONY: setup build run test conformance kills soak chaos attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
 
+PROFILE ?= release
 DATA ?= data
 WEB ?= 127.0.0.1:9090
 SEEDS ?= 2000
@@ -39,20 +40,21 @@ BROWSER_PACKAGES = chromium prometheus-alertmanager
 setup:
 	@scripts/setup
 
-build: setup ui
-	cargo build --release --locked -p pleiades
+build: setup
+	@echo "==> Compiling Pleiades and its web UI (the first time, about 7 minutes on two cores)"
+	cargo build --profile $(PROFILE) --locked -p pleiades
 	@mkdir -p bin
-	@ln -sfn "$$(scripts/target-dir)/release/pleiades" bin/pleiades
+	@ln -sfn "$$(scripts/target-dir)/$(PROFILE)/pleiades" bin/pleiades
 
 run: build
+	@echo "==> Starting the cluster (a few seconds)"
 	@exec bin/pleiades local up --data-dir $(DATA) --web.listen-address $(WEB) \
 	    --discoverers 3 --ingesters 3 --queriers 1 --rulers 1 --replication-factor 2
 
 test: ui
 	@scripts/setup $(TEST_PACKAGES) $(BROWSER_PACKAGES)
 	@scripts/kubectl
-	cargo test --workspace --locked
-	PLEIADES="$$(scripts/target-dir)/debug/pleiades" npm --prefix ui test --silent
+	@scripts/test
 
 # These tests read the corpus, so they are ignored by default.
 conformance:
@@ -104,18 +106,18 @@ image:
 test-image:
 	@scripts/test-image $(IMAGE)
 
-ui:
+ui: setup
 	@scripts/ui
 
-ui-test: build
+ui-test: build ui
 	@scripts/setup $(BROWSER_PACKAGES)
 	npm --prefix ui run --silent test:browser
 
-screenshots: build
+screenshots: build ui
 	@scripts/setup $(BROWSER_PACKAGES) fonts-inter fonts-jetbrains-mono
 	npm --prefix ui run --silent screenshots
 
-verify: setup ui
+verify: ui
 	cargo fmt --all --check
 	cargo fmt --manifest-path fuzz/Cargo.toml --check
 	sim/mutations.py --check

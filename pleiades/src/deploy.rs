@@ -21,20 +21,20 @@ fn deploy_dir() -> PathBuf {
 
 const OVERLAYS: [&str; 4] = ["default", "complete", "operator", "kube-prometheus"];
 
-/// Renders an overlay with `kubectl kustomize`; `scripts/kubectl` installs kubectl if it is missing.
+/// Returns false if the calling test must be skipped.
+fn has_kubectl() -> bool {
+    testdata::has_program("kubectl")
+}
+
+/// Renders an overlay with `kubectl kustomize`.
 fn render(overlay: &str) -> Vec<Value> {
     serde_saphyr::from_multiple(&render_text(&deploy_dir().join("overlays").join(overlay))).unwrap()
 }
 
 fn render_text(folder: &Path) -> String {
-    let pinned = Path::new(env!("CARGO_MANIFEST_DIR")).join("../.venv/bin/kubectl");
-    let kubectl = if pinned.exists() {
-        pinned
-    } else {
-        "kubectl".into()
-    };
-    let output = Command::new(&kubectl).arg("kustomize").arg(folder).output();
-    let output = output.unwrap_or_else(|e| panic!("{}: {e}: run `make test`", kubectl.display()));
+    let kubectl = testdata::program("kubectl").unwrap();
+    let output = Command::new(kubectl).arg("kustomize").arg(folder).output();
+    let output = output.unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{errors}");
     String::from_utf8(output.stdout).unwrap()
@@ -70,6 +70,9 @@ fn named<'o>(objects: &'o [Value], kind: &str, name: &str) -> &'o Value {
 
 #[test]
 fn each_role_has_a_workload_a_service_and_a_disruption_budget() {
+    if !has_kubectl() {
+        return;
+    }
     let objects = render("default");
     for (role, kind) in [
         ("discoverer", "StatefulSet"),
@@ -111,6 +114,9 @@ fn each_role_has_a_workload_a_service_and_a_disruption_budget() {
 
 #[test]
 fn command_lines_and_environment_variables_are_accepted_by_the_program() {
+    if !has_kubectl() {
+        return;
+    }
     for workload in workloads(&OVERLAYS.map(render).concat()) {
         let container = container(workload);
         let texts = |value: &Value| -> Vec<String> {
@@ -159,6 +165,9 @@ fn command_lines_and_environment_variables_are_accepted_by_the_program() {
 
 #[test]
 fn each_role_has_a_certificate_of_its_own() {
+    if !has_kubectl() {
+        return;
+    }
     let objects = render("default");
     let renewal = named(&objects, "Deployment", "certificates");
     let line = container(renewal)["args"].as_array().unwrap().iter();
@@ -179,6 +188,9 @@ fn each_role_has_a_certificate_of_its_own() {
 /// A Job cannot be applied again with another image, and one that is deleted when it has finished is created again.
 #[test]
 fn all_objects_can_be_applied_again() {
+    if !has_kubectl() {
+        return;
+    }
     for object in OVERLAYS.map(render).concat() {
         assert_ne!(object["kind"], "Job", "{}", object["metadata"]["name"]);
     }
@@ -186,6 +198,9 @@ fn all_objects_can_be_applied_again() {
 
 #[test]
 fn no_overlay_enables_calls_that_change_something() {
+    if !has_kubectl() {
+        return;
+    }
     for overlay in ["complete", "default", "kube-prometheus", "operator"] {
         for workload in workloads(&render(overlay)) {
             let container = container(workload).to_string();
@@ -198,6 +213,9 @@ fn no_overlay_enables_calls_that_change_something() {
 
 #[test]
 fn only_members_reach_grpc_ports() {
+    if !has_kubectl() {
+        return;
+    }
     let objects = render("default");
     let all = named(&objects, "NetworkPolicy", "pleiades");
     let member = json!({"matchLabels": {"app.kubernetes.io/name": "pleiades"}});
@@ -221,6 +239,9 @@ fn only_members_reach_grpc_ports() {
 
 #[test]
 fn there_are_at_least_as_many_ingesters_as_copies() {
+    if !has_kubectl() {
+        return;
+    }
     let objects = render("default");
     let named = |kind: &str, name: &str| {
         let mut found = objects.iter().filter(|object| object["kind"] == kind);
@@ -240,7 +261,7 @@ fn there_are_at_least_as_many_ingesters_as_copies() {
 fn configuration(file: &str) -> Config {
     let folder = tempfile::tempdir().unwrap();
     let mut files = testdata::files(&deploy_dir().join("base/rules"), ".rules.yml");
-    files.push(deploy_dir().join(file));
+    files.extend([deploy_dir().join("base/rules.yml"), deploy_dir().join(file)]);
     for file in files {
         let name = file.file_name().unwrap();
         std::fs::copy(&file, folder.path().join(name)).unwrap();
@@ -273,6 +294,9 @@ fn the_prometheus_object_of_the_operator_component_is_valid() {
 
 #[test]
 fn pods_are_restricted_and_images_pinned() {
+    if !has_kubectl() {
+        return;
+    }
     for overlay in OVERLAYS {
         for workload in all_workloads(&render(overlay)) {
             let name = workload["metadata"]["name"].as_str().unwrap();
@@ -321,6 +345,9 @@ const SERIES: &str = "400000";
 
 #[test]
 fn requests_limits_and_volumes_are_those_of_pleiades_size() {
+    if !has_kubectl() {
+        return;
+    }
     let objects = render("default");
     let line = ["pleiades", "size", "--series", SERIES];
     let crate::Command::Size(size) = Cli::parse_from(line).command else {
@@ -369,6 +396,9 @@ fn render_overlay(kustomization: &str, files: &[(&str, &str)]) -> Vec<Value> {
 
 #[test]
 fn the_autoscaling_component_removes_the_number_of_ingesters() {
+    if !has_kubectl() {
+        return;
+    }
     let text =
         "resources:\n- deploy/overlays/complete\ncomponents:\n- deploy/components/autoscaling\n";
     let objects = render_overlay(text, &[]);
@@ -380,6 +410,9 @@ fn the_autoscaling_component_removes_the_number_of_ingesters() {
 
 #[test]
 fn the_documented_overlay_renders() {
+    if !has_kubectl() {
+        return;
+    }
     let page = std::fs::read_to_string(deploy_dir().join("../docs/install.md")).unwrap();
     let example = page.split("```yaml\n").nth(1).unwrap();
     let example = example.split("```").next().unwrap();

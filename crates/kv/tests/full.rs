@@ -170,24 +170,15 @@ fn fill(disk: &Path, room: u64) {
 }
 
 #[test]
-#[expect(
-    clippy::print_stderr,
-    reason = "who runs the tests should know that this one did not"
-)]
 fn a_full_disk_fails_only_appends() {
-    let folder = tempfile::tempdir().unwrap();
-    let mount = "mount -t tmpfs -o \"$1\" tmpfs \"$2\"";
-    let script = |run: &str| {
-        let mut unshare = Command::new("unshare");
-        unshare.args(["-rm", "sh", "-c", &format!("{mount} && {run}"), "sh", SIZE]);
-        unshare.arg(folder.path());
-        unshare
-    };
-    if !script("true").status().is_ok_and(|status| status.success()) {
-        eprintln!("not run: this machine lets nobody mount a small disk");
+    if !testdata::has_user_namespaces() {
         return;
     }
-    let status = script("exec \"$3\" --exact inside --nocapture")
+    let folder = tempfile::tempdir().unwrap();
+    let script = "mount -t tmpfs -o \"$1\" tmpfs \"$2\" && exec \"$3\" --exact inside --nocapture";
+    let status = Command::new("unshare")
+        .args(["-rm", "sh", "-c", script, "sh", SIZE])
+        .arg(folder.path())
         .arg(std::env::current_exe().unwrap())
         .env(INSIDE, folder.path())
         .status()

@@ -20,6 +20,14 @@ const TRIES: usize = 1_000;
 /// # Errors
 /// If no port can be bound.
 pub fn free_listener() -> io::Result<TcpListener> {
+    free_listener_on(Ipv4Addr::LOCALHOST)
+}
+
+/// Like [`free_listener`], on `host`.
+///
+/// # Errors
+/// If no port can be bound.
+pub fn free_listener_on(host: Ipv4Addr) -> io::Result<TcpListener> {
     let range = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
     let first = range.split_whitespace().next();
     let above = first.and_then(|port| port.parse().ok());
@@ -28,13 +36,13 @@ pub fn free_listener() -> io::Result<TcpListener> {
         for attempt in 0..TRIES {
             let chance = RandomState::new().hash_one(attempt) % u64::from(room);
             let port = LOWEST + u16::try_from(chance).expect("it is below `room`");
-            match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
+            match TcpListener::bind((host, port)) {
                 Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
                 done => return done,
             }
         }
     }
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+    TcpListener::bind((host, 0))
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ pub use channel::{Channels, TracedChannel};
 pub use clock::{Clock, SystemClock, TokioClock};
 pub use components::{Components, ListenError};
 pub use exposed::Exposed;
-pub use free_port::free_listener;
+pub use free_port::{free_listener, free_listener_on};
 pub use http::{Readiness, base_router};
 pub use in_process::InProcess;
 pub use local_services::{LocalServices, Registration};

@@ -1,8 +1,10 @@
-//! Finds the files that tests read; a development dependency only.
+//! Finds the files and programs that tests need; a development dependency only.
+mod needs;
 mod odd_pages;
 
 use std::path::{Path, PathBuf};
 
+pub use needs::{has_program, has_user_namespaces, program};
 pub use odd_pages::{OddPage, odd_pages};
 
 /// Returns a path below the repository's own `testdata/`.

@@ -5,7 +5,7 @@ use model::Timestamp;
 use serde_json::Value;
 use template::{Context, Template};
 
-use super::{deploy_dir, render_text};
+use super::{deploy_dir, has_kubectl, render_text};
 
 /// The first line of each generated file.
 const HEADER: &str = "# Generated from the kustomize manifests by `make chart`.\n";
@@ -201,6 +201,9 @@ config: |
 
 #[test]
 fn the_chart_is_up_to_date() {
+    if !has_kubectl() {
+        return;
+    }
     let folder = deploy_dir().join("chart");
     let update = std::env::var_os("UPDATE_CHART").is_some();
     for (name, text) in chart() {
@@ -252,6 +255,9 @@ fn template_value(value: &Value) -> template::Value {
 
 #[test]
 fn the_chart_with_its_defaults_renders_the_same_objects() {
+    if !has_kubectl() {
+        return;
+    }
     let mut files = chart();
     let values: Value = serde_saphyr::from_str(&files.remove("values.yaml").unwrap()).unwrap();
     let release = serde_json::json!({"Namespace": "pleiades"});

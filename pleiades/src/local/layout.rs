@@ -1,7 +1,7 @@
 //! The layout of a local cluster: members, ports, command lines and the default configuration.
 use std::{
     io,
-    net::TcpListener,
+    net::{Ipv4Addr, SocketAddrV4, TcpListener},
     path::{Path, PathBuf},
 };
 
@@ -34,8 +34,12 @@ impl Counts {
 
 /// Returns a roster with `counts` members. Members of `previous` keep their ports and state; new ones get free ports.
 ///
-/// The first querier listens on `web`.
+/// The first querier listens on `web`. If that is a loopback address, new members use the same host, and otherwise 127.0.0.1.
 pub(super) fn roster(counts: Counts, web: &str, previous: &Roster) -> io::Result<Roster> {
+    let host = web.parse().ok().map(|web: SocketAddrV4| *web.ip());
+    let host = host
+        .filter(Ipv4Addr::is_loopback)
+        .unwrap_or(Ipv4Addr::LOCALHOST);
     let mut members = Vec::new();
     // The listeners stay open until all ports are assigned, so that no port is assigned twice.
     let mut listeners = Vec::new();
@@ -47,8 +51,8 @@ pub(super) fn roster(counts: Counts, web: &str, previous: &Roster) -> io::Result
                 Some(member) => member.clone(),
                 None => Member {
                     role: role.to_owned(),
-                    http: free_address(&mut listeners)?,
-                    grpc: free_address(&mut listeners)?,
+                    http: free_address(host, &mut listeners)?,
+                    grpc: free_address(host, &mut listeners)?,
                     advertise: None,
                     pid: 0,
                     state: State::Down,
@@ -64,8 +68,8 @@ pub(super) fn roster(counts: Counts, web: &str, previous: &Roster) -> io::Result
     Ok(Roster { members })
 }
 
-fn free_address(listeners: &mut Vec<TcpListener>) -> io::Result<String> {
-    let listener = runtime::free_listener()?;
+fn free_address(host: Ipv4Addr, listeners: &mut Vec<TcpListener>) -> io::Result<String> {
+    let listener = runtime::free_listener_on(host)?;
     let address = listener.local_addr()?.to_string();
     listeners.push(listener);
     Ok(address)
@@ -179,6 +183,20 @@ mod tests {
         queriers: 1,
         rulers: 1,
     };
+
+    #[test]
+    fn members_listen_only_on_loopback() {
+        for (web, host) in [
+            ("127.0.0.2:9090", "127.0.0.2:"),
+            ("0.0.0.0:9090", "127.0.0.1:"),
+        ] {
+            let members = roster(COUNTS, web, &Roster::default()).unwrap().members;
+            assert!(
+                members.iter().all(|member| member.grpc.starts_with(host)),
+                "{members:?}"
+            );
+        }
+    }
 
     #[test]
     fn members_keep_their_addresses_when_the_cluster_grows() {

@@ -162,7 +162,7 @@ impl Cluster {
             );
         }
         let mut roster = layout::roster(counts, &up.web_listen_address, &previous)
-            .context("find free ports on 127.0.0.1")?;
+            .context("find free ports on loopback")?;
         for member in &mut roster.members {
             member.state = State::Down;
         }

@@ -10,8 +10,8 @@ use crate::support::{Api, Pages, Process, equal, free_address, start_all, turn, 
 
 const SOON: Duration = Duration::from_secs(20);
 
-/// Starts a Prometheus with `config` that listens on `address`. Returns `None` if it is not installed.
-fn prometheus(dir: &Path, config: &str, address: &str) -> Option<Child> {
+/// Starts a Prometheus with `config` that listens on `address`.
+fn prometheus(dir: &Path, config: &str, address: &str) -> Child {
     fs::create_dir(dir).unwrap();
     let path = dir.join("prometheus.yml");
     fs::write(&path, config).unwrap();
@@ -28,7 +28,7 @@ fn prometheus(dir: &Path, config: &str, address: &str) -> Option<Child> {
         .stderr(Stdio::null())
         .kill_on_drop(true)
         .spawn()
-        .ok()
+        .unwrap()
 }
 
 /// Starts a receiver with its data in `dir` that scrapes nothing.
@@ -43,6 +43,9 @@ async fn receiver(dir: &Path) -> (Process, Api) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn samples_from_remote_write_give_the_same_results_as_in_prometheus() {
+    if !testdata::has_program("prometheus") {
+        return;
+    }
     let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
@@ -56,9 +59,7 @@ async fn samples_from_remote_write_give_the_same_results_as_in_prometheus() {
         received.url()
     );
     let address = free_address();
-    let Some(_sender) = prometheus(&dir.path().join("sender"), &config, &address) else {
-        return;
-    };
+    let _sender = prometheus(&dir.path().join("sender"), &config, &address);
     let sent = Api::new(&address);
     // Wait until three targets have ten samples each.
     let newest = "min(timestamp(up{job=\"pages\"})) and on () \

@@ -12,7 +12,7 @@ use std::{
 };
 
 use http::Method;
-use tokio::sync::{Mutex, MutexGuard};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 pub(crate) use self::{
     api::{Api, Series},
@@ -24,10 +24,10 @@ pub(crate) use self::{
 /// How long a server may take to start.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Waits for the lock that the running test holds, as concurrent clusters would slow each other down.
-pub(crate) async fn turn() -> MutexGuard<'static, ()> {
-    static TURN: Mutex<()> = Mutex::const_new(());
-    TURN.lock().await
+/// Waits until few enough other tests run. Clusters mostly wait for timers, but more of them would delay each other's scrapes.
+pub(crate) async fn turn() -> SemaphorePermit<'static> {
+    static TURNS: Semaphore = Semaphore::const_new(3);
+    TURNS.acquire().await.expect("it is never closed")
 }
 
 /// Retries `ask` until it succeeds. Panics with its last error after `limit`.

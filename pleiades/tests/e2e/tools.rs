@@ -159,3 +159,16 @@ async fn imported_samples_are_listed_dumped_queried_and_restored_from_a_snapshot
     process.signal(Signal::TERM);
     assert!(process.ended(SOON).await);
 }
+
+#[tokio::test]
+async fn the_allocator_has_its_settings() {
+    let mut command = crate::support::clean(tokio::process::Command::new(crate::support::BINARY));
+    command
+        .arg("version")
+        .env("MALLOC_CONF", "confirm_conf:true");
+    let printed = String::from_utf8(command.output().await.unwrap().stderr).unwrap();
+    assert!(
+        printed.contains("Set conf value: dirty_decay_ms:500"),
+        "{printed}"
+    );
+}

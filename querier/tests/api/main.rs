@@ -1,9 +1,10 @@
 //! The HTTP API as Grafana and other clients call it, with test doubles of the other members.
-#[allow(dead_code, reason = "each test uses a part of the double")]
-#[path = "../double/mod.rs"]
 mod double;
 mod endpoints;
+mod failures;
 mod queries;
+mod rulers;
+mod write;
 
 use double::{Behaviour, Cluster, NOW_SECONDS, Setup, group};
 use expect_test::{Expect, expect};

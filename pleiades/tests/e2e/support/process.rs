@@ -1,6 +1,8 @@
 //! Processes that are killed when their test ends.
 use std::{
+    net::Ipv4Addr,
     process::{Output, Stdio},
+    sync::atomic::{AtomicU16, Ordering},
     time::Duration,
 };
 
@@ -128,8 +130,11 @@ pub(crate) fn signal(pid: u32, signal: Signal) {
     let _ = kill_process(pid.expect("process IDs are positive"), signal);
 }
 
-/// Returns a free loopback address.
+/// Returns a free address on a loopback host of its own, so that no other test takes the port of a process that is down.
 pub(crate) fn free_address() -> String {
-    let listener = runtime::free_listener().expect("find a free port");
-    listener.local_addr().expect("it is bound").to_string()
+    static NEXT: AtomicU16 = AtomicU16::new(1);
+    let [high, low] = NEXT.fetch_add(1, Ordering::Relaxed).to_be_bytes();
+    let listener = runtime::free_listener_on(Ipv4Addr::new(127, 32, high, low));
+    let address = listener.expect("find a free port").local_addr();
+    address.expect("it is bound").to_string()
 }

@@ -1,10 +1,6 @@
 //! Queries while ingesters fail, and queries that reach a limit.
-#[allow(dead_code, reason = "each test uses a part of the double")]
-mod double;
-
 use std::time::Duration;
 
-use double::{Behaviour, Cluster, NOW_SECONDS, Setup, group};
 use model::GroupSlice;
 use proto::v1::{self, querier_client::QuerierClient};
 use querier::QuerySettings;
@@ -28,6 +24,8 @@ async fn cluster(behaviours: &[Behaviour]) -> Cluster {
 const COMPLETE: &str = r#"{"status":"success","data":{"resultType":"vector","result":[{"metric":{},"value":[1700000000,"1"]}]}}"#;
 
 use Behaviour::{Damaged, Healthy, Starting, Stuck, Unreachable};
+
+use crate::double::{Behaviour, Cluster, NOW_SECONDS, Setup, group};
 
 #[tokio::test(start_paused = true)]
 async fn results_are_complete_with_one_of_two_replicas() {

@@ -1,13 +1,11 @@
 //! The requests that fetch pages: headers, credentials, TLS, proxies, and sockets.
-#[allow(dead_code, reason = "each test uses a part of the harness")]
-mod harness;
-
 use std::{sync::Arc, time::Duration};
 
 use axum::{http::HeaderMap, response::Response};
-use harness::{CONFIG, Harness, seconds, target};
 use model::{Matcher, Millis, TargetOverrides};
 use runtime::{Components, InProcess, Offload, SystemClock};
+
+use crate::harness::{CONFIG, Harness, seconds, target};
 
 #[tokio::test(start_paused = true)]
 async fn requests_have_the_headers_and_credentials_of_the_job() {

@@ -1,13 +1,11 @@
 //! Scraping, and serving what was scraped.
-#[allow(dead_code, reason = "each test uses a part of the harness")]
-mod harness;
-
 use std::sync::atomic::Ordering;
 
 use axum::response::Response;
-use harness::{CONFIG, Harness, all, seconds, target};
 use model::{Matcher, NodeId, Outcome, TimeRange};
 use proto::v1::{self, unassignment::Reason};
+
+use crate::harness::{CONFIG, Harness, all, seconds, target};
 
 #[tokio::test(start_paused = true)]
 async fn labels_are_sent_in_messages_of_limited_size() {

@@ -1,9 +1,6 @@
 //! Two real Prometheus servers scrape a fleet and store exactly the samples that it computes.
 //!
 //! The test is skipped if `prometheus` is not installed.
-#[allow(dead_code, reason = "each test uses a part of it")]
-mod support;
-
 use std::{process::Command, sync::Arc};
 
 use loadtest::{
@@ -12,7 +9,8 @@ use loadtest::{
 };
 use model::{Labels, Millis, Timestamp};
 use serde_json::Value;
-use support::{PROMETHEUS, Scraper, are_installed, now};
+
+use crate::support::{PROMETHEUS, Scraper, are_installed, now};
 
 const TARGETS: usize = 3;
 const SERIES: usize = 300;

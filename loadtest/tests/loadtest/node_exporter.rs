@@ -1,7 +1,4 @@
 //! Pleiades and Prometheus scrape the same node exporter and store the same series.
-#[allow(dead_code, reason = "each test uses a part of it")]
-mod support;
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     process::Command,
@@ -9,7 +6,8 @@ use std::{
 
 use model::Labels;
 use serde_json::Value;
-use support::{
+
+use crate::support::{
     NODE_EXPORTER, PROMETHEUS, Scraper, are_installed, free_address, node_exporter, now, pleiades,
     until,
 };

@@ -1,12 +1,11 @@
 //! Pushed samples, metadata, exemplars, and retention.
-#[allow(dead_code, reason = "each test uses a part of the harness")]
-mod harness;
-
 use axum::response::Response;
-use harness::{CONFIG, Harness, all, seconds, target};
 use model::{Matcher, TimeRange};
 use proto::v1;
 use store::{Batch, KeyRange};
+
+use crate::harness;
+use crate::harness::{CONFIG, Harness, all, seconds, target};
 
 #[tokio::test(start_paused = true)]
 async fn the_configuration_sets_the_retention_also_after_a_restart() {

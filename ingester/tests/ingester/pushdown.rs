@@ -1,13 +1,11 @@
 //! The work that an ingester does for queries: pins, aggregations and their limits.
-#[allow(dead_code, reason = "each test uses a part of the harness")]
-mod harness;
-
 use std::num::NonZeroU64;
 
 use cluster::{CoverageCache, IngesterClient, IngesterError, Pin, ReadBatch, SummaryBatch};
-use harness::{CONFIG, Harness, INGESTER, NODE, seconds, target};
 use model::{Millis, NodeId, Steps, TimeRange};
 use proto::v1;
+
+use crate::harness::{CONFIG, Harness, INGESTER, NODE, seconds, target};
 
 /// Starts an ingester with 100 series of the metric `m`, each with the value 2.
 async fn ingester() -> Harness {

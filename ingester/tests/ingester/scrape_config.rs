@@ -1,7 +1,4 @@
 //! Every documented field of a scrape configuration has an effect.
-#[allow(dead_code, reason = "each test uses a part of the harness")]
-mod harness;
-
 use std::{
     collections::{BTreeSet, HashMap},
     fs,
@@ -11,9 +8,10 @@ use std::{
 
 use axum::{body::Body, http::HeaderMap, response::Response};
 use config::{Bundle, Config, ParseContext, ResolvedTargets, TargetGroup, targets};
-use harness::{EXPORTER, Harness, START};
 use model::{JOB_LABEL, Labels, MatchOp, Matcher, is_stale_nan};
 use parking_lot::Mutex;
+
+use crate::harness::{EXPORTER, Harness, START};
 
 /// The fields of Prometheus 3.14, without those of service discovery.
 const DOCUMENTED: &str = "job_name scrape_interval scrape_timeout scrape_protocols fallback_scrape_protocol metrics_path \

@@ -2,9 +2,6 @@
 //!
 //! Debian has Prometheus 2.42, while Pleiades behaves like 3.x. The queries avoid two differences: 3.x excludes a sample at
 //! the start of a range, and it compensates rounding errors in sums of fractions.
-#[allow(dead_code, reason = "each test uses a part of it")]
-mod support;
-
 use std::{process::Command, sync::Arc};
 
 use loadtest::{
@@ -12,7 +9,8 @@ use loadtest::{
     fleet::{Addresses, Churn, Fleet, Server, Shape},
 };
 use model::Millis;
-use support::{PROMETHEUS, Scraper, are_installed, now, pleiades};
+
+use crate::support::{PROMETHEUS, Scraper, are_installed, now, pleiades};
 
 const TARGETS: usize = 3;
 /// The interval of the timestamps: several scrape intervals, so that no scraper misses one.

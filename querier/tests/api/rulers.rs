@@ -1,10 +1,8 @@
 //! Rules, alerts and the reload of the configuration.
-#[allow(dead_code, reason = "each test uses a part of the double")]
-mod double;
-
-use double::{Cluster, Setup};
 use expect_test::{Expect, expect};
 use proto::v1;
+
+use crate::double::{Cluster, Setup};
 
 fn labels(name: &str, value: &str) -> Option<v1::Labels> {
     Some(v1::Labels {

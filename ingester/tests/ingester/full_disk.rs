@@ -1,11 +1,9 @@
 //! An ingester whose disk becomes full.
-#[allow(dead_code, reason = "each test uses a part of the harness")]
-mod harness;
-
 use std::sync::{Arc, atomic::Ordering};
 
-use harness::{CONFIG, Harness, seconds, target};
 use store::{MemoryStore, Store};
+
+use crate::harness::{CONFIG, Harness, seconds, target};
 
 #[tokio::test(start_paused = true)]
 async fn an_ingester_with_a_full_disk_answers_queries_but_sends_no_heartbeats() {

@@ -1,6 +1,5 @@
 //! Runs Pleiades and Debian's Prometheus for comparisons, each with its own directory.
 use std::{
-    io::Write as _,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
@@ -128,21 +127,9 @@ pub(crate) fn pleiades() -> Command {
     all
 }
 
-/// Returns true if all `programs` are installed. Otherwise prints that the test is skipped.
+/// Returns false if the calling test must be skipped, because one of `programs` is not installed.
 pub(crate) fn are_installed(programs: &[&str]) -> bool {
-    let is_missing = |program: &&&str| {
-        let mut version = Command::new(program);
-        version
-            .arg("--version")
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
-        !version.status().is_ok_and(|status| status.success())
-    };
-    let missing = programs.iter().find(is_missing);
-    if let Some(missing) = missing {
-        let _ = writeln!(std::io::stderr(), "skipped: {missing} is not installed");
-    }
-    missing.is_none()
+    programs.iter().copied().all(testdata::has_program)
 }
 
 /// Starts a node exporter on `address`, which is killed when the returned value is dropped.

@@ -1,11 +1,10 @@
 //! Limits for new series, for the memory of scrapes, and for the size of messages.
-#[allow(dead_code, reason = "each test uses a part of the harness")]
-mod harness;
-
-use harness::{Harness, seconds, target};
 use ingester::Limits;
 use model::Matcher;
 use proto::v1;
+
+use crate::harness;
+use crate::harness::{Harness, seconds, target};
 
 const CONFIG: &str = "scrape_configs: [{job_name: a}, {job_name: b}]";
 

@@ -1,13 +1,6 @@
 //! Remote write, with test doubles of ingesters.
-#[allow(dead_code, reason = "each test uses a part of the double")]
-mod double;
-
 use std::time::Duration;
 
-use double::{
-    Behaviour::{self, DiskFull, Healthy, Rejecting, Unhealthy, Unreachable},
-    Cluster, NOW_SECONDS, Setup, Writes,
-};
 use expect_test::{Expect, expect};
 use model::Labels;
 use prost::Message as _;
@@ -16,6 +9,11 @@ use proto::prometheus::{
     histogram::Count, metric_metadata::MetricType,
 };
 use tokio::io::AsyncWriteExt as _;
+
+use crate::double::{
+    Behaviour::{self, DiskFull, Healthy, Rejecting, Unhealthy, Unreachable},
+    Cluster, NOW_SECONDS, Setup, Writes,
+};
 
 const PROTOBUF: &str = "content-type: application/x-protobuf\r\ncontent-encoding: snappy\r\n";
 

@@ -1,0 +1,9 @@
+//! An ingester on an in-memory network, with test doubles of its discoverer and its targets.
+mod full_disk;
+mod harness;
+mod limits;
+mod pushdown;
+mod requests;
+mod scrape_config;
+mod scraping;
+mod storage;

@@ -1,0 +1,7 @@
+//! The load generators, and Pleiades beside a real Prometheus.
+mod fleet;
+mod hostile;
+mod node_exporter;
+mod pleiades;
+mod prometheus;
+mod support;
