@@ -6,6 +6,7 @@
 # kills         Repeat kill -9 under load and verify the stored data each time. KILLS=n
 # soak          Check that memory stays flat during half an hour of series churn.
 # chaos         Inject faults into a local cluster under load and check that nothing is lost. CHAOS="flags"
+# upgrade       Check a rolling upgrade of a local cluster under load from an earlier binary to this build. FROM=binary
 # attack        Attack a local cluster under load and check that only the attacker suffers. ATTACK="flags"
 # differential  Compare the time series database with a simple model in random test cases. CASES=n
 # bench         Compare the costs with Prometheus and VictoriaMetrics. BENCH="ingest, jitter, push, disk, restart or query, with flags"
@@ -21,7 +22,7 @@
 # screenshots   Take screenshots of every page of the web UI into ui/screenshots.
 # verify        Check formatting, lints and types, and run cargo-deny if it is installed.
 # fix           Format the code and apply clippy's suggestions.
-.PHONY: setup build run test conformance kills soak chaos attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
+.PHONY: setup build run test conformance kills soak chaos upgrade attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
 
 PROFILE ?= release
 DATA ?= data
@@ -76,6 +77,12 @@ soak: build
 chaos: setup
 	cargo build --release --locked -p pleiades -p loadtest
 	"$$(scripts/target-dir)/release/loadtest" chaos $(CHAOS)
+
+upgrade: setup
+	@if [ ! -x "$(FROM)" ]; then echo "usage: make upgrade FROM=binary, the pleiades of an earlier release"; exit 2; fi
+	cargo build --release --locked -p pleiades -p loadtest
+	release="$$(scripts/target-dir)/release" && "$$release/loadtest" chaos --faults upgrade --samples-per-second 2000 \
+	    --pleiades "$(abspath $(FROM))" --other "$$release/pleiades"
 
 attack: setup
 	cargo build --release --locked -p pleiades -p loadtest

@@ -175,3 +175,24 @@ impl Metrics {
         self.targets.set(targets.n_active() as i64);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The cluster that pins the names of all other metrics has no Kubernetes.
+    #[test]
+    fn the_metrics_of_custom_resources_have_their_released_names() {
+        let mut registry = Registry::default();
+        let metrics = Metrics::new(&mut registry);
+        for family in [&metrics.watched, &metrics.selected, &metrics.rejected] {
+            family.get_or_create(&Kind::Probe.into()).set(1);
+        }
+        let mut page = String::new();
+        prometheus_client::encoding::text::encode(&mut page, &registry).unwrap();
+        for name in ["watched", "selected", "refused"] {
+            let line = format!("\npleiades_operator_{name}{{kind=\"Probe\"}} 1\n");
+            assert!(page.contains(&line), "{page}");
+        }
+    }
+}

@@ -286,6 +286,25 @@ mod tests {
             .unwrap();
         let removed = TargetChange::Removed(key);
         state_store.save_changes(4, &[removed], None).unwrap();
+        state_store
+            .save_config(&v1::ConfigBundle::default())
+            .unwrap();
+        // Entries that do not decode are skipped, so no other test would notice a change of this format.
+        let entries = store.scan(FAMILY, KeyRange::prefix(b"")).unwrap();
+        let line = |(key, value): store::Entry| {
+            format!("{} {}\n", key.escape_ascii(), value.escape_ascii())
+        };
+        let stored: String = entries.map(|entry| line(entry.unwrap())).collect();
+        expect_test::expect![[r#"
+            checkpoint \x00\x00\x00\x00\x00\x00\x00\x08\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00\x00\x00\x00\x00\t
+            config 
+            coverage \n\x12\x01\x01\x00\x00\x00\x05\x00\x00\x00\x00\x00\x00\x00\x02\x01\x00\xcd8\x18\x10
+            disk version \x00\x00\x00\x00\x00\x00\x00\x06
+            epoch \x00\x00\x00\x00\x00\x00\x00\x04
+            node \x00\x00\x00\x00\x00\x00\x00\x07
+            shards \x02\x01\x00\xcd8
+            target/\x85\x80\x16\x99\xc8\x96\xbe\xa2 \nQ\n\x1b\n\x0f\n\x08instance\x12\x03a:1\n\x08\n\x03job\x12\x01a\x12\x14\n\x12\n\x0b__address__\x12\x03a:1\x1a\x01a\"\x04http*\x03a:12\x08/metrics@\xd0\x0fH\xe8\x07\x11\xa2\xbe\x96\xc8\x99\x16\x80\x85\x18\x01*\x04east
+        "#]].assert_eq(&stored);
         let (_, saved) = StateStore::open(store).unwrap();
         assert_eq!((saved.disk.node, saved.disk.version), (NodeId(7), 6));
         assert_eq!(saved.epoch, 4);

@@ -2,6 +2,7 @@
 mod chart;
 mod discovery;
 mod queries;
+mod released;
 
 use std::{
     collections::BTreeSet,

@@ -21,6 +21,8 @@ mod roles;
 mod scale;
 mod shutdown;
 mod size;
+#[cfg(test)]
+mod surface;
 mod table;
 mod test_alert;
 mod tsdb;

@@ -337,6 +337,30 @@ mod tests {
     use super::*;
     use crate::discovery::resolve::Resolver;
 
+    /// The cluster that pins the names of all other metrics has only static targets.
+    #[test]
+    fn the_metrics_of_mechanisms_have_their_released_names() {
+        let mut registry = Registry::default();
+        let metrics = Metrics::new(&mut registry);
+        let (role, event, mechanism) = ("pod".to_owned(), "add", "dns");
+        metrics
+            .kubernetes_events
+            .get_or_create(&Event { role, event })
+            .inc();
+        metrics
+            .refresh_seconds
+            .get_or_create(&Mechanism { mechanism })
+            .observe(1.0);
+        let mut page = String::new();
+        encode(&mut page, &registry).unwrap();
+        for line in [
+            "prometheus_sd_kubernetes_events_total{role=\"pod\",event=\"add\"} 1",
+            "prometheus_sd_refresh_duration_seconds_count{mechanism=\"dns\"} 1",
+        ] {
+            assert!(page.contains(line), "{page}");
+        }
+    }
+
     #[test]
     fn discovered_and_resolved_targets_are_counted() {
         let bundle = Bundle {

@@ -20,6 +20,7 @@ mod scripts;
 mod secrets;
 mod shipping;
 mod support;
+mod surface;
 mod tls;
 mod tools;
 mod traces;

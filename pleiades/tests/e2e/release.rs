@@ -1,41 +1,123 @@
-//! A data directory that an earlier release wrote has the same content in this one.
+//! What a release has stored has the same content in this build.
 //!
-//! `testdata/release/README.md` describes the directory.
-use std::{fs, time::Duration};
+//! `testdata/release/README.md` describes the fixtures.
+use std::{collections::BTreeMap, fs, path::Path, time::Duration};
 
 use rustix::process::Signal;
+use serde::Deserialize;
 use serde_json::Value;
+use tempfile::TempDir;
 use tokio::process::Command;
 
-use crate::support::{clean, pleiades, start_all, turn, until};
+use crate::support::{Api, BINARY, Cluster, clean, equal, now, pleiades, start_all, turn, until};
 
 const SOON: Duration = Duration::from_secs(20);
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_data_directory_of_an_earlier_release_has_the_same_content() {
-    let _turn = turn().await;
-    let dir = tempfile::tempdir().unwrap();
-    let archive = testdata::own("release/data.tar.gz");
-    let mut unpack = clean(Command::new("tar"));
-    unpack.arg("-xzf").arg(archive).arg("-C").arg(dir.path());
-    assert!(unpack.status().await.unwrap().success());
+/// The file `expected.json` of a cluster.
+#[derive(Deserialize)]
+struct Expected {
+    /// The flags of `pleiades local up`.
+    flags: Vec<String>,
+    /// The time at which the cluster was killed, in seconds.
+    stopped: i64,
+    answers: Vec<Answer>,
+    /// The sorted lines of `pleiades tsdb dump` for each ingester.
+    samples: BTreeMap<String, Vec<String>>,
+}
 
-    let data = dir.path().join("data");
-    let dumped = pleiades(&["tsdb", "dump", &data.display().to_string()]).await;
+/// A field of the response of a member.
+#[derive(Deserialize)]
+struct Answer {
+    member: String,
+    path: String,
+    key: String,
+    value: Value,
+}
+
+async fn unpack(archive: &Path) -> TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    let mut unpack = clean(Command::new("tar"));
+    unpack.arg("-xf").arg(archive).arg("-C").arg(dir.path());
+    assert!(unpack.status().await.unwrap().success());
+    dir
+}
+
+/// Asserts that the data directory `data` is undamaged and has exactly the sorted samples `expected`.
+async fn assert_samples(data: &Path, expected: &[impl AsRef<str>]) {
+    let data = data.display().to_string();
+    let verified = pleiades(&["tsdb", "verify", "--data-dir", &data]).await;
+    assert!(verified.status.success(), "{verified:?}");
+    let dumped = pleiades(&["tsdb", "dump", &data]).await;
     assert!(dumped.status.success(), "{dumped:?}");
     let mut samples: Vec<&str> = std::str::from_utf8(&dumped.stdout)
         .unwrap()
         .lines()
         .collect();
     samples.sort_unstable();
+    let mut pairs = samples.iter().zip(expected.iter().map(AsRef::as_ref));
+    assert_eq!(pairs.find(|(have, wanted)| *have != wanted), None, "{data}");
+    assert_eq!(samples.len(), expected.len(), "{data}");
+}
+
+/// Returns a command for `pleiades` whose wall clock starts at `seconds`.
+async fn pleiades_at(seconds: i64, dir: &Path) -> Command {
+    fs::write(dir.join("clock.c"), include_str!("support/shifted_clock.c")).unwrap();
+    let mut compile = clean(Command::new("cc"));
+    compile
+        .current_dir(dir)
+        .args(["-shared", "-fPIC", "-oclock.so", "clock.c"]);
+    compile.arg(format!("-DOFFSET={}L", seconds - now() as i64));
+    assert!(compile.status().await.unwrap().success());
+    let mut command = clean(Command::new(BINARY));
+    command.env("LD_PRELOAD", dir.join("clock.so"));
+    command
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_of_a_release_continues_with_the_same_answers() {
+    let _turn = turn().await;
+    for release in testdata::releases_with("cluster.tar.xz") {
+        let archive = release.join("cluster.tar.xz");
+        let (dir, copy) = (unpack(&archive).await, unpack(&archive).await);
+        let expected = fs::read(dir.path().join("expected.json")).unwrap();
+        let expected: Expected = serde_json::from_slice(&expected).unwrap();
+        for (ingester, samples) in &expected.samples {
+            assert_samples(&copy.path().join("data").join(ingester), samples).await;
+        }
+
+        // Retention and the restoring of alerts depend on the time since the stop, so the cluster starts right after it.
+        let command = pleiades_at(expected.stopped, dir.path()).await;
+        let flags: Vec<_> = expected.flags.iter().map(String::as_str).collect();
+        let cluster = Cluster::within(command, dir.path(), &flags).await;
+        for answer in &expected.answers {
+            let api = Api::new(&cluster.member(&answer.member).http);
+            until(&answer.path, SOON, async || {
+                let (_, found) = api.get(&answer.path).await?;
+                equal(&found["warnings"], &Value::Null)?;
+                equal(&found[&answer.key], &answer.value)
+            })
+            .await;
+        }
+        let api = cluster.api();
+        let continues = format!(
+            "changes(ALERTS_FOR_STATE[1h]) and on () timestamp(ALERTS{{alertstate=\"pending\"}}) > {}",
+            expected.stopped
+        );
+        let n_changes = until("the alert is evaluated", SOON, async || {
+            api.value(&continues).await
+        })
+        .await;
+        assert_eq!(n_changes, 0.0, "the pending alert has another start");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_data_directory_of_an_earlier_release_has_the_same_content() {
+    let _turn = turn().await;
+    let dir = unpack(&testdata::own("release/4b9882d/data.tar.gz")).await;
+    let data = dir.path().join("data");
     let expected = fs::read_to_string(dir.path().join("samples.txt")).unwrap();
-    let expected: Vec<&str> = expected.lines().collect();
-    let difference = samples
-        .iter()
-        .zip(&expected)
-        .find(|(have, wanted)| have != wanted);
-    assert_eq!(difference, None);
-    assert_eq!(samples.len(), expected.len());
+    assert_samples(&data, &expected.lines().collect::<Vec<_>>()).await;
 
     let config = dir.path().join("prometheus.yml");
     fs::write(&config, "").unwrap();
@@ -45,7 +127,7 @@ async fn a_data_directory_of_an_earlier_release_has_the_same_content() {
         "--enable-feature=exemplar-storage",
     ];
     let (process, api) = start_all(&config, &data, &flags).await;
-    let answers = fs::read_to_string(testdata::own("release/answers.txt")).unwrap();
+    let answers = fs::read_to_string(testdata::own("release/4b9882d/answers.txt")).unwrap();
     for line in answers.lines() {
         let (path, expected) = line.split_once(' ').unwrap();
         let expected: Value = serde_json::from_str(expected).unwrap();

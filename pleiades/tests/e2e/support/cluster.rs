@@ -10,10 +10,10 @@ use proto::v1;
 use runtime::ClusterTlsArgs;
 use rustix::process::Signal;
 use serde::Deserialize;
-use tokio::task::JoinSet;
+use tokio::{process::Command, task::JoinSet};
 use tonic::Streaming;
 
-use super::{Api, Process, equal, free_address, pleiades, process};
+use super::{Api, BINARY, Process, clean, equal, free_address, pleiades, process};
 
 /// An entry of `cluster.json`.
 #[derive(Clone, Debug, Deserialize)]
@@ -117,6 +117,11 @@ impl Cluster {
 
     /// Starts a cluster with the default numbers of members in `dir`, which contains a `prometheus.yml`.
     pub(crate) async fn up(dir: &Path, more: &[&str]) -> Self {
+        Self::within(clean(Command::new(BINARY)), dir, more).await
+    }
+
+    /// Like [`Self::up`], through `command`.
+    pub(crate) async fn within(command: Command, dir: &Path, more: &[&str]) -> Self {
         let web = free_address();
         let config = format!("--config.file={}", dir.join("prometheus.yml").display());
         let data = format!("--data-dir={}", data(dir).display());
@@ -125,7 +130,7 @@ impl Cluster {
         args.extend(more);
         let mut cluster = Self {
             dir: dir.to_owned(),
-            supervisor: Process::start(&args),
+            supervisor: Process::within(command, &args),
             web,
         };
         cluster

@@ -17,13 +17,18 @@ use axum::{
     routing::{get, post},
 };
 use bytes::Bytes;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio_stream::StreamExt as _;
 
 use super::native;
 
 const TEXT: [(header::HeaderName, &str); 1] = [(header::CONTENT_TYPE, "text/plain; version=0.0.4")];
+const OPEN_METRICS: [(header::HeaderName, &str); 1] = [(
+    header::CONTENT_TYPE,
+    "application/openmetrics-text; version=1.0.0",
+)];
+const EXEMPLAR_PAGE: &str = "# TYPE traced counter\ntraced_total 1 # {trace_id=\"a\"} 0.5\n# EOF\n";
 
 /// A server on a free port. It runs as long as the runtime of the test.
 pub(crate) struct Pages {
@@ -56,7 +61,9 @@ impl Pages {
             .route("/endless", get(endless))
             .route("/never", get(std::future::pending::<()>))
             .route("/loop", get(async || Redirect::temporary("/loop")))
-            .route("/api/v2/alerts", post(alerts))
+            .route("/exemplar", get(async || (OPEN_METRICS, EXEMPLAR_PAGE)))
+            .route("/api/v2/alerts", post(alerts).get(silenced_alerts))
+            .route("/api/v2/silences", get(silences))
             .with_state(Arc::clone(&requests));
         tokio::spawn(async move { axum::serve(listener, router).await });
         Self { address, requests }
@@ -177,4 +184,23 @@ async fn endless() -> ([(header::HeaderName, &'static str); 1], Body) {
 
 async fn alerts(State(requests): State<Arc<Requests>>, Json(alerts): Json<Vec<Value>>) {
     requests.alerts.lock().unwrap().extend(alerts);
+}
+
+/// Lists the received alerts as an Alertmanager with one silence for all of them does.
+async fn silenced_alerts(State(requests): State<Arc<Requests>>) -> Json<Vec<Value>> {
+    let status = json!({"silencedBy": ["1"], "inhibitedBy": []});
+    let silenced = |alert: &Value| json!({"labels": alert["labels"], "receivers": [{"name": "team"}], "status": status});
+    Json(
+        requests
+            .alerts
+            .lock()
+            .unwrap()
+            .iter()
+            .map(silenced)
+            .collect(),
+    )
+}
+
+async fn silences() -> Json<Value> {
+    Json(json!([{"id": "1", "status": {"state": "active"}}]))
 }

@@ -1,0 +1,192 @@
+//! The routes, the fields of JSON answers and the metrics of every release exist in this build.
+//!
+//! The test collects what a cluster with all kinds of targets and rules answers. Add new routes to the lists below, so that the next
+//! release pins them.
+use std::{collections::BTreeSet, fs, path::Path, time::Duration};
+
+use http::Method;
+use serde_json::Value;
+
+use crate::support::{Api, Cluster, Pages, now, pleiades, turn, until};
+
+const OF_ALL_ROLES: &str = "/-/healthy /-/ready /metrics";
+const OF_DISCOVERERS: &str = "/ /status";
+const OF_INGESTERS: &str = "/ /status /targets";
+const OF_QUERIERS: &str = "/ /alertmanager-discovery /alerts /cardinality /cluster /config /explore /flags /graph /licenses \
+    /query /rules /service-discovery /status /targets /tsdb-status /-/reload";
+/// The requests below `/api/v1/`. RANGE stands for the last minute.
+const OF_THE_API: &str = "
+    query?query=1 query?query=sum( query?query=level query?query=native query?query=level[1m] query?query=native[1m]
+    query?query=rate(level[1m]) query?query=level&limit=1 query?query=sum(level)&stats=all
+    query_range?query=sum(level)&RANGE&step=1&stats=all query_range?query=native&RANGE&step=1
+    query_range?query=level&RANGE&step=1&explain=true query_exemplars?query=traced_total
+    format_query?query=up parse_query?query=topk(1,-rate(a{b='c'}[1m]))/on(b)group_left(d)(max_over_time(e[5m:]))
+    parse_query?query=(a) parse_query?query='a' parse_query?query=a%2Bon(b)group_left(c)d parse_query?query=a[1m]
+    parse_query?query=a[1m:] parse_query?query=sum(a)by(b)
+    labels label/job/values series?match[]=level metadata?metric=pages_total
+    targets targets/metadata?match_target={job='pages'} targets/trace?name=127.0.0.1 scrape_pools
+    targets/relabel_steps?scrapePool=dropped&labels=%7B%22job%22:%22a%22%7D
+    rules rules?group_limit=1 alerts alerts/routing alertmanagers notifications features
+    status/buildinfo status/cardinality?by=job status/cluster status/config status/flags status/runtimeinfo status/tsdb
+    status/walreplay write admin/tsdb/snapshot admin/tsdb/clean_tombstones admin/tsdb/delete_series?match[]=nothing";
+
+const CONFIG: &str = "\
+- {job_name: native, metrics_path: /native, scrape_native_histograms: true, static_configs: [{targets: [PAGES]}]}
+- {job_name: exemplar, metrics_path: /exemplar, static_configs: [{targets: [PAGES]}]}
+- {job_name: down, metrics_path: /garbage, static_configs: [{targets: [PAGES]}]}
+- {job_name: invalid, static_configs: [{targets: [PAGES], labels: {__scrape_interval__: often}}]}
+- job_name: dropped
+  static_configs: [{targets: [PAGES]}]
+  relabel_configs:
+  - {action: hashmod, source_labels: [job], modulus: 2, target_label: shard}
+  - {action: keep, source_labels: [job], regex: other}
+- {job_name: skipped, ec2_sd_configs: [{region: none, endpoint: 'http://PAGES'}]}
+rule_files: [rules.yml]
+alerting:
+  alertmanagers:
+  - static_configs: [{targets: [PAGES]}, {targets: [PAGES], labels: {unused: 'yes'}}]
+    relabel_configs: [{action: drop, source_labels: [unused], regex: 'yes'}]
+";
+const RULES: &str = "\
+groups:
+- name: good
+  rules:
+  - {record: level:sum, expr: sum(level), labels: {team: a}}
+  - {alert: Firing, expr: vector(1), labels: {severity: page}, annotations: {summary: always}}
+  - {alert: Kept, expr: absent(level:sum offset 2s), keep_firing_for: 1h}
+- name: failing
+  rules:
+  - {record: conflict, expr: level + on () level}
+  - {alert: Conflict, expr: level + on () level}
+";
+
+/// Adds the path and the type of each value in `value`.
+fn describe(path: &str, value: &Value, surface: &mut BTreeSet<String>) {
+    let kind = match value {
+        Value::Null => "",
+        Value::Bool(_) => " boolean",
+        Value::Number(_) => " number",
+        Value::String(_) => " string",
+        Value::Array(items) => {
+            for item in items {
+                describe(&format!("{path}[]"), item, surface);
+            }
+            " array"
+        }
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                describe(&format!("{path}.{name}"), field, surface);
+            }
+            ""
+        }
+    };
+    surface.insert(format!("{path}{kind}"));
+}
+
+/// Adds the methods that the route of `request` accepts, and the fields of its answers.
+async fn describe_route(role: &str, api: &Api, request: &str, surface: &mut BTreeSet<String>) {
+    let route = request.split('?').next().unwrap();
+    let range = format!("start={:.0}&end={:.0}", now() - 60.0, now());
+    let request = request.replace("RANGE", &range);
+    for method in [Method::GET, Method::POST, Method::PUT] {
+        let (status, body) = api.send(method.clone(), &request).await.unwrap();
+        if status == 404 || status == 405 {
+            continue;
+        }
+        surface.insert(format!("{role} {route} {method}"));
+        if let Ok(answer) = serde_json::from_str(&body) {
+            describe(&format!("{role} {route} $"), &answer, surface);
+        }
+    }
+}
+
+/// Adds the type of each metric, and the labels of its series.
+fn describe_metrics(role: &str, page: &str, surface: &mut BTreeSet<String>) {
+    for line in page.lines() {
+        if let Some(name_and_type) = line.strip_prefix("# TYPE ") {
+            surface.insert(format!("{role} {name_and_type}"));
+        } else if !line.starts_with('#')
+            && let Some((name, labels)) = line.split_once('{')
+        {
+            let labels = labels.split("\",").filter_map(|pair| pair.split_once('='));
+            surface.extend(labels.map(|(label, _)| format!("{role} {name}{{{label}}}")));
+        }
+    }
+}
+
+/// Adds the fields of the JSON that commands print and write.
+async fn describe_commands(dir: &Path, api: &Api, surface: &mut BTreeSet<String>) {
+    let [data, config] =
+        ["data", "prometheus.yml"].map(|name| dir.join(name).display().to_string());
+    let commands: [(&str, &[&str]); 3] = [
+        ("ring", &["--json", "--data-dir", &data]),
+        ("query instant", &["-o", "json", api.url(), "level"]),
+        (
+            "check service-discovery",
+            &["--timeout=1s", &config, "pages"],
+        ),
+    ];
+    for (command, arguments) in commands {
+        let line: Vec<_> = command
+            .split(' ')
+            .chain(arguments.iter().copied())
+            .collect();
+        let printed = serde_json::from_slice(&pleiades(&line).await.stdout);
+        let path = format!("pleiades {command} $");
+        describe(&path, &printed.unwrap_or_default(), surface);
+    }
+    let roster = fs::read(dir.join("data/cluster.json")).unwrap();
+    let roster = serde_json::from_slice(&roster).unwrap();
+    describe("cluster.json $", &roster, surface);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn released_routes_fields_and_metrics_exist() {
+    let _turn = turn().await;
+    let dir = tempfile::tempdir().unwrap();
+    let pages = Pages::start().await;
+    let config = pages.config(3, "1s") + &CONFIG.replace("PAGES", &pages.address());
+    fs::write(dir.path().join("prometheus.yml"), config).unwrap();
+    fs::write(dir.path().join("rules.yml"), RULES).unwrap();
+    let flags = [
+        "--discoverer-arg=--config.skip-unsupported-sd",
+        "--ingester-arg=--enable-feature=exemplar-storage",
+        "--querier-arg=--enable-feature=promql-per-step-stats",
+        "--querier-arg=--web.enable-admin-api",
+        "--querier-arg=--web.enable-lifecycle",
+        "--querier-arg=--web.enable-remote-write-receiver",
+    ];
+    let cluster = Cluster::up(dir.path(), &flags).await;
+    if testdata::recorded_release().is_some() {
+        // A comparison waits for the lines that it knows. A recording cannot.
+        tokio::time::sleep(Duration::from_secs(20)).await;
+    }
+
+    let (mut routes, mut metrics) = (BTreeSet::new(), BTreeSet::new());
+    until("nothing is missing", Duration::from_secs(30), async || {
+        for member in cluster.members() {
+            let (role, api) = (member.role.as_str(), Api::new(&member.http));
+            let (own, below_api) = match role {
+                "discoverer" => (OF_DISCOVERERS, ""),
+                "ingester" => (OF_INGESTERS, ""),
+                "querier" => (OF_QUERIERS, OF_THE_API),
+                _ => ("", ""),
+            };
+            let pages = [OF_ALL_ROLES, own]
+                .into_iter()
+                .flat_map(str::split_whitespace);
+            let calls = below_api
+                .split_whitespace()
+                .map(|call| format!("/api/v1/{call}"));
+            for request in pages.map(str::to_owned).chain(calls) {
+                describe_route(role, &api, &request, &mut routes).await;
+            }
+            let (_, page) = api.send(Method::GET, "/metrics").await?;
+            describe_metrics(role, &page, &mut metrics);
+        }
+        describe_commands(dir.path(), &cluster.api(), &mut routes).await;
+        testdata::check_released("routes.txt", &routes)?;
+        testdata::check_released("metrics.txt", &metrics)
+    })
+    .await;
+}
