@@ -125,6 +125,8 @@ screenshots: build ui
 	npm --prefix ui run --silent screenshots
 
 verify: ui
+	@scripts/setup shellcheck python3-venv
+	scripts/lint
 	cargo fmt --all --check
 	cargo fmt --manifest-path fuzz/Cargo.toml --check
 	sim/mutations.py --check
