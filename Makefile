@@ -1,5 +1,6 @@
 # setup         Install packages, build RocksDB and jemalloc once, and write .cargo/config.toml.
 # build         Build bin/pleiades with its web UI. PROFILE=profiling keeps line numbers for profilers.
+# package       Build a tarball and a Debian package in dist/.
 # run           Run a local cluster in the foreground. DATA=dir, WEB=host:port
 # test          Run all tests, with a short form of ui-test.
 # conformance   Run test data of Prometheus and other projects, which is not part of this repository. CORPUS=dir
@@ -22,7 +23,7 @@
 # screenshots   Take screenshots of every page of the web UI into ui/screenshots.
 # verify        Check formatting, lints and types, and run cargo-deny if it is installed.
 # fix           Format the code and apply clippy's suggestions.
-.PHONY: setup build run test conformance kills soak chaos upgrade attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
+.PHONY: setup build package run test conformance kills soak chaos upgrade attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
 
 PROFILE ?= release
 DATA ?= data
@@ -46,6 +47,9 @@ build: setup
 	cargo build --profile $(PROFILE) --locked -p pleiades
 	@mkdir -p bin
 	@ln -sfn "$$(scripts/target-dir)/$(PROFILE)/pleiades" bin/pleiades
+
+package: build ui
+	@scripts/package
 
 run: build
 	@echo "==> Starting the cluster (a few seconds)"
