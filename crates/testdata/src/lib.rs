@@ -5,7 +5,7 @@ mod released;
 
 use std::path::{Path, PathBuf};
 
-pub use needs::{has_program, has_user_namespaces, program};
+pub use needs::{has_program, has_user_namespaces, is_ci, program};
 pub use odd_pages::{OddPage, odd_pages};
 pub use released::{assert_released, check_released, recorded_release, releases_with};
 

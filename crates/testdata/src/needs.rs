@@ -42,12 +42,16 @@ pub fn has_user_namespaces() -> bool {
     )
 }
 
+/// Returns true if the variable `CI` is set, as CI services do.
+pub fn is_ci() -> bool {
+    env::var("CI").is_ok_and(|value| !["", "0", "false"].contains(&value.as_str()))
+}
+
 fn require(is_met: bool, reason: &str) -> bool {
     if is_met {
         return true;
     }
-    let is_ci = env::var("CI").is_ok_and(|value| !["", "0", "false"].contains(&value.as_str()));
-    assert!(!is_ci, "{reason}, and no test may be skipped in CI");
+    assert!(!is_ci(), "{reason}, and no test may be skipped in CI");
     let thread = std::thread::current();
     let line = format!("skipped {}: {reason}\n", thread.name().unwrap_or("a test"));
     // The test harness hides the output of `eprintln!` for tests that pass.

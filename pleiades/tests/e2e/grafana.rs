@@ -56,9 +56,14 @@ async fn every_request_of_grafana_is_answered() {
         equal(&alerts["alerts"][0]["state"], &json!("firing"))
     })
     .await;
-    until("the rule records", SOON, async || {
-        equal(api.value("count(job:level:sum)").await?, 1.0)
-    })
+    until(
+        "all targets are scraped and all rules record",
+        SOON,
+        async || {
+            let n_series = api.value("count({__name__=~'level|job:level:sum|one'})");
+            equal(n_series.await?, 8.0)
+        },
+    )
     .await;
 
     let (start, end) = (format!("{:.3}", now() - 10.0), format!("{:.3}", now()));

@@ -8,6 +8,7 @@ mod process;
 use std::{
     fmt::Debug,
     path::Path,
+    sync::LazyLock,
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
@@ -25,8 +26,11 @@ pub(crate) use self::{
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits until few enough other tests run. Clusters mostly wait for timers, but more of them would delay each other's scrapes.
+///
+/// CI has the time to run them one by one, and its machines are often shared.
 pub(crate) async fn turn() -> SemaphorePermit<'static> {
-    static TURNS: Semaphore = Semaphore::const_new(3);
+    static TURNS: LazyLock<Semaphore> =
+        LazyLock::new(|| Semaphore::new(if testdata::is_ci() { 1 } else { 3 }));
     TURNS.acquire().await.expect("it is never closed")
 }
 
