@@ -43,7 +43,7 @@ setup:
 	@scripts/setup
 
 build: setup
-	@echo "==> Compiling Pleiades and its web UI (the first time, about 7 minutes on two cores)"
+	@echo "==> Compiling Pleiades and its web UI (the first time, about 8 minutes on two cores)"
 	cargo build --profile $(PROFILE) --locked -p pleiades
 	@mkdir -p bin
 	@ln -sfn "$$(scripts/target-dir)/$(PROFILE)/pleiades" bin/pleiades
@@ -150,4 +150,4 @@ bench:
 	"$$(scripts/target-dir)/release/loadtest" bench $(BENCH)
 
 clean:
-	rm -rf bin data ui/dist ui/node_modules ui/screenshots
+	rm -rf bin data dist ui/dist ui/node_modules ui/screenshots

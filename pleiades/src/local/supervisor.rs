@@ -50,7 +50,7 @@ pub(crate) struct Up {
     /// The directory for the data, logs and state of all members.
     #[arg(long, default_value = "data")]
     data_dir: PathBuf,
-    /// Address of the first querier, which serves the UI and API.
+    /// Address of the first querier, which serves the UI and API. If it is a loopback address, the other members use its host, too.
     #[arg(long = "web.listen-address", default_value = "127.0.0.1:9090")]
     web_listen_address: String,
     /// Additional flag of each discoverer. Can be specified multiple times.
