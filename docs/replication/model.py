@@ -12,7 +12,8 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
         deleted sample does not come back; a counter does not fall from one slot to the next
     P2  after healing, the answers without any one member have the same slots, and no more warnings
     P3  when a member leaves, others have all that it had
-    P4  when all is well, there are no warnings and no imports; with one failure, there are no warnings
+    P4  when all is well, there are no warnings and no imports; with one failure, there are no warnings, even if the leader changes
+        and targets come and go meanwhile
     P5  when all is well, a target that answers gets one request for each slot; with one failure, every slot has a request that
         reaches the target, and takeovers do not wait until the end of the slot
 """
@@ -58,6 +59,8 @@ MUTATIONS = {
     "no-watermark": "a replica waits for a scraper that has passed the slot",
     "wait-to-the-end": "a replica waits for a slow scraper until it has no time left itself",
     "always-wait": "a replica waits again for a scraper that used up the last slot",
+    "remove-at-once": "a replica stops waiting for the last row of a removed target, which leaves a hole",
+    "owe-first-slots": "queries warn of the first slots of a target, which only a silent replica may have",
     "wait-covers": "a slot whose row did not arrive in time is no hole",
 }
 MUTATION = ""
@@ -71,6 +74,7 @@ LAG = 2  # a role that hears the discoverers knows their state after so long
 SPREAD = 6  # so long a push takes at most to reach all receivers, by their clocks
 WIDEN = LEASE + LAG + 2 * SKEW  # a member with a lease knows of a change after so long
 RECENT = INTERVAL + 4  # rows of so long ago may still be on their way
+NEW = 2 * WIDEN  # a target that a replica learns of within this time begins, for queries, when the replica knows it
 AGE = 20  # pushed samples may be so old when they are sent first
 LONG = 45  # after so long without a lease, a member's shards move
 DISTURBED, END = 150, 270  # ticks with failures; ticks in all, the rest to heal in
@@ -158,6 +162,8 @@ class Disk:
     pushed: dict = field(default_factory=dict)  # (shard, timestamp, id) -> the ticks at which it arrived
     has: list = field(default_factory=lambda: [0] * N_SHARDS)  # `rows` of the coverage
     lost: list = field(default_factory=lambda: [0] * N_SHARDS)  # the same, but for what a lost disk may have had
+    missed_slots: list = field(default_factory=lambda: [0] * N_SHARDS)  # holes that lack only scraped rows
+    late_targets: list = field(default_factory=lambda: [0] * N_SHARDS)  # holes that lack only the first rows of new targets
     watermark: int = 0  # all rows for slots up to it are stored
     confirmed: int = 0  # the discoverers were heard then
     since: int = 0  # the last change of its own health that this member knows
@@ -166,7 +172,22 @@ class Disk:
     deletions: tuple = ()
 
     def copy(self):
-        return replace(self, rows=dict(self.rows), pushed=dict(self.pushed), has=list(self.has), lost=list(self.lost))
+        sets = {name: list(getattr(self, name)) for name in ("has", "lost", "missed_slots", "late_targets")}
+        return replace(self, rows=dict(self.rows), pushed=dict(self.pushed), **sets)
+
+    def remove(self, shard, ticks):
+        """Records a hole in which anything may be missing."""
+        for sets in (self.has, self.missed_slots, self.late_targets):
+            sets[shard] &= ~ticks
+
+    def miss_slots(self, shard, ticks):
+        covered = (self.has[shard] | self.late_targets[shard] | self.missed_slots[shard]) & ticks
+        self.remove(shard, ticks)
+        self.missed_slots[shard] |= covered
+
+    def miss_first_slots(self, shard, ticks):
+        self.late_targets[shard] |= self.has[shard] & ticks
+        self.has[shard] &= ~ticks
 
     def delete(self, deletions):
         """Deletes what was stored before the deletions were committed."""
@@ -188,7 +209,8 @@ class Ingester:
 
     def start(self, now):
         self.disk = self.synced.copy()
-        self.disk.has = [has & until(self.disk.watermark + 1) for has in self.disk.has]
+        for shard in range(N_SHARDS):
+            self.disk.remove(shard, ~until(self.disk.watermark + 1))
         self.flights, self.fresh, self.synced_at = {}, set(), now
         self.waiting, self.alone = {}, {}  # (target, slot) -> the ticks in which nobody was busy; target -> since which slot
         self.relayed, self.progress = set(), {}  # targets; peer -> when it was heard, its clock, what it was scraping
@@ -206,11 +228,13 @@ class Ingester:
         known = self.settled(disk) & until(END if MUTATION == "trust-the-lonely" else disk.confirmed)
         return [has & known for has in disk.has]
 
-    def open_coverage(self):
-        """The same for a query, which also counts what is on its way."""
+    def open_coverage(self, of_pushes):
+        """The same for a query, which also counts what is on its way: for its pushed samples, or for its scraped rows."""
         # Later, writers may skip it, and there may be new targets.
         known = until(END if MUTATION == "trust-the-lonely" else self.disk.confirmed + LEASE - 2 * SKEW)
-        return [has & known for has in self.disk.has]
+        late = [0] * N_SHARDS if MUTATION == "owe-first-slots" else self.disk.late_targets
+        missed = self.disk.missed_slots if of_pushes else [0] * N_SHARDS
+        return [union(sets) & known for sets in zip(self.disk.has, late, missed)]
 
     def ahead(self, target):
         order = self.state.scrapers(target)
@@ -231,6 +255,11 @@ def deadline(slot):
     return slot + INTERVAL - (0 if MUTATION == "no-margin" else SKEW)
 
 
+def is_routine(_at, what, _who, length):
+    """Targets come and go, and another leader is elected quickly."""
+    return what in ("target", "remove") or (what, length) == ("leaderless", 1)
+
+
 def is_deleted(row, deletions):
     return any(shard == shard_of(row[0]) and row[1] <= last for shard, last, _ in deletions)
 
@@ -243,6 +272,7 @@ class Cluster:
         self.state, self.old_states = State(0, rf, {i: Member() for i in range(n)}, owners), []
         self.members = {i: Ingester(i, self.noise.randint(0, SKEW), self.state, 0) for i in range(n)}
         self.targets, self.born = {target: 0 for target in range(N_SHARDS)}, {}  # -> the first slot, as the leader says
+        self.removed = {}  # target -> when; later rows are not needed
         for member in self.members.values():
             member.shards = {s: 0 for s in range(N_SHARDS) if member.number in owners[s]}
             member.targets = {t: 0 for t in self.targets if shard_of(t) in member.shards}
@@ -326,22 +356,29 @@ class Cluster:
             # It had no lease for some time after it last heard the discoverers. Writers learn late that it has one again.
             disk.since, kept = own.since, kept if MUTATION == "away-exact" else {}
             for shard in range(N_SHARDS):
-                disk.has[shard] &= ~span(disk.confirmed + LEASE - 2 * SKEW, clock + 1)
+                disk.remove(shard, span(disk.confirmed + LEASE - 2 * SKEW, clock + 1))
         if state.epoch > disk.epoch + 1 and MUTATION != "skip-maps":
             # Any shard may have moved away and back.
-            disk.has, kept = [has & until(disk.confirmed + 1) for has in disk.has], {}
+            kept = {}
+            for shard in range(N_SHARDS):
+                disk.remove(shard, ~until(disk.confirmed + 1))
         disk.epoch = state.epoch
         shards = {s for s in range(N_SHARDS) if member.number in {*state.owners[s], *state.receivers(s)}}
-        for target, first in self.targets.items():
+        targets = {t: first for t, first in self.targets.items() if self.removed.get(t, NEVER) > max(then, disk.confirmed)}
+        for target, first in targets.items():
             if shard_of(target) in shards and target not in member.targets and first <= then + LAG + SKEW:
                 member.targets[target] = first
                 missed = [t for t in range(first or disk.confirmed, clock) if (t - target) % INTERVAL == 0]
                 if missed and MUTATION != "late-targets":
-                    disk.has[shard_of(target)] &= ~span(missed[0], clock)
-        member.targets = {t: first for t, first in member.targets.items() if shard_of(t) in shards}
-        member.relayed = {t for t in self.targets if shard_of(t) not in shards and member.number in state.scrapers(t)}
+                    miss = disk.miss_first_slots if clock - missed[0] <= NEW else disk.remove
+                    miss(shard_of(target), span(missed[0], clock))
+        for target, slot in [key for key in member.waiting if key[0] not in targets and MUTATION == "remove-at-once"]:
+            del member.waiting[target, slot]
+            disk.miss_slots(shard_of(target), span(slot, slot + 1))
+        member.targets = {t: first for t, first in member.targets.items() if shard_of(t) in shards and t in targets}
+        member.relayed = {t for t in targets if shard_of(t) not in shards and member.number in state.scrapers(t)}
         for shard in member.shards.keys() - shards if MUTATION != "end-late" else ():
-            disk.has[shard] &= until(disk.confirmed + 1)  # Its new owner may have received pushes since.
+            disk.remove(shard, ~until(disk.confirmed + 1))  # Its new owner may have received pushes since.
         if MUTATION == "gain-at-once":
             kept = {**kept, **dict.fromkeys(shards - member.shards.keys(), clock)}
         member.shards = {s: kept.get(s, NEVER) for s in shards}
@@ -373,7 +410,7 @@ class Cluster:
                 if not is_success:
                     member.alone[target] = slot
                 if is_full:
-                    disk.has[shard_of(target)] &= ~span(slot, slot + 1)
+                    disk.remove(shard_of(target), span(slot, slot + 1))
                     continue
                 if member.is_stored[target]:
                     member.store((target, slot), row)
@@ -414,7 +451,7 @@ class Cluster:
         elif clock >= deadline(slot):
             del member.waiting[key]
             if MUTATION != "wait-covers":
-                member.disk.has[shard_of(target)] &= ~span(slot, slot + 1)
+                member.disk.miss_slots(shard_of(target), span(slot, slot + 1))
         elif waits and not is_late and (is_busy or member.waiting[key] < len(heard.keys() & ahead[1:])):
             member.waiting[key] += not is_busy  # Each one that also waits gets a tick to take over.
         else:
@@ -441,7 +478,8 @@ class Cluster:
 
     def sync(self, member):
         if member.full_until <= self.now:
-            self.durable |= {k for k in member.fresh if not is_deleted(k, self.state.deletions)}
+            needed = {k for k in member.fresh if k[1] < self.removed.get(k[0], NEVER) - SKEW}
+            self.durable |= {k for k in needed if not is_deleted(k, self.state.deletions)}
             member.synced, member.synced_at, member.fresh = member.disk.copy(), self.now, set()
 
     def reachable(self, member):
@@ -549,7 +587,7 @@ class Cluster:
                 del receivers[number]
                 if member.full_until > self.now:
                     if MUTATION != "skip-unrecorded":
-                        member.disk.has[key[0]] &= until(self.now + member.skew)
+                        member.disk.remove(key[0], ~until(self.now + member.skew))
                         member.disk.included = max(member.disk.included, self.now + member.skew + SPREAD)
                     continue
                 stored.append(self.now)
@@ -580,22 +618,21 @@ class Cluster:
             if len(member.disk.deletions) < len(state.deletions) and MUTATION != "delete-late":
                 member.disk.delete(state.deletions)  # The request names the last one, and the ingester asks for it.
         found = {k for m in answering for k in (*m.disk.rows, *m.disk.pushed)}
-        missing, is_everyone = [], state.current() <= {m.number for m in answering}
+        missing, missing_pushes, is_everyone = [], [], state.current() <= {m.number for m in answering}
         for shard in range(N_SHARDS):
-            complete = union(m.open_coverage()[shard] for m in answering)
-            if is_everyone:
-                complete |= ~state.lost()
-            missing.append(until(self.now) & ~complete)
+            for ticks in (missing, missing_pushes):
+                complete = union(m.open_coverage(ticks is missing_pushes)[shard] for m in answering)
+                ticks.append(until(self.now) & ~(complete | (~state.lost() if is_everyone else 0)))
             self.stats["warnings"] += bool(missing[shard])
         is_cut_off = self.leaderless_until <= self.now and all(m.disk.confirmed < self.now - LEASE for m in answering)
         for target, slot in self.durable - found if not is_cut_off else ():
             # A member that is cut off notices after a lease that there may be new targets.
-            is_new = slot <= self.born.get(target, -END) + WIDEN and self.now < END
+            is_new = slot <= self.born.get(target, -END) + NEW + WIDEN and self.now < END
             if slot < self.now - RECENT and not is_new and not missing[shard_of(target)] >> slot & 1:
                 raise Violation(f"P1: no warning, but there was a row of target {target}, slot {slot}, {where}")
         for key in self.acked.keys() - found if not is_cut_off else ():
             ticks = span(key[1] - SKEW, key[1] + 1 if MUTATION == "range-only" else END)
-            if self.acked[key] < self.now - 2 * SKEW and not missing[key[0]] & ticks:
+            if self.acked[key] < self.now - 2 * SKEW and not missing_pushes[key[0]] & ticks:
                 raise Violation(f"P1: no warning, but {key} was acknowledged at {self.acked[key]}, {where}")
         if back := {k for k in found if self.gone.get(k, END) <= len(state.deletions)}:
             raise Violation(f"P1: {min(back)} is back, though deleted, {where}")
@@ -651,6 +688,10 @@ class Cluster:
             self.targets[target], self.born[target] = first, self.now
         elif self.leaderless_until > self.now:
             return
+        elif what == "remove":  # Each member that keeps its lease has heard of these targets.
+            for target in [t for t, born in self.born.items() if born + WIDEN < self.now]:
+                self.removed.setdefault(target, self.now)
+                self.durable = {k for k in self.durable if k[0] != target or k[1] < self.removed[target] - SKEW}
         elif what == "delete":
             shard, last = who % N_SHARDS, self.now - who % 7
             self.commit(deletions=(*self.state.deletions, (shard, last, self.now + SKEW)))
@@ -701,7 +742,9 @@ class Cluster:
     def run(self):
         for at, *event in self.schedule["events"]:
             self.later.setdefault(at, []).append(lambda event=event: self.disturb(*event))
-        is_alone = len(self.schedule["events"]) == 1 and self.state.rf > 1
+        events = self.schedule["events"]
+        failures = [event for event in events if not is_routine(*event)] if "kill" in [e[1] for e in events] else events
+        is_alone = len(failures) == 1 and self.state.rf > 1
         while self.now < END:
             self.now += 1
             for what in self.later.pop(self.now, ()):
@@ -729,12 +772,12 @@ class Cluster:
                 if any(missing) and is_alone:
                     raise Violation(f"P4: one thing went wrong, and there is a warning: {list(map(bin, missing))}")
             pushed_at = min((key[2][1] for _, _, pushes in self.writers.values() for key in pushes), default=END)
-            if is_alone and self.schedule["events"][0][1] in ("full", "kill", "pause") and pushed_at < self.now - 3 * LEASE:
+            if is_alone and failures[0][1] in ("full", "kill", "pause") and pushed_at < self.now - 3 * LEASE:
                 raise Violation("P4: one thing went wrong, and a push has not been acknowledged for long")
-            if is_alone and self.short_at > self.schedule["events"][0][0] + 3 * LEASE and self.schedule["events"][0][1] == "full":
+            if is_alone and self.short_at > failures[0][0] + 3 * LEASE and failures[0][1] == "full":
                 raise Violation("P4: one disk has been full for long, and pushes still have too few copies")
         self.check_healed()
-        if is_alone or not self.schedule["events"]:
+        if is_alone and len(events) == 1 or not events:
             self.check_requests()
 
     def check_requests(self):
@@ -774,7 +817,7 @@ class Cluster:
 
 
 KINDS = """kill kill pause cut cut lose restore full lonely lonely blind leaderless join scale_in scale_in roll delete
-    target target blocked stale""".split()
+    target target remove blocked stale""".split()
 THEMES = (
     *("lonely blind", "blind join scale_in", "cut lonely", "lonely leaderless target", "kill cut join delete", "roll"),
     *("scale_in join kill", "scale_in join lonely lose", "full", "kill restore lose", "blocked", "stale lonely kill join"),
@@ -784,6 +827,8 @@ SCENARIOS = (
     [(20, "blind", 0, 60)],
     [(23, "kill", 0, 30)],
     [(20, "lonely", 2, 6), (20, "scale_in", 2, 0), (25, "join", 0, 0)],
+    [*((20, "target", 0, 0),) * 6, (60, "kill", 0, 60), (62, "remove", 0, 0)],
+    [(40, "kill", 0, 60), (40, "leaderless", 0, 1), *((40, "target", 0, 0),) * 6],
     [(20, "lonely", 0, 20), (35, "stale", 0, 80), *((60, what, n, t) for n in (1, 2) for what, t in (("kill", 2), ("lonely", 50)))],
 )
 
