@@ -70,7 +70,7 @@ MUTATIONS = {
         never(TRACKER, "self.is_overdue(now)"),
         instead(TRACKER, "report.watermark.min(self.confirmed)", "report.watermark"),
     ),
-    "late-targets": ("unnoticed-targets", skip("ingester/src/assignment/follower.rs", "coverage.miss(*key, first..now)")),
+    "late-targets": ("unnoticed-targets", skip("ingester/src/assignment/follower.rs", "coverage.miss_first_slots(shards.into_iter().collect(), first, now)")),
     "new-leader": ("inherited-targets", never("discoverer/src/targets/update.rs", "self.inherited_jobs.contains(&target.job)")),
     "full-heartbeat": ("full-disk", never("crates/cluster/src/membership.rs", "load.is_disk_failing")),
     "skip-unrecorded": (
@@ -104,6 +104,11 @@ MUTATIONS = {
     "no-watermark": ("full-disk", instead(INBOX, "progress.watermark_millis < slot.as_millis()", "true")),
     "wait-to-the-end": ("slow-targets", instead("ingester/src/scrape/turn.rs", "limit - RESERVE", "limit")),
     "always-wait": ("slow-targets", instead("ingester/src/targets/slots.rs", "self.failed <= self.delivered", "true")),
+    "remove-at-once": (
+        "removal-during-crash",
+        instead("ingester/src/scrape/pool.rs", "scrape_loop.plan.send_modify(end)", "self.shared.coverage.miss(key, now - model::Millis::new(1)..now)"),
+    ),
+    "owe-first-slots": ("discovery-during-crash", never(TRACKER, "now - first <= MAX_DISCOVERY_DELAY")),
     "wait-covers": ("unnoticed-pause", skip(SCRAPE_LOOP, "shared.coverage.miss(state.key, slot..slot + Millis::new(1))")),
 }
 

@@ -1,5 +1,13 @@
 # The configuration of the simulated cluster. Its targets are ports of one simulated host.
 # A job is named after its interval in seconds, which is also its timeout.
+global:
+  evaluation_interval: 2s
+rule_files: [rules.yml]
+alerting:
+  alertmanagers:
+    - http_sd_configs:
+        - url: http://exporter:9100/alertmanagers
+          refresh_interval: 5s
 scrape_configs:
   - job_name: "1"
     metrics_path: /1

@@ -90,6 +90,9 @@ spec:
               value: $(POD_IP):9095
             - name: PLEIADES_DISCOVERERS
               value: discoverer-0.discoverer:9095,discoverer-1.discoverer:9095,discoverer-2.discoverer:9095
+            # For a start while all discoverers are down.
+            - name: PLEIADES_INGESTERS
+              value: ingester-0.ingester:9095,ingester-1.ingester:9095
             - name: PLEIADES_CLUSTER_TLS_CERT_FILE
               value: /etc/pleiades-tls/tls.crt
             - name: PLEIADES_CLUSTER_TLS_KEY_FILE

@@ -128,6 +128,7 @@ impl From<Args> for Settings {
             web_listen_address: args.web_listen_address,
             web: args.web.into(),
             grpc_listen_address: args.grpc_listen_address,
+            ingesters: Vec::new(),
             discoverers: peers.iter().map(|peer| peer.grpc.clone()).collect(),
         };
         Self {

@@ -26,6 +26,9 @@ pub(crate) fn warn_without_effect(config: &Config) {
     for part in config.without_effect() {
         warn!(part, "this part of the configuration has no effect yet");
     }
+    for file in &config.partly_read_rule_files {
+        warn!(file, "{}", config::MORE_DOCUMENTS);
+    }
     for file in &config.missing_rule_files {
         warn!(
             file,

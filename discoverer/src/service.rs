@@ -233,11 +233,12 @@ impl cluster_server::Cluster for Service {
         &self,
         request: Request<v1::AlertmanagersRequest>,
     ) -> Result<Response<Self::AlertmanagersStream>, Status> {
-        // Queriers list the addresses in /api/v1/alertmanagers.
+        // Queriers list the addresses in /api/v1/alertmanagers, and ingesters keep them for rulers.
         cluster::check_role(&request, v1::Role::Querier)
+            .or_else(|_| cluster::check_role(&request, v1::Role::Ingester))
             .or_else(|_| cluster::check_role(&request, v1::Role::Ruler))?;
         self.check_leader()?;
-        Ok(AlertmanagerUpdates::new(self).into_response())
+        Ok(AlertmanagerUpdates::new(self, request.into_inner()).into_response())
     }
 
     async fn search_targets(

@@ -8,6 +8,7 @@ use std::{
 
 use config::ResolvedTargets;
 use model::{GroupKey, Shard, Target, Timestamp};
+use proto::v1;
 
 use crate::{discovery::kube::WatchRegistry, zones::NodeZones};
 
@@ -49,23 +50,22 @@ pub struct Targets {
     inherited_jobs: BTreeSet<String>,
     /// The first slots of known targets that are absent while a provider has not reported.
     absent: BTreeMap<GroupKey, Timestamp>,
-    alertmanagers: Option<Arc<Vec<Vec<String>>>>,
+    alertmanagers: Arc<[v1::AlertmanagerSection]>,
     kubernetes: Arc<WatchRegistry>,
 }
 
 impl Targets {
-    /// Sets the Alertmanager addresses of each `alertmanagers` section. `None` if they are not known yet.
-    pub(crate) fn with_alertmanagers(self, sections: Option<Vec<Vec<String>>>) -> Self {
+    /// Sets the Alertmanagers of each `alertmanagers` section.
+    pub(crate) fn with_alertmanagers(self, sections: Vec<v1::AlertmanagerSection>) -> Self {
         Self {
-            alertmanagers: sections.map(Arc::new),
+            alertmanagers: sections.into(),
             ..self
         }
     }
 
-    /// Returns the Alertmanager addresses of each `alertmanagers` section. `None` before every provider has reported
-    /// once.
-    pub(crate) fn alertmanagers(&self) -> Option<&Arc<Vec<Vec<String>>>> {
-        self.alertmanagers.as_ref()
+    /// Returns the Alertmanagers of each `alertmanagers` section.
+    pub(crate) fn alertmanagers(&self) -> &[v1::AlertmanagerSection] {
+        &self.alertmanagers
     }
 
     /// Sets the watches through which targets are discovered in Kubernetes.

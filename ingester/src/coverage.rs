@@ -37,6 +37,8 @@ const MAX_STALL: Millis = Millis::from_seconds(2);
 const CERTAIN_LEASE: Millis = Millis::from_seconds(8);
 /// How long a push may take to reach all replicas. An earlier import would not find its samples.
 const PUSH_TIME: Millis = Millis::from_seconds(6);
+/// A target that this ingester learns of within this time begins, for queries, when it does. An election fits into it.
+const MAX_DISCOVERY_DELAY: Millis = Millis::from_seconds(30);
 /// Holes are extended to whole hours while the coverage has more pieces than this, so that it stays small on an ingester that is
 /// overloaded for days.
 const MAX_PIECES: usize = 500;
@@ -105,8 +107,7 @@ impl CoverageTracker {
         let mut own = saved.restarted(resumed);
         // An unfinished handover starts again when the first state of the cluster arrives.
         let owned = scraped.intersection(&own.rows.at(Timestamp::MAX - Millis::new(1)));
-        own.rows
-            .remove(&ShardSet::ALL.difference(&owned), resumed..Timestamp::MAX);
+        own.remove(&ShardSet::ALL.difference(&owned), resumed..Timestamp::MAX);
         let mut state = State {
             own,
             reported: VecDeque::new(),
@@ -200,7 +201,7 @@ impl CoverageTracker {
         if expired != state.expired {
             let skipped = state.confirmed + CERTAIN_LEASE..Timestamp::MAX;
             state.expired = expired;
-            state.update(now, |own| own.rows.remove(&ShardSet::ALL, skipped));
+            state.update(now, |own| own.remove(&ShardSet::ALL, skipped));
             let assigned = state.scraped.intersection(&state.owned);
             state.handovers.begin(&assigned, now);
         }
@@ -219,17 +220,24 @@ impl CoverageTracker {
     /// Removes the slots from the coverage that were missed since the last call. Many targets may miss slots at once; one hole for
     /// all of them keeps the coverage small.
     fn apply_missed(&self, state: &mut State, now: Timestamp) {
-        let Some((shards, mut range)) = self.missed.lock().take() else {
+        let Some((shards, range)) = self.missed.lock().take() else {
             return;
         };
-        if state.own.rows.pieces().count() > MAX_PIECES {
-            let (start, end) = (range.start.as_millis(), range.end.as_millis() - 1);
-            let hours = [start.div_euclid(HOUR), end.div_euclid(HOUR) + 1];
-            let [start, end] = hours.map(|hour| Timestamp::from_millis(hour * HOUR));
-            range = start..end;
-        }
-        let shards = shards.into_iter().collect();
-        state.update(now, |own| own.rows.remove(&shards, range));
+        let hole = state.hole(shards.into_iter().collect(), range);
+        state.update(now, |own| own.miss_slots(&hole));
+    }
+
+    /// Records that new targets of `shards` have no rows here from their `first` slot until `now`.
+    pub(crate) fn miss_first_slots(&self, shards: ShardSet, first: Timestamp, now: Timestamp) {
+        let mut state = self.state.lock();
+        let hole = state.hole(shards, first..now);
+        state.update(now, |own| {
+            if now - first <= MAX_DISCOVERY_DELAY {
+                own.miss_first_slots(&hole);
+            } else {
+                own.miss_slots(&hole);
+            }
+        });
     }
 
     /// Records that a row could not be stored. The next tick ends the coverage of all shards for the time since the last one:
@@ -240,7 +248,7 @@ impl CoverageTracker {
 
     /// Records at once that samples which were pushed at `now` could not be stored.
     pub(crate) fn lose_push(&self, now: Timestamp) {
-        self.update(now, |own| own.rows.remove(&ShardSet::ALL, push_time(now)));
+        self.update(now, |own| own.remove(&ShardSet::ALL, push_time(now)));
     }
 
     /// Changes the coverage after an import, whose rows must be stored.
@@ -258,7 +266,7 @@ impl CoverageTracker {
         if has_lost_rows {
             // The slot of a slow scrape lies before the last tick.
             let since = (state.last_tick - Millis::from(TICK)).min(state.own.watermark);
-            state.update(now, |own| own.rows.remove(&ShardSet::ALL, since..now));
+            state.update(now, |own| own.remove(&ShardSet::ALL, since..now));
         }
         state.last_tick = now;
         state.own.watermark = state.own.watermark.max(watermark);
@@ -285,6 +293,17 @@ impl State {
         self.reported.back().expect("there is a newest version")
     }
 
+    /// Returns the pairs to remove for a hole of `shards` in `range`; see [`MAX_PIECES`].
+    fn hole(&self, shards: ShardSet, mut range: Range<Timestamp>) -> ShardTimes {
+        if self.own.rows.pieces().count() > MAX_PIECES {
+            let (start, end) = (range.start.as_millis(), range.end.as_millis() - 1);
+            let hours = [start.div_euclid(HOUR), end.div_euclid(HOUR) + 1];
+            let [start, end] = hours.map(|hour| Timestamp::from_millis(hour * HOUR));
+            range = start..end;
+        }
+        ShardTimes::of(shards, range)
+    }
+
     /// Applies `change` to the own coverage.
     fn update(&mut self, now: Timestamp, change: impl FnOnce(&mut Coverage)) {
         let before = self.own.clone();
@@ -303,9 +322,7 @@ impl State {
         let (added, removed) = (after.difference(&before), before.difference(&after));
         // Writers may have skipped this ingester since it last knew the current state.
         let removed_at = self.confirmed.min(now);
-        self.update(now, |own| {
-            own.rows.remove(&removed, removed_at..Timestamp::MAX)
-        });
+        self.update(now, |own| own.remove(&removed, removed_at..Timestamp::MAX));
         self.handovers.cancel(&removed);
         self.handovers.begin(&added, now);
     }
@@ -322,15 +339,13 @@ impl State {
         report.watermark = report.watermark.min(self.confirmed);
         if self.is_overdue(now) {
             let unconfirmed = self.confirmed + CERTAIN_LEASE..Timestamp::MAX;
-            report.rows.remove(&ShardSet::ALL, unconfirmed);
+            report.remove(&ShardSet::ALL, unconfirmed);
         }
         if let Some(stall) = &self.stall {
-            report
-                .rows
-                .remove(&ShardSet::ALL, stall.start..Timestamp::MAX);
+            report.remove(&ShardSet::ALL, stall.start..Timestamp::MAX);
         }
         if let Some(newest) = self.reported.back_mut() {
-            if (&newest.rows, &newest.heard) == (&report.rows, &report.heard) {
+            if claims(newest) == claims(&report) {
                 *newest = Arc::new(report);
                 return;
             }
@@ -347,13 +362,19 @@ impl State {
         if now - self.last_tick > MAX_SILENCE {
             let pause = self.last_tick..now;
             info!(pause = ?(now - self.last_tick).to_std(), "process was paused");
-            self.update(now, |own| own.rows.remove(&ShardSet::ALL, pause));
+            self.update(now, |own| own.remove(&ShardSet::ALL, pause));
             self.last_tick = now;
         } else if now - self.last_tick > MAX_STALL {
             self.stall.get_or_insert(self.last_tick..now).end = now;
             self.report(now);
         }
     }
+}
+
+/// Returns all of `coverage` but its watermark.
+fn claims(coverage: &Coverage) -> impl PartialEq {
+    let holes = (&coverage.missed_slots, &coverage.late_targets);
+    (&coverage.rows, holes, &coverage.heard)
 }
 
 /// Returns the time in which a push of `now` reaches all replicas. It has whole seconds, so that the coverage changes less often.

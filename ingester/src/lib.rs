@@ -102,7 +102,7 @@ pub fn run(
         start_scraping(&mut tasks, &shared, &settings, &membership, saved);
         maintenance::start(&mut tasks, &shared, settings.sync_interval);
         let left = leave::until_left(Arc::clone(&shared), membership.clone());
-        let track = coverage::track(Arc::clone(&shared), membership, saved_node);
+        let track = coverage::track(Arc::clone(&shared), membership.clone(), saved_node);
         tasks.spawn_until_stopped("coverage", track);
         tasks.spawn_until_stopped("handover", handover::run(Arc::clone(&shared)));
         tasks.spawn_until_stopped("load", load.refresh(Arc::clone(&shared)));
@@ -112,7 +112,7 @@ pub fn run(
             tasks.spawn_until_stopped("scrub", scrub::run(Arc::clone(&shared), interval));
         }
 
-        service::serve(&mut tasks, &shared, listeners.grpc);
+        service::serve(&mut tasks, &shared, &membership, listeners.grpc);
         let readiness = pages.enable(&shared);
         let repairer = Repairer::new(Arc::clone(&shared), readiness.clone(), last_seen);
         tasks.spawn_until_stopped("repair", async move {

@@ -42,6 +42,7 @@ pub(crate) struct Metrics {
     pub(crate) exemplars: Counter,
     pub(crate) out_of_order_exemplars: Counter,
     pub(crate) append_failures: Counter,
+    pub(crate) rejected_rows: Counter,
     pub(crate) append_duration: DurationHistogram,
     pub(crate) sync_duration: DurationHistogram,
     pub(crate) maintain_duration: DurationHistogram,
@@ -239,8 +240,13 @@ impl Metrics {
         );
         registry.register(
             "append_failures",
-            "Rows that could not be stored",
+            "Rows that could not be stored because the disk failed",
             m.append_failures,
+        );
+        registry.register(
+            "rejected_rows",
+            "Rows that were not stored because they were out of order or out of bounds",
+            m.rejected_rows,
         );
         registry.register_with_unit(
             "append_duration",

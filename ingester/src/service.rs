@@ -12,6 +12,7 @@ mod write;
 
 use std::sync::Arc;
 
+use cluster::{ClusterCache, Membership};
 use coverage::ShardSet;
 use model::{NodeId, SeriesQuery, TimeRange, Timestamp};
 use proto::{
@@ -42,7 +43,17 @@ use crate::{
 };
 
 /// Starts the gRPC server.
-pub(crate) fn serve(tasks: &mut Tasks, shared: &Arc<Shared>, listener: Box<dyn Listener>) {
+pub(crate) fn serve(
+    tasks: &mut Tasks,
+    shared: &Arc<Shared>,
+    membership: &Membership,
+    listener: Box<dyn Listener>,
+) {
+    let cache = ClusterCache {
+        cluster: membership.cluster(),
+        alertmanagers: cluster::follow_alertmanagers(tasks, membership),
+        offload: shared.offload(),
+    };
     let service = IngesterServer::new(Service(Arc::clone(shared)))
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
@@ -56,7 +67,8 @@ pub(crate) fn serve(tasks: &mut Tasks, shared: &Arc<Shared>, listener: Box<dyn L
     let service = InterceptedService::new(service, check_number);
     let routes = tonic::service::Routes::new(service)
         .add_service(pushdown)
-        .add_service(scrapes);
+        .add_service(scrapes)
+        .add_service(cache.server());
     tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));
 }
 

@@ -6,7 +6,7 @@ use std::sync::{
 
 use cluster::Cluster;
 use hashring::Replicas;
-use model::{Exemplar, GroupKey, Labels, NodeId, Outcome, Stamp, Timestamp};
+use model::{Exemplar, GroupKey, Labels, Millis, NodeId, Outcome, Stamp, Timestamp};
 use runtime::{Chain, Components, MemoryLimits, Offload};
 use tokio::sync::{Semaphore, watch};
 use tracing::{debug, error, info};
@@ -166,8 +166,13 @@ impl Shared {
         }
     }
 
-    /// Counts failed appends. Logs when the store begins to fail, and when it recovers.
-    pub(crate) fn record_append<T>(&self, group: GroupKey, result: &Result<T, TsdbError>) {
+    /// Records the hole of a row that was not stored. Logs when the store begins to fail, and when it recovers.
+    pub(crate) fn record_append<T>(
+        &self,
+        group: GroupKey,
+        slot: Timestamp,
+        result: &Result<T, TsdbError>,
+    ) {
         self.disk.record(result);
         let Err(cause) = result else {
             // The load avoids a write to shared memory for each row.
@@ -178,12 +183,15 @@ impl Shared {
             }
             return;
         };
-        self.metrics.append_failures.inc();
-        self.coverage.lose_rows();
         let error = Chain(cause);
         if cause.kind() == ErrorKind::Invalid {
             debug!(%group, %error, "row rejected");
-        } else if !self.appends_fail.swap(true, Ordering::Relaxed) {
+            self.metrics.rejected_rows.inc();
+            return self.coverage.miss(group, slot..slot + Millis::new(1));
+        }
+        self.metrics.append_failures.inc();
+        self.coverage.lose_rows();
+        if !self.appends_fail.swap(true, Ordering::Relaxed) {
             error!(%group, %error, "storing rows failed");
         }
     }

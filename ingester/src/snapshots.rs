@@ -1,6 +1,7 @@
 //! Snapshots: copies of the store that can be opened as a data directory.
 use std::{path::PathBuf, sync::Arc};
 
+use model::quote::quote;
 use store::{Store, StoreError, StoreErrorKind};
 
 /// Creates snapshots of `store` in `dir`.
@@ -17,7 +18,7 @@ impl Snapshots {
     pub(crate) fn create(&self, name: &str) -> Result<(), StoreError> {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
         if name.is_empty() || !name.bytes().all(is_plain) {
-            let attempt = format!("create a snapshot: invalid name {name:?}");
+            let attempt = format!("create a snapshot: invalid name {}", quote(name));
             return Err(StoreError::new(StoreErrorKind::Invalid, attempt));
         }
         let mut path = self.dir.join(name);

@@ -179,11 +179,11 @@ impl Targets {
 
     fn keys_where(&self, is_selected: impl Fn(&Slots) -> bool) -> Vec<GroupKey> {
         let set = self.set.read();
-        let selected = set
-            .assigned
-            .values()
-            .filter(|state| is_selected(&state.slots()));
-        selected.map(|state| state.key).collect()
+        let scraped = set.assigned.values().chain(set.moved.values());
+        let selected = scraped.filter(|state| is_selected(&state.slots()));
+        let mut keys: Vec<_> = selected.map(|state| state.key).collect();
+        keys.sort_unstable();
+        keys
     }
 
     /// Returns the assigned target with `key`.

@@ -70,13 +70,14 @@ pub(crate) struct All {
     /// Limits of the HTTP server, and its configuration file.
     #[command(flatten)]
     web: web::WebArgs,
-    /// The URL under which the server is externally reachable, used for links in alerts.
+    /// The URL under which the server is externally reachable, used for links in alerts. Defaults to the name of this machine and
+    /// the port of --web.listen-address.
     #[arg(
         long = "web.external-url",
         env = "PLEIADES_WEB_EXTERNAL_URL",
-        default_value = "http://127.0.0.1:9090"
+        default_value = ""
     )]
-    external_url: String,
+    external_url: web::ExternalUrl,
     /// Enable reload via HTTP request.
     #[arg(long = "web.enable-lifecycle", env = "PLEIADES_WEB_ENABLE_LIFECYCLE")]
     enable_lifecycle: bool,
@@ -175,7 +176,8 @@ pub(crate) async fn run(args: All, flags: Vec<(String, String)>) -> anyhow::Resu
 
     let ruler = ruler::Settings {
         member: member("ruler", Role::Ruler),
-        external_url: args.external_url.trim_end_matches('/').to_owned(),
+        external_url: args.external_url.or_of_listener(&args.web_listen_address),
+        queriers: Vec::new(),
     };
     spawn(
         &mut tasks,

@@ -11,7 +11,7 @@ use std::{
 
 use clap::{ArgAction, Subcommand};
 use config::{CheckDepth, CheckOptions, Line, Report};
-use model::Millis;
+use model::{Millis, quote::quote};
 
 /// Checks files, metrics and servers.
 #[derive(Debug, Subcommand)]
@@ -176,7 +176,7 @@ fn rules_from_input() -> io::Result<String> {
 
 fn print_unknown_lints(options: &[String]) {
     for option in options {
-        crate::print(&format!("WARNING: unknown lint option: {option:?}"));
+        crate::print(&format!("WARNING: unknown lint option: {}", quote(option)));
     }
 }
 

@@ -15,7 +15,7 @@ const LAYERS: &[&[&str]] = &[
         "template",
     ],
     &["proto", "config", "kv", "merge"],
-    &["runtime"],
+    &["runtime", "rules"],
     &["web"],
     &["cluster", "fetch", "operator"],
     &["discoverer", "ingester", "querier", "ruler"],
@@ -34,7 +34,7 @@ const HEAVY: &[(&str, &[&str])] = &[
     ("opentelemetry", &["runtime"]),
 ];
 
-/// The dependencies that crates of the three lowest layers, which do no I/O, must not have.
+/// The dependencies that `rules` and the crates of the three lowest layers, which do no I/O, must not have.
 const IO_DEPENDENCIES: &[&str] = &["tokio", "hyper", "tonic", "axum", "serde"];
 
 fn metadata() -> Metadata {
@@ -89,7 +89,7 @@ fn heavy_dependencies_are_used_only_where_allowed() {
 #[test]
 fn the_lowest_layers_do_no_io() {
     for package in metadata().workspace_packages() {
-        if layer(&package.name).is_none_or(|layer| layer > 2) {
+        if package.name != "rules" && layer(&package.name).is_none_or(|layer| layer > 2) {
             continue;
         }
         for dependency in normal_dependencies(package) {

@@ -9,6 +9,8 @@ impl From<&Coverage> for v1::Coverage {
         let heard = coverage.heard.iter();
         Self {
             rows: coverage.rows.encode(),
+            missed_slots: encode_optional(&coverage.missed_slots),
+            late_targets: encode_optional(&coverage.late_targets),
             heard: heard
                 .map(|(node, pairs)| (node.0, pairs.encode()))
                 .collect(),
@@ -26,9 +28,27 @@ impl TryFrom<v1::Coverage> for Coverage {
             |(node, pairs): (u32, Vec<u8>)| Ok((NodeId(node), ShardTimes::decode(&pairs)?));
         Ok(Self {
             rows: ShardTimes::decode(&message.rows)?,
+            missed_slots: decode_optional(&message.missed_slots)?,
+            late_targets: decode_optional(&message.late_targets)?,
             heard: heard.map(decode).collect::<Result<_, _>>()?,
             watermark: Timestamp::from_millis(message.watermark_millis),
         })
+    }
+}
+
+/// An empty set is an absent field.
+fn encode_optional(pairs: &ShardTimes) -> Vec<u8> {
+    if pairs.is_empty() {
+        Vec::new()
+    } else {
+        pairs.encode()
+    }
+}
+
+fn decode_optional(bytes: &[u8]) -> Result<ShardTimes, DecodeError> {
+    match bytes {
+        [] => Ok(ShardTimes::new()),
+        bytes => ShardTimes::decode(bytes),
     }
 }
 
@@ -45,6 +65,8 @@ mod tests {
             |shards, from| ShardTimes::of(shards, Timestamp::from_millis(from)..Timestamp::MAX);
         let coverage = Coverage {
             rows: since(ShardSet::ALL, 5),
+            missed_slots: since(Shard(4).into(), 2),
+            late_targets: ShardTimes::new(),
             heard: [(NodeId(7), since(Shard(3).into(), 1))].into(),
             watermark: Timestamp::from_millis(9),
         };

@@ -2,7 +2,7 @@
 use std::time::Duration;
 
 use clap::Args as ClapArgs;
-use cluster::{Feature, FeatureArgs, MemberArgs};
+use cluster::{FallbackArgs, Feature, FeatureArgs, MemberArgs};
 use config::parse_size;
 use model::{Millis, parse_duration};
 use proto::v1::Role;
@@ -15,13 +15,16 @@ pub struct Args {
     /// Name, addresses and discoverers.
     #[command(flatten)]
     pub member: MemberArgs,
+    /// Where to find the cluster without discoverers.
+    #[command(flatten)]
+    pub fallback: FallbackArgs,
     /// The URL under which users reach the querier. Its path is the default of --web.route-prefix.
     #[arg(
         long = "web.external-url",
         env = "PLEIADES_WEB_EXTERNAL_URL",
         default_value = ""
     )]
-    pub web_external_url: String,
+    pub web_external_url: web::ExternalUrl,
     /// Enable reload via HTTP request.
     #[arg(long = "web.enable-lifecycle", env = "PLEIADES_WEB_ENABLE_LIFECYCLE")]
     pub web_enable_lifecycle: bool,
@@ -128,6 +131,7 @@ impl From<Args> for Settings {
     fn from(args: Args) -> Self {
         let mut member = args.member.settings(Role::Querier);
         member.web = args.member.web.settings(&args.web_external_url);
+        member.ingesters = args.fallback.ingesters;
         Self {
             member,
             enable_lifecycle: args.web_enable_lifecycle,

@@ -2,11 +2,15 @@
 use std::fmt;
 
 use cluster::Cluster;
-use coverage::{Coverage, ShardSet, ShardTimes, missing};
+use coverage::{Arrivals, Coverage, ShardSet, missing};
 use model::{Millis, N_SHARDS, NodeId, TimeRange, Timestamp};
 
-/// Pushed samples are covered by the time at which they arrived. Most arrive less than this before or after their timestamp.
-const MAX_PUSH_DELAY: Millis = Millis::from_seconds(3600);
+/// How far a sample may be ahead of the time at which it is pushed or scraped, with a reserve for clocks.
+const MAX_AHEAD: Millis = Millis::from_seconds(601);
+/// How long after its slot a scrape may get its timestamp, for intervals up to this time.
+const MAX_SCRAPE_DELAY: Millis = Millis::from_seconds(60);
+/// How much older than its slot a scraped sample may be. Most pushed samples arrive within this time, too.
+const MAX_AGE: Millis = Millis::from_seconds(3600);
 
 /// The data that an answer lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +33,14 @@ pub(crate) struct Gap {
 }
 
 impl Missing {
-    fn of(pairs: &ShardTimes, range: TimeRange, is_lost: bool) -> Option<Self> {
+    /// Describes `missing`, if it is anything. Data that only lost disks had is reported if nothing else is missing.
+    pub(crate) fn of(missing: &coverage::Missing, range: TimeRange) -> Option<Self> {
+        let is_lost = missing.silent.is_empty();
+        let pairs = if is_lost {
+            &missing.lost
+        } else {
+            &missing.silent
+        };
         let (first, _) = pairs.pieces().next()?;
         let until = pairs.pieces().map(|(time, _)| time.end).max()?;
         Some(Self {
@@ -71,13 +82,8 @@ pub(crate) struct Needed<'a> {
 
 impl Needed<'_> {
     /// Returns what is missing if only the ingesters of `answers` answered; `None` if the answers are complete.
-    ///
-    /// Data that only lost disks had is reported if nothing else is missing.
     pub(crate) fn missing_from(&self, answers: &[(NodeId, &Coverage)]) -> Option<Missing> {
-        let range = self.range;
-        let missing = self.missing_pairs(answers);
-        let silent = Missing::of(&missing.silent, range, false);
-        silent.or_else(|| Missing::of(&missing.lost, range, true))
+        Missing::of(&self.missing_pairs(answers), self.range)
     }
 
     /// Returns the times for which data is missing if only the ingesters of `answers` answered.
@@ -106,11 +112,16 @@ impl Needed<'_> {
         missing.intersection(shards).is_empty()
     }
 
-    fn missing_pairs(&self, answers: &[(NodeId, &Coverage)]) -> coverage::Missing {
+    /// Returns the shards and times that are missing if only the ingesters of `answers` answered.
+    pub(crate) fn missing_pairs(&self, answers: &[(NodeId, &Coverage)]) -> coverage::Missing {
         let (start, end) = (self.range.start(), self.range.end());
-        let (first, last) = (start - MAX_PUSH_DELAY, end + MAX_PUSH_DELAY);
-        // Samples that were pushed late may be in the holes of later times.
-        let mut missing = missing(first..end.max(self.now), answers, &self.cluster.lifetimes);
+        let (first, last) = (start - MAX_AHEAD, end + MAX_AGE);
+        let arrivals = Arrivals {
+            // Samples that were pushed late may be in the holes of later times.
+            pushes: first..end.max(self.now),
+            slots: start - MAX_SCRAPE_DELAY..last,
+        };
+        let mut missing = missing(arrivals, answers, &self.cluster.lifetimes);
         missing.lost = missing.lost.within(first..last);
         missing
     }
@@ -120,6 +131,7 @@ impl Needed<'_> {
 mod tests {
     use std::ops::Range;
 
+    use coverage::ShardTimes;
     use model::Shard;
 
     use super::*;
@@ -152,6 +164,22 @@ mod tests {
         };
         assert_eq!(missing(1..5, &both), None);
         assert_eq!(missing(4..5, &both[..1]), None);
+        let after_minutes = |minutes: i64| {
+            let range = range(3 * HOUR + minutes * 60_000, 5 * HOUR);
+            let (cluster, now) = (&cluster, at(9 * HOUR));
+            Needed {
+                cluster,
+                range,
+                now,
+            }
+            .missing_from(&both[..1])
+            .is_some()
+        };
+        assert_eq!(
+            [10, 11].map(after_minutes),
+            [true, false],
+            "samples may be ten minutes ahead"
+        );
         assert!(
             missing(0..1, &both[..1]).is_some(),
             "samples may be pushed late"

@@ -3,6 +3,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use cluster::{Cluster, Committed, Configurations, bundle_of};
 use model::{Millis, RelabelRule, Timestamp};
+use rules::Recordings;
 use runtime::Components;
 use tokio::sync::watch;
 
@@ -17,6 +18,10 @@ pub(crate) struct Configuration {
     pub(crate) evaluation_interval: Millis,
     /// The relabeling rules of each scrape job.
     pub(crate) relabeling: BTreeMap<String, Vec<RelabelRule>>,
+    /// The recording rules, whose missing data makes the rules wait that select their results.
+    pub(crate) recordings: Recordings,
+    /// Whether there are rules.
+    pub(crate) has_rules: bool,
     /// Whether this process could parse it.
     pub(crate) is_valid: bool,
 }
@@ -28,6 +33,8 @@ impl Default for Configuration {
             text: String::new(),
             evaluation_interval: Millis::from_seconds(60),
             relabeling: BTreeMap::new(),
+            recordings: Recordings::default(),
+            has_rules: false,
             is_valid: true,
         }
     }
@@ -44,6 +51,8 @@ impl Configuration {
         match committed.config {
             Some(config) => Self {
                 text: config.redacted_yaml(&bundle).unwrap_or_default(),
+                recordings: Recordings::of(&config),
+                has_rules: !config.rule_groups.is_empty(),
                 evaluation_interval: config.global.evaluation_interval,
                 relabeling: config
                     .jobs

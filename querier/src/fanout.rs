@@ -22,7 +22,7 @@ use std::{
     time::Duration,
 };
 
-use cluster::{CatalogLease, Cluster, CoverageCache, IngesterClient, IngesterError};
+use cluster::{Cluster, CoverageCache, IngesterClient, IngesterError};
 use coverage::{Coverage, Lifetime};
 use model::{Matcher, NodeId, TimeRange, Timestamp};
 use parking_lot::Mutex;
@@ -32,7 +32,7 @@ use tokio::{sync::watch, time::Instant};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
-use self::{answers::is_complete, patience::Standing, round::Round};
+use self::{answers::is_complete, patience::Standing, pruning::LastCatalog, round::Round};
 pub(crate) use self::{
     answers::{Answers, Failure},
     patience::GRACE,
@@ -59,7 +59,7 @@ pub(crate) struct Ingesters {
     /// When another replica last finished the work of each ingester before it.
     overtaken: Arc<Mutex<HashMap<NodeId, Instant>>>,
     coverages: CoverageCache,
-    leases: Arc<Mutex<BTreeMap<NodeId, CatalogLease>>>,
+    leases: Arc<Mutex<BTreeMap<NodeId, LastCatalog>>>,
     cluster: watch::Receiver<Arc<Cluster>>,
     /// The version of the cluster's state for which a query has waited in vain.
     late_state: Arc<AtomicU64>,
@@ -71,6 +71,8 @@ pub(crate) struct Scope<'a> {
     pub(crate) range: TimeRange,
     /// An ingester is not asked if its catalog excludes all of them. Without selectors, all ingesters are asked.
     pub(crate) selectors: Vec<&'a [Matcher]>,
+    /// Whether the call waits for an ingester that renews no lease on its catalog, if data is missing without it.
+    pub(crate) waits_for_unreachable: bool,
 }
 
 impl Scope<'_> {
@@ -79,6 +81,7 @@ impl Scope<'_> {
         Self {
             range,
             selectors: Vec::new(),
+            waits_for_unreachable: true,
         }
     }
 }
@@ -155,7 +158,7 @@ impl Ingesters {
             range: scope.range,
             now: self.components.clock.now(),
         };
-        let round = Round::new(self, needed, self.prune(cluster, &scope.selectors));
+        let round = Round::new(self, needed, scope);
         let mut answers = round.run(deadline, hedge, ask).await?;
         self.metrics
             .pruned_calls
@@ -170,6 +173,7 @@ impl Ingesters {
                     member: "discoverers".to_owned(),
                     error: IngesterError::Failed(error),
                 });
+                answers.is_outdated = true;
                 let cluster = &with_unknown_ingester(cluster);
                 answers.missing_of(Needed { cluster, ..needed })
             }

@@ -1,5 +1,5 @@
 //! The gRPC service `Querier`, which rulers call.
-use model::{Labels, Steps, Timestamp, Value};
+use model::{Labels, Millis, Steps, Timestamp, Value};
 use promql::{EvalError, QueryValue};
 use proto::v1::{self, querier_server::Querier};
 use tonic::{Request, Response, Status};
@@ -20,15 +20,15 @@ impl Querier for Service {
             text: request.query,
             steps: Steps::Instant(Timestamp::from_millis(request.time_millis)),
             timeout: None,
-            lookback_delta: None,
+            lookback_delta: Some(Millis::new(request.lookback_millis)),
             per_step_stats: false,
             is_explained: false,
             strategy: crate::Strategy::default(),
             may_use_cache: false,
-            completeness: if request.complete {
-                Completeness::Required
-            } else {
-                Completeness::Warn
+            completeness: match (request.complete, request.describe_incomplete) {
+                (false, _) => Completeness::Warn,
+                (true, false) => Completeness::Required,
+                (true, true) => Completeness::Described,
             },
         };
         let answer = self.0.answer(query).await.map_err(status)?;
@@ -85,5 +85,8 @@ fn response(answer: Answer) -> Result<v1::InstantResponse, Status> {
         samples,
         warnings: answer.warnings,
         scalar,
+        incomplete: answer.complete_series.map(|series| v1::Incomplete {
+            complete_series: series.iter().map(Into::into).collect(),
+        }),
     })
 }

@@ -7,11 +7,12 @@
 mod cached;
 pub(crate) mod evaluate;
 mod execution;
+mod incomplete;
 
 use std::{num::NonZeroUsize, sync::Arc, thread::available_parallelism, time::Duration};
 
 use cluster::Cluster;
-use model::{Matcher, Millis, NodeId, Steps, TimeRange};
+use model::{Labels, Matcher, Millis, NodeId, Steps, TimeRange};
 use promql::{EvalError, ParseError, Plan, QueryOptions, SampleCounts, ast::Expr};
 use runtime::{Components, MemoryLimits, Offload, RequestMemory};
 use tokio::{
@@ -61,6 +62,8 @@ pub(crate) enum Completeness {
     Warn,
     /// The query fails: rules must not act on incomplete data.
     Required,
+    /// The answer names the series that are complete, so that a rule can act on those.
+    Described,
 }
 
 /// The result of a query.
@@ -78,6 +81,8 @@ pub(crate) struct Answer {
     pub(crate) memory: Arc<RequestMemory>,
     /// How it was computed, if the query asks for that.
     pub(crate) explanation: Option<Explanation>,
+    /// With [`Completeness::Described`], if data is missing: the selected series of which none is.
+    pub(crate) complete_series: Option<Vec<Labels>>,
     /// Whether no data is missing.
     is_complete: bool,
     /// The ingesters all of whose data counts, ascending.

@@ -39,6 +39,7 @@ pub(crate) fn answers_of<T>(answers: impl Iterator<Item = (u32, ShardSet, T)>) -
         failures: Vec::new(),
         times: Vec::new(),
         missing: None,
+        is_outdated: false,
         gaps: Vec::new(),
     };
     for (node, shards, answer) in answers {

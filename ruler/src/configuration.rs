@@ -3,27 +3,41 @@ use std::sync::Arc;
 
 use cluster::Configurations;
 use config::Config;
-use runtime::Tasks;
+use runtime::{Chain, Offload, Tasks};
 use tokio::sync::watch;
+use tracing::error;
 
 /// A committed configuration.
 #[derive(Debug, Default)]
 pub(crate) struct LoadedConfig {
+    /// 0 until one is known.
     pub(crate) version: u64,
     pub(crate) config: Config,
+    pub(crate) groups: Vec<rules::Group>,
 }
 
 /// Follows the latest valid configuration of the cluster.
 pub(crate) fn watch_configuration(
     tasks: &mut Tasks,
     mut committed: Configurations,
+    offload: Offload,
 ) -> watch::Receiver<Arc<LoadedConfig>> {
     let (sender, config) = watch::channel(Arc::default());
     tasks.spawn_until_stopped("configuration", async move {
         while let Some(committed) = committed.next().await {
-            if let Some(config) = committed.config {
-                let version = committed.message.version;
-                sender.send_replace(Arc::new(LoadedConfig { version, config }));
+            let (version, Some(config)) = (committed.message.version, committed.config) else {
+                continue;
+            };
+            let load = move || {
+                rules::groups(&config).map(|groups| LoadedConfig {
+                    version,
+                    config,
+                    groups,
+                })
+            };
+            match offload.run(load).await {
+                Ok(loaded) => drop(sender.send_replace(Arc::new(loaded))),
+                Err(error) => error!(version, error = %Chain(&error), "loading rules failed"),
             }
         }
     });

@@ -1,247 +1,229 @@
-//! Evaluates the rules of a group.
-use std::{cell::RefCell, collections::BTreeMap, sync::Arc};
+//! Evaluates one group at each of its slots, and passes the outcomes on.
+use std::sync::Arc;
 
 use cluster::Cluster;
-use model::{Labels, Millis, Timestamp};
-use runtime::Channels;
-use template::{Context, QueryResult};
+use model::{Millis, Timestamp};
+use proto::v1;
+use rules::{Environment, Evaluation, EvaluationError, Group, Notification, RuleState, Sink};
+use runtime::Components;
 use tokio::{
     sync::watch,
-    time::{Duration, Instant},
+    time::{Instant, sleep},
 };
-use tracing::warn;
+use tokio_util::sync::CancellationToken;
+use tracing::{info, warn};
+use web::ExternalUrl;
 
 use crate::{
-    alert::{Alert, AlertRule, Alerts, EvaluationError, TemplateData},
+    configuration::LoadedConfig,
     metrics::Metrics,
+    notify::{Notifier, PostableAlert},
     outbox::Outbox,
-    query, restore,
-    result::{RuleResult, from_floats, to_floats},
-    rules::{Group, Rule},
-    staleness::PreviousSeries,
+    presence::Pulse,
+    queriers::Queriers,
+    slots,
+    states::States,
 };
 
-/// Maximum number of queries in the templates of one evaluation.
-const MAX_TEMPLATE_QUERIES: usize = 100;
+/// A rule that waits is tried again after as long as it has waited, within these bounds.
+const MIN_RETRY: Millis = Millis::from_seconds(1);
+const MAX_RETRY: Millis = Millis::from_seconds(15);
 
-/// The outcome of the last evaluation of a rule.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct RuleHealth {
-    /// When the rule was evaluated, `None` if never.
-    pub(crate) at: Option<Timestamp>,
-    /// How long the evaluation took.
-    pub(crate) took: Duration,
-    /// The error, if the evaluation failed.
-    pub(crate) error: Option<String>,
-}
-
-/// The state of a rule between evaluations.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct RuleState {
-    /// The alerts of an alerting rule.
-    pub(crate) alerts: Alerts,
-    /// Whether the alerts of the previous ruler have been restored.
-    pub(crate) restored: bool,
-    /// The series of the last evaluation.
-    pub(crate) previous_series: PreviousSeries,
-    /// The outcome of the last evaluation.
-    pub(crate) health: RuleHealth,
-}
-
-/// Settings and connections that all evaluations share.
-pub(crate) struct EvaluationContext<'a> {
-    /// Whether queries may return a part of the data while the rest is missing.
-    pub(crate) accepts_partial_data: bool,
-    /// The members of the cluster.
+/// What all evaluations share.
+pub(crate) struct Evaluator {
+    pub(crate) components: Components,
     pub(crate) cluster: watch::Receiver<Arc<Cluster>>,
-    /// Connections to the members.
-    pub(crate) channels: &'a Channels,
-    /// The external labels of the configuration.
-    pub(crate) external_labels: &'a Labels,
-    /// The URL under which users reach the querier.
-    pub(crate) external_url: &'a str,
-    /// Where the samples of the group go.
-    pub(crate) outbox: &'a Outbox,
-    /// The metrics of the ruler.
-    pub(crate) metrics: &'a Metrics,
+    pub(crate) config: watch::Receiver<Arc<LoadedConfig>>,
+    pub(crate) states: Arc<States>,
+    pub(crate) queriers: Arc<Queriers>,
+    pub(crate) pulse: Arc<Pulse>,
+    pub(crate) outbox: Outbox,
+    pub(crate) notifier: Notifier,
+    pub(crate) external_url: ExternalUrl,
+    pub(crate) metrics: Metrics,
+    /// After this, no state changes, so that other rulers continue from the last one.
+    pub(crate) stop: CancellationToken,
 }
 
-impl EvaluationContext<'_> {
-    async fn result(&self, expr: &str, at: Timestamp) -> Result<RuleResult, String> {
-        let cluster = self.cluster.borrow().clone();
-        let partial = self.accepts_partial_data;
-        query::instant(expr, at, partial, &cluster, self.channels).await
+impl Evaluator {
+    pub(crate) fn now(&self) -> Timestamp {
+        self.components.clock.now()
     }
 
-    async fn query(&self, expr: &str, at: Timestamp) -> Result<QueryResult, String> {
-        self.result(expr, at).await.map(to_floats)
-    }
-}
-
-/// Evaluates one rule at `at` and writes its samples. Alerts are updated in `state`.
-pub(crate) async fn evaluate(
-    group: &Group,
-    rule: &Rule,
-    state: &mut RuleState,
-    at: Timestamp,
-    context: &EvaluationContext<'_>,
-) {
-    let began = Instant::now();
-    let outcome = samples(group, rule, state, at, context).await;
-    let outcome = match outcome {
-        Ok(mut samples) => {
-            let ended = state
-                .previous_series
-                .update(at - group.query_offset, &samples);
-            samples.extend(ended);
-            context.outbox.write(samples).await;
-            Ok(())
-        }
-        Err(error) => Err(error.to_string()),
-    };
-    context.metrics.evaluations.inc();
-    if let Err(error) = &outcome {
-        context.metrics.evaluation_failures.inc();
-        warn!(
-            group = group.config.name,
-            rule = rule.name(),
-            error,
-            "rule evaluation failed"
-        );
-    }
-    state.health = RuleHealth {
-        at: Some(at),
-        took: began.elapsed(),
-        error: outcome.err(),
-    };
-}
-
-/// Runs the query of `rule` and returns the samples to write.
-async fn samples(
-    group: &Group,
-    rule: &Rule,
-    state: &mut RuleState,
-    at: Timestamp,
-    context: &EvaluationContext<'_>,
-) -> Result<RuleResult, EvaluationError> {
-    let query = async |expr: &str, at| {
-        let result = context.query(expr, at).await;
-        result.map_err(EvaluationError::Query)
-    };
-    let query_time = at - group.query_offset;
-    let result = context.result(rule.expr(), query_time).await;
-    let result = result.map_err(EvaluationError::Query)?;
-    match rule {
-        Rule::Record(rule) => rule.samples(query_time, result, group.limit),
-        Rule::Alert(rule) => {
-            let result = to_floats(result);
-            // A failed query fails the evaluation, since starting without the previous state would reset `for`.
-            let previous = if state.restored {
-                None
-            } else {
-                let [since, seen, firing] = restore::queries(rule);
-                Some([
-                    query(&since, query_time).await?,
-                    query(&seen, query_time).await?,
-                    query(&firing, query_time).await?,
-                ])
-            };
-            let mut alerts = alerts(group, rule, &state.alerts, at, &result, context).await?;
-            if let Some(previous) = previous {
-                restore::restore(&mut alerts, rule, at, &previous);
-                state.restored = true;
+    /// Evaluates `group` until the future is dropped. It begins with the last slot, which the previous evaluator may have left unfinished.
+    pub(crate) async fn run(self: Arc<Self>, group: Arc<Group>) {
+        let (mut slot, mut is_late) = (group.slot_at_or_before(self.now()), true);
+        let mut was_waiting = false;
+        loop {
+            // A new rule begins with its next slot, since an earlier one would shorten `for`.
+            let is_wanted = |state: &RuleState| !is_late || state.progress.attempted_at.is_some();
+            self.evaluate(&group, slot, is_wanted).await;
+            let waiting = self.states.with(&group, |states| {
+                let waiting = states
+                    .iter()
+                    .filter_map(|s| Some((s.progress.waiting?.since, &s.progress.error)));
+                waiting
+                    .min()
+                    .map(|(since, error)| (since, error.clone().unwrap_or_default()))
+            });
+            let (waiting, name) = (waiting.flatten(), &group.config.name);
+            match (
+                &waiting,
+                std::mem::replace(&mut was_waiting, waiting.is_some()),
+            ) {
+                (Some((_, error)), false) => warn!(group = name, error, "rules wait for data"),
+                (None, true) => info!(group = name, "rules no longer wait for data"),
+                _ => {}
             }
-            state.alerts = alerts;
-            Ok(from_floats(state.alerts.samples(query_time)))
+            let (now, next) = (self.now(), slot + group.interval);
+            let retry = waiting.map(|(since, _)| now + (now - since).clamp(MIN_RETRY, MAX_RETRY));
+            let retry = retry.filter(|retry| *retry + MIN_RETRY < next);
+            sleep((retry.unwrap_or(next) - now).min(group.interval).to_std()).await;
+            is_late = retry.is_some();
+            if !is_late {
+                // The timer may be ahead of the clock by a moment, and the clock may have been set.
+                slot = group.slot_at_or_before(
+                    self.now()
+                        .max(now.min(next - group.interval) + group.interval),
+                );
+                let n_missed = (slot - next).as_millis() / group.interval.as_millis();
+                self.metrics
+                    .iterations_missed
+                    .inc_by(n_missed.max(0) as u64);
+            }
         }
     }
-}
 
-type Responses = BTreeMap<String, Result<QueryResult, String>>;
-
-/// Returns the alerts that follow from `previous` and `result`. Queries in templates are run between attempts, since
-/// templates are expanded synchronously.
-async fn alerts(
-    group: &Group,
-    rule: &AlertRule,
-    previous: &Alerts,
-    at: Timestamp,
-    result: &QueryResult,
-    context: &EvaluationContext<'_>,
-) -> Result<Alerts, EvaluationError> {
-    let mut responses = Responses::new();
-    loop {
-        match try_alerts(
+    async fn evaluate(
+        &self,
+        group: &Arc<Group>,
+        slot: Timestamp,
+        is_wanted: impl Fn(&RuleState) -> bool,
+    ) {
+        let is_due = |state: &RuleState| state.progress.is_due(group, slot) && is_wanted(state);
+        if self.states.with(group, |states| states.iter().any(is_due)) != Some(true) {
+            return;
+        }
+        let (cluster, channels) = (self.cluster.borrow().clone(), &self.components.channels);
+        slots::wait_for(
+            slot - group.query_offset,
+            group.interval,
+            &cluster,
+            channels,
+        )
+        .await;
+        let Some(mut states) = self.states.with(group, |states| states.to_vec()) else {
+            return;
+        };
+        let (began, current) = (Instant::now(), Arc::clone(&self.config.borrow()));
+        let environment = Environment {
+            external_labels: &current.config.global.external_labels,
+            external_url: &self.external_url(),
+        };
+        let mut sink = Committer {
+            evaluator: self,
             group,
-            rule,
-            previous.clone(),
-            at,
-            result,
-            &responses,
-            context,
-        ) {
-            Ok(alerts) => return alerts,
-            Err(missing) => {
-                let response = context.query(&missing, at).await;
-                responses.insert(missing, response);
+            slot,
+            n_samples: 0,
+        };
+        let source = &*self.queriers;
+        rules::evaluate(
+            group,
+            &mut states,
+            slot,
+            is_wanted,
+            &environment,
+            source,
+            &mut sink,
+        )
+        .await;
+        self.metrics
+            .observe_group(group, self.now(), began.elapsed(), sink.n_samples);
+    }
+
+    /// Queues the notifications of a rule with the query `expr`.
+    pub(crate) fn notify(&self, notifications: &[Notification], expr: &str) {
+        if notifications.is_empty() {
+            return;
+        }
+        let (current, url) = (Arc::clone(&self.config.borrow()), self.external_url());
+        let alerts = notifications
+            .iter()
+            .filter_map(|one| PostableAlert::new(one, expr, &url, &current.config));
+        self.notifier.notify(alerts.collect());
+    }
+
+    fn external_url(&self) -> String {
+        match self.external_url.as_str() {
+            "" => querier_url(&self.cluster.borrow().members),
+            url => url.to_owned(),
+        }
+    }
+}
+
+/// Returns the URL of the first querier among `members`, or nothing.
+pub(crate) fn querier_url(members: &[v1::Member]) -> String {
+    let queriers = members
+        .iter()
+        .filter(|member| member.role() == v1::Role::Querier);
+    let first =
+        queriers.min_by_key(|querier| (querier.state() != v1::MemberState::Active, &querier.id));
+    let Some(querier) = first else {
+        return String::new();
+    };
+    if querier.http.starts_with("0.0.0.0:") || querier.http.starts_with("[::]:") {
+        ExternalUrl::default()
+            .or_of_listener(&querier.http)
+            .as_str()
+            .to_owned()
+    } else {
+        format!("http://{}", querier.http)
+    }
+}
+
+/// Applies the outcome of each rule of one evaluation.
+struct Committer<'a> {
+    evaluator: &'a Evaluator,
+    group: &'a Arc<Group>,
+    slot: Timestamp,
+    n_samples: usize,
+}
+
+impl Sink for Committer<'_> {
+    async fn accept(&mut self, evaluation: Evaluation<'_>) {
+        let (evaluator, group) = (self.evaluator, self.group);
+        let (rule, n_samples) = (&group.rules[evaluation.index], evaluation.samples.len());
+        // The state changes together with its effects. An edit or another ruler may have overtaken the evaluation.
+        let is_committed = evaluator.states.with(group, |states| {
+            let state = &mut states[evaluation.index];
+            let is_overtaken = !state.progress.is_due(group, self.slot)
+                || evaluation.state.progress.waiting.is_some()
+                    && state.progress.evaluated_at > evaluation.state.progress.evaluated_at;
+            if is_overtaken || evaluator.stop.is_cancelled() || !evaluator.pulse.is_steady() {
+                return false;
             }
+            state.clone_from(evaluation.state);
+            evaluator.outbox.add(evaluation.samples);
+            evaluator.notify(&evaluation.notifications, &rule.expr);
+            true
+        });
+        if is_committed != Some(true) {
+            return;
         }
-    }
-}
-
-/// Evaluates the alerts with known `responses` to template queries. Returns the first query without a response as an
-/// error.
-fn try_alerts(
-    group: &Group,
-    rule: &AlertRule,
-    mut alerts: Alerts,
-    at: Timestamp,
-    result: &QueryResult,
-    responses: &Responses,
-    context: &EvaluationContext<'_>,
-) -> Result<Result<Alerts, EvaluationError>, String> {
-    let missing = RefCell::new(None);
-    let response = |text: &str| match responses.get(text) {
-        Some(response) => response.clone(),
-        None if responses.len() >= MAX_TEMPLATE_QUERIES => Err(format!(
-            "more than {MAX_TEMPLATE_QUERIES} queries in templates"
-        )),
-        None => {
-            missing.borrow_mut().get_or_insert_with(|| text.to_owned());
-            Ok(Vec::new())
+        let (metrics, group, rule) = (&evaluator.metrics, &group.config.name, &rule.name);
+        metrics.evaluations.inc();
+        match (evaluation.error, evaluation.template_error) {
+            (Some(EvaluationError::Waiting(_)), _) | (None, None) => {}
+            (Some(error), _) => {
+                metrics.evaluation_failures.inc();
+                warn!(group, rule, %error, "rule evaluation failed");
+            }
+            (None, Some(error)) => warn!(group, rule, %error, "template expansion failed"),
         }
-    };
-    let data = TemplateData {
-        external_labels: context.external_labels,
-        context: Context {
-            now: at,
-            external_url: context.external_url,
-            query: &response,
-        },
-    };
-    let evaluated = alerts.evaluate(rule, at, result, group.limit, &data);
-    match missing.into_inner() {
-        None => Ok(evaluated.map(|()| alerts)),
-        Some(text) => Err(text),
+        if n_samples > 0 {
+            self.n_samples += n_samples;
+            evaluator.outbox.tried().await;
+        }
+        evaluator.states.publish();
     }
-}
-
-/// Returns the alerts to send to Alertmanager at `at`, with their end times, and marks them as sent.
-pub(crate) fn to_send(
-    state: &mut RuleState,
-    at: Timestamp,
-    resend_delay: Millis,
-    interval: Millis,
-) -> Vec<(Alert, Timestamp)> {
-    // As in Prometheus, an alert expires after four missed notifications.
-    let valid_until = at + Millis::new(4 * interval.max(resend_delay).as_millis());
-    let due = state
-        .alerts
-        .iter_mut()
-        .filter(|alert| alert.needs_sending(at, resend_delay));
-    due.map(|alert| {
-        alert.last_sent_at = Some(at);
-        (alert.clone(), alert.resolved_at.unwrap_or(valid_until))
-    })
-    .collect()
 }

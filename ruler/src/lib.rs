@@ -1,14 +1,13 @@
-//! The ruler: evaluates recording and alerting rules at regular intervals.
+//! The ruler: evaluates recording and alerting rules at regular intervals. The crate `rules` decides, and this one does the I/O.
 //!
 //! ```text
-//! timer ──> group ──> query (querier) ──> samples ──> ingesters
-//!                                    └──> alerts ───> Alertmanager
+//! other rulers <──states──> timer ──> group ──> query (querier) ──> samples ──> ingesters
+//!                                                              └──> alerts ───> Alertmanager
 //! ```
 //!
-//! The evaluation of results is pure ([`alert`], [`record`], [`restore`], [`staleness`]). The other modules do the I/O.
+//! Every ruler has the states of all rules. It evaluates the groups for which it is the first choice among the rulers that it reaches, so that
+//! no leader is needed.
 
-pub mod alert;
-mod alertmanagers;
 mod args;
 mod configuration;
 mod evaluation;
@@ -16,19 +15,18 @@ mod groups;
 mod metrics;
 mod notify;
 mod outbox;
-pub mod placement;
-mod query;
-pub mod record;
-pub mod restore;
-pub mod result;
-mod rules;
+mod peers;
+mod placement;
+mod presence;
+mod queriers;
 mod run;
 mod service;
 mod settings;
 mod slots;
-pub mod staleness;
+mod states;
+mod status;
 mod test_alert;
-mod write;
+mod wire;
 
 pub use args::Args;
 pub use run::{Error, run};

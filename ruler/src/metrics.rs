@@ -1,4 +1,7 @@
 //! Metrics of a ruler, with the names of Prometheus where they exist.
+use std::{sync::atomic::AtomicU64, time::Duration};
+
+use model::Timestamp;
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{
@@ -9,12 +12,23 @@ use prometheus_client::{
     },
     registry::Registry,
 };
+use rules::Group;
 
 /// The label with the file and the name of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(crate) struct RuleGroup {
-    pub(crate) rule_group: String,
+struct RuleGroup {
+    rule_group: String,
 }
+
+impl From<&Group> for RuleGroup {
+    fn from(group: &Group) -> Self {
+        Self {
+            rule_group: format!("{};{}", group.config.file, group.config.name),
+        }
+    }
+}
+
+type GroupGauge = Family<RuleGroup, Gauge<f64, AtomicU64>>;
 
 /// The label with the URL of an Alertmanager.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -26,7 +40,7 @@ pub(crate) struct AlertmanagerLabel {
 #[derive(Clone, Debug)]
 pub(crate) struct Metrics {
     /// Number of group evaluations.
-    pub(crate) iterations: Counter,
+    iterations: Counter,
     /// Number of group evaluations that were skipped because the previous one took too long.
     pub(crate) iterations_missed: Counter,
     /// Number of rule evaluations.
@@ -34,7 +48,7 @@ pub(crate) struct Metrics {
     /// Number of failed rule evaluations.
     pub(crate) evaluation_failures: Counter,
     /// Duration of group evaluations in seconds.
-    pub(crate) iteration_seconds: Histogram,
+    iteration_seconds: Histogram,
     /// Number of written samples.
     pub(crate) samples: Counter,
     /// Number of samples that were dropped because too many were waiting.
@@ -44,7 +58,14 @@ pub(crate) struct Metrics {
     /// Number of groups that this ruler evaluates.
     pub(crate) groups: Gauge,
     /// Number of rules of each group.
-    pub(crate) rules: Family<RuleGroup, Gauge>,
+    rules: Family<RuleGroup, Gauge>,
+    /// The interval of each group, and the end, the duration and the samples of its last evaluation.
+    interval: GroupGauge,
+    last_time: GroupGauge,
+    last_duration: GroupGauge,
+    last_samples: GroupGauge,
+    /// Number of rules that wait for data.
+    pub(crate) waiting_rules: Gauge,
     /// Number of alerts sent to each Alertmanager.
     pub(crate) alerts_sent: Family<AlertmanagerLabel, Counter>,
     /// Number of alerts dropped because the queue was full or the Alertmanager did not accept them.
@@ -133,6 +154,31 @@ impl Metrics {
             "The number of rules",
             rules.clone(),
         );
+        let mut by_group = |name: &str, help: &str| {
+            let gauges = GroupGauge::default();
+            registry.register(
+                format!("prometheus_rule_group_{name}"),
+                help,
+                gauges.clone(),
+            );
+            gauges
+        };
+        let interval = by_group(
+            "interval_seconds",
+            "Time between two evaluations of a group",
+        );
+        let last_time = by_group(
+            "last_evaluation_timestamp_seconds",
+            "When a group was last evaluated",
+        );
+        let last_duration = by_group(
+            "last_duration_seconds",
+            "How long the last evaluation of a group took",
+        );
+        let last_samples = by_group(
+            "last_evaluation_samples",
+            "Samples and staleness markers of the last evaluation of a group",
+        );
         let mut gauge = |name: &str, help: &str| {
             let gauge = Gauge::default();
             registry.register(name, help, gauge.clone());
@@ -141,6 +187,10 @@ impl Metrics {
         let alertmanagers = gauge(
             "prometheus_notifications_alertmanagers_discovered",
             "The number of alertmanagers discovered and active",
+        );
+        let waiting_rules = gauge(
+            "pleiades_ruler_waiting_rules",
+            "Rules that are not evaluated because data is missing",
         );
         let queue_capacity = gauge(
             "prometheus_notifications_queue_capacity",
@@ -157,6 +207,11 @@ impl Metrics {
             write_retries,
             groups,
             rules,
+            interval,
+            last_time,
+            last_duration,
+            last_samples,
+            waiting_rules,
             alerts_sent,
             alerts_dropped,
             notification_errors,
@@ -164,5 +219,86 @@ impl Metrics {
             queue_capacity,
             alertmanagers,
         }
+    }
+
+    /// Creates the series of a group that this ruler now evaluates.
+    pub(crate) fn add_group(&self, group: &Group) {
+        let label = RuleGroup::from(group);
+        self.rules
+            .get_or_create(&label)
+            .set(group.rules.len() as i64);
+        self.interval
+            .get_or_create(&label)
+            .set(group.interval.as_seconds());
+        for gauges in [&self.last_time, &self.last_duration, &self.last_samples] {
+            drop(gauges.get_or_create(&label));
+        }
+    }
+
+    /// Records an evaluation of a group that has ended at `now`.
+    pub(crate) fn observe_group(
+        &self,
+        group: &Group,
+        now: Timestamp,
+        took: Duration,
+        n_samples: usize,
+    ) {
+        self.iterations.inc();
+        self.iteration_seconds.observe(took.as_secs_f64());
+        let label = RuleGroup::from(group);
+        for (gauges, value) in [
+            (&self.last_time, now.as_seconds()),
+            (&self.last_duration, took.as_secs_f64()),
+            (&self.last_samples, n_samples as f64),
+        ] {
+            // The group may have moved meanwhile.
+            if let Some(gauge) = gauges.get(&label) {
+                gauge.set(value);
+            }
+        }
+    }
+
+    /// Removes the series of a group.
+    pub(crate) fn remove_group(&self, group: &Group) {
+        let label = RuleGroup::from(group);
+        self.rules.remove(&label);
+        for gauges in [
+            &self.interval,
+            &self.last_time,
+            &self.last_duration,
+            &self.last_samples,
+        ] {
+            gauges.remove(&label);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use config::{Bundle, Config, ParseContext};
+
+    use super::*;
+
+    #[test]
+    fn the_series_of_a_group_come_and_go_with_it() {
+        let bundle = Bundle {
+            path: "/prometheus.yml".into(),
+            main: "rule_files: [r.yml]".to_owned(),
+            files: [("/r.yml".to_owned(), "groups: [{name: g}]".to_owned())].into(),
+            ..Bundle::default()
+        };
+        let config = Config::from_bundle(&bundle, &ParseContext::default()).unwrap();
+        let (group, mut registry) = (&rules::groups(&config).unwrap()[0], Registry::default());
+        let metrics = Metrics::new(&mut registry);
+        let n_series = || {
+            let mut page = String::new();
+            prometheus_client::encoding::text::encode(&mut page, &registry).unwrap();
+            page.matches(r#"{rule_group="/r.yml;g"}"#).count()
+        };
+        metrics.add_group(group);
+        assert_eq!(n_series(), 5);
+        metrics.remove_group(group);
+        metrics.observe_group(group, Timestamp::default(), Duration::ZERO, 0);
+        assert_eq!(n_series(), 0);
     }
 }

@@ -17,16 +17,14 @@ use std::{collections::BTreeSet, sync::Arc};
 use config::{Alertmanagers, Discovery, alertmanager_urls};
 use fetch::Client;
 use parking_lot::Mutex;
+use proto::v1;
 use runtime::Components;
 use tokio::{sync::watch, task::JoinSet};
 use tokio_util::sync::CancellationToken;
-use tracing::warn;
 
 use self::alertmanager::{Alertmanager, QUEUE_CAPACITY};
-pub(crate) use self::notification::Notification;
-use crate::{
-    alertmanagers::DiscoveredAlertmanagers, configuration::LoadedConfig, metrics::Metrics,
-};
+pub(crate) use self::notification::PostableAlert;
+use crate::{configuration::LoadedConfig, metrics::Metrics};
 
 /// The Alertmanagers of one section of the configuration.
 struct Section {
@@ -37,7 +35,7 @@ struct Section {
 
 impl Section {
     /// Queues `alerts` for each Alertmanager of the section.
-    fn push(&self, alerts: &[Arc<Notification>]) {
+    fn push(&self, alerts: &[Arc<PostableAlert>]) {
         let rules = &self.config.alert_relabel;
         if rules.is_empty() {
             return self.alertmanagers.iter().for_each(|one| one.push(alerts));
@@ -53,7 +51,7 @@ impl Section {
 /// The current Alertmanagers.
 enum State {
     /// The configuration is not known yet. These alerts wait for it.
-    Starting(Vec<Arc<Notification>>),
+    Starting(Vec<Arc<PostableAlert>>),
     Started(Vec<Section>),
 }
 
@@ -74,7 +72,7 @@ impl Notifier {
     }
 
     /// Queues `alerts`. The caller never waits.
-    pub(crate) fn notify(&self, alerts: Vec<Notification>) {
+    pub(crate) fn notify(&self, alerts: Vec<PostableAlert>) {
         if alerts.is_empty() {
             return;
         }
@@ -92,7 +90,7 @@ impl Notifier {
     pub(crate) async fn run(
         self,
         mut config: watch::Receiver<Arc<LoadedConfig>>,
-        mut found: watch::Receiver<DiscoveredAlertmanagers>,
+        mut found: watch::Receiver<v1::AlertmanagersResponse>,
         components: Components,
         stop: CancellationToken,
     ) {
@@ -100,6 +98,7 @@ impl Notifier {
         loop {
             let current = Arc::clone(&config.borrow_and_update());
             let discovered = found.borrow_and_update().clone();
+            while loops.try_join_next().is_some() {}
             if current.version > 0 {
                 self.update(&current, &discovered, &components, &mut loops);
             }
@@ -121,7 +120,7 @@ impl Notifier {
     fn update(
         &self,
         current: &LoadedConfig,
-        found: &DiscoveredAlertmanagers,
+        found: &v1::AlertmanagersResponse,
         components: &Components,
         loops: &mut JoinSet<()>,
     ) {
@@ -135,15 +134,15 @@ impl Notifier {
             .map(|(i, config)| {
                 let same = before.iter().find(|before| before.config == *config);
                 let discovered =
-                    (found.sections.get(i)).filter(|_| found.version == current.version);
+                    (found.sections.get(i)).filter(|_| found.config_version == current.version);
                 let known = same.map_or(&[][..], |same| &same.alertmanagers);
-                // Until the leader has discovered the Alertmanagers of this version, an unchanged section keeps its own and a
-                // new one uses its static addresses.
-                let urls: BTreeSet<String> = match (discovered, same) {
-                    (Some(urls), _) => urls.iter().cloned().collect(),
-                    (None, Some(_)) => known.iter().map(|one| one.url.clone()).collect(),
-                    (None, None) => static_urls(config).into_iter().collect(),
-                };
+                let mut urls =
+                    BTreeSet::from_iter(discovered.map_or(Vec::new(), |d| d.urls.clone()));
+                // Until all providers have reported for this version, a section keeps what it had, and its static addresses.
+                if discovered.is_none_or(|discovered| discovered.is_pending) {
+                    urls.extend(known.iter().map(|one| one.url.clone()));
+                    urls.extend(static_urls(config));
+                }
                 let client = match same {
                     Some(same) => Arc::clone(&same.client),
                     None => Arc::new(Client::new(config.http.clone(), components)),
@@ -189,9 +188,5 @@ fn static_urls(section: &Alertmanagers) -> Vec<String> {
         Discovery::Static(groups) => groups.as_slice(),
         _ => &[],
     });
-    let groups: Vec<_> = groups.cloned().collect();
-    alertmanager_urls(section, &groups).unwrap_or_else(|error| {
-        warn!(error, "invalid alertmanager address");
-        Vec::new()
-    })
+    alertmanager_urls(section, groups).active
 }

@@ -1,142 +1,281 @@
-//! The samples of a rule group on their way to the ingesters.
+//! The samples of rules on their way to the ingesters.
 //!
-//! A replica that cannot be reached delays its copies only: each attempt writes everything that is waiting, so the other replicas
-//! have the newest samples, and rules and alerts go on.
-use std::time::Duration;
+//! A replica that hangs or cannot be reached delays its copies only: rules go on as soon as each of their series is on another replica, while
+//! the write continues or is repeated.
+use std::{pin::pin, sync::Arc, time::Duration};
 
-use cluster::Cluster;
+use cluster::{Cluster, Push, PushedSeries, WriteError};
+use futures::{StreamExt as _, stream};
+use model::{HistogramSample, Sample, Value};
+use rules::RuleSample;
 use runtime::{Chain, Components};
-use std::sync::Arc;
 use tokio::{
     sync::watch,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 use tracing::{info, warn};
 
-use crate::{metrics::Metrics, result::RuleResult, write};
+use crate::metrics::Metrics;
 
 /// How long a rule waits until its samples are stored, since the next rule of the group may query them.
 const MAX_DELAY: Duration = Duration::from_secs(2);
+/// How long it waits for the other replicas after the first one. Queries cost less if the replicas are equal.
+const GRACE: Duration = Duration::from_millis(20);
 /// The time before a failed write is repeated.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
-/// How many samples may wait. More than an hour of most groups.
+/// How many samples may wait for a repetition.
 const CAPACITY: usize = 1_000_000;
 
-/// The waiting samples, oldest first.
-pub(crate) struct Outbox(watch::Sender<RuleResult>);
+/// The samples that are not stored yet.
+#[derive(Default)]
+pub(crate) struct Outbox(watch::Sender<Queues>);
+
+#[derive(Default)]
+struct Queues {
+    /// The samples before their first attempt.
+    new: Vec<RuleSample>,
+    /// The number of all samples that were added, of those whose first attempt has ended, and of those for which it has ended or reached a replica.
+    n_added: u64,
+    n_ended: u64,
+    n_tried: u64,
+    /// Since when there have been samples that are not tried, without an attempt that succeeded.
+    busy_since: Option<Instant>,
+    /// The samples whose first attempt has failed, oldest first.
+    failed: Vec<RuleSample>,
+}
+
+/// For each series of a write, whether a replica has stored it.
+type Stored = watch::Sender<Vec<bool>>;
 
 impl Outbox {
-    pub(crate) fn new() -> Self {
-        Self(watch::Sender::default())
+    pub(crate) fn add(&self, samples: Vec<RuleSample>) {
+        if !samples.is_empty() {
+            self.0.send_modify(|queues| {
+                queues.n_added += samples.len() as u64;
+                queues.busy_since.get_or_insert_with(Instant::now);
+                queues.new.extend(samples);
+            });
+        }
     }
 
-    /// Adds `samples`, and waits for a short time until all replicas have stored them. It does not wait if older ones are waiting
-    /// already.
-    pub(crate) async fn write(&self, samples: RuleResult) {
-        let is_delayed = !self.0.borrow().is_empty();
-        self.0.send_modify(|waiting| waiting.extend(samples));
-        if !is_delayed {
-            self.flush(MAX_DELAY).await;
+    /// Waits until queries find the samples so far, or their first attempt has failed. If all replicas hang, only the first rule waits.
+    pub(crate) async fn tried(&self) {
+        let mut queues = self.0.subscribe();
+        let (n_added, busy_since) = {
+            let queues = queues.borrow();
+            (queues.n_added, queues.busy_since)
+        };
+        if let Some(since) = busy_since {
+            let _ = timeout_at(since + MAX_DELAY, queues.wait_for(|q| q.n_tried >= n_added)).await;
         }
     }
 
     /// Waits until all samples are stored, for at most `limit`. Returns the number of those that are not.
-    pub(crate) async fn flush(&self, limit: Duration) -> usize {
-        let mut waiting = self.0.subscribe();
-        let stored = timeout(limit, waiting.wait_for(Vec::is_empty))
-            .await
-            .is_ok();
-        if stored { 0 } else { self.0.borrow().len() }
+    pub(crate) async fn flush(&self, limit: Duration) -> u64 {
+        let n_left = |queues: &Queues| queues.n_added - queues.n_ended + queues.failed.len() as u64;
+        let _ = timeout(
+            limit,
+            self.0.subscribe().wait_for(|queues| n_left(queues) == 0),
+        )
+        .await;
+        n_left(&self.0.borrow())
     }
 
-    /// Writes the samples of `group` as they come. Never returns.
+    /// Writes the samples as they come. Never returns.
     pub(crate) async fn run(
         &self,
-        group: &str,
         cluster: &watch::Receiver<Arc<Cluster>>,
         components: &Components,
         metrics: &Metrics,
     ) {
+        let write = |push: Push, stored: Stored| async move {
+            let on_stored = |indexes: &[usize]| {
+                stored.send_modify(|stored| indexes.iter().for_each(|i| stored[*i] = true));
+            };
+            let outcome = cluster::write_observed(&push, cluster, components, &on_stored).await?;
+            if outcome.n_refused > 0 {
+                let (n_rejected, reason) = (outcome.n_refused, outcome.reason);
+                warn!(n_rejected, reason, "rule samples rejected");
+            }
+            metrics.samples.inc_by(push.series.len() as u64);
+            Ok(())
+        };
+        tokio::join!(biased; self.write_new(write, metrics), self.repeat_failed(write, metrics));
+    }
+
+    /// Starts the first attempt of new samples when the previous ones are tried.
+    async fn write_new<F>(&self, write: impl Fn(Push, Stored) -> F, metrics: &Metrics)
+    where
+        F: Future<Output = Result<(), WriteError>>,
+    {
+        let batches = stream::unfold(self.0.subscribe(), |mut changes| async {
+            let is_next =
+                |q: &Queues| !q.new.is_empty() && q.n_tried + q.new.len() as u64 == q.n_added;
+            drop(changes.wait_for(is_next).await.ok()?);
+            let mut samples = Vec::new();
+            self.0
+                .send_modify(|queues| samples = std::mem::take(&mut queues.new));
+            Some((samples, changes))
+        });
+        let attempt = |samples: Vec<RuleSample>| {
+            let stored = Stored::new(vec![false; samples.len()]);
+            let written = write(push(&samples), stored.clone());
+            self.first_attempt(samples, written, stored, metrics)
+        };
+        batches.for_each_concurrent(None, attempt).await;
+    }
+
+    async fn first_attempt(
+        &self,
+        mut samples: Vec<RuleSample>,
+        written: impl Future<Output = Result<(), WriteError>>,
+        stored: Stored,
+        metrics: &Metrics,
+    ) {
+        let (mut written, n_samples) = (pin!(written), samples.len() as u64);
+        let readable = async {
+            drop(
+                stored
+                    .subscribe()
+                    .wait_for(|stored| !stored.contains(&false))
+                    .await,
+            );
+            sleep(GRACE).await;
+        };
+        let ended = tokio::select! {
+            biased;
+            result = &mut written => Some(result),
+            () = readable => None,
+        };
+        self.0.send_modify(|queues| {
+            queues.n_tried += n_samples;
+            if queues.new.is_empty() || !stored.borrow().contains(&false) {
+                queues.busy_since = (!queues.new.is_empty()).then(Instant::now);
+            }
+        });
+        let result = match ended {
+            Some(result) => result,
+            None => written.await,
+        };
+        self.0.send_modify(|queues| {
+            queues.n_ended += n_samples;
+            let Err(error) = result else { return };
+            if queues.failed.is_empty() {
+                warn!(error = %Chain(&error), "writing rule samples failed, it is repeated until it succeeds");
+            }
+            metrics.write_retries.inc();
+            queues.failed.append(&mut samples);
+        });
+    }
+
+    async fn repeat_failed<F>(&self, write: impl Fn(Push, Stored) -> F, metrics: &Metrics)
+    where
+        F: Future<Output = Result<(), WriteError>>,
+    {
         let mut changes = self.0.subscribe();
-        let mut is_failing = false;
-        loop {
-            let waiting = changes.wait_for(|waiting| !waiting.is_empty()).await;
-            let Ok(samples) = waiting.map(|waiting| waiting.clone()) else {
-                return;
-            };
-            let n_done = match write::write(&samples, cluster, components).await {
-                Ok(outcome) => {
-                    if outcome.n_refused > 0 {
-                        let (n_rejected, reason) = (outcome.n_refused, outcome.reason);
-                        warn!(group, n_rejected, reason, "rule samples rejected");
-                    }
-                    if is_failing {
-                        info!(
-                            group,
-                            n_samples = samples.len(),
-                            "delayed rule samples written"
-                        );
-                    }
-                    is_failing = false;
-                    metrics.samples.inc_by(samples.len() as u64);
-                    samples.len()
+        while changes
+            .wait_for(|queues| !queues.failed.is_empty())
+            .await
+            .is_ok()
+        {
+            sleep(RETRY_DELAY).await;
+            let push = push(&self.0.borrow().failed);
+            let n_samples = push.series.len();
+            let n_done = if write(push, Stored::new(vec![false; n_samples]))
+                .await
+                .is_ok()
+            {
+                info!(n_samples, "delayed rule samples written");
+                n_samples
+            } else {
+                metrics.write_retries.inc();
+                let n_dropped = self.0.borrow().failed.len().saturating_sub(CAPACITY);
+                if n_dropped > 0 {
+                    warn!(
+                        n_dropped,
+                        "too many rule samples are waiting, the oldest were dropped"
+                    );
                 }
-                Err(error) => {
-                    if !is_failing {
-                        let error = Chain(&error);
-                        warn!(group, %error, "writing rule samples failed, it is repeated until it succeeds");
-                    }
-                    is_failing = true;
-                    metrics.write_retries.inc();
-                    sleep(RETRY_DELAY).await;
-                    let n_dropped = self.0.borrow().len().saturating_sub(CAPACITY);
-                    if n_dropped > 0 {
-                        warn!(
-                            group,
-                            n_dropped, "too many rule samples are waiting, the oldest were dropped"
-                        );
-                    }
-                    metrics.samples_dropped.inc_by(n_dropped as u64);
-                    n_dropped
-                }
+                metrics.samples_dropped.inc_by(n_dropped as u64);
+                n_dropped
             };
-            self.0.send_modify(|waiting| drop(waiting.drain(..n_done)));
+            self.0
+                .send_modify(|queues| drop(queues.failed.drain(..n_done)));
         }
+    }
+}
+
+fn push(samples: &[RuleSample]) -> Push {
+    let series = |(labels, at, value): &RuleSample| {
+        let (mut samples, mut histograms, at) = (Vec::new(), Vec::new(), *at);
+        match value.clone() {
+            Value::Float(value) => samples.push(Sample { at, value }),
+            Value::Histogram(histogram) => histograms.push(HistogramSample { at, histogram }),
+        }
+        PushedSeries {
+            labels: labels.clone(),
+            samples,
+            histograms,
+            exemplars: Vec::new(),
+            starts: Vec::new(),
+        }
+    };
+    Push {
+        series: samples.iter().map(series).collect(),
+        // Repetitions and other rulers write older samples.
+        backfill: true,
+        ..Push::default()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::slice;
-
-    use model::{Labels, Timestamp, Value};
+    use model::{Labels, Timestamp};
     use prometheus_client::registry::Registry;
-    use tokio::time::Instant;
 
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn rules_go_on_while_their_samples_wait_for_an_ingester() {
-        let (outbox, metrics) = (Outbox::new(), Metrics::new(&mut Registry::default()));
-        let (_sender, no_ingester) = watch::channel(Arc::new(Cluster::default()));
-        let components = Components::system();
-        let sample = (
-            Labels::default(),
-            Timestamp::from_millis(5),
-            Value::Float(1.0),
-        );
-        let rules = async {
-            let began = Instant::now();
-            for _ in 0..3 {
-                outbox.write(slice::from_ref(&sample).to_vec()).await;
+    /// Returns how long three rules take while writes hang for 20 s, on one replica or on all. Their samples must arrive later.
+    async fn delay_of_rules(has_healthy_replica: bool) -> Duration {
+        let (outbox, metrics) = (Outbox::default(), Metrics::new(&mut Registry::default()));
+        let (began, times) = (Instant::now(), parking_lot::Mutex::new(Vec::new()));
+        let write = async |push: Push, stored: Stored| {
+            stored.send_modify(|stored| stored.fill(has_healthy_replica));
+            if began.elapsed().as_secs() < 20 {
+                sleep(Duration::from_secs(5)).await;
+                return Err(WriteError::NoMap);
             }
-            assert_eq!(began.elapsed(), MAX_DELAY);
-            assert_eq!(outbox.flush(Duration::from_secs(60)).await, 3);
+            times
+                .lock()
+                .extend(push.series.iter().map(|one| one.samples[0].at.as_millis()));
+            Ok(())
         };
-        tokio::select! {
-            () = rules => {}
-            () = outbox.run("group", &no_ingester, &components, &metrics) => {}
-        }
-        assert!(metrics.write_retries.get() > 100);
+        let rules = async {
+            for millis in 0..3 {
+                outbox.add(vec![(
+                    Labels::empty(),
+                    Timestamp::from_millis(millis),
+                    Value::Float(1.0),
+                )]);
+                outbox.tried().await;
+            }
+            let delay = began.elapsed();
+            assert_eq!(outbox.flush(Duration::from_secs(10)).await, 3);
+            assert_eq!(outbox.flush(Duration::from_secs(60)).await, 0);
+            delay
+        };
+        let delay = tokio::select! {
+            delay = rules => delay,
+            () = outbox.write_new(&write, &metrics) => unreachable!(),
+            () = outbox.repeat_failed(&write, &metrics) => unreachable!(),
+        };
+        assert_eq!(*times.lock(), [0, 1, 2]);
+        delay
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn rules_go_on_while_ingesters_hang_and_their_samples_follow() {
+        assert_eq!(delay_of_rules(true).await, 3 * GRACE);
+        assert_eq!(delay_of_rules(false).await, MAX_DELAY);
     }
 }

@@ -1,25 +1,21 @@
 //! Starts the tasks of a ruler.
 use std::{sync::Arc, time::Duration};
 
-use cluster::{Cluster, Configurations, Disk, Load, Membership};
+use cluster::{Configurations, Disk, Load, Membership};
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
-use proto::v1::ruler_server::RulerServer;
+use proto::{MAX_MESSAGE_BYTES, v1::ruler_server::RulerServer};
 use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Settings,
-    alertmanagers::{self, DiscoveredAlertmanagers},
-    configuration::watch_configuration,
-    groups::{self, Evaluator, GroupStatuses},
-    metrics::Metrics,
-    notify::Notifier,
-    service::Service,
+    Settings, configuration::watch_configuration, evaluation::Evaluator, groups::Scheduler,
+    metrics::Metrics, notify::Notifier, outbox::Outbox, peers::Follower, presence::Reporter,
+    queriers::Queriers, service::Service, states::States,
 };
 
-/// How long running evaluations may take to finish at shutdown.
+/// How long the last samples and notifications may take at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a ruler stopped.
@@ -44,7 +40,7 @@ pub fn run(
 ) -> BoxFuture<'static, Result<(), Error>> {
     Box::pin(async move {
         let listeners = settings.member.listen(&components).await?;
-        let mut tasks = Tasks::new(shutdown);
+        let mut tasks = Tasks::new(shutdown.clone());
         let mut registry = Registry::default();
         let metrics = Metrics::new(&mut registry);
         let exposed = components.exposed.clone();
@@ -58,49 +54,70 @@ pub fn run(
             Disk::none(),
             Load::default,
         );
-        let discoverers = membership.discoverers().clone();
-        let committed = Configurations::of(membership.cluster(), components.offload);
-        let config = watch_configuration(&mut tasks, committed);
+        let (id, cluster) = (settings.member.identity.id, membership.cluster());
+        let committed = Configurations::of(cluster.clone(), components.offload);
+        let config = watch_configuration(&mut tasks, committed, components.offload);
+        let alertmanagers = cluster::follow_alertmanagers(&mut tasks, &membership);
+        let queriers = Queriers::new(cluster.clone(), settings.queriers, components.clone());
+        let (queriers, states) = (Arc::new(queriers), Arc::new(States::default()));
         let notifier = Notifier::new(metrics.clone());
-        let status = GroupStatuses::default();
+        let (presence, peers) = (watch::Sender::default(), watch::Sender::default());
 
-        let (mut node, mut cluster) = (membership.node(), membership.cluster());
-        let ready = readiness.clone();
-        tasks.spawn("readiness", move |stop| async move {
-            let joined = async {
-                let node = node.wait_for(Option::is_some).await.is_ok();
-                let has_config = |cluster: &Arc<Cluster>| cluster.config.is_some();
-                let config = cluster.wait_for(has_config).await.is_ok();
-                ready.set(node && config);
-            };
-            stop.run_until_cancelled(joined).await;
-            stop.cancelled().await;
-            Ok::<_, TaskError>(())
-        });
+        let service = Service {
+            states: Arc::clone(&states),
+            notifier: notifier.clone(),
+            config: config.clone(),
+            presence: presence.subscribe(),
+            peers: peers.subscribe(),
+            stop: shutdown.clone(),
+        };
         let evaluator = Evaluator {
             components: components.clone(),
-            membership,
+            cluster: cluster.clone(),
+            config: config.clone(),
+            states: Arc::clone(&states),
+            queriers: Arc::clone(&queriers),
+            pulse: Arc::default(),
+            outbox: Outbox::default(),
             notifier: notifier.clone(),
             external_url: settings.external_url,
             metrics,
-            status: Arc::clone(&status),
+            stop: shutdown,
         };
-        let (found, alertmanagers) = watch::channel(DiscoveredAlertmanagers::default());
-        tasks.spawn_until_stopped("alertmanagers", alertmanagers::follow(discoverers, found));
-        let service = Service {
-            status,
-            notifier: notifier.clone(),
+        let pulse = Arc::clone(&evaluator.pulse);
+        let scheduler = Scheduler::new(evaluator, presence.subscribe(), peers.subscribe());
+        let reporter = Reporter {
+            id: id.clone(),
+            membership,
             config: config.clone(),
+            peers: peers.subscribe(),
+            alertmanagers: alertmanagers.clone(),
+            queriers,
+            pulse,
+            readiness: readiness.clone(),
+            presence,
         };
-        let group_config = config.clone();
-        tasks.spawn("groups", move |stop| {
-            groups::run(evaluator, group_config, stop)
-        });
-        tasks.spawn("notifications", move |stop| async move {
-            notifier.run(config, alertmanagers, components, stop).await;
+        let follower = Follower {
+            id,
+            cluster,
+            channels: components.channels.clone(),
+            states,
+            peers,
+        };
+        tasks.spawn_until_stopped("presence", reporter.run());
+        tasks.spawn_until_stopped("peers", follower.run());
+        // An evaluation may still queue alerts when the shutdown begins.
+        let evaluated = CancellationToken::new();
+        let guard = evaluated.clone().drop_guard();
+        tasks.spawn("groups", |_| scheduler.run(guard));
+        tasks.spawn("notifications", move |_| async move {
+            notifier
+                .run(config, alertmanagers, components, evaluated)
+                .await;
             Ok::<_, TaskError>(())
         });
-        let routes = tonic::service::Routes::new(RulerServer::new(service));
+        let service = RulerServer::new(service).max_encoding_message_size(MAX_MESSAGE_BYTES);
+        let routes = tonic::service::Routes::new(service);
         tasks.spawn("grpc", move |stop| serve_grpc(listeners.grpc, routes, stop));
         let router = base_router(exposed, readiness);
         tasks.spawn("http", move |stop| listeners.http.serve(router, stop));

@@ -1,16 +1,13 @@
 //! Sends a test alert in the same way as all other alerts: with relabeling, to the discovered Alertmanagers, with their HTTP settings.
-use cluster::{DiscovererClient, Discoverers};
+use cluster::{Cluster, DiscovererClient, Discoverers};
 use fetch::Client;
 use model::{Labels, Millis};
 use proto::v1;
+use rules::{ALERT_NAME, Notification};
 use runtime::{Chain, Components};
 use tonic::Status;
 
-use crate::{
-    alert::{Alert, AlertState},
-    alertmanagers::DiscoveredAlertmanagers,
-    notify::Notification,
-};
+use crate::{evaluation::querier_url, notify::PostableAlert};
 
 /// The name of the alert.
 const NAME: &str = "PleiadesTest";
@@ -39,50 +36,19 @@ pub async fn send_test_alert(
     let bundle = bundle.ok_or_else(|| Status::unavailable("there is no configuration yet"))?;
     let config =
         cluster::read_config(&bundle).map_err(|e| Status::data_loss(Chain(&e).to_string()))?;
-    let first_set = |mut leader: DiscovererClient| async move {
-        let request = v1::AlertmanagersRequest {};
-        let set = leader
-            .alertmanagers(request)
-            .await?
-            .into_inner()
-            .message()
-            .await?;
-        set.ok_or_else(|| Status::unavailable("the stream ended"))
-    };
-    let discovered = DiscoveredAlertmanagers::from(discoverers.on_leader(first_set).await?);
+    let discovered = cluster::current_alertmanagers(discoverers, &Cluster::default()).await?;
 
     let now = components.clock.now();
-    let mut all_labels = labels.to_builder();
-    all_labels.set(crate::alert::ALERT_NAME, NAME);
-    let alert = Alert {
-        labels: all_labels.build(),
+    let alert = Notification {
+        labels: labels.with(ALERT_NAME, NAME),
         annotations: Labels::from_pairs([("summary", "This is a test alert of Pleiades")]),
-        state: AlertState::Firing,
-        value: 1.0,
-        active_at: now,
-        fired_at: Some(now),
-        resolved_at: None,
-        keep_firing_since: None,
-        last_sent_at: None,
+        starts_at: now,
+        ends_at: now + duration,
     };
-    let mut queriers = state
-        .members
-        .iter()
-        .filter(|m| m.role() == v1::Role::Querier);
-    let web = queriers
-        .next()
-        .map(|querier| format!("http://{}", querier.http));
-    let global = &config.global;
-    let notification = Notification::new(
-        &alert,
-        now + duration,
-        "vector(1)",
-        &web.unwrap_or_default(),
-        &global.external_labels,
-        &config.alerting.relabel,
-    );
+    let notification =
+        PostableAlert::new(&alert, "vector(1)", &querier_url(&state.members), &config);
     let mut sent = Vec::new();
-    for (section, urls) in config
+    for (section, found) in config
         .alerting
         .alertmanagers
         .iter()
@@ -92,7 +58,7 @@ pub async fn send_test_alert(
         let relabeled = notification
             .as_ref()
             .and_then(|one| one.relabel(&section.alert_relabel));
-        for url in urls {
+        for url in found.urls {
             let result = match &relabeled {
                 None => Err("relabeling drops the alert".to_owned()),
                 Some(notification) => {

@@ -1,6 +1,7 @@
 //! Compares the answers of a run with what must have been stored.
 //!
 //! The reference never fails: it knows which ingester received which page, and which samples were acknowledged.
+mod alerts;
 mod pushes;
 mod requests;
 mod scrapes;
@@ -12,6 +13,7 @@ use crate::{
     exporter::Scrape,
     faults::Fault,
     host::Host,
+    notification::Notification,
     user::{Observations, Query},
 };
 
@@ -35,7 +37,11 @@ pub(crate) struct Evidence<'a> {
     pub(crate) disturbances: &'a [Disturbance],
     /// The differences of the clocks to the true time, in milliseconds.
     pub(crate) skews: &'a BTreeMap<Host, i64>,
-    /// The fault, if there was only one. It must not cause warnings.
+    pub(crate) notifications: &'a [Notification],
+    pub(crate) faults: &'a [Fault],
+    /// The end of the run.
+    pub(crate) end: Duration,
+    /// See [`crate::faults::single`]. It must not cause warnings.
     pub(crate) single: Option<Fault>,
     /// The start of the first fault.
     pub(crate) quiet_until: Duration,
@@ -77,6 +83,7 @@ impl Evidence<'_> {
                 .iter()
                 .flat_map(|target| requests::check(self, target)),
         );
+        violations.extend(alerts::check(self));
         violations.extend(pushes::check_writes(self));
         violations.extend(pushes::check_copies(self));
         violations.extend(pushes::check_stand_ins(self));

@@ -26,6 +26,7 @@ pub(crate) const EPOCH: Timestamp = Timestamp::from_millis(1_767_225_600_000);
 pub(crate) const N_DISCOVERERS: usize = 3;
 pub(crate) const N_INGESTERS: usize = 3;
 const N_QUERIERS: usize = 2;
+pub(crate) const N_RULERS: usize = 2;
 /// The number of copies of each sample.
 pub(crate) const REPLICATION_FACTOR: ReplicationFactor =
     ReplicationFactor::new(2).expect("two is above zero");
@@ -81,7 +82,8 @@ impl Cluster {
         let ingesters = (0..N_INGESTERS).map(Host::Ingester);
         let queriers = (0..N_QUERIERS).map(Host::Querier);
         let hosts = discoverers.chain(ingesters).chain(queriers);
-        for host in hosts.chain([Host::Exporter, Host::User]) {
+        let rulers = (0..N_RULERS).map(Host::Ruler);
+        for host in hosts.chain([Host::Exporter, Host::User]).chain(rulers) {
             cluster.boot(host);
         }
         cluster
@@ -259,6 +261,15 @@ async fn run_role(
             let ended = ingester::run(settings, components, store, stop);
             ended.await.map_err(|error| Chain(&error).to_string())
         }
+        Host::Ruler(_) => {
+            let settings = ruler::Settings {
+                member: member(host, Role::Ruler),
+                queriers: Vec::new(),
+                external_url: web::ExternalUrl::default(),
+            };
+            let ended = ruler::run(settings, components, stop);
+            ended.await.map_err(|error| Chain(&error).to_string())
+        }
         _ => {
             let ended = querier::run(querier_settings(host), components, stop);
             ended.await.map_err(|error| Chain(&error).to_string())
@@ -289,6 +300,11 @@ fn member(host: Host, role: Role) -> MemberSettings {
         web: web::Settings::default(),
         grpc_listen_address: GRPC.to_owned(),
         discoverers: discoverers(),
+        // The first querier keeps an old state while it is cut off, which the protocol must tolerate.
+        ingesters: match host {
+            Host::Ruler(_) | Host::Querier(1..) => (0..2).map(Host::Ingester).map(grpc).collect(),
+            _ => Vec::new(),
+        },
     }
 }
 

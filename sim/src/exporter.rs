@@ -1,10 +1,10 @@
-//! Targets whose pages are functions of time, so that every stored value can be checked.
+//! Targets whose pages are functions of time, so that every stored value can be checked. The same host plays Alertmanager.
 use std::{convert::Infallible, fmt::Write as _, ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::future::join_all;
 use http::{Request, Response, header};
-use http_body_util::Full;
+use http_body_util::{BodyExt as _, Full};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use crate::{
     host::{Host, N_ZONES},
     network::HostNetwork,
+    notification::Notification,
     rng::{Rng, hash},
 };
 
@@ -23,6 +24,8 @@ pub(crate) const CLOCK: &str = "exporter_clock_milliseconds_total";
 pub(crate) const DERIVED: &str = "exporter_derived";
 /// The ports of the targets in `prometheus.yml`.
 const PORTS: Range<u16> = 9100..9109;
+/// What the discovery of Alertmanagers returns.
+const ALERTMANAGERS: &str = r#"[{"targets": ["exporter:9101"]}]"#;
 /// The number of ports that service discovery returns.
 const N_DISCOVERED: usize = 4;
 /// One of this number of scrapes takes long.
@@ -85,6 +88,8 @@ impl Target {
 pub(crate) struct Fleet {
     /// All scrapes in their order.
     pub(crate) scrapes: Vec<Scrape>,
+    /// All alerts that Alertmanager has received, in their order.
+    pub(crate) notifications: Vec<Notification>,
     /// Whether service discovery returns targets.
     pub(crate) has_new_targets: bool,
     /// The ingester whose scrapes last about as long as their timeout.
@@ -150,8 +155,13 @@ impl Exporter {
                 request.uri().path().trim_start_matches('/').to_owned(),
             );
             async move {
-                if job == "targets" {
-                    return Ok(exporter.discover());
+                match &*job {
+                    "targets" => return Ok(exporter.discover()),
+                    "alertmanagers" => {
+                        return Ok(response("application/json", ALERTMANAGERS.to_owned()));
+                    }
+                    "api/v2/alerts" => return Ok(exporter.receive_alerts(request, from).await),
+                    _ => {}
                 }
                 let target = Target {
                     job,
@@ -164,6 +174,15 @@ impl Exporter {
             http1::Builder::new().serve_connection(TokioIo::new(connection), service_fn(respond));
         // A broken connection is the client's problem.
         let _ = connection.await;
+    }
+
+    /// Records the alerts in a request of a ruler.
+    async fn receive_alerts(&self, request: Request<Incoming>, by: Host) -> Response<Full<Bytes>> {
+        if let Ok(body) = request.into_body().collect().await {
+            let received = Notification::parse(&body.to_bytes(), by, self.started.elapsed());
+            self.fleet.lock().notifications.extend(received);
+        }
+        response("text/plain", String::new())
     }
 
     /// Answers a request of service discovery.

@@ -1,7 +1,7 @@
 //! The faults of a run.
 use std::{fmt, time::Duration};
 
-use crate::{network::Scope, rng::Rng};
+use crate::{cluster::N_RULERS, network::Scope, rng::Rng};
 
 /// The time of the first fault. The cluster has been scraping for some seconds then.
 const FIRST: Duration = Duration::from_secs(14);
@@ -9,6 +9,8 @@ const FIRST: Duration = Duration::from_secs(14);
 const SPREAD: u64 = 20_000;
 /// The greatest number of faults in a run.
 const MAX_FAULTS: u64 = 6;
+/// The greatest number of further faults, which affect rulers.
+const MAX_FAULTS_OF_RULERS: u64 = 2;
 /// One of this number of seeds has a single fault, which must not cause warnings.
 const SINGLE: u64 = 4;
 /// The ranges of the duration of a fault, in milliseconds: not noticed, shorter than a lease, and longer.
@@ -25,6 +27,8 @@ pub(crate) enum Victim {
     Discoverer(usize),
     /// The querier with this ordinal.
     Querier(usize),
+    /// The ruler with this ordinal.
+    Ruler(usize),
     /// No single member.
     Cluster,
 }
@@ -52,6 +56,8 @@ pub(crate) enum Kind {
     LatePushes,
     /// Service discovery finds more targets.
     NewTargets,
+    /// Service discovery no longer finds those targets.
+    RemovedTargets,
     /// Some pushed samples are deleted.
     Delete,
     /// Another ingester joins.
@@ -112,8 +118,41 @@ pub(crate) fn faults(seed: u64) -> Vec<Fault> {
         let delay = SETTLED.saturating_sub(only.from);
         (only.from, only.to) = (only.from + delay, only.to + delay);
     }
+    let n_of_rulers = rng.between(0, MAX_FAULTS_OF_RULERS);
+    faults.extend((0..n_of_rulers).map(|_| fault_of_ruler(&mut rng)));
     faults.sort_by_key(|fault| fault.from);
     faults
+}
+
+/// Returns the only fault that matters to the stored data, if there is one. While an ingester is killed, targets may come and go, and the leader
+/// may be killed with it.
+pub(crate) fn single(faults: &[Fault]) -> Option<Fault> {
+    let is_crash = |f: &&Fault| matches!((f.victim, f.kind), (Victim::Ingester(_), Kind::Kill));
+    let crash = faults
+        .iter()
+        .find(is_crash)
+        .filter(|crash| crash.from >= SETTLED);
+    let mut relevant = faults
+        .iter()
+        .filter(|fault| match (fault.victim, fault.kind) {
+            (Victim::Ruler(_), _) => false,
+            (_, Kind::NewTargets | Kind::RemovedTargets) => crash.is_none(),
+            (Victim::Leader, Kind::Kill) => crash.is_none_or(|crash| crash.from != fault.from),
+            _ => true,
+        });
+    relevant
+        .next()
+        .copied()
+        .filter(|only| only.from >= SETTLED && relevant.next().is_none() || faults.len() == 1)
+}
+
+fn fault_of_ruler(rng: &mut Rng) -> Fault {
+    use Kind::{Kill, Partition, Pause, PowerFailure};
+    use Scope::{Discoverers, Everybody, Members, Rulers};
+    let partitions = [Discoverers, Rulers, Members, Everybody].map(Partition);
+    let kinds = [[Kill, Kill, PowerFailure, Pause], partitions].concat();
+    let victim = Victim::Ruler(rng.below(N_RULERS));
+    one_of(rng, victim, &kinds)
 }
 
 fn fault(rng: &mut Rng) -> Fault {
@@ -160,6 +199,12 @@ fn fault(rng: &mut Rng) -> Fault {
         11 => (Victim::Querier(rng.below(2)), &[Partition(Discoverers)]),
         _ => (Victim::Cluster, OF_CLUSTER),
     };
+    one_of(rng, victim, kinds)
+}
+
+/// Returns a fault of one of `kinds` at a random time.
+fn one_of(rng: &mut Rng, victim: Victim, kinds: &[Kind]) -> Fault {
+    use Kind::{Delete, Join, Leave, NewTargets, Stay};
     let kind = kinds[rng.below(kinds.len())];
     let (shortest, longest) = DURATIONS[rng.below(DURATIONS.len())];
     let from = FIRST + Duration::from_millis(rng.between(0, SPREAD));
@@ -190,6 +235,6 @@ mod tests {
         let overlap = |faults: &Vec<Fault>| faults.windows(2).any(|two| two[1].from < two[0].to);
         assert!(runs.iter().any(overlap));
         assert!(all().all(|fault| fault.from <= fault.to));
-        assert_eq!(runs[0].len(), 1);
+        assert!(single(&runs[0]).is_some());
     }
 }

@@ -13,7 +13,9 @@ pub(crate) enum Host {
     Ingester(usize),
     /// A querier with its ordinal.
     Querier(usize),
-    /// The host of all targets.
+    /// A ruler with its ordinal.
+    Ruler(usize),
+    /// The host of all targets, and of Alertmanager.
     Exporter,
     /// The host of those who use the cluster: they ask queries, push samples and change the number of ingesters.
     User,
@@ -35,6 +37,7 @@ impl fmt::Display for Host {
             Self::Discoverer(ordinal) => write!(f, "discoverer-{ordinal}"),
             Self::Ingester(ordinal) => write!(f, "ingester-{ordinal}"),
             Self::Querier(ordinal) => write!(f, "querier-{ordinal}"),
+            Self::Ruler(ordinal) => write!(f, "ruler-{ordinal}"),
             Self::Exporter => write!(f, "exporter"),
             Self::User => write!(f, "user"),
         }
@@ -58,6 +61,7 @@ impl FromStr for Host {
             "discoverer" => Ok(Self::Discoverer(ordinal)),
             "ingester" => Ok(Self::Ingester(ordinal)),
             "querier" => Ok(Self::Querier(ordinal)),
+            "ruler" => Ok(Self::Ruler(ordinal)),
             _ => Err(unknown()),
         }
     }
@@ -72,7 +76,7 @@ mod tests {
         for host in [Host::Discoverer(0), Host::Ingester(12), Host::User] {
             assert_eq!(host.to_string().parse::<Host>().unwrap(), host);
         }
-        assert!("ruler-0".parse::<Host>().is_err());
+        assert!("router-0".parse::<Host>().is_err());
         assert!("localhost".parse::<Host>().is_err());
     }
 }

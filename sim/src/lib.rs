@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! seed -> faults -------------------------------.
-//!      -> latencies, clocks, tokio's choices -> hosts: discoverers, ingesters, queriers, exporter, user
+//!      -> latencies, clocks, tokio's choices -> hosts: discoverers, ingesters, queriers, rulers, exporter, user
 //!                                                     |                                     |
 //!                  queries and acknowledged samples <-'      received pages                <-'
 //!                                 `---------> check <-------------'
@@ -10,7 +10,7 @@
 //!
 //! This is the proof that the code follows `docs/replication`: while faults happen, each answer has everything that was stored,
 //! or a warning; afterwards, answers are complete, whichever ingester does not answer. Besides, no ingester ever claims coverage for
-//! a sample that it lacks. `mutations.py` breaks each rule of the protocol to show that these checks notice it.
+//! a sample that it lacks, and no alert is missed, late or falsely resolved. `mutations.py` breaks each rule of the protocol to show that these checks notice it.
 //!
 //! # Replay
 //!
@@ -30,6 +30,7 @@ mod exporter;
 mod faults;
 mod host;
 mod network;
+mod notification;
 mod process;
 mod rng;
 mod run;

@@ -35,6 +35,8 @@ pub(crate) enum Scope {
     Ingesters,
     /// All discoverers.
     Discoverers,
+    /// All rulers.
+    Rulers,
     /// All members of the cluster, but not the targets.
     Members,
     /// All hosts.
@@ -46,6 +48,7 @@ impl Scope {
         match self {
             Self::Ingesters => matches!(host, Host::Ingester(_)),
             Self::Discoverers => matches!(host, Host::Discoverer(_)),
+            Self::Rulers => matches!(host, Host::Ruler(_)),
             Self::Members => host != Host::Exporter,
             Self::Everybody => true,
         }

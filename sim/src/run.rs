@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::{
     check::{Disturbance, Evidence},
     cluster::{Cluster, N_DISCOVERERS, REPLICATION_FACTOR},
-    faults::{Fault, Kind, Victim, faults},
+    faults::{Fault, Kind, Victim, faults, single},
     host::Host,
     network::Partition,
     scenarios::Scenario,
@@ -160,12 +160,16 @@ impl Run {
 
     fn violations(&self, faults: &[Fault]) -> Vec<String> {
         self.user.with(|seen| {
+            let fleet = self.cluster.fleet();
             let evidence = Evidence {
                 seen,
-                scrapes: &self.cluster.fleet().scrapes,
+                scrapes: &fleet.scrapes,
                 disturbances: &self.disturbances,
                 skews: &self.skews,
-                single: faults.first().copied().filter(|_| faults.len() == 1),
+                notifications: &fleet.notifications,
+                faults,
+                end: self.cluster.now(),
+                single: single(faults),
                 quiet_until: faults
                     .iter()
                     .map(|fault| fault.from)
@@ -187,6 +191,7 @@ impl Run {
             }
             Victim::Discoverer(ordinal) => Host::Discoverer(ordinal),
             Victim::Querier(ordinal) => Host::Querier(ordinal),
+            Victim::Ruler(ordinal) => Host::Ruler(ordinal),
             Victim::Leader => {
                 let leader = self.user.with(|seen| seen.cluster.leader.parse());
                 leader.unwrap_or(Host::Discoverer(N_DISCOVERERS - 1))
@@ -211,6 +216,7 @@ impl Run {
             Kind::Partition(scope) => cluster.network().partition(Partition { host, scope }),
             Kind::SlowTargets => cluster.fleet().slow_for = Some(host),
             Kind::NewTargets => cluster.fleet().has_new_targets = true,
+            Kind::RemovedTargets => cluster.fleet().has_new_targets = false,
             Kind::LatePushes => self.user.with(|seen| seen.orders.push_late = true),
             Kind::Delete => self.user.with(|seen| seen.orders.delete = true),
             Kind::RollingRestart => {

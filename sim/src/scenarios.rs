@@ -1,4 +1,4 @@
-//! Schedules of faults that random ones rarely hit. Each needs one of the rules in `docs/replication`.
+//! Schedules of faults that random ones rarely hit. Each needs one of the rules in `docs/replication` or `docs/rules.md`.
 use std::time::Duration;
 
 use crate::{
@@ -133,6 +133,42 @@ pub const SCENARIOS: &[Scenario] = &[
         at(18, Leave),
         during(30, 55, Ingester(2), CUT_OFF),
         at(48, Stay),
+    ]),
+    scenario("removal-during-crash", &[
+        at(10, NewTargets),
+        during(24, 25, Ruler(0), Kill),
+        at(24, RemovedTargets),
+        during(24, 56, Ingester(0), Kill),
+    ]),
+    scenario("discovery-during-crash", &[
+        at(20, NewTargets),
+        during(20, 56, Leader, Kill),
+        during(20, 56, Ingester(0), Kill),
+    ]),
+    scenario("rules-without-leader", &[
+        during(16, 90, Discoverer(0), Kill),
+        during(16, 90, Discoverer(1), Kill),
+        during(28, 50, Ruler(0), PowerFailure),
+        during(59, 90, Ruler(1), Kill),
+    ]),
+    scenario("restarts-without-discoverers", &[
+        during(16, 70, Discoverer(0), Kill),
+        during(16, 70, Discoverer(1), Kill),
+        during(16, 70, Discoverer(2), Kill),
+        during(22, 70, Querier(1), Kill),
+        during(26, 27, Querier(0), Kill),
+        during(26, 27, Ruler(0), Kill),
+        during(26, 27, Ruler(1), Kill),
+    ]),
+    scenario("rules-without-data", &[
+        during(22, 50, Ingester(0), Kill),
+        during(22, 50, Ingester(1), PowerFailure),
+        during(36, 38, Ruler(0), Kill),
+        during(36, 38, Ruler(1), Kill),
+    ]),
+    scenario("paused-ruler", &[
+        during(33, 42, Ruler(0), Pause),
+        during(53, 62, Ruler(1), Pause),
     ]),
 ];
 

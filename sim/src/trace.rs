@@ -13,9 +13,10 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::host::Host;
 
 /// The crates whose log events are recorded.
-const MEMBERS: [&str; 6] = [
+const MEMBERS: [&str; 7] = [
     "discoverer",
     "ingester",
+    "ruler",
     "querier",
     "runtime",
     "tsdb",

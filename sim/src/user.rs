@@ -20,7 +20,7 @@ pub(crate) use self::{
     admin::Deletion,
     audit::{Audit, Inventory},
     push::{Push, PushedSeries},
-    query::Query,
+    query::{Query, RECORDED},
 };
 use crate::{
     cluster::discoverers,

@@ -42,6 +42,14 @@ fn no_answer_lacks_samples_without_a_warning() {
 }
 
 #[test]
+fn alerts_go_on_without_discoverers_and_through_a_crash_during_discovery() {
+    for scenario in ["restarts-without-discoverers", "discovery-during-crash"] {
+        let (is_success, output) = simulate(&format!("0 {scenario}"));
+        assert!(is_success, "{output}");
+    }
+}
+
+#[test]
 fn a_seed_always_gives_the_same_run() {
     let [(_, once), (_, again)] = ["0", "0"].map(simulate);
     // The first different line shows where the runs diverge.

@@ -53,6 +53,14 @@ pub struct MemberArgs {
     pub tls: ClusterTlsArgs,
 }
 
+/// How a member without a disk finds the cluster if it starts while all discoverers are down.
+#[derive(Clone, Debug, Args)]
+pub struct FallbackArgs {
+    /// gRPC addresses of some ingesters. They are asked for the members and the configuration while no discoverer answers.
+    #[arg(long, env = "PLEIADES_INGESTERS", value_delimiter = ',')]
+    pub ingesters: Vec<String>,
+}
+
 impl MemberArgs {
     /// Returns the components of a process with these flags.
     ///
@@ -84,6 +92,7 @@ impl MemberArgs {
             web: self.web.clone().into(),
             grpc_listen_address: self.grpc_listen_address.clone(),
             discoverers: self.discoverers.clone(),
+            ingesters: Vec::new(),
         }
     }
 }

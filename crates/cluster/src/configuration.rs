@@ -77,6 +77,31 @@ pub fn bundle_of(message: &v1::ConfigBundle) -> Bundle {
     }
 }
 
+/// Returns the part of `config` that `role` needs.
+///
+/// Secrets of scrape jobs are for ingesters only, and those of Alertmanagers for rulers.
+pub fn readable_config(role: v1::Role, config: v1::ConfigBundle) -> Option<v1::ConfigBundle> {
+    let kept: &[&str] = match role {
+        v1::Role::Ingester => return Some(config),
+        v1::Role::Ruler => &["alerting"],
+        v1::Role::Querier => &[],
+        v1::Role::Discoverer | v1::Role::Unspecified => return None,
+    };
+    match bundle_of(&config).redacted(kept) {
+        Ok(bundle) => Some(v1::ConfigBundle {
+            main: bundle.main,
+            files: bundle.files.into_iter().collect(),
+            generated: bundle.generated.into_iter().collect(),
+            ..config
+        }),
+        Err(error) => {
+            // Only another release could have committed it.
+            warn!(version = config.version, error = %Chain(&error), "configuration not sent, it is invalid");
+            None
+        }
+    }
+}
+
 /// Parses a committed configuration with the environment variables of this process.
 ///
 /// Experimental PromQL was checked before the configuration was committed, so all of it is accepted here.
@@ -133,6 +158,30 @@ mod tests {
         assert_eq!(configurations.next().await.map(summary), Some((4, None)));
         drop(to);
         assert_eq!(configurations.next().await.map(summary), None);
+    }
+
+    #[test]
+    fn each_role_reads_only_the_secrets_that_it_needs() {
+        let section = |user| format!("basic_auth: {{username: {user}, password: for-{user}}}");
+        let config = v1::ConfigBundle {
+            version: 3,
+            main: format!(
+                "alerting: {{alertmanagers: [{{{}}}]}}\nscrape_configs: [{{job_name: a, {}}}]",
+                section("rulers"),
+                section("ingesters")
+            ),
+            ..v1::ConfigBundle::default()
+        };
+        let secrets = |role| {
+            let readable = readable_config(role, config.clone())?;
+            assert_eq!(readable.version, 3);
+            Some(["for-rulers", "for-ingesters"].map(|secret| readable.main.contains(secret)))
+        };
+        assert_eq!(secrets(v1::Role::Ingester), Some([true, true]));
+        assert_eq!(secrets(v1::Role::Ruler), Some([true, false]));
+        assert_eq!(secrets(v1::Role::Querier), Some([false, false]));
+        assert_eq!(secrets(v1::Role::Discoverer), None);
+        assert_eq!(secrets(v1::Role::Unspecified), None);
     }
 
     #[test]

@@ -21,7 +21,9 @@ const REDIRECTS: usize = 3;
 #[derive(Clone)]
 pub struct Discoverers {
     addresses: Arc<[String]>,
-    channels: Channels,
+    /// See [`crate::MemberSettings::ingesters`].
+    pub(crate) ingesters: Arc<[String]>,
+    pub(crate) channels: Channels,
     leader: Arc<Mutex<Option<String>>>,
 }
 
@@ -30,8 +32,18 @@ impl Discoverers {
     pub fn new(addresses: impl IntoIterator<Item = String>, channels: Channels) -> Self {
         Self {
             addresses: addresses.into_iter().collect(),
+            ingesters: Arc::default(),
             channels,
             leader: Arc::default(),
+        }
+    }
+
+    /// Sets the gRPC addresses of the ingesters that are asked while no discoverer answers.
+    #[must_use]
+    pub fn with_ingesters(self, addresses: &[String]) -> Self {
+        Self {
+            ingesters: addresses.into(),
+            ..self
         }
     }
 

@@ -17,6 +17,8 @@ pub struct MemberSettings {
     pub grpc_listen_address: String,
     /// gRPC addresses of the discoverers.
     pub discoverers: Vec<String>,
+    /// gRPC addresses of ingesters, which are asked for the state of the cluster while no discoverer answers.
+    pub ingesters: Vec<String>,
 }
 
 /// The open listeners of a member.
@@ -44,6 +46,7 @@ impl MemberSettings {
             web: web::Settings::default(),
             grpc_listen_address: grpc,
             discoverers: vec![discoverer.to_owned()],
+            ingesters: Vec::new(),
         }
     }
 

@@ -6,7 +6,9 @@
 //!      ▲                    │
 //!      └─Join, Heartbeat────┴── Membership       write ──> every replica of a shard
 //! ```
+mod alertmanagers;
 mod args;
+mod cache;
 mod configuration;
 mod coverage_cache;
 mod discoverers;
@@ -22,8 +24,12 @@ mod state;
 mod watch;
 mod write;
 
-pub use args::MemberArgs;
-pub use configuration::{Committed, Configurations, bundle_of, parse_context, read_config};
+pub use alertmanagers::{current_alertmanagers, follow_alertmanagers};
+pub use args::{FallbackArgs, MemberArgs};
+pub use cache::ClusterCache;
+pub use configuration::{
+    Committed, Configurations, bundle_of, parse_context, read_config, readable_config,
+};
 pub use coverage_cache::CoverageCache;
 pub use discoverers::{DiscovererClient, Discoverers};
 pub use disk::Disk;
@@ -38,4 +44,4 @@ pub use membership::{LEASE, Load, Membership};
 pub use role::{check_role, role_name};
 pub use state::{Cluster, ring_members};
 pub use watch::follow;
-pub use write::{KnownSeries, Push, PushedSeries, WriteError, WriteOutcome, write};
+pub use write::{KnownSeries, Push, PushedSeries, WriteError, WriteOutcome, write, write_observed};

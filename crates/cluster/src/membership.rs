@@ -69,7 +69,8 @@ impl Membership {
         let discoverers = Discoverers::new(
             settings.discoverers.iter().cloned(),
             components.channels.clone(),
-        );
+        )
+        .with_ingesters(&settings.ingesters);
         let (node_to, node) = watch::channel(None);
         let (renewed_to, renewed) = watch::channel(None);
         let identity = settings.identity.clone();

@@ -91,6 +91,34 @@ impl Cluster {
         self.member(node).and_then(away)
     }
 
+    /// Returns the message that gives another process this state, without the configuration, deletions and loads.
+    pub(crate) fn message(&self) -> v1::ClusterState {
+        let map = self.map().map(|map| v1::EpochMap {
+            epoch: self.epoch,
+            map: map.encode(),
+            ..Default::default()
+        });
+        let ended = self.lifetimes.iter().filter_map(|lifetime| {
+            Some(v1::EndedMember {
+                node: lifetime.node.0,
+                joined_millis: lifetime.joined.as_millis(),
+                ended_millis: lifetime.ended?.as_millis(),
+                lost: lifetime.is_lost,
+                ..Default::default()
+            })
+        });
+        v1::ClusterState {
+            version: self.version,
+            epoch: self.epoch,
+            replication_factor: self.replication_factor as u32,
+            members: self.members.clone(),
+            maps: map.into_iter().collect(),
+            ended: ended.collect(),
+            last_deletion: self.last_deletion,
+            ..Default::default()
+        }
+    }
+
     /// Returns the state after `message`, which carries only the map, the configuration, the deletions and the members
     /// that are new.
     ///
@@ -210,6 +238,8 @@ mod tests {
         };
         let cluster = Cluster::default().updated(first).unwrap();
         let lifetimes = cluster.updated(later).unwrap().lifetimes;
+        let passed_on = Cluster::default().updated(cluster.message()).unwrap();
+        assert_eq!(passed_on.lifetimes, lifetimes);
         let lifetime = |node, joined, ended: Option<i64>| Lifetime {
             node: NodeId(node),
             joined: Timestamp::from_millis(joined),

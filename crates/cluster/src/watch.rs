@@ -1,17 +1,19 @@
-//! Follows the state of the cluster: one discoverer at a time, the next one when a stream ends.
+//! Follows the state of the cluster: one discoverer at a time, the next one when a stream ends, and the ingesters while none answers.
 use std::{sync::Arc, time::Duration};
 
-use futures::{Stream, StreamExt as _};
+use futures::{Stream, StreamExt as _, stream};
 use proto::v1;
 use runtime::{Chain, Tasks};
-use tokio::sync::watch;
-use tonic::Status;
+use tokio::sync::{Notify, watch};
+use tonic::{Status, Streaming};
 use tracing::{debug, warn};
 
-use crate::{Cluster, Discoverers};
+use crate::{Cluster, Discoverers, cache};
 
 /// The pause before the next discoverer is watched.
 const RETRY: Duration = Duration::from_millis(250);
+/// The least time between two requests to the ingesters.
+const CACHE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts a task that follows the state of the cluster, with the configuration that `role` may read.
 pub fn follow(
@@ -21,35 +23,48 @@ pub fn follow(
 ) -> watch::Receiver<Arc<Cluster>> {
     let (to, cluster) = watch::channel(Arc::default());
     tasks.spawn_until_stopped("cluster watch", async move {
-        for address in discoverers.addresses().iter().cycle() {
-            let ended = watch_discoverer(&discoverers, address, role, &to).await;
-            debug!(%address, error = ended.message(), "cluster watch ended");
-            tokio::time::sleep(RETRY).await;
-        }
+        let unanswered = Notify::new();
+        let watch = async {
+            for address in discoverers.addresses().iter().cycle() {
+                let ended = match open(&discoverers, address, role).await {
+                    Ok(states) => publish(states, address, &to).await,
+                    Err(status) => {
+                        unanswered.notify_one();
+                        status
+                    }
+                };
+                debug!(%address, error = ended.message(), "cluster watch ended");
+                tokio::time::sleep(RETRY).await;
+            }
+        };
+        let ask_ingesters = async {
+            while !discoverers.ingesters.is_empty() {
+                unanswered.notified().await;
+                let known = Arc::clone(&to.borrow());
+                if let Some(newer) = cache::newer_state(&discoverers, role, &known).await {
+                    publish(stream::iter([Ok(newer)]), "an ingester", &to).await;
+                }
+                tokio::time::sleep(CACHE_INTERVAL).await;
+            }
+        };
+        tokio::join!(biased; watch, ask_ingesters);
     });
     cluster
 }
 
-/// Follows the states that the discoverer at `address` reports; returns why the stream ended.
-async fn watch_discoverer(
+/// Opens the stream of the discoverer at `address`.
+async fn open(
     discoverers: &Discoverers,
     address: &str,
     role: v1::Role,
-    to: &watch::Sender<Arc<Cluster>>,
-) -> Status {
-    let opened = async {
-        let mut client = discoverers.client(address)?;
-        let request = v1::WatchRequest {
-            leader_only: false,
-            role: role.into(),
-            member_changes: true,
-        };
-        client.watch(request).await
+) -> Result<Streaming<v1::ClusterState>, Status> {
+    let request = v1::WatchRequest {
+        leader_only: false,
+        role: role.into(),
+        member_changes: true,
     };
-    match opened.await {
-        Ok(answer) => publish(answer.into_inner(), address, to).await,
-        Err(status) => status,
-    }
+    let mut client = discoverers.client(address)?;
+    Ok(client.watch(request).await?.into_inner())
 }
 
 /// Publishes the states of one stream, except those that are older than the published one. Returns why the stream ended.
@@ -105,7 +120,7 @@ mod tests {
                 version: 3,
                 ..Cluster::default()
             }));
-            let messages = futures::stream::iter(messages.clone()).take(n_messages);
+            let messages = stream::iter(messages.clone()).take(n_messages);
             publish(messages, "discoverer", &to).await;
             let cluster = to.borrow();
             (

@@ -8,7 +8,7 @@ mod messages;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures::future::join_all;
+use futures::{TryFutureExt as _, future::join_all};
 use model::{
     Exemplar, GroupKey, HistogramSample, Labels, METRIC_NAME, NodeId, Sample, StartTimestamp,
 };
@@ -108,10 +108,23 @@ pub async fn write(
     cluster: &watch::Receiver<Arc<Cluster>>,
     components: &Components,
 ) -> Result<WriteOutcome, WriteError> {
+    write_observed(push, cluster, components, &|_| {}).await
+}
+
+/// Like [`write()`]. Whenever a replica has stored its part, `on_stored` gets the indexes of these [`Push::series`], which queries then find.
+///
+/// # Errors
+/// [`WriteError`]; some samples may have been stored.
+pub async fn write_observed(
+    push: &Push,
+    cluster: &watch::Receiver<Arc<Cluster>>,
+    components: &Components,
+    on_stored: &(dyn Fn(&[usize]) + Sync),
+) -> Result<WriteOutcome, WriteError> {
     let mut cluster = cluster.clone();
     loop {
         let state = Arc::clone(&cluster.borrow_and_update());
-        let result = write_by(push, &state, components).await;
+        let result = write_by(push, &state, components, on_stored).await;
         let is_stale = matches!(
             &result,
             Err(WriteError::Replica {
@@ -130,13 +143,20 @@ async fn write_by(
     push: &Push,
     cluster: &Cluster,
     components: &Components,
+    on_stored: &(dyn Fn(&[usize]) + Sync),
 ) -> Result<WriteOutcome, WriteError> {
     let by_node = routes(push, cluster, &[])?;
     let mut calls = Vec::new();
     for (node, route) in &by_node {
         let member = cluster.member(*node).expect("routes lead to members");
         let messages = Messages::new(push, route);
-        calls.push(send(member, messages, cluster, components));
+        calls.push(
+            send(member, messages, cluster, components).inspect_ok(|delivery| {
+                if let Delivery::Stored(_) = delivery {
+                    on_stored(&route.series);
+                }
+            }),
+        );
     }
     let mut worst = WriteOutcome::default();
     let (mut skipped, mut disk_error) = (Vec::new(), None);

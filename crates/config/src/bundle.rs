@@ -8,6 +8,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use model::quote::quote;
+
 use crate::{Config, Error, RuleError, RuleGroup, generated, glob, parse_rules, print, yaml};
 
 /// The first line of a rule file whose rules apply only if no other file has a rule of the same name.
@@ -72,7 +74,7 @@ pub enum LoadError {
         cause: Error,
     },
     /// A file with scrape jobs is invalid.
-    #[error("error loading scrape configs: {path:?}: {cause}")]
+    #[error("error loading scrape configs: {}: {cause}", quote(.path))]
     ScrapeFile {
         /// The path of the file.
         path: String,
@@ -194,12 +196,13 @@ impl Bundle {
             let directory = Path::new(path).parent().unwrap_or(Path::new(""));
             let jobs = Config::parse_jobs(text, &config.global, directory).map_err(rejected)?;
             for job in jobs {
-                if let Some(first) = locations.insert(job.name.clone(), format!("{path:?}")) {
+                if let Some(first) = locations.insert(job.name.clone(), quote(path)) {
                     let name = &job.name;
                     return Err(rejected(Error::invalid(
                         1,
                         format!(
-                            "found multiple scrape configs with job name {name:?}, first found in {first}"
+                            "found multiple scrape configs with job name {}, first found in {first}",
+                            quote(name)
                         ),
                     )));
                 }
@@ -251,6 +254,9 @@ impl Config {
                 errors,
             })?;
             config.rule_groups.append(&mut groups);
+            if text.contains("\n---") && yaml::has_more_documents(text) {
+                config.partly_read_rule_files.push(path.to_owned());
+            }
             if text.lines().next() == Some(FALLBACK_MARK) {
                 fallback_files.push(path);
             }

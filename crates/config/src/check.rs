@@ -8,7 +8,7 @@ mod tests;
 
 use std::{fs, path::Path};
 
-use model::{Millis, format_duration};
+use model::{Millis, format_duration, quote::quote};
 
 pub use self::{
     lint::CheckOptions,
@@ -190,7 +190,10 @@ fn main_file(
     {
         let files = glob::glob(pattern);
         if files.is_empty() && !pattern.contains('*') {
-            return Err(format!("{pattern:?} does not point to an existing file"));
+            return Err(format!(
+                "{} does not point to an existing file",
+                quote(pattern)
+            ));
         }
         rule_files.extend(files);
     }
@@ -231,7 +234,8 @@ impl Check<'_> {
         {
             self.exists(file).map_err(|message| {
                 format!(
-                    "error checking authorization credentials or bearer token file {file:?}: {message}"
+                    "error checking authorization credentials or bearer token file {}: {message}",
+                    quote(file)
                 )
             })?;
         }
@@ -241,7 +245,7 @@ impl Check<'_> {
                 self.tls(&http.tls)?;
             }
         }
-        let owner = format!("file_sd in scrape job {:?}", job.name);
+        let owner = format!("file_sd in scrape job {}", quote(&job.name));
         self.groups(&job.discovery, &owner, |groups| {
             match targets(job, groups).failed.first() {
                 Some(error) => Err(error.to_string()),
@@ -252,7 +256,11 @@ impl Check<'_> {
 
     fn alertmanagers(&mut self, all: &Alertmanagers) -> Result<(), String> {
         self.groups(&all.discovery, "file_sd in alertmanager config", |groups| {
-            alertmanager_urls(all, groups).map(drop)
+            alertmanager_urls(all, groups)
+                .errors
+                .into_iter()
+                .next()
+                .map_or(Ok(()), Err)
         })
     }
 
@@ -286,11 +294,13 @@ impl Check<'_> {
         let found = glob::glob(pattern);
         if found.is_empty() {
             self.report.out(format!(
-                "  WARNING: file {pattern:?} for {owner} does not exist"
+                "  WARNING: file {} for {owner} does not exist",
+                quote(pattern)
             ));
         }
         for file in found {
-            let invalid = |message: String| format!("checking SD file {pattern:?}: {message}");
+            let invalid =
+                |message: String| format!("checking SD file {}: {message}", quote(pattern));
             let text = fs::read_to_string(&file)
                 .map_err(|error| invalid(format!("open {file}: {error}")))?;
             let groups = parse_target_groups(&text).map_err(|error| invalid(error.to_string()))?;
@@ -306,7 +316,7 @@ impl Check<'_> {
         ] {
             if let Some(file) = pem.as_ref().and_then(Pem::file) {
                 self.exists(file).map_err(|message| {
-                    format!("error checking {description} {file:?}: {message}")
+                    format!("error checking {description} {}: {message}", quote(file))
                 })?;
             }
         }

@@ -1,7 +1,7 @@
 //! Decoding of YAML nodes into values, with the error messages of Go's YAML library.
 use std::collections::BTreeMap;
 
-use model::{Millis, parse_duration};
+use model::{Millis, parse_duration, quote::quote};
 
 use crate::{
     Error,
@@ -151,7 +151,7 @@ impl<T: Decode + Default> Decode for BTreeMap<String, T> {
         for (key, value) in pairs {
             let value = Option::<T>::decode(value)?.unwrap_or_default();
             if map.insert(key.text.clone(), value).is_some() {
-                let message = format!("key {:?} already set in map", key.text);
+                let message = format!("key {} already set in map", quote(&key.text));
                 return Err(Error::field(key.line, message));
             }
         }

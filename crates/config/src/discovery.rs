@@ -14,7 +14,7 @@ pub use self::{
 
 use std::path::Path;
 
-use model::{Labels, Millis};
+use model::{Labels, Millis, quote::quote};
 
 use crate::{
     Error, HttpClient, KubernetesDiscovery,
@@ -214,7 +214,7 @@ impl Decode for TargetGroup {
         let labels: StringMap = fields.or_default("labels")?;
         fields.finish()?;
         if let Some(name) = labels.keys().find(|name| name.is_empty()) {
-            return Err(fields.invalid(format!("{name:?} is not a valid label name")));
+            return Err(fields.invalid(format!("{} is not a valid label name", quote(name))));
         }
         Ok(Self {
             source: String::new(),
@@ -242,7 +242,8 @@ impl Decode for FileDiscovery {
         }
         match discovery.files.iter().find(|file| !is_target_file(file)) {
             Some(file) => Err(fields.invalid(format!(
-                "path name {file:?} is not valid for file discovery"
+                "path name {} is not valid for file discovery",
+                quote(file)
             ))),
             None => Ok(discovery),
         }
@@ -288,7 +289,7 @@ pub fn parse_target_groups(text: &str) -> Result<Vec<TargetGroup>, Error> {
 /// Checks that `address` is a host with an optional port rather than a URL.
 pub(crate) fn check_address(address: &str) -> Result<(), String> {
     if address.contains('/') {
-        Err(format!("{address:?} is not a valid hostname"))
+        Err(format!("{} is not a valid hostname", quote(address)))
     } else {
         Ok(())
     }

@@ -8,6 +8,8 @@ use std::{
     path::Path,
 };
 
+use model::quote::quote;
+
 use crate::{
     Config, Error, ParseContext, ScrapeJob,
     decode::{Decode, Fields},
@@ -82,8 +84,8 @@ fn add_jobs(config: &mut Config, text: &str, directory: &Path) {
     for node in nodes {
         let part = || {
             format!(
-                "{file}: scrape job {:?}",
-                job_name(&node).unwrap_or_default()
+                "{file}: scrape job {}",
+                quote(job_name(&node).unwrap_or_default())
             )
         };
         let read = |node| -> Result<ScrapeJob, Error> {

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use exposition::ScrapeProtocol;
-use model::{Labels, Millis, NameValidation};
+use model::{Labels, Millis, NameValidation, quote::quote};
 
 use crate::{
     Bytes, Error,
@@ -149,7 +149,7 @@ impl Escaping {
         let all = [Self::AllowUtf8, Self::Underscores, Self::Dots, Self::Values];
         all.into_iter().find(|scheme| scheme.as_str() == name).ok_or_else(|| {
             format!(
-                "unknown {scope} name escaping method specified, must be one of 'allow-utf-8', 'underscores', 'dots', or 'values', got {name:?}"
+                "unknown {scope} name escaping method specified, must be one of 'allow-utf-8', 'underscores', 'dots', or 'values', got {}", quote(name)
             )
         })
     }
@@ -211,7 +211,7 @@ impl Decode for Validation {
             "legacy" => Ok(Self(Some(NameValidation::Legacy))),
             other => Err(Error::invalid(
                 node.position.line,
-                format!("unrecognized ValidationScheme: {other:?}"),
+                format!("unrecognized ValidationScheme: {}", quote(other)),
             )),
         }
     }
@@ -246,7 +246,7 @@ impl Decode for Global {
             .keys()
             .find(|name| !global.names.is_label_name(name))
         {
-            return Err(fields.invalid(format!("{name:?} is not a valid label name")));
+            return Err(fields.invalid(format!("{} is not a valid label name", quote(name))));
         }
         let protocols = protocols.map(|protocols| protocols.validate()).transpose();
         let protocols =

@@ -3,6 +3,8 @@
 //! Source: `discovery/kubernetes/kubernetes.go` in Prometheus.
 use std::{fmt, path::Path};
 
+use model::quote::quote;
+
 use crate::{
     Error, HttpClient,
     decode::{Decode, Fields},
@@ -141,7 +143,7 @@ impl Decode for KubernetesRole {
             .ok_or_else(|| {
                 Error::invalid(
                     node.position.line,
-                    format!("unknown Kubernetes SD role {name:?}"),
+                    format!("unknown Kubernetes SD role {}", quote(&name)),
                 )
             })
     }

@@ -64,10 +64,12 @@ pub use main_file::{Config, UnsupportedDiscovery};
 pub use otlp::{Otlp, PromotedAttributes, TranslationStrategy};
 pub use remote::{MetadataConfig, QueueConfig, RemoteRead, RemoteWrite, WriteMessage};
 pub use resolve::{
-    DescribedTarget, DroppedTarget, ResolvedTargets, TargetError, alertmanager_urls,
-    describe_targets, targets,
+    AlertmanagerUrls, DescribedTarget, DroppedTarget, ResolvedTargets, TargetError,
+    alertmanager_urls, describe_targets, targets,
 };
-pub use rules::{Rule, RuleError, RuleGroup, RuleKind, parse_rules};
+pub use rules::{
+    MORE_DOCUMENTS, PartialResponse, Rule, RuleError, RuleGroup, RuleKind, parse_rules,
+};
 pub use scrape::ScrapeJob;
 pub use secret::Secret;
 pub use size::{Bytes, parse_bytes, parse_size};

@@ -3,6 +3,8 @@
 //! Source: `Config` in Prometheus, `config/config.go`.
 use std::{collections::BTreeSet, path::Path};
 
+use model::quote::quote;
+
 use crate::{
     Alerting, Discovery, Error, GeneratedSummary, Global, Otlp, RemoteRead, RemoteWrite, RuleGroup,
     ScrapeJob, Storage, Tracing,
@@ -42,6 +44,8 @@ pub struct Config {
     pub rule_groups: Vec<RuleGroup>,
     /// The entries of `rule_files` that have no wildcards and name no existing file.
     pub missing_rule_files: Vec<String>,
+    /// The rule files with further YAML documents, which are not read.
+    pub partly_read_rule_files: Vec<String>,
     /// The result of adding generated jobs and rules.
     pub generated: GeneratedSummary,
 }
@@ -77,7 +81,9 @@ impl Config {
         let pattern = |kind: &str, files: Vec<String>| {
             let invalid = files.iter().find(|file| !is_pattern(file));
             match invalid {
-                Some(file) => Err(fields.invalid(format!("invalid {kind} file path {file:?}"))),
+                Some(file) => {
+                    Err(fields.invalid(format!("invalid {kind} file path {}", quote(file))))
+                }
                 None => Ok(files.iter().map(|file| joined(directory, file)).collect()),
             }
         };
@@ -91,7 +97,10 @@ impl Config {
         for job in jobs {
             let job = validate_job(job, &global, directory, &root)?;
             if !names_of_jobs.insert(job.name.clone()) {
-                let message = format!("found multiple scrape configs with job name {:?}", job.name);
+                let message = format!(
+                    "found multiple scrape configs with job name {}",
+                    quote(&job.name)
+                );
                 return Err(fields.invalid(message));
             }
             jobs_of_file.push(job);
@@ -120,6 +129,7 @@ impl Config {
             tracing,
             rule_groups: Vec::new(),
             missing_rule_files: Vec::new(),
+            partly_read_rule_files: Vec::new(),
             generated: GeneratedSummary::default(),
         })
     }
@@ -165,7 +175,7 @@ impl Config {
         let jobs = self
             .jobs
             .iter()
-            .map(|job| (format!("scrape job {:?}", job.name), &job.discovery));
+            .map(|job| (format!("scrape job {}", quote(&job.name)), &job.discovery));
         let managers = self.alerting.alertmanagers.iter();
         let managers = managers.map(|all| ("alertmanagers".to_owned(), &all.discovery));
         jobs.chain(managers)

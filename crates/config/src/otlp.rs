@@ -1,7 +1,7 @@
 //! The `otlp` section: translation of OTLP metrics to series.
 //!
 //! Source: `OTLPConfig` in Prometheus, `config/config.go`.
-use model::NameValidation;
+use model::{NameValidation, quote::quote};
 
 use crate::{
     Error,
@@ -148,7 +148,7 @@ impl OtlpFields {
         let translation = match known {
             None if name.is_empty() => TranslationStrategy::default(),
             None => {
-                let message = format!("unsupported OTLP translation strategy {name:?}");
+                let message = format!("unsupported OTLP translation strategy {}", quote(name));
                 return Err(Error::invalid(self.line, message));
             }
             Some(
@@ -156,7 +156,8 @@ impl OtlpFields {
                 | TranslationStrategy::NoUtf8EscapingWithSuffixes,
             ) if names == NameValidation::Legacy => {
                 let message = format!(
-                    "OTLP translation strategy {name:?} is not allowed when UTF8 is disabled"
+                    "OTLP translation strategy {} is not allowed when UTF8 is disabled",
+                    quote(name)
                 );
                 return Err(Error::invalid(self.line, message));
             }
@@ -177,7 +178,8 @@ fn attributes(written: &[String], adjective: &str) -> Result<Vec<String>, String
             errors.push(format!("empty {adjective} OTel resource attribute"));
         } else if good.iter().any(|known| known == attribute) {
             errors.push(format!(
-                "duplicated {adjective} OTel resource attribute {attribute:?}"
+                "duplicated {adjective} OTel resource attribute {}",
+                quote(attribute)
             ));
         } else {
             good.push(attribute.to_owned());

@@ -1,5 +1,5 @@
 //! Relabeling rules.
-use model::{NameValidation, RelabelAction, RelabelError, RelabelRule, regex::Regex};
+use model::{NameValidation, RelabelAction, RelabelError, RelabelRule, quote::quote, regex::Regex};
 
 use crate::{
     Error,
@@ -66,7 +66,7 @@ fn action(node: &Node) -> Result<RelabelAction, Error> {
     RelabelAction::from_name(&name).ok_or_else(|| {
         let message = match name.as_str() {
             "" => "relabel action cannot be empty".to_owned(),
-            name => format!("unknown relabel action {name:?}"),
+            name => format!("unknown relabel action {}", quote(name)),
         };
         Error::invalid(node.position.line, message)
     })

@@ -3,7 +3,7 @@
 //! Source: `RemoteWriteConfig` and `RemoteReadConfig` in Prometheus, `config/config.go`.
 use std::{collections::BTreeMap, path::Path};
 
-use model::{Millis, NameValidation, RelabelRule};
+use model::{Millis, NameValidation, RelabelRule, quote::quote};
 
 use crate::{
     Error, HttpClient,
@@ -140,7 +140,10 @@ pub(crate) fn writes(
             .ok_or_else(|| Error::invalid(line, "empty or null remote write config section"))?;
         let (line, name) = (fields.line, &fields.rest.name);
         if !name.is_empty() && writes.iter().any(|known| known.name == *name) {
-            let message = format!("found multiple remote write configs with job name {name:?}");
+            let message = format!(
+                "found multiple remote write configs with job name {}",
+                quote(name)
+            );
             return Err(Error::invalid(line, message));
         }
         writes.push(fields.validate(names, directory)?);
@@ -160,8 +163,8 @@ pub(crate) fn reads(
             read.ok_or_else(|| Error::invalid(line, "empty or null remote read config section"))?;
         if !read.name.is_empty() && reads.iter().any(|known| known.name == read.name) {
             let message = format!(
-                "found multiple remote read configs with job name {:?}",
-                read.name
+                "found multiple remote read configs with job name {}",
+                quote(&read.name)
             );
             return Err(Error::invalid(line, message));
         }

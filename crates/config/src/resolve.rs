@@ -16,7 +16,7 @@ use std::{
 
 use model::{
     INSTANCE_LABEL, JOB_LABEL, Labels, LabelsBuilder, Millis, Target, TargetOverrides,
-    TargetSettings, format_duration, parse_duration, relabel_builder,
+    TargetSettings, format_duration, parse_duration, quote::quote, relabel_builder,
 };
 
 use crate::{Alertmanagers, ScrapeJob, TargetGroup, discovery::check_address};
@@ -230,7 +230,8 @@ fn overrides(job: &ScrapeJob, labels: &LabelsBuilder) -> Result<TargetOverrides,
         } else {
             parse_bool(value).ok_or_else(|| {
                 format!(
-                    "error parsing {description}: strconv.ParseBool: parsing {value:?}: invalid syntax"
+                    "error parsing {description}: strconv.ParseBool: parsing {}: invalid syntax",
+                    quote(value)
                 )
             })?
         };
@@ -300,16 +301,29 @@ fn parse_bool(text: &str) -> Option<bool> {
     }
 }
 
-/// Returns the URLs of the Alertmanagers that `all` finds in `groups`, without those that relabeling drops.
-///
-/// # Errors
-/// The message about the first invalid address.
-pub fn alertmanager_urls(
+/// The URLs to which alerts are sent, such as `http://a:9093/api/v2/alerts`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AlertmanagerUrls {
+    /// Those that receive alerts, sorted and each once.
+    pub active: Vec<String>,
+    /// Those that relabeling has dropped.
+    pub dropped: Vec<String>,
+    /// The error of each group with an invalid address. Such a group has no URLs.
+    pub errors: Vec<String>,
+}
+
+/// Returns the Alertmanagers that the section `all` finds in `groups`.
+pub fn alertmanager_urls<'g>(
     all: &Alertmanagers,
-    groups: &[TargetGroup],
-) -> Result<Vec<String>, String> {
-    let mut urls = Vec::new();
+    groups: impl IntoIterator<Item = &'g TargetGroup>,
+) -> AlertmanagerUrls {
+    let url = |labels: &LabelsBuilder| {
+        let path = with_leading_slash(labels.value(ALERTS_PATH));
+        format!("{}://{}{path}", labels.value(SCHEME), labels.value(ADDRESS))
+    };
+    let mut urls = AlertmanagerUrls::default();
     for group in groups {
+        let (n_active, n_dropped) = (urls.active.len(), urls.dropped.len());
         for target in &group.targets {
             let mut labels = merge_labels(target, &group.labels);
             if target.get(SCHEME).is_some() || group.labels.get(SCHEME).is_none() {
@@ -318,16 +332,22 @@ pub fn alertmanager_urls(
             if target.get(ALERTS_PATH).is_some() || group.labels.get(ALERTS_PATH).is_none() {
                 labels.set(ALERTS_PATH, &alerts_path(&all.path_prefix));
             }
+            let discovered = url(&labels);
             if !relabel_builder(&mut labels, &all.relabel) {
-                continue;
+                urls.dropped.push(discovered);
+            } else if let Err(error) = check_address(labels.value(ADDRESS)) {
+                urls.active.truncate(n_active);
+                urls.dropped.truncate(n_dropped);
+                urls.errors.push(error);
+                break;
+            } else {
+                urls.active.push(url(&labels));
             }
-            let address = labels.value(ADDRESS);
-            check_address(address)?;
-            let path = with_leading_slash(labels.value(ALERTS_PATH));
-            urls.push(format!("{}://{address}{path}", labels.value(SCHEME)));
         }
     }
-    Ok(urls)
+    urls.active.sort_unstable();
+    urls.active.dedup();
+    urls
 }
 
 /// Returns `/prefix/api/v2/alerts` without duplicate slashes.

@@ -6,7 +6,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{METRIC_NAME, Millis, NameValidation};
+use model::{METRIC_NAME, Millis, NameValidation, quote::quote};
 
 use crate::{
     Error, ParseContext,
@@ -27,9 +27,8 @@ pub struct RuleGroup {
     pub query_offset: Option<Millis>,
     /// The maximum number of series or alerts that a rule may produce; zero for no limit.
     pub limit: i64,
-    /// Whether the rules are also evaluated while a part of the data is missing. The field, `partial_response_strategy:
-    /// warn`, is that of Thanos.
-    pub accepts_partial_data: bool,
+    /// What all rules do while a part of their data is missing, if the group says so. The field is that of Thanos.
+    pub partial_response_strategy: Option<PartialResponse>,
     /// Labels for the results of all rules. Labels of a rule take precedence.
     pub labels: BTreeMap<String, String>,
     /// The rules in order of evaluation.
@@ -83,7 +82,15 @@ pub enum RuleError {
     /// A group or rule is invalid, such as `3:5: group "a", rule 1, "b": …`.
     #[error("{0}")]
     Rule(String),
+    /// The text is an object of the Prometheus Operator.
+    #[error(
+        "this is a PrometheusRule object: save only the content of its spec, or apply it to Kubernetes (docs/operator.md)"
+    )]
+    Manifest,
 }
+
+/// The warning for a rule file with several YAML documents.
+pub const MORE_DOCUMENTS: &str = "only the first YAML document of a rule file is read: join the documents, or save each as a file";
 
 /// Parses `text`, the content of the rule file `file`. `names` is the validation scheme for metric and label names.
 ///
@@ -113,7 +120,13 @@ pub(crate) fn parse(
     context: &ParseContext<'_>,
     unknown: UnknownFields,
 ) -> Result<Vec<RuleGroup>, Vec<RuleError>> {
-    let groups = decode(text, unknown).map_err(|error| vec![RuleError::Text(error)])?;
+    let groups = decode(text, unknown).map_err(|error| {
+        let hint = is_prometheus_rule(text).then_some(RuleError::Manifest);
+        [RuleError::Text(error)]
+            .into_iter()
+            .chain(hint)
+            .collect::<Vec<_>>()
+    })?;
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
     for group in &groups {
@@ -137,10 +150,10 @@ pub(crate) fn parse(
                         .map(|p| format!("{}:{}: ", p.line, p.column))
                         .collect();
                     format!(
-                        "{positions}group {:?}, rule {}, {:?}: {message}",
-                        group.name,
+                        "{positions}group {}, rule {}, {}: {message}",
+                        quote(&group.name),
                         i + 1,
-                        rule.name()
+                        quote(rule.name())
                     )
                 },
             );
@@ -165,9 +178,23 @@ fn decode(text: &str, unknown: UnknownFields) -> Result<Vec<GroupFields>, Error>
         return Ok(Vec::new());
     }
     let mut fields = Fields::new(&root, "rulefmt.RuleGroups")?;
-    let groups: Vec<GroupFields> = fields.or_default("groups")?;
+    let groups = without_nulls(fields.or_default("groups")?);
     fields.finish()?;
     Ok(groups)
+}
+
+/// Go's YAML library skips the empty items of a list, which templates often leave.
+fn without_nulls<T>(items: Vec<Option<T>>) -> Vec<T> {
+    items.into_iter().flatten().collect()
+}
+
+/// Returns true if `text` is the manifest of a `PrometheusRule` object.
+fn is_prometheus_rule(text: &str) -> bool {
+    let Ok(Value::Mapping(pairs)) = yaml::parse(text).map(|root| root.value) else {
+        return false;
+    };
+    let mut kinds = pairs.iter().filter(|(key, _)| key.text == "kind");
+    kinds.any(|(_, kind)| String::decode(kind).is_ok_and(|kind| kind == "PrometheusRule"))
 }
 
 /// The fields of a group.
@@ -219,15 +246,16 @@ struct GroupFields {
     query_offset: Option<Millis>,
     limit: i64,
     labels: StringMap,
-    partial_response: PartialResponse,
+    partial_response: Option<PartialResponse>,
     rules: Vec<RuleFields>,
 }
 
 /// What to do while a part of the data is missing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum PartialResponse {
-    #[default]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PartialResponse {
+    /// The rules wait.
     Abort,
+    /// The rules take what there is for all data.
     Warn,
 }
 
@@ -238,7 +266,10 @@ impl Decode for PartialResponse {
             "warn" => Ok(Self::Warn),
             other => Err(Error::invalid(
                 node.position.line,
-                format!("partial_response_strategy must be abort or warn, found {other:?}"),
+                format!(
+                    "partial_response_strategy must be abort or warn, found {}",
+                    quote(other)
+                ),
             )),
         }
     }
@@ -256,8 +287,8 @@ impl Decode for GroupFields {
             query_offset: fields.get("query_offset")?,
             limit: fields.or_default("limit")?,
             labels: fields.or_default("labels")?,
-            partial_response: fields.or_default("partial_response_strategy")?,
-            rules: fields.or_default("rules")?,
+            partial_response: fields.get("partial_response_strategy")?,
+            rules: without_nulls(fields.or_default("rules")?),
         };
         fields.finish()?;
         Ok(group)
@@ -272,7 +303,7 @@ impl GroupFields {
             interval: self.interval.filter(|interval| *interval != Millis::ZERO),
             query_offset: self.query_offset,
             limit: self.limit,
-            accepts_partial_data: self.partial_response == PartialResponse::Warn,
+            partial_response_strategy: self.partial_response,
             labels: self.labels,
             rules: self.rules.into_iter().map(RuleFields::into_rule).collect(),
         }
@@ -295,7 +326,6 @@ impl Decode for PositionedText {
     }
 }
 
-#[derive(Default)]
 struct RuleFields {
     record: PositionedText,
     alert: PositionedText,
@@ -316,9 +346,6 @@ impl Decode for RuleFields {
     const GO_TYPE: &'static str = "rulefmt.Rule";
 
     fn decode(node: &Node) -> Result<Self, Error> {
-        if matches!(node.value, Value::Null) {
-            return Ok(Self::default());
-        }
         let mut fields = Fields::new(node, "rulefmt.Rule")?;
         let rule = Self {
             record: fields.or_default("record")?,
@@ -409,7 +436,7 @@ impl RuleFields {
             let annotations = self.annotations.iter().map(|pair| ("annotation", pair));
             for (kind, (name, template)) in labels.chain(annotations) {
                 if let Err(message) = (context.template)(&alert.text, template) {
-                    report(&[], format!("{kind} {name:?}: {message}"));
+                    report(&[], format!("{kind} {}: {message}", quote(name)));
                 }
             }
         }

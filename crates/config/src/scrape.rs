@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use exposition::ScrapeProtocol;
-use model::{Labels, Millis, NameValidation, RelabelRule};
+use model::{Labels, Millis, NameValidation, RelabelRule, quote::quote};
 
 use crate::{
     Bytes, Discovery, Error, Global, HttpClient,
@@ -184,7 +184,8 @@ impl JobFields {
         };
         if self.timeout > interval {
             return Err(invalid(format!(
-                "scrape timeout greater than scrape interval for scrape config with job name {name:?}"
+                "scrape timeout greater than scrape interval for scrape config with job name {}",
+                quote(&name)
             )));
         }
         let timeout = match self.timeout {
@@ -195,7 +196,8 @@ impl JobFields {
         let protocols = match (self.protocols, &global.protocols) {
             (Some(own), _) => own.validate().map_err(|message| {
                 invalid(format!(
-                    "{message} for scrape config with job name {name:?}"
+                    "{message} for scrape config with job name {}",
+                    quote(&name)
                 ))
             })?,
             (None, Some(global)) => global.clone(),
@@ -205,7 +207,7 @@ impl JobFields {
             "" => None,
             protocol => Some(protocol.parse().map_err(|message| {
                 invalid(format!(
-                    "invalid fallback_scrape_protocol for scrape config with job name {name:?}: {message}"
+                    "invalid fallback_scrape_protocol for scrape config with job name {}: {message}", quote(&name)
                 ))
             })?),
         };

@@ -2,6 +2,8 @@
 //!
 //! Source: `pkg/fields/selector.go` and `pkg/labels/selector.go` in kubernetes/apimachinery.
 
+use model::quote::quote;
+
 /// Checks a field selector: `metadata.name=a,status.phase!=Running`.
 pub(crate) fn check_fields(selector: &str) -> Result<(), String> {
     // A backslash escapes a comma or an equals sign.
@@ -82,7 +84,10 @@ fn check_requirement(text: &str) -> Result<(), String> {
     if let Some(number) = rest.strip_prefix(['<', '>']) {
         let number = number.trim();
         return number.parse::<i64>().map(drop).map_err(|_| {
-            format!("for 'Gt', 'Lt' operators, the value must be an integer: {number:?}")
+            format!(
+                "for 'Gt', 'Lt' operators, the value must be an integer: {}",
+                quote(number)
+            )
         });
     }
     let value = ["==", "!=", "="]
@@ -111,7 +116,7 @@ fn check_key(key: &str) -> Result<(), String> {
     if is_name(name) && prefix.is_none_or(dns) {
         Ok(())
     } else {
-        Err(format!("key: Invalid value: {key:?}"))
+        Err(format!("key: Invalid value: {}", quote(key)))
     }
 }
 
@@ -119,7 +124,7 @@ fn check_value(value: &str) -> Result<(), String> {
     if value.is_empty() || is_name(value) {
         Ok(())
     } else {
-        Err(format!("values: Invalid value: {value:?}"))
+        Err(format!("values: Invalid value: {}", quote(value)))
     }
 }
 

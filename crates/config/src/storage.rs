@@ -1,7 +1,7 @@
 //! The `storage` section: retention, out-of-order samples and exemplars.
 //!
 //! Source: `StorageConfig` in Prometheus, `config/config.go`.
-use model::Millis;
+use model::{Millis, quote::quote};
 
 use crate::{
     Bytes, Error,
@@ -75,7 +75,7 @@ impl Decode for Tsdb {
         match floats.as_str() {
             "" | "xor" | "xor2" => Ok(Self(storage)),
             other => Err(fields.invalid(format!(
-                "'storage.tsdb.chunk_encoding.floats' must be 'xor' or 'xor2', or the field must be omitted entirely, got {other:?}"
+                "'storage.tsdb.chunk_encoding.floats' must be 'xor' or 'xor2', or the field must be omitted entirely, got {}", quote(other)
             ))),
         }
     }

@@ -3,6 +3,8 @@
 //! Source: `Config` in prometheus/exporter-toolkit, `web/tls_config.go`.
 use std::{collections::BTreeMap, path::Path};
 
+use model::quote::quote;
+
 use crate::{
     Error, Pem, Secret, TlsVersion,
     decode::{Decode, Fields, StringMap},
@@ -132,7 +134,9 @@ impl WebConfig {
         let users = fields.or_default("basic_auth_users")?;
         fields.finish()?;
         if let Some(name) = headers.keys().find(|name| !is_allowed(name)) {
-            return Err(fields.invalid(format!("HTTP header {name:?} can not be configured")));
+            return Err(
+                fields.invalid(format!("HTTP header {} can not be configured", quote(name)))
+            );
         }
         let tls = tls
             .filter(TlsFields::is_enabled)
@@ -194,7 +198,7 @@ impl Decode for RateLimit {
                 interval_nanos,
                 burst,
             }),
-            None => Err(fields.invalid(format!("time: invalid duration {interval:?}"))),
+            None => Err(fields.invalid(format!("time: invalid duration {}", quote(&interval)))),
         }
     }
 }

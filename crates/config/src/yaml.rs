@@ -6,7 +6,10 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    borrow::Cow,
+    collections::{HashMap, HashSet},
+};
 
 use serde_saphyr::granit_parser::{Event, Marker, Parser, ScalarStyle, Tag};
 
@@ -18,6 +21,9 @@ const MAX_DEPTH: usize = 100;
 const MAX_ALIASED_NODES: usize = 1_000_000;
 /// The length of a text that counts as another node.
 const TEXT_PER_NODE: usize = 64;
+
+/// A noncharacter, which Unicode reserves for internal use.
+const HIDDEN_BACKSLASH: char = '\u{fdd0}';
 
 /// A position in a file; line and column are counted from 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -94,7 +100,7 @@ pub(crate) fn as_bool(text: &str) -> Option<bool> {
 /// Parses the first document of `text`. An empty text is null.
 pub(crate) fn parse(text: &str) -> Result<Node, Error> {
     let mut builder = Builder::default();
-    for event in Parser::new_from_str(text) {
+    for event in Parser::new_from_str(&hide_escaped_apostrophes(text)) {
         let (event, span) = event.map_err(|error| Error::Syntax {
             line: error.marker().line().max(1),
             message: error.info().to_owned(),
@@ -103,6 +109,7 @@ pub(crate) fn parse(text: &str) -> Result<Node, Error> {
         match event {
             Event::DocumentEnd => break,
             Event::Scalar(text, style, anchor, tag) => {
+                let text = restore_backslashes(text, style);
                 let value = scalar(&text, style, tag.as_deref(), position.line)?;
                 builder.leaf(Node { position, value }, anchor)?;
             }
@@ -121,6 +128,38 @@ pub(crate) fn parse(text: &str) -> Result<Node, Error> {
         position: Position { line: 1, column: 1 },
         value: Value::Null,
     }))
+}
+
+/// Returns true if `text` has another document with content after the first one.
+pub(crate) fn has_more_documents(text: &str) -> bool {
+    let text = hide_escaped_apostrophes(text);
+    let events = Parser::new_from_str(&text).map(|event| event.map(|(event, _)| event));
+    let mut later = events.skip_while(|event| !matches!(event, Ok(Event::DocumentEnd)));
+    later.any(|event| {
+        matches!(
+            event,
+            Err(_) | Ok(Event::MappingStart(..) | Event::SequenceStart(..))
+        )
+    })
+}
+
+/// Replaces the backslash of each `\'` by [`HIDDEN_BACKSLASH`]. Go's YAML library accepts this escape sequence in double quotes, though
+/// the standard and our parser do not.
+fn hide_escaped_apostrophes(text: &str) -> Cow<'_, str> {
+    if !text.contains("\\'") || text.contains(HIDDEN_BACKSLASH) {
+        return text.into();
+    }
+    let parts = text.split("\\\\");
+    let parts = parts.map(|part| part.replace("\\'", &format!("{HIDDEN_BACKSLASH}'")));
+    parts.collect::<Vec<_>>().join("\\\\").into()
+}
+
+fn restore_backslashes(text: Cow<'_, str>, style: ScalarStyle) -> Cow<'_, str> {
+    match style {
+        _ if !text.contains(HIDDEN_BACKSLASH) => text,
+        ScalarStyle::DoubleQuoted => text.replace(HIDDEN_BACKSLASH, "").into(),
+        _ => text.replace(HIDDEN_BACKSLASH, "\\").into(),
+    }
 }
 
 fn position(marker: &Marker) -> Position {

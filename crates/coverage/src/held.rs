@@ -35,6 +35,11 @@ pub struct Coverage {
     /// The pairs of shard and time of which no row is missing here. They are open towards the future where the ingester
     /// stores new rows.
     pub rows: ShardTimes,
+    /// The holes that lack only the rows of slots that were not scraped here. Every pushed sample is here.
+    pub missed_slots: ShardTimes,
+    /// The holes that lack only the first rows of targets that another replica knew a moment earlier. They are repaired like
+    /// others, but answers are complete without them: Prometheus, too, may discover a target some seconds later.
+    pub late_targets: ShardTimes,
     /// The pairs of which every row of another ingester is here. Pairs in `rows` are left out.
     pub heard: BTreeMap<NodeId, ShardTimes>,
     /// The ingester makes no more rows for slots up to this time.
@@ -46,8 +51,46 @@ impl Coverage {
     #[must_use]
     pub fn restarted(mut self, resumed: Timestamp) -> Self {
         let after = self.watermark + Millis::new(1);
-        self.rows.remove(&ShardSet::ALL, after..resumed);
+        self.remove(&ShardSet::ALL, after..resumed);
         self
+    }
+
+    /// Records a hole in which anything may be missing.
+    pub fn remove(&mut self, shards: &ShardSet, range: Range<Timestamp>) {
+        self.subtract(&ShardTimes::of(shards.clone(), range));
+    }
+
+    fn subtract(&mut self, hole: &ShardTimes) {
+        for pairs in [
+            &mut self.rows,
+            &mut self.missed_slots,
+            &mut self.late_targets,
+        ] {
+            *pairs = pairs.difference(hole);
+        }
+    }
+
+    /// Records that slots in `hole` have no row.
+    pub fn miss_slots(&mut self, hole: &ShardTimes) {
+        let missed = self.with_pushes().intersection(hole);
+        self.subtract(hole);
+        self.missed_slots = self.missed_slots.union(&missed);
+    }
+
+    /// Records that the first slots of new targets in `hole` have no row.
+    pub fn miss_first_slots(&mut self, hole: &ShardTimes) {
+        self.late_targets = self.late_targets.union(&self.rows.intersection(hole));
+        self.rows = self.rows.difference(hole);
+    }
+
+    /// Returns the pairs for which an answer needs no other ingester.
+    fn for_answers(&self) -> ShardTimes {
+        self.rows.union(&self.late_targets)
+    }
+
+    /// Returns the pairs of which every pushed sample is here.
+    fn with_pushes(&self) -> ShardTimes {
+        self.for_answers().union(&self.missed_slots)
     }
 
     /// Returns the part for `shards` in `range`, as an exporter sends it.
@@ -62,6 +105,7 @@ impl Coverage {
                 .filter(|(_, pairs)| !pairs.is_empty())
                 .collect(),
             watermark: self.watermark,
+            ..Self::default()
         }
     }
 
@@ -72,8 +116,13 @@ impl Coverage {
             let both = pairs.intersection(other.heard.get(node)?);
             Some((*node, both))
         });
+        let rows = self.rows.intersection(&other.rows);
+        let for_answers = self.for_answers().intersection(&other.for_answers());
+        let with_pushes = self.with_pushes().intersection(&other.with_pushes());
         Self {
-            rows: self.rows.intersection(&other.rows),
+            missed_slots: with_pushes.difference(&for_answers),
+            late_targets: for_answers.difference(&rows),
+            rows,
             heard: heard.collect(),
             watermark: self.watermark.min(other.watermark),
         }
@@ -146,11 +195,13 @@ impl Coverage {
                 *heard = heard.difference(lost);
             }
         }
-        self.rows = self.rows.difference(lost);
+        self.subtract(lost);
         self.drop_redundant();
     }
 
     fn drop_redundant(&mut self) {
+        self.missed_slots = self.missed_slots.difference(&self.rows);
+        self.late_targets = self.late_targets.difference(&self.rows);
         self.heard.retain(|_, pairs| {
             *pairs = pairs.difference(&self.rows);
             !pairs.is_empty()
@@ -192,6 +243,24 @@ mod tests {
             .rows
             .insert(&Shard(3).into(), at(0)..Timestamp::MAX);
         assert_eq!(coverage.restarted(Timestamp::MAX), covered(0..41, 40));
+    }
+
+    #[test]
+    fn a_hole_has_the_worst_of_its_causes_until_it_is_filled() {
+        let pairs = |range: Range<i64>| covered(range, 0).rows;
+        let mut own = covered(0..100, 100);
+        own.remove(&ShardSet::ALL, at(10)..at(20));
+        own.miss_slots(&pairs(15..30));
+        own.miss_first_slots(&pairs(25..60));
+        own.miss_slots(&pairs(50..55));
+        own.remove(&ShardSet::ALL, at(52)..at(60));
+        assert_eq!(own.rows, pairs(0..10).union(&pairs(60..100)));
+        assert_eq!(own.missed_slots, pairs(20..30).union(&pairs(50..52)));
+        assert_eq!(own.late_targets, pairs(30..50));
+        let whole = covered(0..100, 100);
+        assert_eq!(own.intersection(&whole), own);
+        own.add_import(PEER, &whole, &ShardSet::ALL, at(0)..at(100));
+        assert_eq!(own, whole);
     }
 
     #[test]

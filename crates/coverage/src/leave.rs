@@ -72,6 +72,7 @@ mod tests {
             rows: rows(range),
             heard: heard.collect::<BTreeMap<_, _>>(),
             watermark: at(1000),
+            ..Coverage::default()
         }
     }
 

@@ -23,7 +23,7 @@ pub use codec::DecodeError;
 pub use handover::Handovers;
 pub use held::{Coverage, Lifetime};
 pub use leave::Leave;
-pub use missing::{Missing, missing};
+pub use missing::{Arrivals, Missing, missing};
 pub use repair::{Import, Peer, Repair};
 pub use shard_set::ShardSet;
 pub use shard_times::ShardTimes;

@@ -21,21 +21,45 @@ impl Missing {
     }
 }
 
-/// Returns what is missing in `range` if only the ingesters of `answers` answered.
+/// The times at which the samples of a query may have been stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Arrivals {
+    /// The times at which pushes may have brought such samples. They include `slots`.
+    pub pushes: Range<Timestamp>,
+    /// The slots whose rows may have such samples.
+    pub slots: Range<Timestamp>,
+}
+
+impl From<Range<Timestamp>> for Arrivals {
+    fn from(range: Range<Timestamp>) -> Self {
+        Self {
+            pushes: range.clone(),
+            slots: range,
+        }
+    }
+}
+
+/// Returns what is missing of `arrivals` if only the ingesters of `answers` answered.
 ///
 /// A pair is complete if an answer covers it, or if every ingester that was a member then has answered or was heard by one that
 /// did.
 pub fn missing(
-    range: Range<Timestamp>,
+    arrivals: impl Into<Arrivals>,
     answers: &[(NodeId, &Coverage)],
     lifetimes: &[Lifetime],
 ) -> Missing {
-    let mut uncovered = ShardTimes::of(ShardSet::ALL, range);
+    let Arrivals { pushes, slots } = arrivals.into();
+    let mut uncovered = ShardTimes::of(ShardSet::ALL, pushes);
     for (_, coverage) in answers {
         if uncovered.is_empty() {
             return Missing::default();
         }
         uncovered = uncovered.difference(&coverage.rows);
+        if !coverage.late_targets.is_empty() || !coverage.missed_slots.is_empty() {
+            let mut harmless = coverage.missed_slots.clone();
+            harmless.remove(&ShardSet::ALL, slots.clone());
+            uncovered = uncovered.difference(&harmless.union(&coverage.late_targets));
+        }
     }
     let mut missing = Missing::default();
     let has_answered = |node| answers.iter().any(|(answered, _)| *answered == node);
@@ -108,6 +132,24 @@ mod tests {
         assert!(check(&both[..1], 30_000).is_nothing());
         // Both were down: nobody has more.
         assert!(check(&[(NodeId(1), &hole), (NodeId(2), &hole)], 0).is_nothing());
+    }
+
+    #[test]
+    fn missed_slots_hide_no_pushes_and_late_targets_hide_nothing() {
+        let members = [member(1, false), member(2, false)];
+        let hole = ShardTimes::of(Shard(1).into(), at(30_000)..at(30_001));
+        let silent = |record: fn(&mut Coverage, &ShardTimes), slots_from| {
+            let mut coverage = with_hole();
+            record(&mut coverage, &hole);
+            let arrivals = Arrivals {
+                pushes: at(20_000)..at(80_000),
+                slots: at(slots_from)..at(80_000),
+            };
+            missing(arrivals, &[(NodeId(1), &coverage)], &members).silent
+        };
+        assert_eq!(silent(Coverage::miss_slots, 30_000), hole);
+        assert!(silent(Coverage::miss_slots, 30_001).is_empty());
+        assert!(silent(Coverage::miss_first_slots, 20_000).is_empty());
     }
 
     #[test]

@@ -10,7 +10,7 @@ mod wire;
 
 use std::{borrow::Cow, sync::Arc};
 
-use model::{Histogram, Labels, MetricType, Timestamp};
+use model::{Histogram, Labels, MetricType, Timestamp, quote::quote};
 
 use self::{
     message::{ExemplarMessage, Family, HistogramMessage, Metric, Number, Summary},
@@ -98,10 +98,13 @@ impl<'p, E: From<SyntaxError>, V: FnMut(Item<'_>) -> Result<(), E>> PageReader<'
         };
         let Ok(help) = std::str::from_utf8(family.help) else {
             let help = lossy(family.help);
-            return Err(self.error(&format!("invalid help for metric {name:?}: {help}")));
+            return Err(self.error(&format!("invalid help for metric {}: {help}", quote(name))));
         };
         let kind = family.kind().map_err(|kind| {
-            self.error(&format!("unknown metric type for metric {name:?}: {kind}"))
+            self.error(&format!(
+                "unknown metric type for metric {}: {kind}",
+                quote(name)
+            ))
         })?;
         let metric = || Cow::Borrowed(name);
         let help = Cow::Borrowed(help);
@@ -193,7 +196,7 @@ impl<'p, E: From<SyntaxError>, V: FnMut(Item<'_>) -> Result<(), E>> PageReader<'
         } = self.options;
         // Prometheus finds the other errors when it stores the histogram, and does not name the metric then.
         let message = |error: native::NativeError| match error {
-            native::NativeError::Mismatch { .. } => format!("histogram {name:?}: {error}"),
+            native::NativeError::Mismatch { .. } => format!("histogram {}: {error}", quote(name)),
             other => other.to_string(),
         };
         if native && histogram.is_native() {

@@ -12,6 +12,7 @@ use hyper_util::{
     client::legacy,
     rt::{TokioExecutor, TokioTimer},
 };
+use model::quote::quote;
 use runtime::{Components, Offload, RequestMemory};
 use tokio::time::{Instant, timeout_at};
 use url::Url;
@@ -80,7 +81,7 @@ impl Response {
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
     /// No response was received for a GET request.
-    #[error("Get {url:?}: {reason}")]
+    #[error("Get {}: {reason}", quote(.url))]
     Get {
         /// The requested URL, possibly after redirects.
         url: String,
@@ -88,7 +89,7 @@ pub enum FetchError {
         reason: String,
     },
     /// No response was received for a POST request.
-    #[error("Post {url:?}: {reason}")]
+    #[error("Post {}: {reason}", quote(.url))]
     Post {
         /// The requested URL.
         url: String,
@@ -96,7 +97,7 @@ pub enum FetchError {
         reason: String,
     },
     /// A secret or a certificate could not be read.
-    #[error("Get {url:?}: {cause}")]
+    #[error("Get {}: {cause}", quote(.url))]
     Secret {
         /// The requested URL.
         url: String,
@@ -104,7 +105,7 @@ pub enum FetchError {
         cause: std::io::Error,
     },
     /// No access token could be obtained.
-    #[error("Get {url:?}: {cause}")]
+    #[error("Get {}: {cause}", quote(.url))]
     Token {
         /// The requested URL.
         url: String,
@@ -251,7 +252,7 @@ impl Client {
         }
     }
 
-    /// Sends a POST request. Redirects are not followed.
+    /// Sends a POST request.
     async fn post(
         &self,
         deadline: Instant,
@@ -259,10 +260,7 @@ impl Client {
         headers: &HeaderMap,
         body: Bytes,
     ) -> Result<http::Response<Incoming>, FetchError> {
-        let post = async {
-            let to = Url::parse(url).map_err(|e| get_error(url, &e.to_string()))?;
-            self.send(Method::POST, &to, &to, headers, body).await
-        };
+        let post = self.follow(Method::POST, url, headers, body);
         let response = timeout_at(deadline, post).await;
         let response = response.unwrap_or_else(|_| Err(get_error(url, DEADLINE)));
         response.map_err(|error| match error {
@@ -277,21 +275,31 @@ impl Client {
         deadline: Instant,
         request: &Request,
     ) -> Result<http::Response<Incoming>, FetchError> {
-        let response = timeout_at(deadline, self.follow(request)).await;
+        let get = self.follow(Method::GET, &request.url, &request.headers, Bytes::new());
+        let response = timeout_at(deadline, get).await;
         response.unwrap_or_else(|_| Err(get_error(&request.url, DEADLINE)))
     }
 
-    /// Sends a GET request and follows redirects. Returns the first response that is not followed.
-    async fn follow(&self, request: &Request) -> Result<http::Response<Incoming>, FetchError> {
-        let first =
-            Url::parse(&request.url).map_err(|e| get_error(&request.url, &e.to_string()))?;
+    /// Sends a request and follows redirects. Returns the first response that is not followed.
+    ///
+    /// A POST follows only 307 and 308. For other codes, Go would send a GET without the body, and take its answer for success.
+    async fn follow(
+        &self,
+        method: Method,
+        url: &str,
+        headers: &HeaderMap,
+        body: Bytes,
+    ) -> Result<http::Response<Incoming>, FetchError> {
+        let first = Url::parse(url).map_err(|e| get_error(url, &e.to_string()))?;
         let mut url = first.clone();
         let mut location = String::new();
         for _ in 0..MAX_REDIRECTS {
             let response = self
-                .send(Method::GET, &url, &first, &request.headers, Bytes::new())
+                .send(method.clone(), &url, &first, headers, body.clone())
                 .await?;
-            let next = if self.settings.follow_redirects {
+            let keeps_method =
+                method == Method::GET || matches!(response.status().as_u16(), 307 | 308);
+            let next = if self.settings.follow_redirects && keeps_method {
                 redirect_target(&url, &response)?
             } else {
                 None
@@ -351,7 +359,7 @@ impl Client {
             let invalid = || {
                 get_error(
                     url.as_str(),
-                    &format!("net/http: invalid header field value for {name:?}"),
+                    &format!("net/http: invalid header field value for {}", quote(name)),
                 )
             };
             let key = HeaderName::from_bytes(name.as_bytes()).map_err(|_| invalid())?;
@@ -440,7 +448,7 @@ fn redirect_target<B>(
     let bad = || {
         get_error(
             from.as_str(),
-            &format!("failed to parse Location header {location:?}"),
+            &format!("failed to parse Location header {}", quote(&location)),
         )
     };
     match from.join(&location) {

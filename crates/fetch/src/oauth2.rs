@@ -10,6 +10,7 @@ use config::{Grant, JwtBearer, OAuth2};
 use http::{StatusCode, header};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper_util::{client::legacy, rt::TokioExecutor};
+use model::quote::quote;
 use runtime::{Components, Offload};
 use serde::Deserialize;
 use tokio::{sync::Mutex, time::Instant};
@@ -33,7 +34,7 @@ pub enum TokenError {
     #[error("oauth2: {0}")]
     Key(#[from] KeyError),
     /// `endpoint_params` contains a parameter that the request already has.
-    #[error("oauth2: cannot overwrite parameter {0:?}")]
+    #[error("oauth2: cannot overwrite parameter {}", quote(.0))]
     Parameter(String),
     /// The token endpoint did not return a valid response.
     #[error("oauth2: cannot fetch token: {0}")]

@@ -2,6 +2,7 @@
 use std::{io, sync::Arc};
 
 use config::{TlsConfig, TlsVersion};
+use model::quote::quote;
 use parking_lot::Mutex;
 use runtime::Offload;
 use rustls::{
@@ -30,7 +31,7 @@ pub(crate) enum TlsError {
     Key(pem::Error),
     #[error(transparent)]
     Config(#[from] rustls::Error),
-    #[error("{0:?} is not a valid server name")]
+    #[error("{} is not a valid server name", quote(.0))]
     Name(String),
     #[error("{}", go_text(.0))]
     Handshake(io::Error),

@@ -113,6 +113,12 @@ impl Slices {
         self.groups.values().flatten().map(n_samples).sum()
     }
 
+    /// Returns the group and the labels of each series, once for each replica.
+    pub fn series(&self) -> impl Iterator<Item = (GroupKey, &Labels)> {
+        let slices = self.groups.values().flatten();
+        slices.flat_map(|slice| slice.series.iter().map(|s| (slice.group, &s.labels)))
+    }
+
     /// Adds a slice, and drops it or others if their samples are duplicates.
     pub fn add(&mut self, slice: GroupSlice) -> Dropped {
         let slices = self.groups.entry(slice.group).or_default();

@@ -1,5 +1,6 @@
 //! Parses and formats durations in Prometheus' notation: `1h30m`, `15s`, `0`.
 use crate::Millis;
+use crate::quote::quote;
 
 /// The text is not a valid duration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -8,10 +9,10 @@ pub enum DurationError {
     #[error("empty duration string")]
     Empty,
     /// The text does not have the form `1w2d3h4m5s6ms`, largest unit first.
-    #[error("not a valid duration string: {0:?}")]
+    #[error("not a valid duration string: {}", quote(.0))]
     Syntax(String),
     /// The unit does not exist, as in `1x`.
-    #[error("unknown unit {unit:?} in duration {text:?}")]
+    #[error("unknown unit {} in duration {}", quote(.unit), quote(.text))]
     Unit {
         /// The unknown unit.
         unit: String,

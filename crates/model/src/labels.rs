@@ -8,6 +8,7 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 pub use self::pair_list::PairList;
 use crate::Fingerprint;
+use crate::quote::quote;
 
 /// The label with the name of the metric.
 pub const METRIC_NAME: &str = "__name__";
@@ -288,9 +289,9 @@ impl fmt::Display for Labels {
             if plain {
                 f.write_str(name)?;
             } else {
-                write!(f, "{name:?}")?;
+                f.write_str(&quote(name))?;
             }
-            write!(f, "={value:?}")?;
+            write!(f, "={}", quote(value))?;
         }
         f.write_str("}")
     }

@@ -17,6 +17,7 @@ mod name;
 pub mod number;
 mod presence;
 mod query;
+pub mod quote;
 pub mod regex;
 mod relabel;
 mod row;

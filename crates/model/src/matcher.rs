@@ -1,6 +1,7 @@
 //! Label matchers.
 use std::fmt;
 
+use crate::quote::quote;
 use crate::{
     Labels,
     regex::{Regex, RegexError},
@@ -140,7 +141,13 @@ impl Matcher {
 
 impl fmt::Display for Matcher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}{:?}", self.name, self.op().as_str(), self.value)
+        write!(
+            f,
+            "{}{}{}",
+            self.name,
+            self.op().as_str(),
+            quote(&self.value)
+        )
     }
 }
 

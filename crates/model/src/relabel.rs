@@ -8,6 +8,7 @@ use std::fmt;
 
 use md5::{Digest, Md5};
 
+use crate::quote::quote;
 use crate::{Labels, LabelsBuilder, NameValidation, regex::Regex};
 
 #[cfg(test)]
@@ -125,7 +126,7 @@ pub enum RelabelError {
     #[error("relabel configuration for {0} action requires 'target_label' value")]
     NoTarget(RelabelAction),
     /// The target label is not a valid name.
-    #[error("{name:?} is invalid 'target_label' for {action} action")]
+    #[error("{} is invalid 'target_label' for {action} action", quote(.name))]
     Target {
         /// The invalid value.
         name: String,
@@ -133,7 +134,7 @@ pub enum RelabelError {
         action: RelabelAction,
     },
     /// The replacement does not result in valid names.
-    #[error("{name:?} is invalid 'replacement' for {action} action")]
+    #[error("{} is invalid 'replacement' for {action} action", quote(.name))]
     Replacement {
         /// The invalid value.
         name: String,

@@ -1,5 +1,6 @@
 //! The parts of scrape jobs that all kinds of objects share.
 use config::parse_bytes;
+use model::quote::quote;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -396,5 +397,5 @@ fn quantity(field: &Field<'_>) -> Result<f64> {
         Some(thousandths) => thousandths.parse().map(|number: f64| number / 1000.0),
         None => text.parse(),
     };
-    number.map_err(|_| field.reason(format!("{text:?} is not a number")))
+    number.map_err(|_| field.reason(format!("{} is not a number", quote(text))))
 }

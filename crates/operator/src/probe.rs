@@ -1,4 +1,5 @@
 //! Probes, which become one scrape job each. The job asks a prober about static targets or ingresses.
+use model::quote::quote;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -87,7 +88,7 @@ fn host<'v>(field: &Field<'v>) -> Result<&'v str> {
         Ok(url)
     } else {
         Err(field.reason(format!(
-            "{url:?} url specified in proberSpec is invalid, it should be of the format `hostname` or `hostname:port`"
+            "{} url specified in proberSpec is invalid, it should be of the format `hostname` or `hostname:port`", quote(url)
         )))
     }
 }

@@ -4,6 +4,8 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use model::quote::quote;
+
 use crate::field::{Field, Reason, Result};
 
 /// The kind of object that contains a value.
@@ -40,7 +42,7 @@ impl std::fmt::Display for Reference {
             key,
             ..
         } = self;
-        write!(f, "key {key:?} in {store} \"{namespace}/{name}\"")
+        write!(f, "key {} in {store} \"{namespace}/{name}\"", quote(key))
     }
 }
 

@@ -8,6 +8,8 @@ use std::{
     fmt,
 };
 
+use model::quote::quote;
+
 use crate::field::{Field, Result};
 
 /// A label selector.
@@ -79,7 +81,8 @@ impl Selector {
                 "Exists" => Operator::Exists,
                 "DoesNotExist" => Operator::DoesNotExist,
                 _ => {
-                    let message = format!("{operator:?} is not a valid label selector operator");
+                    let message =
+                        format!("{} is not a valid label selector operator", quote(operator));
                     return Err(expression.reason(message));
                 }
             };

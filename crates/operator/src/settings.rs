@@ -1,6 +1,7 @@
 //! The `Prometheus` object, which selects other objects and contains defaults for them.
 use std::collections::BTreeMap;
 
+use model::quote::quote;
 use serde_json::Value;
 
 use crate::{
@@ -42,7 +43,7 @@ pub enum Error {
     Yaml(String),
     /// The object has another API version or kind.
     #[error(
-        "expected a manifest of apiVersion \"monitoring.coreos.com/v1\" and kind \"Prometheus\", found {0:?} and {1:?}"
+        "expected a manifest of apiVersion \"monitoring.coreos.com/v1\" and kind \"Prometheus\", found {} and {}", quote(.0), quote(.1)
     )]
     Kind(String, String),
     /// A field is invalid. The message contains its path.
@@ -201,7 +202,8 @@ impl Settings {
         let found = classes.into_iter().find(named);
         let unknown = || {
             field.reason(format!(
-                "scrapeClass {wanted:?} not found in Prometheus scrapeClasses"
+                "scrapeClass {} not found in Prometheus scrapeClasses",
+                quote(wanted)
             ))
         };
         found.ok_or_else(unknown)

@@ -20,12 +20,11 @@ pub mod partial;
 mod plan;
 mod position;
 mod printer;
-pub mod quote;
 pub mod script;
 pub mod source;
 mod value;
 
-pub(crate) use model::number;
+pub(crate) use model::{number, quote};
 
 pub use error::{ErrorKind, EvalError, Side};
 pub use eval::{

@@ -1,6 +1,8 @@
 //! Executes a parsed template.
 use std::collections::BTreeMap;
 
+use model::quote::quote;
+
 use super::{
     Context, functions,
     parse::{Command, Node, Operand, Pipeline, Term},
@@ -119,7 +121,7 @@ impl<'a> Executor<'a> {
                 let body = *self
                     .defined
                     .get(name.as_str())
-                    .ok_or_else(|| format!("template {name:?} not defined"))?;
+                    .ok_or_else(|| format!("template {} not defined", quote(name)))?;
                 let data = match data {
                     Some(pipeline) => self.pipeline(pipeline, dot)?,
                     None => Value::Nil,
@@ -193,7 +195,7 @@ impl<'a> Executor<'a> {
             .rev()
             .find(|(declared, _)| declared == name);
         variable
-            .ok_or_else(|| format!("undefined variable {name:?}"))?
+            .ok_or_else(|| format!("undefined variable {}", quote(name)))?
             .1 = value;
         Ok(())
     }
@@ -258,7 +260,7 @@ impl<'a> Executor<'a> {
                     .rev()
                     .find(|(declared, _)| declared == name);
                 variable
-                    .ok_or_else(|| format!("undefined variable {name:?}"))?
+                    .ok_or_else(|| format!("undefined variable {}", quote(name)))?
                     .1
                     .clone()
             }
@@ -274,7 +276,7 @@ fn select_fields(value: Value, fields: &[String]) -> Result<Value, String> {
     fields.iter().try_fold(value, |value, field| match value {
         // An absent label is equivalent to the empty string.
         Value::Map(mut map) => Ok(map.remove(field).unwrap_or(Value::Text(String::new()))),
-        Value::Nil => Err(format!("nil data; no entry for key {field:?}")),
+        Value::Nil => Err(format!("nil data; no entry for key {}", quote(field))),
         other => Err(format!(
             "can't evaluate field {field} in type {}",
             other.type_name()

@@ -1,7 +1,7 @@
 //! The functions that templates can call: those of Go, then those of Prometheus.
 use std::cmp::Ordering;
 
-use model::{parse_duration, regex::Regex};
+use model::{parse_duration, quote::quote, regex::Regex};
 use url::form_urlencoded::byte_serialize;
 
 use super::{Context, humanize, printf::printf, value::Value};
@@ -238,9 +238,12 @@ fn to_float(value: &Value) -> Result<f64, String> {
     match value {
         Value::Float(number) => Ok(*number),
         Value::Int(number) => Ok(*number as f64),
-        Value::Text(text) => text
-            .parse()
-            .map_err(|_| format!("strconv.ParseFloat: parsing {text:?}: invalid syntax")),
+        Value::Text(text) => text.parse().map_err(|_| {
+            format!(
+                "strconv.ParseFloat: parsing {}: invalid syntax",
+                quote(text)
+            )
+        }),
         other => Err(format!("can't convert {} to float64", other.type_name())),
     }
 }

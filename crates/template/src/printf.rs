@@ -1,7 +1,7 @@
 //! Go's `printf` for template values.
 use std::{iter::Peekable, str::Chars};
 
-use model::number::general;
+use model::{number::general, quote::quote};
 
 use super::value::Value;
 
@@ -80,7 +80,7 @@ impl Directive {
                 Some(length) => text.chars().take(length).collect(),
                 None => text.clone(),
             },
-            ('q', Value::Text(text)) => format!("{text:?}"),
+            ('q', Value::Text(text)) => quote(text),
             ('d', Value::Int(number)) => self.signed(*number as f64, number.to_string()),
             ('x', Value::Int(number)) => format!("{number:x}"),
             ('X', Value::Int(number)) => format!("{number:X}"),

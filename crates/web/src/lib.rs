@@ -10,6 +10,7 @@ mod access;
 mod body;
 mod clients;
 mod configuration;
+mod external_url;
 mod server;
 mod settings;
 mod stall;
@@ -18,5 +19,6 @@ mod tests;
 mod tls;
 
 pub use configuration::ConfigurationError;
+pub use external_url::ExternalUrl;
 pub use server::{Server, serve};
 pub use settings::{Settings, WebArgs};

@@ -4,6 +4,8 @@ use std::{path::PathBuf, time::Duration};
 use clap::Args;
 use model::{Millis, parse_duration};
 
+use crate::ExternalUrl;
+
 /// The limits of an HTTP server, and its configuration file.
 #[derive(Clone, Debug, Args)]
 pub struct WebArgs {
@@ -60,9 +62,8 @@ impl Default for Settings {
 
 impl WebArgs {
     /// Returns the settings of a server that users reach under `external_url`.
-    pub fn settings(self, external_url: &str) -> Settings {
-        let after_scheme = external_url.split_once("://").map_or("", |(_, rest)| rest);
-        let path = after_scheme.split_once('/').map_or("", |(_, path)| path);
+    pub fn settings(self, external_url: &ExternalUrl) -> Settings {
+        let path = external_url.path();
         let prefix = self
             .route_prefix
             .as_deref()
@@ -84,7 +85,7 @@ impl WebArgs {
 
 impl From<WebArgs> for Settings {
     fn from(args: WebArgs) -> Self {
-        args.settings("")
+        args.settings(&ExternalUrl::default())
     }
 }
 
@@ -104,7 +105,7 @@ mod tests {
             if url.is_empty() {
                 Settings::from(args).route_prefix
             } else {
-                args.settings(url).route_prefix
+                args.settings(&url.parse().unwrap()).route_prefix
             }
         };
         assert_eq!(

@@ -4150,6 +4150,8 @@ spec:
           value: $(POD_IP):9095
         - name: PLEIADES_DISCOVERERS
           value: discoverer-0.discoverer:9095,discoverer-1.discoverer:9095,discoverer-2.discoverer:9095
+        - name: PLEIADES_INGESTERS
+          value: ingester-0.ingester:9095,ingester-1.ingester:9095
         - name: PLEIADES_CLUSTER_TLS_CERT_FILE
           value: /etc/pleiades-tls/tls.crt
         - name: PLEIADES_CLUSTER_TLS_KEY_FILE
@@ -4544,6 +4546,10 @@ spec:
           value: $(PLEIADES_ID).ruler.$(NAMESPACE):9095
         - name: PLEIADES_DISCOVERERS
           value: discoverer-0.discoverer:9095,discoverer-1.discoverer:9095,discoverer-2.discoverer:9095
+        - name: PLEIADES_INGESTERS
+          value: ingester-0.ingester:9095,ingester-1.ingester:9095
+        - name: PLEIADES_QUERIERS
+          value: querier:9095
         - name: PLEIADES_CLUSTER_TLS_CERT_FILE
           value: /etc/pleiades-tls/tls.crt
         - name: PLEIADES_CLUSTER_TLS_KEY_FILE

@@ -15,7 +15,7 @@ use hickory_resolver::{
     },
     system_conf::read_system_conf,
 };
-use model::Labels;
+use model::{Labels, quote::quote};
 use runtime::{Chain, Offload};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tracing::error;
@@ -93,7 +93,7 @@ impl ResolvedNames {
 /// No server could resolve a name.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "could not resolve {name:?}: all servers responded with errors to at least one search domain"
+    "could not resolve {}: all servers responded with errors to at least one search domain", quote(.name)
 )]
 struct ResolveError {
     name: String,

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use config::TargetGroup;
+use model::quote::quote;
 use runtime::Chain;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tracing::error;
@@ -27,7 +28,7 @@ pub(crate) enum RefreshError {
         attempt: &'static str,
         source: ApiError,
     },
-    #[error("unsupported content type {0:?}")]
+    #[error("unsupported content type {}", quote(.0))]
     ContentType(String),
 }
 

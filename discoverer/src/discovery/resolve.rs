@@ -4,6 +4,7 @@ use std::{collections::HashMap, sync::Arc, time::Instant};
 use config::{
     Alerting, Config, ResolvedTargets, ScrapeJob, TargetGroup, alertmanager_urls, targets,
 };
+use proto::v1;
 use tracing::warn;
 
 use super::{Groups, Metrics};
@@ -65,27 +66,25 @@ impl Resolver {
     }
 }
 
-/// Returns the Alertmanager addresses of each section. `found` has the groups of each section. `None` if a provider has
-/// not published yet.
+/// Returns the Alertmanagers of each section. `found` has the groups of each of its providers, none of which waits for another one.
 pub(crate) fn alertmanagers(
     alerting: &Alerting,
     found: Vec<Vec<Groups>>,
-) -> Option<Vec<Vec<String>>> {
+) -> Vec<v1::AlertmanagerSection> {
     let sections = alerting.alertmanagers.iter().zip(found);
-    let urls = sections.map(|(section, groups)| {
-        let published: Option<Vec<Arc<Vec<TargetGroup>>>> = groups.into_iter().collect();
-        let groups: Vec<TargetGroup> = published?.iter().flat_map(|g| g.iter().cloned()).collect();
-        // Each group is resolved separately, so that an invalid address does not affect other groups.
-        let of_group = |group| alertmanager_urls(section, std::slice::from_ref(group));
-        let urls = groups.iter().flat_map(|group| {
-            of_group(group).unwrap_or_else(|error| {
-                warn!(error, "invalid alertmanager address");
-                Vec::new()
-            })
-        });
-        Some(urls.collect())
+    let sections = sections.map(|(section, providers)| {
+        let groups = providers.iter().flatten().flat_map(|groups| groups.iter());
+        let urls = alertmanager_urls(section, groups);
+        for error in urls.errors {
+            warn!(error, "invalid alertmanager address");
+        }
+        v1::AlertmanagerSection {
+            urls: urls.active,
+            is_pending: providers.contains(&None),
+            dropped_urls: urls.dropped,
+        }
     });
-    urls.collect()
+    sections.collect()
 }
 
 /// Returns whether the groups are identical. Only pointers are compared.
@@ -114,4 +113,34 @@ fn resolve(job: &ScrapeJob, groups: &[Groups], metrics: &Metrics) -> ResolvedTar
         warn!(job = %job.name, %error, "invalid discovered target");
     }
     resolved
+}
+
+#[cfg(test)]
+mod tests {
+    use config::{Bundle, Config, ParseContext, TargetGroup};
+    use model::Labels;
+
+    use super::*;
+
+    #[test]
+    fn alertmanagers_are_published_while_another_provider_has_not_reported() {
+        let bundle = Bundle {
+            main: "alerting: {alertmanagers: [{}, {scheme: https}]}".to_owned(),
+            ..Bundle::default()
+        };
+        let config = Config::from_bundle(&bundle, &ParseContext::default()).unwrap();
+        let found = Some(Arc::new(vec![TargetGroup {
+            source: String::new(),
+            targets: vec![Labels::from_pairs([("__address__", "a:1")])],
+            labels: Labels::empty(),
+        }]));
+        let providers = vec![vec![None, found.clone()], vec![found.clone(), found]];
+        let sections = alertmanagers(&config.alerting, providers);
+        assert_eq!(sections[0].urls, ["http://a:1/api/v2/alerts"]);
+        assert_eq!(sections[1].urls, ["https://a:1/api/v2/alerts"]);
+        assert_eq!(
+            [sections[0].is_pending, sections[1].is_pending],
+            [true, false]
+        );
+    }
 }

@@ -1,4 +1,4 @@
-//! The stream of Alertmanager addresses to one ruler.
+//! The stream of Alertmanager addresses to one member.
 use std::sync::Arc;
 
 use proto::v1;
@@ -8,8 +8,10 @@ use tonic::Status;
 use super::{Service, updates::Updates};
 use crate::{raft::Leadership, targets::Targets};
 
-/// The Alertmanagers for one ruler.
+/// The Alertmanagers for one member.
 pub(super) struct AlertmanagerUpdates {
+    /// See `AlertmanagersRequest.accepts_pending`.
+    accepts_pending: bool,
     sent: Option<v1::AlertmanagersResponse>,
     leadership: watch::Receiver<Leadership>,
     targets: watch::Receiver<Arc<Targets>>,
@@ -17,8 +19,9 @@ pub(super) struct AlertmanagerUpdates {
 }
 
 impl AlertmanagerUpdates {
-    pub(super) fn new(service: &Service) -> Self {
+    pub(super) fn new(service: &Service, request: v1::AlertmanagersRequest) -> Self {
         Self {
+            accepts_pending: request.accepts_pending,
             sent: None,
             leadership: service.group.leadership(),
             targets: service.targets.clone(),
@@ -33,18 +36,16 @@ impl Updates for AlertmanagerUpdates {
     async fn next(&mut self) -> Option<Result<Self::Message, Status>> {
         loop {
             if let Err(status) = self.service.check_leader() {
-                // The ruler keeps its addresses and connects to the next leader.
+                // The member keeps its addresses and connects to the next leader.
                 return Some(Err(status));
             }
             let targets = self.targets.borrow_and_update().clone();
-            let found = targets.alertmanagers().map(|found| {
-                let section = |urls: &Vec<String>| v1::AlertmanagerSection { urls: urls.clone() };
-                v1::AlertmanagersResponse {
-                    config_version: targets.config_version(),
-                    sections: found.iter().map(section).collect(),
-                }
-            });
-            if let Some(found) = found.filter(|found| self.sent.as_ref() != Some(found)) {
+            let found = v1::AlertmanagersResponse {
+                config_version: targets.config_version(),
+                sections: targets.alertmanagers().to_vec(),
+            };
+            let is_wanted = self.accepts_pending || found.sections.iter().all(|s| !s.is_pending);
+            if found.config_version > 0 && is_wanted && self.sent.as_ref() != Some(&found) {
                 self.sent = Some(found.clone());
                 return Some(Ok(found));
             }

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tonic::Status;
 
 use super::{MIN_PAUSE, Service, updates::Updates};
-use crate::{access, lease::Load, raft::Leadership, state::State, watcher::Watcher};
+use crate::{lease::Load, raft::Leadership, state::State, watcher::Watcher};
 
 /// How often the leader sends the loads of members if nothing else changes.
 const LOAD_INTERVAL: Duration = Duration::from_secs(5);
@@ -78,7 +78,7 @@ impl Updates for StateUpdates {
         }
         if let Some(config) = message.config.take() {
             let (role, offload) = (self.role, self.service.reloader.source.offload);
-            let readable = move || access::readable_config(role, config);
+            let readable = move || cluster::readable_config(role, config);
             message.config = offload.run(readable).await;
         }
         Some(Ok(message))

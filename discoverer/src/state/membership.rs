@@ -4,7 +4,7 @@
 //! empty or a foreign disk: it gets a new ID and takes over the shards of the old one, which ends as lost.
 use std::sync::Arc;
 
-use model::{NodeId, ReplicationFactor, Timestamp};
+use model::{NodeId, ReplicationFactor, Timestamp, quote::quote};
 
 use super::{EndedMember, MAX_ENDED_MEMBERS, Member, Outcome, Role, State};
 
@@ -85,7 +85,7 @@ impl State {
         for id in ids {
             match self.node(Role::Ingester, id) {
                 Some(node) => nodes.push(node),
-                None => return Outcome::Rejected(format!("there is no ingester {id:?}")),
+                None => return Outcome::Rejected(format!("there is no ingester {}", quote(id))),
             }
         }
         nodes.retain(|node| self.members[node].is_leaving == cancel);

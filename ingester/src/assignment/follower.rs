@@ -167,17 +167,18 @@ impl AssignmentFollower {
     fn miss_first_slots(&self, new: &BTreeMap<GroupKey, Timestamp>) -> bool {
         let (coverage, now) = (&self.shared.coverage, self.shared.now());
         let complete_until = self.complete_until();
-        let mut has_missed = false;
-        for (key, from) in new {
+        let missed = new.iter().filter_map(|(key, from)| {
             // A new leader does not know when a target was found.
             let from = (*from).max(complete_until);
-            let slot = self.assignment.slot_at_or_after(*key, from);
-            if let Some(first) = slot.filter(|first| *first < now) {
-                coverage.miss(*key, first..now);
-                has_missed = true;
-            }
-        }
-        has_missed
+            let first = self.assignment.slot_at_or_after(*key, from)?;
+            (first < now).then_some((key.shard(), first))
+        });
+        let (shards, firsts): (Vec<_>, Vec<_>) = missed.unzip();
+        let Some(first) = firsts.into_iter().min() else {
+            return false;
+        };
+        coverage.miss_first_slots(shards.into_iter().collect(), first, now);
+        true
     }
 
     /// Returns the time up to which the assignment has all targets that were discovered.

@@ -225,7 +225,7 @@ impl Attempt {
             if committed.is_ok() && state.slots().record_row(self.slot) {
                 metrics.count_samples(n_samples);
             }
-            shared.record_append(state.key, &committed);
+            shared.record_append(state.key, self.slot, &committed);
         }
         let job = &state.target.job;
         shared.limiter.set_target_series(state.key, job, n_samples);

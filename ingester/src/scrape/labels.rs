@@ -1,7 +1,7 @@
 //! From the labels on a page to the labels of a stored series: target labels, metric relabeling, limits.
 use std::sync::Arc;
 
-use model::{Labels, METRIC_NAME, NameValidation, RelabelRule, relabel_builder};
+use model::{Labels, METRIC_NAME, NameValidation, RelabelRule, quote::quote, relabel_builder};
 
 /// The prefix of labels on a page that conflict with a label of the target.
 const EXPORTED: &str = "exported_";
@@ -57,7 +57,7 @@ pub(crate) enum SeriesError {
     },
     /// The value of a label is too long.
     #[error(
-        "label_value_length_limit exceeded (metric: {metric}, label name: {name}, value: {value:?}, length: {length}, limit: {limit})"
+        "label_value_length_limit exceeded (metric: {metric}, label name: {name}, value: {}, length: {length}, limit: {limit})", quote(.value)
     )]
     ValueLength {
         metric: String,

@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use fetch::{Client, Request};
 
-use model::Millis;
+use model::{Millis, Timestamp};
 
 use super::{job::Job, rules::ScrapeRules, slot::limit};
 use crate::targets::TargetState;
@@ -16,6 +16,8 @@ pub(super) struct Plan {
     pub(super) client: Arc<Client>,
     request: Arc<Request>,
     pub(super) rules: Arc<ScrapeRules>,
+    /// When the target was removed, if a slot was due then. The loop finishes that slot, and then ends the series.
+    pub(super) removed_at: Option<Timestamp>,
 }
 
 impl Plan {
@@ -26,6 +28,7 @@ impl Plan {
             rules: Arc::new(job.rules(&state.target)),
             state,
             job,
+            removed_at: None,
         }
     }
 

@@ -53,7 +53,7 @@ pub(crate) struct Pool {
     jobs: watch::Receiver<Arc<Jobs>>,
     assigned: BTreeMap<GroupKey, AssignedTarget>,
     /// Targets that have moved to another ingester. They are scraped for one more interval, since the other ingester
-    /// may learn of them after their next slot; duplicate rows for a slot are merged.
+    /// may learn of them after their next slot; duplicate rows for a slot are merged. Also removed targets whose last slot is due.
     moved: HashMap<GroupKey, (ScrapeLoop, delay_queue::Key)>,
     /// Returns moved targets at the end of that interval.
     moved_until: DelayQueue<GroupKey>,
@@ -152,14 +152,23 @@ impl Pool {
         }
     }
 
+    /// Ends the series of a target. If a slot is due, its loop does that afterwards: another replica may have a row for the slot, so
+    /// that it would be a hole here.
     async fn remove(&mut self, key: GroupKey) {
+        let now = self.shared.now();
+        if let Some(assigned) = self.assigned.get(&key)
+            && let Some(scrape_loop) = &assigned.scrape_loop
+            && assigned.state.slots().is_due(now)
+        {
+            let end = |plan: &mut Plan| plan.removed_at = Some(now);
+            scrape_loop.plan.send_modify(end);
+            return self.set_moved(key);
+        }
         drop(self.take_moved(key));
         self.shared.targets.remove(key);
         if let Some(AssignedTarget { state, scrape_loop }) = self.assigned.remove(&key) {
             drop(scrape_loop);
-            if !state.is_relayed() {
-                write_end_row(&self.shared, &state).await;
-            }
+            write_end_row(&self.shared, &state).await;
         }
     }
 

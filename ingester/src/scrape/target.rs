@@ -34,6 +34,16 @@ pub(crate) async fn scrape_target(
         if let Some(skipped) = skipped_slots(key, interval, last_slot, slot) {
             shared.coverage.miss(key, skipped);
         }
+        if plan.removed_at.is_some() {
+            write_end_row(&shared, &plan.state).await;
+            plan.state.slots().next = None;
+            // The target may return.
+            let Some(Ok(())) = stop.run_until_cancelled(plans.changed()).await else {
+                return;
+            };
+            (plan, last_slot) = (plans.borrow_and_update().clone(), None);
+            continue;
+        }
         let wake_at = turn::schedule(&shared, &plan.state, slot);
         tokio::select! {
             biased;
@@ -43,7 +53,9 @@ pub(crate) async fn scrape_target(
                     return;
                 }
                 plan = plans.borrow_and_update().clone();
-                continue;
+                if plan.removed_at.is_none_or(|removed_at| removed_at < slot) {
+                    continue;
+                }
             }
             () = tokio::time::sleep((wake_at - now).to_std()) => {}
         }
@@ -57,6 +69,7 @@ pub(crate) async fn scrape_target(
             return;
         }
         last_slot = Some(slot);
+        plan = plans.borrow_and_update().clone();
     }
 }
 
@@ -154,15 +167,10 @@ impl Scraper {
 /// Every replica writes one. If another replica has scraped the slot of this row, the scraped row takes precedence, and the series would
 /// not end.
 pub(crate) async fn write_end_row(shared: &Shared, state: &TargetState) {
-    let (key, now) = (state.key, shared.now());
-    let awaited = {
-        let slots = state.slots();
-        slots.next.filter(|next| slots.is_waiting && *next <= now)
-    };
-    if let Some(awaited) = awaited {
-        // The last row is still on its way, and would be ignored.
-        shared.coverage.miss(key, awaited..awaited + Millis::new(1));
+    if state.is_relayed() {
+        return;
     }
+    let (key, now) = (state.key, shared.now());
     let after_last = |last: Timestamp| now.max(last + Millis::new(1));
     let earliest = state.last_scrape().started_at.map_or(now, after_last);
     let slot = key.slot_at_or_after(earliest, state.target.settings.interval);
@@ -174,5 +182,5 @@ pub(crate) async fn write_end_row(shared: &Shared, state: &TargetState) {
     let db = shared.db.clone();
     let append = move || db.append(key, row, &tsdb::RowValues::default()).map(drop);
     let result = shared.offload().run(append).await;
-    shared.record_append(key, &result);
+    shared.record_append(key, slot, &result);
 }

@@ -50,7 +50,12 @@ fn store_batch(shared: &Shared, sender: Sender, compressed: &[u8]) -> Result<Vec
         decode(compressed).ok_or_else(|| Status::data_loss("the rows are invalid or too large"))?;
     let mut unknown = Vec::new();
     for (row, index) in batch.rows.into_iter().zip(0..) {
-        let Some(state) = shared.targets.get(GroupKey(row.group)) else {
+        let key = GroupKey(row.group);
+        let Some(state) = shared
+            .targets
+            .get(key)
+            .or_else(|| shared.targets.moved(key))
+        else {
             continue;
         };
         match store(shared, sender, &state, row) {

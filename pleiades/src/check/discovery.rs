@@ -7,7 +7,7 @@ use std::{
 };
 
 use config::{Bundle, DescribedTarget, ScrapeJob};
-use model::{Labels, Millis};
+use model::{Labels, Millis, quote::quote};
 use runtime::Components;
 use serde::Serialize;
 
@@ -61,7 +61,7 @@ fn job(path: &Path, name: &str) -> Result<ScrapeJob, String> {
         })
         .map_err(|error| format!("Cannot load config {error}"))?;
     let mut unsupported = config.unsupported().into_iter();
-    let owner = format!("scrape job {name:?}");
+    let owner = format!("scrape job {}", quote(name));
     if let Some(one) = unsupported.find(|one| one.owner == owner) {
         return Err(format!("Could not create new discoverer {one}"));
     }

@@ -199,7 +199,7 @@ async fn alertmanagers_are_found() {
     job.discovery.clone_from(&section.discovery);
     let components = Components::system();
     let groups = discover(&job, &components).await;
-    let urls = config::alertmanager_urls(&section, &groups).unwrap();
+    let urls = config::alertmanager_urls(&section, &groups).active;
     assert_eq!(
         urls,
         [

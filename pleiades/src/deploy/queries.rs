@@ -297,6 +297,8 @@ fn each_alert_is_documented() {
     let config = configuration("base/prometheus.yml");
     let rules = config.rule_groups.iter().flat_map(|group| &group.rules);
     let alerts = rules.filter(|rule| matches!(rule.kind, RuleKind::Alert { .. }));
-    let alerts: std::collections::BTreeSet<&str> = alerts.map(config::Rule::name).collect();
+    let built_in = ["PleiadesRulesWaiting"];
+    let alerts: std::collections::BTreeSet<&str> =
+        alerts.map(config::Rule::name).chain(built_in).collect();
     assert_eq!(alerts, documented);
 }

@@ -120,6 +120,12 @@ pub(super) fn command_line(
         flag("discoverers", roster.discoverers().join(","));
         flag("grpc.advertise-address", member.advertised().to_owned());
     }
+    if matches!(member.role.as_str(), "querier" | "ruler") {
+        let ingesters: Vec<_> = roster.of_role("ingester").map(Member::advertised).collect();
+        if !ingesters.is_empty() {
+            flag("ingesters", ingesters.join(","));
+        }
+    }
     let certificates = certificates_dir(&settings.data_dir);
     args.extend(certificates::flags(&certificates, &member.role).command_line());
     args.extend(settings.telemetry.command_line());
@@ -160,8 +166,8 @@ pub(super) fn default_config(data_dir: &Path, node_exporter: bool) -> String {
     let mut text = format!(
         "# Written by `pleiades local up`, as --config.file is not set.\n\
          global:\n  scrape_interval: 5s\n  scrape_timeout: 5s\n  evaluation_interval: 5s\n\
-         scrape_configs:\n  - job_name: pleiades\n    file_sd_configs:\n      - files: [{:?}]\n",
-        members.display().to_string()
+         scrape_configs:\n  - job_name: pleiades\n    file_sd_configs:\n      - files: [{}]\n",
+        json!(members.display().to_string())
     );
     if node_exporter {
         text.push_str(

@@ -1,6 +1,7 @@
 //! Parses the time arguments of range queries.
 use anyhow::Context as _;
 use chrono::{DateTime, Utc};
+use model::quote::quote;
 
 /// Returns start and end in Unix seconds. The end defaults to now, the start to five minutes before the end.
 pub(super) fn range(start: Option<&str>, end: Option<&str>) -> anyhow::Result<(f64, f64)> {
@@ -26,7 +27,7 @@ fn seconds(text: &str) -> anyhow::Result<f64> {
         return Ok(seconds);
     }
     let at = DateTime::parse_from_rfc3339(text);
-    let at = at.with_context(|| format!("cannot parse {text:?} to a valid timestamp"))?;
+    let at = at.with_context(|| format!("cannot parse {} to a valid timestamp", quote(text)))?;
     Ok(at.timestamp_millis() as f64 / 1000.0)
 }
 

@@ -4,7 +4,7 @@ use std::{collections::HashMap, fs::File, path::PathBuf};
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use exposition::{Entry, Format, Parser};
-use model::{GroupKey, Labels, NodeId, Outcome, Sample, Stamp};
+use model::{GroupKey, Labels, NodeId, Outcome, Sample, Stamp, quote::quote};
 use tsdb::{PushedSamples, Tsdb};
 
 use super::{open, pages::Pages};
@@ -27,7 +27,7 @@ pub(crate) struct OpenMetrics {
 fn label(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
-        _ => Err(format!("expected name=value, got {text:?}")),
+        _ => Err(format!("expected name=value, got {}", quote(text))),
     }
 }
 

@@ -78,6 +78,7 @@ where
     };
     let _permit = api.engine.permit().await?;
     let scope = Scope {
+        waits_for_unreachable: true,
         range: one_more.range,
         selectors: one_more.selectors.iter().map(Vec::as_slice).collect(),
     };

@@ -1,5 +1,5 @@
 //! `/-/reload`: the leading discoverer reloads the configuration.
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     extract::State,
@@ -10,6 +10,9 @@ use proto::v1;
 
 use super::Api;
 
+/// How long a reload waits until the committed configuration has arrived.
+const MAX_DELAY: Duration = Duration::from_secs(1);
+
 /// `POST /-/reload`
 pub(super) async fn reload(State(api): State<Arc<Api>>) -> Response {
     if !api.settings.enable_lifecycle {
@@ -19,7 +22,15 @@ pub(super) async fn reload(State(api): State<Arc<Api>>) -> Response {
         leader.reload(v1::ReloadRequest {}).await
     };
     match api.discoverers.on_leader(reload).await {
-        Ok(_) => StatusCode::OK.into_response(),
+        Ok(reloaded) => {
+            // The next request to this querier sees the new configuration.
+            let version = reloaded.into_inner().version;
+            let mut cluster = api.engine.view.cluster.clone();
+            let arrived =
+                cluster.wait_for(|c| c.config.as_ref().is_some_and(|c| c.version >= version));
+            let _ = tokio::time::timeout(MAX_DELAY, arrived).await;
+            StatusCode::OK.into_response()
+        }
         Err(status) => {
             let message = format!("failed to reload config: {}\n", status.message());
             (StatusCode::INTERNAL_SERVER_ERROR, message).into_response()

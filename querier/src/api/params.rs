@@ -5,8 +5,8 @@ use axum::{
     extract::{FromRequest, Request},
     http::{Method, header},
 };
+use model::quote::quote;
 use model::{Matcher, Millis, TimeRange, Timestamp, parse_duration};
-use promql::quote::quote;
 use runtime::RequestMemory;
 
 use super::{

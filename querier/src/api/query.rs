@@ -106,7 +106,7 @@ fn reply(answer: Answer, limit: Option<usize>, text: &str, stats: &str) -> Reply
         warnings.push(format!(
             "value {} for parameter \"stats\" is deprecated and will be rejected in the next major release, \
              use \"true\" or \"all\"",
-            promql::quote::quote(stats)
+            model::quote::quote(stats)
         ));
     }
     let kind = value.value_type().as_str();

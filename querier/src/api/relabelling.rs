@@ -2,7 +2,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::extract::State;
-use model::{Labels, RelabelRule, relabel_steps};
+use model::{Labels, RelabelRule, quote::quote, relabel_steps};
 
 use super::{Answered, Api, ApiError, Params, Reply};
 use crate::json::{Fields, Json};
@@ -18,7 +18,8 @@ pub(super) async fn steps(State(api): State<Arc<Api>>, params: Params) -> Answer
     let configuration = api.engine.configuration();
     let rules = configuration.relabeling.get(&job).ok_or_else(|| {
         ApiError::bad_data(format!(
-            "error retrieving scrape config: scrape pool {job:?} not found"
+            "error retrieving scrape config: scrape pool {} not found",
+            quote(&job)
         ))
     })?;
     let steps = rules.iter().zip(relabel_steps(&labels, rules));

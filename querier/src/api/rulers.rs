@@ -12,7 +12,7 @@ pub(super) type RulerRpc = RulerClient<TracedChannel>;
 /// Returns the response of each ruler to `call`, or an error that names the ruler.
 pub(super) async fn ask_rulers<T, F>(
     api: &Api,
-    call: fn(RulerRpc) -> F,
+    call: impl Fn(RulerRpc) -> F + Copy,
 ) -> Result<Vec<Result<T, String>>, ApiError>
 where
     F: Future<Output = Result<Response<T>, Status>>,

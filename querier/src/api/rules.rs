@@ -2,10 +2,10 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::extract::State;
-use cluster::DiscovererClient;
-use model::{Labels, Matcher, Timestamp};
+use cluster::Cluster;
+use model::{Labels, Matcher, Millis, Timestamp};
 use proto::v1;
-use tonic::Status;
+use tokio::time::timeout;
 
 use super::{
     Answered, Api, ApiError, Params, Reply,
@@ -18,38 +18,62 @@ use crate::{
     query::Engine,
 };
 
+/// How long the roles of one process may take to find each other.
+const STARTUP: Millis = Millis::from_seconds(2);
+
 /// The rule groups of all rulers, sorted by file and name.
 struct Groups {
     groups: Vec<v1::RuleGroup>,
     warnings: Vec<String>,
 }
 
-/// Collects the groups of every ruler. While a group moves, two rulers report it, and the later evaluation wins.
+/// Collects the groups of the latest configuration, each from the ruler that knows its latest evaluation.
 async fn groups(api: &Api) -> Result<Groups, ApiError> {
-    let call = |mut ruler: RulerRpc| async move { ruler.rules(v1::RulesRequest {}).await };
-    let asked = ask_rulers(api, call).await?;
-    let mut known: BTreeMap<(String, String), v1::RuleGroup> = BTreeMap::new();
-    let mut warnings = Vec::new();
-    for answer in asked {
+    wait_for_first_ruler(api).await;
+    let config = api.engine.cluster()?.config.clone();
+    let config_version = config.map_or(0, |config| config.version);
+    let call =
+        |mut ruler: RulerRpc| async move { ruler.rules(v1::RulesRequest { config_version }).await };
+    let (mut answers, mut warnings) = (Vec::new(), Vec::new());
+    for answer in ask_rulers(api, call).await? {
         match answer {
-            Ok(v1::RulesResponse { groups }) => {
-                for group in groups {
-                    let name = (group.file.clone(), group.name.clone());
-                    let is_newer = known.get(&name).is_none_or(|held| {
-                        held.last_evaluation_millis < group.last_evaluation_millis
-                    });
-                    if is_newer {
-                        known.insert(name, group);
-                    }
-                }
-            }
+            Ok(answer) => answers.push(answer),
             Err(why) => warnings.push(format!("missing the rules of a ruler: {why}")),
+        }
+    }
+    let latest = answers.iter().map(|answer| answer.config_version).max();
+    match latest {
+        // That ruler has all groups, and takes over those of a ruler that it cannot reach.
+        Some(1..) => warnings.clear(),
+        None if warnings.is_empty() && api.engine.configuration().has_rules => {
+            warnings.push("no rules are evaluated, since the cluster has no ruler".to_owned());
+        }
+        _ => {}
+    }
+    answers.retain(|answer| [Some(0), latest].contains(&Some(answer.config_version)));
+    let mut known: BTreeMap<(String, String), v1::RuleGroup> = BTreeMap::new();
+    for group in answers.into_iter().flat_map(|answer| answer.groups) {
+        let name = (group.file.clone(), group.name.clone());
+        let is_older =
+            |held: &v1::RuleGroup| held.last_evaluation_millis < group.last_evaluation_millis;
+        if known.get(&name).is_none_or(is_older) {
+            known.insert(name, group);
         }
     }
     Ok(Groups {
         groups: known.into_values().collect(),
         warnings,
     })
+}
+
+/// Waits for a ruler and the configuration if the querier has just started, as the other roles may have.
+async fn wait_for_first_ruler(api: &Api) {
+    let left = api.started + STARTUP - api.engine.components.clock.now();
+    let mut cluster = api.engine.view.cluster.clone();
+    let has_ruler = |cluster: &Arc<Cluster>| {
+        cluster.config.is_some() && cluster.members_of(v1::Role::Ruler).next().is_some()
+    };
+    let _ = timeout(left.min(STARTUP).to_std(), cluster.wait_for(has_ruler)).await;
 }
 
 /// The filters of the request.
@@ -276,30 +300,24 @@ pub(super) async fn alerts(State(api): State<Arc<Api>>) -> Answered {
 
 /// `/api/v1/alertmanagers`: the Alertmanagers that the leading discoverer has found.
 pub(super) async fn alertmanagers(State(api): State<Arc<Api>>) -> Answered {
-    let found = found_alertmanagers(&api).await;
-    let (urls, warning) = match found {
-        Ok(urls) => (urls, None),
+    let cluster = Arc::clone(&api.engine.view.cluster.borrow());
+    let (sections, warning) = match cluster::current_alertmanagers(&api.discoverers, &cluster).await
+    {
+        Ok(found) => (found.sections, None),
         Err(status) => (Vec::new(), Some(status.message().to_owned())),
+    };
+    let write = |json: &mut Json, url: &String| {
+        json.object(|fields| {
+            fields.string("url", url);
+        });
     };
     let reply = Reply::of(|json| {
         json.object(|fields| {
-            let active = fields.key("activeAlertmanagers");
-            active.array(&urls, |json, url| {
-                json.object(|fields| {
-                    fields.string("url", url);
-                });
-            });
-            fields.key("droppedAlertmanagers").raw("[]");
+            let active = sections.iter().flat_map(|section| &section.urls);
+            fields.key("activeAlertmanagers").array(active, write);
+            let dropped = sections.iter().flat_map(|section| &section.dropped_urls);
+            fields.key("droppedAlertmanagers").array(dropped, write);
         });
     });
     Ok(reply.with_warnings(warning))
-}
-
-async fn found_alertmanagers(api: &Api) -> Result<Vec<String>, Status> {
-    let ask = |mut leader: DiscovererClient| async move {
-        let sets = leader.alertmanagers(v1::AlertmanagersRequest {}).await?;
-        sets.into_inner().message().await
-    };
-    let set = api.discoverers.on_leader(ask).await?.unwrap_or_default();
-    Ok(set.sections.into_iter().flat_map(|s| s.urls).collect())
 }

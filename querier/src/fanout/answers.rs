@@ -22,6 +22,8 @@ pub(crate) struct Answers<T> {
     pub(crate) times: Vec<(NodeId, Duration)>,
     /// The data that the answers lack; `None` if they are complete.
     pub(crate) missing: Option<Missing>,
+    /// Whether the cluster has a newer state, which has not arrived. There may be ingesters that were not asked.
+    pub(crate) is_outdated: bool,
     /// The times for which data is missing.
     pub(crate) gaps: Vec<Gap>,
 }
@@ -38,14 +40,17 @@ pub(crate) struct Failure {
 impl<T> Answers<T> {
     /// Returns the warning for missing data.
     pub(crate) fn warning(&self) -> Option<String> {
-        self.missing.map(|missing| {
-            let failures: Vec<String> = self.failures.iter().map(ToString::to_string).collect();
-            if missing.is_lost {
-                format!("{missing} are missing: the disks that had them were lost")
-            } else {
-                format!("{missing} are missing: {}", failures.join("; "))
-            }
-        })
+        self.missing.map(|missing| self.warning_for(missing))
+    }
+
+    /// Returns the warning for `missing`, a part of what the answers lack.
+    pub(crate) fn warning_for(&self, missing: Missing) -> String {
+        let failures: Vec<String> = self.failures.iter().map(ToString::to_string).collect();
+        if missing.is_lost {
+            format!("{missing} are missing: the disks that had them were lost")
+        } else {
+            format!("{missing} are missing: {}", failures.join("; "))
+        }
     }
 
     /// Returns true if the answers are complete, and lack no more data without those of `nodes`, which were to read `shards`.
@@ -72,7 +77,7 @@ impl<T> Answers<T> {
     }
 
     /// Returns the coverages of the ingesters that answered or were pruned.
-    pub(super) fn all_coverages(&self) -> Vec<(NodeId, &Coverage)> {
+    pub(crate) fn all_coverages(&self) -> Vec<(NodeId, &Coverage)> {
         let all = self.coverages.iter().chain(&self.pruned);
         all.map(|(node, coverage)| (*node, &**coverage)).collect()
     }

@@ -1,10 +1,10 @@
 //! Keeps a lease on the catalog of each ingester, and finds the ingesters that a query need not ask; see `docs/queries.md`.
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use cluster::Cluster;
+use cluster::{CatalogLease, Cluster, IngesterError, LEASE};
 use coverage::Coverage;
 use futures::{StreamExt as _, stream::FuturesUnordered};
-use model::{Matcher, NodeId};
+use model::{Matcher, Millis, NodeId, Timestamp};
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
@@ -13,7 +13,40 @@ use super::{Ingesters, ingesters_of};
 /// The pause after a request for a lease has failed.
 const RETRY: Duration = Duration::from_secs(1);
 
+/// What is known about the catalog of an ingester.
+#[derive(Clone, Default)]
+pub(super) struct LastCatalog {
+    /// The last lease that it granted.
+    lease: Option<CatalogLease>,
+    /// Whether it has not answered the last request for one.
+    is_unreachable: bool,
+}
+
 impl Ingesters {
+    /// Returns true if an ingester has not answered the last request for its catalog.
+    pub(super) fn is_unreachable(&self, node: NodeId) -> bool {
+        self.leases
+            .lock()
+            .get(&node)
+            .is_some_and(|last| last.is_unreachable)
+    }
+
+    /// Returns the last catalogs of the ingesters that the querier and the leader have lost at about the same time. They have
+    /// been assigned no target since, and writers skip them.
+    pub(crate) fn last_catalogs(&self, cluster: &Cluster) -> Vec<(NodeId, CatalogLease)> {
+        let (now, leases) = (self.components.clock.now(), self.leases.lock().clone());
+        let gone = leases.into_iter().filter_map(|(node, last)| {
+            let away = cluster
+                .away(node)
+                .filter(|away| away.end() == Timestamp::MAX)?;
+            let lease = last.lease.filter(|_| last.is_unreachable)?;
+            // The leader notices after one lease, or after an election and a lease.
+            let noticed_by = now - Millis::from(lease.expires.elapsed()) + Millis::from(2 * LEASE);
+            (away.start() <= noticed_by).then_some((node, lease))
+        });
+        gone.collect()
+    }
+
     /// Returns the ingesters whose catalog excludes all of `selectors`, sorted by node, with their recent coverage.
     pub(super) fn prune(
         &self,
@@ -27,6 +60,7 @@ impl Ingesters {
         let (now, leases) = (Instant::now(), self.leases.lock().clone());
         leases
             .into_iter()
+            .filter_map(|(node, last)| Some((node, last.lease.filter(|_| !last.is_unreachable)?)))
             .filter(|(node, lease)| now < lease.expires && cluster.member(*node).is_some())
             .filter(|(_, lease)| {
                 selectors
@@ -72,12 +106,19 @@ impl Ingesters {
             };
             match client.lease_catalog(last.as_ref()).await {
                 Ok(lease) => {
-                    self.leases.lock().insert(node, lease.clone());
+                    let known = LastCatalog {
+                        lease: Some(lease.clone()),
+                        is_unreachable: false,
+                    };
+                    self.leases.lock().insert(node, known);
                     last = Some(lease);
                 }
                 Err(error) => {
                     debug!(node = node.0, %error, "leasing the catalog failed");
-                    self.leases.lock().remove(&node);
+                    match error {
+                        IngesterError::Rejected(_) => drop(self.leases.lock().remove(&node)),
+                        _ => self.leases.lock().entry(node).or_default().is_unreachable = true,
+                    }
                     sleep(RETRY).await;
                 }
             }

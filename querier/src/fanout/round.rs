@@ -10,13 +10,17 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument as _;
 
-use super::{Answers, AskError, Failure, Ingesters, LATE, Standing, Stop, is_complete, join, name};
+use super::{
+    Answers, AskError, Failure, Ingesters, LATE, Scope, Standing, Stop, is_complete, join, name,
+};
 use crate::completeness::Needed;
 
 /// A call in progress.
 pub(super) struct Round<'a, T> {
     ingesters: &'a Ingesters,
     needed: Needed<'a>,
+    /// See [`Scope::waits_for_unreachable`].
+    waits_for_unreachable: bool,
     begun: Instant,
     answers: Answers<T>,
     /// Whether the answers so far are complete.
@@ -37,11 +41,8 @@ struct Pending {
 }
 
 impl<'a, T: Send + 'static> Round<'a, T> {
-    pub(super) fn new(
-        ingesters: &'a Ingesters,
-        needed: Needed<'a>,
-        pruned: Vec<(NodeId, Arc<Coverage>)>,
-    ) -> Self {
+    pub(super) fn new(ingesters: &'a Ingesters, needed: Needed<'a>, scope: &Scope<'_>) -> Self {
+        let pruned = ingesters.prune(needed.cluster, &scope.selectors);
         let answers = Answers {
             answers: Vec::new(),
             coverages: Vec::new(),
@@ -49,6 +50,7 @@ impl<'a, T: Send + 'static> Round<'a, T> {
             failures: Vec::new(),
             times: Vec::new(),
             missing: None,
+            is_outdated: false,
             gaps: Vec::new(),
         };
         let members = needed.cluster.members_of(v1::Role::Ingester);
@@ -58,6 +60,7 @@ impl<'a, T: Send + 'static> Round<'a, T> {
         Self {
             ingesters,
             needed,
+            waits_for_unreachable: scope.waits_for_unreachable,
             begun: Instant::now(),
             answers,
             has_all: false,
@@ -166,6 +169,10 @@ impl<'a, T: Send + 'static> Round<'a, T> {
             .map(|call| call.standing.patience(elapsed, hedge))
             .max()?;
         self.has_all = self.has_all || is_complete(self.answers.missing_of(self.needed));
+        let is_unreachable = |node: &NodeId| self.ingesters.is_unreachable(*node);
+        if !self.waits_for_unreachable && self.pending.keys().all(is_unreachable) {
+            return Some(Standing::Suspect.patience(elapsed, None));
+        }
         self.has_all.then_some(longest)
     }
 

@@ -140,6 +140,7 @@ impl Execution<'_> {
             },
             memory: self.engine.new_request(),
             explanation: None,
+            complete_series: None,
             is_complete: true,
             sources: Vec::new(),
         }

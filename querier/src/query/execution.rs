@@ -17,6 +17,7 @@ use tracing::{Instrument as _, field};
 use super::{
     Answer, Completeness, Costs, EVALUATION, Engine, Query, QueryError,
     evaluate::{Data, evaluate, is_small},
+    incomplete::Incomplete,
 };
 use crate::{
     Strategy,
@@ -36,14 +37,6 @@ pub(super) struct Execution<'a> {
     pub(super) permit: Arc<OwnedSemaphorePermit>,
     pub(super) queued: Duration,
     pub(super) deadline: Instant,
-}
-
-/// What the fetched data lacks.
-struct Incomplete {
-    /// The warning.
-    text: String,
-    /// Whether only lost disks had the data. No later query will find it, so rules do not wait for it.
-    is_lost: bool,
 }
 
 /// The data of a query, and where it came from.
@@ -118,16 +111,24 @@ impl Execution<'_> {
     /// Returns the scope of `plan`. Rules ask all ingesters: a catalog may lack the names of the newest rows.
     pub(super) fn scope<'p>(&self, plan: &'p Plan, range: TimeRange) -> Scope<'p> {
         let strategy = self.query.strategy.max(self.engine.settings.strategy);
-        if self.query.completeness == Completeness::Required || strategy == Strategy::AllReplicas {
-            return Scope::all(range);
+        if self.query.completeness != Completeness::Warn || strategy == Strategy::AllReplicas {
+            return self.full_scope(range);
         }
         let selectors = plan
             .selections
             .iter()
             .map(|selection| &selection.matchers[..]);
         Scope {
-            range,
             selectors: selectors.collect(),
+            ..Scope::all(range)
+        }
+    }
+
+    /// Returns the scope that asks all ingesters. Rules run one after the other, so that each would wait for an unreachable one again.
+    fn full_scope(&self, range: TimeRange) -> Scope<'static> {
+        Scope {
+            waits_for_unreachable: self.query.completeness == Completeness::Warn,
+            ..Scope::all(range)
         }
     }
 
@@ -148,14 +149,17 @@ impl Execution<'_> {
             .fetch(plan, strategy, with_running_digests, &memory)
             .await?;
         let fetching = begun.elapsed();
-        if query.completeness == Completeness::Required
-            && let Some(Incomplete {
-                text,
-                is_lost: false,
-            }) = incomplete
-        {
-            return Err(QueryError::Unavailable(text).into());
-        }
+        // No later query will find what only lost disks had, so rules do not wait for it.
+        let complete_series = match (
+            incomplete.as_ref().filter(|i| !i.is_lost),
+            query.completeness,
+        ) {
+            (None, _) | (_, Completeness::Warn) => None,
+            (Some(incomplete), Completeness::Required) => {
+                return Err(QueryError::Unavailable(incomplete.text.clone()).into());
+            }
+            (Some(incomplete), Completeness::Described) => Some(incomplete.complete_series(&data)),
+        };
         let Evaluation {
             value,
             annotations,
@@ -179,6 +183,7 @@ impl Execution<'_> {
             },
             memory,
             explanation: query.is_explained.then_some(explanation),
+            complete_series,
             is_complete,
             sources,
         })
@@ -207,11 +212,18 @@ impl Execution<'_> {
             let ask = |node, ingester| Arc::clone(fetch).add_from(node, ingester);
             let answers = engine
                 .ingesters
-                .ask(cluster, &Scope::all(range), self.deadline, || None, ask)
+                .ask(
+                    cluster,
+                    &self.full_scope(range),
+                    self.deadline,
+                    || None,
+                    ask,
+                )
                 .await;
             answers.map_err(Interruption::Stop).map(|answers| {
                 let damage = damage::warning(cluster, range, &answers);
-                Fetched::of(cluster, Strategy::AllReplicas, fetch, &answers, damage)
+                let incomplete = self.incomplete(cluster, plan, &answers, damage);
+                Fetched::of(cluster, Strategy::AllReplicas, fetch, &answers, incomplete)
             })
         } else {
             let distribution = Distribution {
@@ -232,7 +244,9 @@ impl Execution<'_> {
             };
             distribution.run().await.map(|distributed| {
                 tracing::Span::current().record("groups", field::debug(&distributed.groups));
-                let mut fetched = Fetched::of(cluster, strategy, fetch, &distributed.answers, None);
+                let answers = &distributed.answers;
+                let incomplete = self.incomplete(cluster, plan, answers, None);
+                let mut fetched = Fetched::of(cluster, strategy, fetch, answers, incomplete);
                 let cuts = distributed
                     .partials
                     .keys()
@@ -291,34 +305,29 @@ pub(super) fn range_of(plan: &Plan) -> Option<TimeRange> {
 }
 
 impl Fetched {
-    /// Takes the samples of `fetch`. `damage` is the warning for damaged data.
+    /// Takes the samples of `fetch`.
     fn of<T>(
         cluster: &Cluster,
         strategy: Strategy,
         fetch: &Fetch,
         answers: &Answers<T>,
-        damage: Option<String>,
+        incomplete: Option<Incomplete>,
     ) -> Self {
-        let is_lost = answers.missing.is_none_or(|missing| missing.is_lost) && damage.is_none();
-        let text = match (answers.warning(), damage) {
-            (Some(missing), Some(damage)) => Some(format!("{missing}; {damage}")),
-            (missing, damage) => missing.or(damage),
-        };
         let work = std::mem::take(&mut *fetch.work.lock());
         let nodes = answers.answers.iter().map(|(node, _)| *node);
+        let sources = nodes.filter(|node| work.get(node).is_none_or(|work| work.error.is_none()));
+        let sources = sources.collect();
+        let mut explanation = Explanation::of_answers(cluster, answers, work);
+        explanation.strategy = strategy;
+        explanation.gaps.retain(|_| incomplete.is_some());
         Self {
             data: Data {
                 slices: fetch.take(),
                 ..Data::default()
             },
-            incomplete: text.map(|text| Incomplete { text, is_lost }),
-            sources: nodes
-                .filter(|node| work.get(node).is_none_or(|work| work.error.is_none()))
-                .collect(),
-            explanation: Explanation {
-                strategy,
-                ..Explanation::of_answers(cluster, answers, work)
-            },
+            incomplete,
+            sources,
+            explanation,
         }
     }
 }

@@ -284,7 +284,7 @@ async fn status_pages_of_user_interfaces_have_their_data() {
     check(
         get("alertmanagers").await,
         expect![[
-            r#"200 {"status":"success","data":{"activeAlertmanagers":[{"url":"http://alertmanager:9093/api/v2/alerts"}],"droppedAlertmanagers":[]}}"#
+            r#"200 {"status":"success","data":{"activeAlertmanagers":[{"url":"http://alertmanager:9093/api/v2/alerts"}],"droppedAlertmanagers":[{"url":"http://old:9093/api/v2/alerts"}]}}"#
         ]],
     );
     check(

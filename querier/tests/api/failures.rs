@@ -133,6 +133,7 @@ async fn queries_of_rules_fail_if_data_is_missing() {
             query: query.to_owned(),
             time_millis: NOW_SECONDS * 1000,
             complete,
+            ..Default::default()
         };
         QuerierClient::new(channel)
             .instant(request)

@@ -119,7 +119,7 @@ async fn range_queries() {
     check(
         cluster.get("/api/v1/alertmanagers").await,
         expect![[
-            r#"200 {"status":"success","data":{"activeAlertmanagers":[{"url":"http://alertmanager:9093/api/v2/alerts"}],"droppedAlertmanagers":[]}}"#
+            r#"200 {"status":"success","data":{"activeAlertmanagers":[{"url":"http://alertmanager:9093/api/v2/alerts"}],"droppedAlertmanagers":[{"url":"http://old:9093/api/v2/alerts"}]}}"#
         ]],
     );
     let path = at("/api/v1/query_range?query=n_total&start=NOW.5&end=NOW.5&step=15");

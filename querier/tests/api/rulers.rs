@@ -84,7 +84,7 @@ async fn rules_and_alerts_come_from_the_rulers() {
     check(
         cluster.get("/api/v1/alertmanagers").await,
         expect![[
-            r#"200 {"status":"success","data":{"activeAlertmanagers":[{"url":"http://alertmanager:9093/api/v2/alerts"}],"droppedAlertmanagers":[]}}"#
+            r#"200 {"status":"success","data":{"activeAlertmanagers":[{"url":"http://alertmanager:9093/api/v2/alerts"}],"droppedAlertmanagers":[{"url":"http://old:9093/api/v2/alerts"}]}}"#
         ]],
     );
 }

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use super::Notification;
+use super::PostableAlert;
 use crate::metrics::{AlertmanagerLabel, Metrics};
 
 /// The number of alerts that may wait. If there are more, the oldest are dropped.
@@ -18,12 +18,12 @@ pub(super) const QUEUE_CAPACITY: usize = 10_000;
 /// The maximum number of alerts in a request.
 const MAX_BATCH_SIZE: usize = 256;
 
-/// An Alertmanager. It delays no other one.
+/// The queue of one Alertmanager. Each has its own, so that a slow one does not delay the others.
 pub(super) struct Alertmanager {
     pub(super) url: String,
     pub(super) client: Arc<Client>,
     pub(super) timeout: Duration,
-    queue: Mutex<VecDeque<Arc<Notification>>>,
+    queue: Mutex<VecDeque<Arc<PostableAlert>>>,
     has_work: Notify,
     /// Cancelled when no more alerts will come.
     closed: CancellationToken,
@@ -55,7 +55,7 @@ impl Alertmanager {
     }
 
     /// Queues `alerts`.
-    pub(super) fn push(&self, alerts: &[Arc<Notification>]) {
+    pub(super) fn push(&self, alerts: &[Arc<PostableAlert>]) {
         let n_dropped = {
             let mut queue = self.queue.lock();
             queue.extend(alerts.iter().cloned());
@@ -105,7 +105,7 @@ impl Alertmanager {
         self.metrics.alerts_dropped.remove(&label);
     }
 
-    fn next_batch(&self) -> Vec<Arc<Notification>> {
+    fn next_batch(&self) -> Vec<Arc<PostableAlert>> {
         let mut queue = self.queue.lock();
         let n = queue.len().min(MAX_BATCH_SIZE);
         let batch = queue.drain(..n).collect();
@@ -113,8 +113,8 @@ impl Alertmanager {
         batch
     }
 
-    async fn send(&self, batch: &[Arc<Notification>]) {
-        let alerts: Vec<&Notification> = batch.iter().map(|alert| &**alert).collect();
+    async fn send(&self, batch: &[Arc<PostableAlert>]) {
+        let alerts: Vec<&PostableAlert> = batch.iter().map(|alert| &**alert).collect();
         let body = serde_json::to_vec(&alerts).expect("strings are valid JSON");
         let sent = self.client.post_json(&self.url, body, self.timeout).await;
         let (label, n_alerts) = (self.label(), batch.len());

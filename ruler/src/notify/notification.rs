@@ -4,16 +4,16 @@
 use std::collections::BTreeMap;
 
 use chrono::{DateTime, SecondsFormat, Utc};
+use config::Config;
 use model::{Labels, RelabelRule, Timestamp, relabel_builder};
+use rules::Notification;
 use serde::Serialize;
 use url::form_urlencoded::byte_serialize;
-
-use crate::alert::Alert;
 
 /// An alert in the format of Alertmanager's API.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Notification {
+pub(crate) struct PostableAlert {
     labels: BTreeMap<String, String>,
     annotations: BTreeMap<String, String>,
     starts_at: String,
@@ -22,23 +22,21 @@ pub(crate) struct Notification {
     generator_url: String,
 }
 
-impl Notification {
-    /// Creates the notification of `alert`, whose rule has the query `expr`. `None` if relabeling drops it.
+impl PostableAlert {
+    /// Converts a notification of a rule with the query `expr`. `None` if the relabeling of `config` drops it.
     pub(crate) fn new(
-        alert: &Alert,
-        ends_at: Timestamp,
+        alert: &Notification,
         expr: &str,
         external_url: &str,
-        external_labels: &Labels,
-        rules: &[RelabelRule],
+        config: &Config,
     ) -> Option<Self> {
-        let labels = outgoing_labels(&alert.labels, external_labels, rules)?;
+        let labels = outgoing_labels(&alert.labels, config)?;
         let expr: String = byte_serialize(expr.as_bytes()).collect();
         Some(Self {
             labels: label_map(&labels),
             annotations: label_map(&alert.annotations),
-            starts_at: rfc3339(alert.fired_at.unwrap_or(alert.active_at)),
-            ends_at: rfc3339(ends_at),
+            starts_at: rfc3339(alert.starts_at),
+            ends_at: rfc3339(alert.ends_at),
             generator_url: format!("{external_url}/graph?g0.expr={expr}&g0.tab=1"),
         })
     }
@@ -53,19 +51,15 @@ impl Notification {
     }
 }
 
-/// Adds the external labels to those of an alert and applies `rules`. `None` if they drop the alert.
-pub(super) fn outgoing_labels(
-    own: &Labels,
-    external: &Labels,
-    rules: &[RelabelRule],
-) -> Option<Labels> {
+/// Adds the external labels of `config` to those of an alert and applies its relabeling rules. `None` if they drop the alert.
+pub(super) fn outgoing_labels(own: &Labels, config: &Config) -> Option<Labels> {
     let mut labels = own.to_builder();
-    for (name, value) in external.iter() {
+    for (name, value) in config.global.external_labels.iter() {
         if labels.value(name).is_empty() {
             labels.set(name, value);
         }
     }
-    relabel_builder(&mut labels, rules).then(|| labels.build())
+    relabel_builder(&mut labels, &config.alerting.relabel).then(|| labels.build())
 }
 
 fn label_map(labels: &Labels) -> BTreeMap<String, String> {
@@ -83,25 +77,19 @@ fn rfc3339(at: Timestamp) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::alert::AlertState;
 
     #[test]
     fn a_notification_has_the_format_of_the_api() {
         let at = Timestamp::from_millis(1_435_065_584_128);
-        let alert = Alert {
+        let alert = Notification {
             labels: Labels::from_pairs([("alertname", "Down"), ("job", "a"), ("replica", "1")]),
             annotations: Labels::from_pairs([("summary", "it is down")]),
-            state: AlertState::Firing,
-            value: 0.0,
-            active_at: at,
-            fired_at: Some(at),
-            resolved_at: None,
-            keep_firing_since: None,
-            last_sent_at: None,
+            starts_at: at,
+            ends_at: at,
         };
-        let external = Labels::from_pairs([("cluster", "x"), ("job", "not this")]);
-        let notification =
-            Notification::new(&alert, at, "up == 0", "http://p", &external, &[]).unwrap();
+        let mut config = Config::default();
+        config.global.external_labels = Labels::from_pairs([("cluster", "x"), ("job", "not this")]);
+        let notification = PostableAlert::new(&alert, "up == 0", "http://p", &config).unwrap();
         expect_test::expect![[r#"{"labels":{"alertname":"Down","cluster":"x","job":"a","replica":"1"},"annotations":{"summary":"it is down"},"startsAt":"2015-06-23T13:19:44.128Z","endsAt":"2015-06-23T13:19:44.128Z","generatorURL":"http://p/graph?g0.expr=up+%3D%3D+0&g0.tab=1"}"#]]
             .assert_eq(&serde_json::to_string(&notification).unwrap());
     }

@@ -83,8 +83,7 @@ impl Snapshot {
         config: &Config,
         rules: &[RelabelRule],
     ) -> Option<v1::RoutedAlert> {
-        let external = &config.global.external_labels;
-        let mut sent = outgoing_labels(labels, external, &config.alerting.relabel)?.to_builder();
+        let mut sent = outgoing_labels(labels, config)?.to_builder();
         let sent = relabel_builder(&mut sent, rules).then(|| sent.build())?;
         let alert = self.alerts.get(&sent)?;
         Some(v1::RoutedAlert {

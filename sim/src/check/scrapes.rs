@@ -6,8 +6,9 @@ use model::{GroupKey, Millis};
 use super::{Disturbance, Evidence};
 use crate::{
     client::{Answer, Samples},
-    cluster::EPOCH,
+    cluster::{EPOCH, MAX_SKEW},
     exporter::{CLOCK, DERIVED, Scrape, Target, derived},
+    faults::Kind,
     host::Host,
     user::{Inventory, Query, START, millis},
 };
@@ -18,6 +19,8 @@ const SYNC_TIME: Duration = Duration::from_millis(1_500);
 const MAX_LAG: i64 = 150;
 /// How long an ingester that is cut off may answer without a new target: a known limit of the protocol.
 const DISCOVERY_TIME: Duration = Duration::from_secs(12);
+/// For queries, a target begins when its replicas know it, if that takes at most this long.
+const MAX_DISCOVERY_DELAY: Duration = Duration::from_secs(30);
 
 /// The scrapes of one target.
 pub(super) struct TargetHistory<'a> {
@@ -44,11 +47,21 @@ impl<'a> TargetHistory<'a> {
         let stored = history
             .scrapes
             .iter()
-            .filter(|scrape| history.is_stored(scrape));
+            .filter(|scrape| history.is_stored(scrape) && scrape.at < history.removed_at());
         history.stored = stored
             .map(|scrape| (history.slot_of(scrape), *scrape))
             .collect();
         history
+    }
+
+    /// Returns the time from which replicas may know that the target was removed.
+    fn removed_at(&self) -> Duration {
+        let mut faults = self.evidence.faults.iter();
+        let removal =
+            faults.find(|fault| fault.kind == Kind::RemovedTargets && self.target.is_new());
+        removal.map_or(Duration::MAX, |fault| {
+            fault.from - Duration::from_millis(2 * MAX_SKEW)
+        })
     }
 
     /// Returns the requests that arrived during `time`, grouped by slot.
@@ -131,7 +144,16 @@ impl<'a> TargetHistory<'a> {
             return errors;
         }
         let (first, last) = (START.max(discovered), query.at - self.interval - SYNC_TIME);
-        let due = |(slot, scrape): &(i64, &Scrape)| *slot > millis(START) && scrape.at <= last;
+        let last = last.min(self.removed_at());
+        let may_begin_later = self.target.is_new() && !query.is_healed;
+        let needed_from = if may_begin_later {
+            discovered + MAX_DISCOVERY_DELAY
+        } else {
+            Duration::ZERO
+        };
+        let due = |(slot, scrape): &(i64, &Scrape)| {
+            *slot > millis(START) && (needed_from..=last).contains(&scrape.at)
+        };
         for (slot, scrape) in self.stored.iter().copied().filter(due) {
             let is_lost = self
                 .disturbances(scrape.by)

@@ -15,6 +15,8 @@ use crate::{
     rng::Rng,
 };
 
+/// The series that `rules.yml` records.
+pub(crate) const RECORDED: &str = "targets:count";
 /// The time of the first query.
 const FIRST: Duration = Duration::from_secs(13);
 /// The pause between two queries.
@@ -91,7 +93,8 @@ async fn ask(session: &Session, network: &Network, without: Option<Host>, is_lat
     let at = session.now();
     let age = if is_late { LATE_AGE } else { 0 };
     let range = (millis(START) - age, millis(at) - age);
-    let selector = format!("{{__name__=~\"up|{CLOCK}|{DERIVED}|{PUSHED}|{DELETED}|{LATE}\"}}");
+    let selector =
+        format!("{{__name__=~\"up|{CLOCK}|{DERIVED}|{PUSHED}|{DELETED}|{LATE}|{RECORDED}\"}}");
     let answer = client::query(&session.network, querier, &selector, range).await;
     network.refuse(None);
     let query = Query {

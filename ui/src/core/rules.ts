@@ -22,7 +22,7 @@ export interface Rule {
   lastError?: string;
   evaluationTime: number;
   labels: Labels;
-  state?: "firing" | "pending" | "inactive";
+  state?: "firing" | "pending" | "inactive" | "unknown";
   /** Seconds. */
   duration?: number;
   annotations?: Labels;

@@ -70,6 +70,9 @@ fn check_content(
     } else {
         rules::UnknownFields::Reject
     };
+    if crate::yaml::has_more_documents(text) {
+        report.out(format!("  WARNING: {}", rules::MORE_DOCUMENTS));
+    }
     let groups = match rules::parse(path, text, names, context, unknown) {
         Ok(groups) => groups,
         Err(errors) => {

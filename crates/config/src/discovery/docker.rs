@@ -1,7 +1,7 @@
 //! The settings of `docker_sd_configs`.
 //!
 //! Source: `discovery/moby/docker.go` in Prometheus.
-use model::Millis;
+use model::{Millis, quote::quote};
 
 use crate::{
     Error, HttpClient,
@@ -56,7 +56,8 @@ impl Decode for DockerDiscovery {
         let scheme = host.split_once("://").map(|(scheme, _)| scheme);
         if !scheme.is_some_and(|s| matches!(s, "unix" | "tcp" | "http" | "https")) {
             return Err(fields.invalid(format!(
-                "unable to parse docker host {host:?}: expected unix://, tcp://, http:// or https://"
+                "unable to parse docker host {}: expected unix://, tcp://, http:// or https://",
+                quote(&host)
             )));
         }
         let port =

@@ -1,11 +1,13 @@
 //! Syntax checks of URLs.
+use model::quote::quote;
+
 use crate::{Error, decode::Decode, yaml::Node};
 
 /// Checks that Go's URL parser accepts `text`. Relative URLs are valid.
 ///
 /// Source: `Parse` in Go's `net/url`.
 pub(crate) fn check_url(text: &str) -> Result<(), String> {
-    let fail = |message: &str| Err(format!("parse {text:?}: {message}"));
+    let fail = |message: &str| Err(format!("parse {}: {message}", quote(text)));
     if text.chars().any(|c| c.is_ascii_control()) {
         return fail("net/url: invalid control character in URL");
     }

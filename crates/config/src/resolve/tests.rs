@@ -194,7 +194,8 @@ fn alertmanager_urls_include_scheme_and_path_prefix() {
         panic!("{all:?}");
     };
     let urls = alertmanager_urls(&all, groups);
-    assert_eq!(urls, Ok(vec!["https://x:1/a/api/v2/alerts".to_owned()]));
+    assert_eq!(urls.active, ["https://x:1/a/api/v2/alerts"]);
+    assert_eq!(urls.dropped, ["https://y:2/a/api/v2/alerts"]);
     assert_eq!(alerts_path(""), "/api/v2/alerts");
 }
 

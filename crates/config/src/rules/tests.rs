@@ -38,7 +38,7 @@ fn groups_are_parsed() {
                     ),
                     query_offset: None,
                     limit: 5,
-                    accepts_partial_data: false,
+                    partial_response_strategy: None,
                     labels: {},
                     rules: [
                         Rule {
@@ -103,4 +103,51 @@ fn unknown_fields_are_reported() {
               line 7: field annotation not found in type rulefmt.Rule
         "#]],
     );
+}
+
+#[test]
+fn what_go_accepts_beyond_the_yaml_standard_is_accepted() {
+    let text = r#"
+groups:
+-
+- name: g
+  rules:
+  -
+  - alert: A
+    expr: up{path='a\'b'}
+    annotations: {double: "it\'s \\'", single: 'a\''b'}
+"#;
+    let groups = parse_rules(
+        "r.yml",
+        text,
+        NameValidation::Utf8,
+        &ParseContext::default(),
+    )
+    .unwrap();
+    assert_eq!((groups.len(), groups[0].rules.len()), (1, 1));
+    let rule = &groups[0].rules[0];
+    assert_eq!(rule.expr, r"up{path='a\'b'}");
+    let RuleKind::Alert { annotations, .. } = &rule.kind else {
+        panic!("{rule:?}")
+    };
+    assert_eq!(
+        annotations.values().collect::<Vec<_>>(),
+        [r"it's \'", r"a\'b"]
+    );
+}
+
+#[test]
+fn a_manifest_or_a_second_document_is_named_as_the_cause() {
+    let manifest = "kind: PrometheusRule\nspec: {groups: []}";
+    let errors = parse_rules(
+        "r.yml",
+        manifest,
+        NameValidation::Utf8,
+        &ParseContext::default(),
+    );
+    assert!(matches!(errors.unwrap_err()[..], [_, RuleError::Manifest]));
+    assert!(yaml::has_more_documents("groups: []\n---\ngroups: []"));
+    assert!(!yaml::has_more_documents(
+        "---\ngroups: []\n---\n# nothing\n"
+    ));
 }

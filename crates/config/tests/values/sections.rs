@@ -175,7 +175,7 @@ fn rules() {
         interval: None,
         query_offset: None,
         limit: 0,
-        accepts_partial_data: false,
+        partial_response_strategy: None,
         labels: {},
         rules: [Rule {kind: Record("ovens:hot:count"), expr: "count(oven_celsius > 200)", labels: {}}]}"#]],
     );
@@ -188,7 +188,7 @@ fn rules() {
         interval: Some(Millis(120000)),
         query_offset: Some(Millis(40000)),
         limit: 100,
-        accepts_partial_data: false,
+        partial_response_strategy: None,
         labels: {"team": "sales"},
         rules: [Rule {kind: Record("shop:sales:rate5m"), expr: "sum by (shop) (rate(sales_total[5m]))", labels: {"currency": "euro"}}]}"#]],
     );
@@ -201,7 +201,7 @@ fn rules() {
         interval: None,
         query_offset: None,
         limit: 0,
-        accepts_partial_data: false,
+        partial_response_strategy: None,
         labels: {},
         rules: [Rule {kind: Alert {name: "TillDown", hold: Millis(600000), keep_firing: Millis(300000), annotations: {"summary": "{{ $labels.instance }} has been down for {{ $value | humanizeDuration }}"}}, expr: "up{job=\"tills\"} == 0", labels: {"severity": "{{ if eq $labels.shop \"north\" }}page{{ else }}ticket{{ end }}"}}]}"#]],
     );

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use exposition::{Entry, Format, Parser, Series};
-use model::{Labels, METRIC_NAME, MetricType, NameValidation};
+use model::{Labels, METRIC_NAME, MetricType, NameValidation, quote::quote};
 
 /// A metric family.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,7 +110,7 @@ impl Families {
     /// a suffixed series of. Adds a family if there is none.
     fn family_of(&mut self, name: &str) -> Result<usize, String> {
         if !self.names.is_metric_name(name) {
-            return Err(format!("invalid metric name {name:?}"));
+            return Err(format!("invalid metric name {}", quote(name)));
         }
         if let Some(found) = self.by_name.get(name) {
             return Ok(*found);
@@ -146,7 +146,7 @@ impl Families {
         let family_idx = self.family_of(name)?;
         let mut names = labels.iter().map(|(label, _)| label);
         if let Some(label) = names.find(|label| !self.names.is_label_name(label)) {
-            return Err(format!("invalid label name {label:?}"));
+            return Err(format!("invalid label name {}", quote(label)));
         }
         let family = &mut self.all[family_idx];
         let kind = *family.kind.get_or_insert_default();
@@ -169,16 +169,20 @@ impl Families {
         let bound = labels.get(part);
         if let Some(bound) = bound.filter(|bound| bound.parse::<f64>().is_err()) {
             return Err(format!(
-                "expected float as value for '{part}' label, got {bound:?}"
+                "expected float as value for '{part}' label, got {}",
+                quote(bound)
             ));
         }
         if kind == MetricType::Histogram && series.value < 0.0 {
             let of = &family.name;
             if name.ends_with("_count") {
-                return Err(format!("negative count for histogram {of:?}"));
+                return Err(format!("negative count for histogram {}", quote(of)));
             }
             if bound.is_some() {
-                return Err(format!("negative bucket population for histogram {of:?}"));
+                return Err(format!(
+                    "negative bucket population for histogram {}",
+                    quote(of)
+                ));
             }
         }
         let n_metrics = family.metrics.len();

@@ -3,7 +3,7 @@
 //! Source: `prometheus/client_golang`, `prometheus/testutil/promlint`.
 use std::collections::HashMap;
 
-use model::{Labels, MetricType};
+use model::{Labels, MetricType, quote::quote};
 
 use super::family::Family;
 
@@ -78,7 +78,11 @@ fn texts(family: &Family) -> Vec<String> {
         report("no help text");
     }
     if let Some((unit, base)) = unit(name).filter(|(unit, base)| unit != base) {
-        report(&format!("use base unit {base:?} instead of {unit:?}"));
+        report(&format!(
+            "use base unit {} instead of {}",
+            quote(base),
+            quote(unit)
+        ));
     }
     if kind != MetricType::Unknown {
         check_type(family, kind, &mut report);
@@ -122,7 +126,8 @@ fn check_type(family: &Family, kind: MetricType, report: &mut impl FnMut(&str)) 
     for suffix in ["_count", "_sum"] {
         if !is_histogram && !is_summary && name.ends_with(suffix) {
             report(&format!(
-                "non-histogram and non-summary metrics should not have {suffix:?} suffix"
+                "non-histogram and non-summary metrics should not have {} suffix",
+                quote(suffix)
             ));
         }
     }

@@ -159,7 +159,11 @@ impl Cluster for Discoverer {
         let urls = vec!["http://alertmanager:9093/api/v2/alerts".to_owned()];
         let set = v1::AlertmanagersResponse {
             config_version: 1,
-            sections: vec![v1::AlertmanagerSection { urls }],
+            sections: vec![v1::AlertmanagerSection {
+                urls,
+                is_pending: false,
+                dropped_urls: vec!["http://old:9093/api/v2/alerts".to_owned()],
+            }],
         };
         let sets = stream::iter([Ok(set)]).chain(stream::pending());
         Ok(Response::new(sets.boxed()))

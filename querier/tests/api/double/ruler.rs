@@ -13,12 +13,24 @@ struct Double(Vec<v1::RuleGroup>);
 
 #[tonic::async_trait]
 impl Ruler for Double {
+    type FollowStream = futures::stream::Empty<Result<v1::RulerUpdate, Status>>;
+
+    async fn follow(
+        &self,
+        _: Request<v1::FollowRequest>,
+    ) -> Result<Response<Self::FollowStream>, Status> {
+        Err(Status::unimplemented("no querier follows a ruler"))
+    }
+
     async fn rules(
         &self,
         _: Request<v1::RulesRequest>,
     ) -> Result<Response<v1::RulesResponse>, Status> {
         let groups = self.0.clone();
-        Ok(Response::new(v1::RulesResponse { groups }))
+        Ok(Response::new(v1::RulesResponse {
+            groups,
+            config_version: 1,
+        }))
     }
 
     async fn routing(

@@ -1,4 +1,6 @@
 //! The constraints that each mechanism puts on its fields.
+use model::quote::quote;
+
 use super::section::{Section, has_host};
 use crate::http::check_url;
 
@@ -9,12 +11,12 @@ pub(super) fn check(name: &str, section: &Section<'_>, auths: &[&str]) -> Result
             "role",
             "",
             &["ec2", "ecs", "elasticache", "lightsail", "msk", "rds"],
-            |role| format!("unknown AWS SD role {role:?}"),
+            |role| format!("unknown AWS SD role {}", quote(role)),
         ),
         "ec2" => section.filters(),
         "azure" => azure(section),
         "digitalocean" => section.one_of("role", "droplets", &["droplets", "databases"], |role| {
-            format!("unknown DigitalOcean SD role {role:?}")
+            format!("unknown DigitalOcean SD role {}", quote(role))
         }),
         "dockerswarm" => {
             section.needs("host", "host missing")?;
@@ -36,7 +38,7 @@ pub(super) fn check(name: &str, section: &Section<'_>, auths: &[&str]) -> Result
         "hetzner" => {
             section.needs("role", "role missing (one of: robot, hcloud)")?;
             section.one_of("role", "", &["robot", "hcloud"], |role| {
-                format!("unknown role {role:?}")
+                format!("unknown role {}", quote(role))
             })
         }
         "ionos" => section.needs("datacenter_id", "datacenter id can't be empty"),
@@ -62,7 +64,7 @@ pub(super) fn check(name: &str, section: &Section<'_>, auths: &[&str]) -> Result
                 "role",
                 "instance",
                 &["instance", "hypervisor", "loadbalancer"],
-                |role| format!("unknown OpenStack SD role {role:?}"),
+                |role| format!("unknown OpenStack SD role {}", quote(role)),
             )?;
             section.one_of("availability", "public", &["public", "internal", "admin"], |availability| {
                 format!("unknown availability {availability}, must be one of admin, internal or public")
@@ -97,7 +99,7 @@ pub(super) fn check(name: &str, section: &Section<'_>, auths: &[&str]) -> Result
         }
         "scaleway" => {
             section.one_of("role", "instance", &["instance", "baremetal"], |role| {
-                format!("unknown role {role:?}")
+                format!("unknown role {}", quote(role))
             })?;
             section.needs("role", "role missing (one of: instance, baremetal)")?;
             section.needs("project_id", "project_id is mandatory")?;
@@ -111,8 +113,12 @@ pub(super) fn check(name: &str, section: &Section<'_>, auths: &[&str]) -> Result
                 "stackit_sd: endpoint and region missing",
             )?;
             let endpoint = section.text("endpoint");
-            check_url(endpoint)
-                .map_err(|message| format!("stackit_sd: invalid endpoint {endpoint:?}: {message}"))
+            check_url(endpoint).map_err(|message| {
+                format!(
+                    "stackit_sd: invalid endpoint {}: {message}",
+                    quote(endpoint)
+                )
+            })
         }
         "triton" => {
             section.one_of("role", "container", &["container", "cn"], |_| {
@@ -155,7 +161,7 @@ fn oci(section: &Section<'_>) -> Result<(), String> {
             "oci_sd: instance_principal auth must not have tenancy, user, fingerprint, key_file, key_passphrase, or key_passphrase_file set",
         ),
         auth => Err(format!(
-            "oci_sd: unknown auth method {auth:?}, expected \"api_key\" or \"instance_principal\""
+            "oci_sd: unknown auth method {}, expected \"api_key\" or \"instance_principal\"", quote(auth)
         )),
     }
 }
@@ -177,7 +183,8 @@ fn azure(section: &Section<'_>) -> Result<(), String> {
         Ok(())
     } else {
         Err(format!(
-            "unknown authentication_type {method:?}. Supported types are \"OAuth\", \"ManagedIdentity\", \"SDK\" or \"WorkloadIdentity\""
+            "unknown authentication_type {}. Supported types are \"OAuth\", \"ManagedIdentity\", \"SDK\" or \"WorkloadIdentity\"",
+            quote(method)
         ))
     }
 }

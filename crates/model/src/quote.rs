@@ -1,5 +1,8 @@
 //! Reads and writes string literals with the escape sequences of Go.
 //!
+//! Users' text is quoted with [`quote`] wherever it is printed. Rust's `Debug` escapes the combining marks of emoji, Thai or Hindi, in a
+//! form that PromQL cannot read.
+//!
 //! Source: Prometheus, `util/strutil/quote.go`; Go, `strconv/quote.go`.
 
 /// Quotes `text` as Go's `strconv.Quote` does.
@@ -33,7 +36,7 @@ const fn invalid_byte(c: char) -> Option<u32> {
 }
 
 /// Returns true if `text`, which comes from [`unquote`], is a valid label name: not empty, and UTF-8.
-pub(crate) fn is_label_name(text: &str) -> bool {
+pub fn is_label_name(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| invalid_byte(c).is_none())
 }
 
@@ -50,7 +53,8 @@ pub fn is_printable(c: char) -> bool {
     text.escape_debug().eq(text.chars())
 }
 
-fn push_escaped(dst: &mut String, c: char, quote: char) {
+/// Appends `c` as it is written inside a literal that `quote` encloses.
+pub fn push_escaped(dst: &mut String, c: char, quote: char) {
     match c {
         '\\' => dst.push_str("\\\\"),
         c if c == quote => dst.extend(['\\', c]),

@@ -1,0 +1,151 @@
+//! Converts the rule groups of a configuration for evaluation.
+use std::collections::BTreeMap;
+
+use config::{Config, PartialResponse, RuleKind};
+use model::{GroupKey, Labels, Millis, Timestamp};
+use template::{ALERT_DEFINITIONS, Template, TemplateError};
+
+use crate::{
+    Alerting, Completeness, Recordings, Rule,
+    dependence::{Dependence, selectors},
+};
+
+/// Rules that are evaluated one after the other, for the same time.
+#[derive(Clone, Debug)]
+pub struct Group {
+    /// A hash of the file and the name. It sets the times of the evaluations.
+    pub key: GroupKey,
+    /// The group in the configuration.
+    pub config: config::RuleGroup,
+    /// The time between two evaluations.
+    pub interval: Millis,
+    /// How far back in time queries are evaluated.
+    pub query_offset: Millis,
+    /// The maximum number of series or alerts of a rule, or 0 for no limit.
+    pub limit: usize,
+    /// The rules in their order of evaluation.
+    pub rules: Vec<Rule>,
+}
+
+/// Why a rule cannot be evaluated at all. A configuration that was checked has no such rule.
+#[derive(Debug, thiserror::Error)]
+pub enum DefinitionError {
+    /// The query does not parse.
+    #[error(transparent)]
+    Query(#[from] promql::ParseError),
+    /// A template does not parse.
+    #[error(transparent)]
+    Template(#[from] TemplateError),
+}
+
+impl Group {
+    /// Returns the time of the last evaluation that is due at `now`.
+    pub fn slot_at_or_before(&self, now: Timestamp) -> Timestamp {
+        let after = now + Millis::new(1);
+        self.key.slot_at_or_after(after, self.interval) - self.interval
+    }
+
+    /// Returns true if the groups are evaluated in the same way.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        let same_delay = |(a, b): (&Rule, &Rule)| a.input_delay == b.input_delay;
+        self.config == other.config
+            && (self.interval, self.query_offset) == (other.interval, other.query_offset)
+            && self.rules.iter().zip(&other.rules).all(same_delay)
+    }
+
+    /// Returns what the query of `rule` does if data is missing.
+    pub(crate) fn completeness(&self, rule: &Rule) -> Completeness {
+        match (self.config.partial_response_strategy, rule.dependence) {
+            (Some(PartialResponse::Warn), _) => Completeness::Ignored,
+            (Some(PartialResponse::Abort), _) | (None, Dependence::ManySeries) => {
+                Completeness::Required
+            }
+            (None, _) => Completeness::Described,
+        }
+    }
+}
+
+/// Returns the key of a group.
+pub(crate) fn key_of(group: &config::RuleGroup) -> GroupKey {
+    let identity = [("file", &group.file), ("group", &group.name)];
+    GroupKey(Labels::from_pairs(identity).stable_hash())
+}
+
+/// Returns the rule groups of `config`.
+///
+/// # Errors
+/// [`DefinitionError`]
+pub fn groups(config: &Config) -> Result<Vec<Group>, DefinitionError> {
+    let (global, recordings) = (&config.global, Recordings::of(config));
+    let convert = |group: &config::RuleGroup| {
+        let mut n_namesakes = BTreeMap::new();
+        let rules = group.rules.iter();
+        let rules = rules.map(|one| rule(group, one, &recordings, &mut n_namesakes));
+        Ok(Group {
+            key: key_of(group),
+            interval: group.interval.unwrap_or(global.evaluation_interval),
+            query_offset: group.query_offset.unwrap_or(global.rule_query_offset),
+            limit: usize::try_from(group.limit).unwrap_or(0),
+            rules: rules.collect::<Result<_, DefinitionError>>()?,
+            config: group.clone(),
+        })
+    };
+    config.rule_groups.iter().map(convert).collect()
+}
+
+/// Converts a rule. `n_namesakes` counts the earlier rules of the group by a hash of their kind, name and labels.
+fn rule(
+    group: &config::RuleGroup,
+    rule: &config::Rule,
+    recordings: &Recordings,
+    n_namesakes: &mut BTreeMap<u64, u64>,
+) -> Result<Rule, DefinitionError> {
+    let expr = promql::parse_with(&rule.expr, promql::Options::ALL)?;
+    // Labels of the rule override those of the group.
+    let mut labels = group.labels.clone();
+    labels.extend(rule.labels.clone());
+    let alerting = match &rule.kind {
+        RuleKind::Record(_) => None,
+        RuleKind::Alert {
+            name,
+            hold,
+            keep_firing,
+            annotations,
+        } => Some(Alerting {
+            hold: *hold,
+            keep_firing_for: *keep_firing,
+            labels: templates(name, &labels)?,
+            annotations: templates(name, annotations)?,
+        }),
+    };
+    let kind = alerting.as_ref().map_or("__record__", |_| "__alert__");
+    let identity = Labels::from_pairs(&labels).with(kind, rule.name());
+    let identity = identity.stable_hash();
+    let n_earlier = n_namesakes.entry(identity).or_default();
+    *n_earlier += 1;
+    let key = key_of(group);
+    let inputs = recordings.inputs(selectors(&expr));
+    let others = inputs.iter().filter(|input| input.group != key);
+    let intervals: BTreeMap<_, _> = others.map(|i| (i.group, i.interval.as_millis())).collect();
+    Ok(Rule {
+        id: (key.0.rotate_left(1) ^ identity).wrapping_add(*n_earlier),
+        name: rule.name().to_owned(),
+        expr: expr.to_string(),
+        labels: labels.into_iter().collect(),
+        alerting,
+        dependence: Dependence::of(&expr),
+        input_delay: Millis::new(intervals.into_values().fold(0, i64::saturating_add)),
+    })
+}
+
+fn templates(
+    alert: &str,
+    texts: &BTreeMap<String, String>,
+) -> Result<Vec<(String, Template)>, TemplateError> {
+    let name = format!("__alert_{alert}");
+    let parse = |(label, text): (&String, &String)| {
+        let template = Template::parse(&name, &format!("{ALERT_DEFINITIONS}{text}"))?;
+        Ok((label.clone(), template))
+    };
+    texts.iter().map(parse).collect()
+}

@@ -1,0 +1,35 @@
+//! Recording and alerting rules with the semantics of Prometheus 3.14.
+//!
+//! ```text
+//! Config ──groups──> Group ─┬─ RuleSet::update ──> RuleState of each rule, kept over edits
+//!                           └─ evaluate(group, states, time) <── Source: queries
+//!                                                            ──> Sink: samples, notifications, the new state
+//! ```
+//!
+//! The crate performs no IO and reads no clock. `docs/rules.md` describes the behavior, and where it differs from Prometheus on purpose.
+//!
+//! Source: `rules/` in Prometheus.
+mod alert;
+mod dependence;
+mod edit;
+mod evaluate;
+mod expand;
+mod group;
+mod recordings;
+mod restore;
+mod rule;
+mod source;
+mod staleness;
+mod state;
+mod waiting;
+
+pub use alert::{ALERT_NAME, Alert, AlertState, Alerts, Notification};
+pub use edit::{GroupState, Removal, RuleSet};
+pub use evaluate::{Environment, Evaluation, EvaluationError, Sink, evaluate};
+pub use group::{DefinitionError, Group, groups};
+pub use recordings::{Recording, Recordings};
+pub use rule::{Alerting, Rule};
+pub use source::{Answer, Completeness, Incomplete, QueryError, RuleSample, Source};
+pub use staleness::{Origin, Schedule};
+pub use state::{Handover, Progress, RuleState, Waiting};
+pub use waiting::WaitingAlert;

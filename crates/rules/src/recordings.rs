@@ -1,0 +1,72 @@
+//! Finds the recording rules whose results a query selects.
+//!
+//! While such a rule waits, its series end after five minutes, though they are stored completely. So a rule lacks data if one of its inputs
+//! does.
+use std::collections::{BTreeMap, BTreeSet};
+
+use config::{Config, PartialResponse, RuleKind};
+use model::{GroupKey, METRIC_NAME, MatchOp, Matcher, Millis};
+use promql::ast::Expr;
+
+use crate::{dependence::selectors, group::key_of};
+
+/// The recording rules of a configuration that missing data affects, by the name of their metric.
+#[derive(Clone, Debug, Default)]
+pub struct Recordings(BTreeMap<String, Vec<Recording>>);
+
+/// A recording rule.
+#[derive(Clone, Debug)]
+pub struct Recording {
+    /// Its query.
+    pub expr: Expr,
+    pub(crate) group: GroupKey,
+    pub(crate) interval: Millis,
+}
+
+impl Recordings {
+    /// Indexes the rules of `config`.
+    pub fn of(config: &Config) -> Self {
+        let mut by_name = BTreeMap::<_, Vec<_>>::new();
+        let groups = config.rule_groups.iter();
+        for group in groups.filter(|g| g.partial_response_strategy != Some(PartialResponse::Warn)) {
+            for rule in &group.rules {
+                if let RuleKind::Record(name) = &rule.kind
+                    && let Ok(expr) = promql::parse_with(&rule.expr, promql::Options::ALL)
+                {
+                    by_name.entry(name.clone()).or_default().push(Recording {
+                        expr,
+                        group: key_of(group),
+                        interval: group.interval.unwrap_or(config.global.evaluation_interval),
+                    });
+                }
+            }
+        }
+        Self(by_name)
+    }
+
+    /// Returns the rules whose results `selected` names, then the inputs of those, and so on.
+    pub fn inputs<'a>(&'a self, mut selected: Vec<&'a [Matcher]>) -> Vec<&'a Recording> {
+        let (mut inputs, mut seen) = (Vec::new(), BTreeSet::new());
+        while let Some(selector) = selected.pop() {
+            for (name, rules) in self.named_by(selector) {
+                if seen.insert(name) {
+                    selected.extend(rules.iter().flat_map(|rule| selectors(&rule.expr)));
+                    inputs.extend(rules);
+                }
+            }
+        }
+        inputs
+    }
+
+    fn named_by(&self, selector: &[Matcher]) -> Vec<(&String, &Vec<Recording>)> {
+        let names = || selector.iter().filter(|m| m.name() == METRIC_NAME);
+        match names().find(|matcher| matcher.op() == MatchOp::Equal) {
+            Some(name) => self.0.get_key_value(name.value()).into_iter().collect(),
+            None => {
+                let all = self.0.iter();
+                all.filter(|(name, _)| names().all(|matcher| matcher.matches(name)))
+                    .collect()
+            }
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! What a rule keeps from one evaluation to the next.
+use std::ops::Range;
+
+use model::{Millis, Timestamp};
+
+use crate::{Alerts, Group, Origin, Rule, restore::RestoredAlert, staleness::WrittenSeries};
+
+/// The state of a rule.
+#[derive(Clone, Debug, Default)]
+pub struct RuleState {
+    /// The alerts of an alerting rule.
+    pub alerts: Alerts,
+    /// How far the rule has been evaluated, and with which outcome.
+    pub progress: Progress,
+    pub(crate) written: WrittenSeries,
+    /// The alerts from before an outage that no evaluation has confirmed or ended yet.
+    pub(crate) restored: Vec<RestoredAlert>,
+}
+
+/// How far a rule has been evaluated, and with which outcome.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// The time of the last evaluation that did not wait.
+    pub evaluated_at: Option<Timestamp>,
+    /// Up to this time, the alerts account for all stored samples of `ALERTS_FOR_STATE`.
+    pub known_at: Option<Timestamp>,
+    /// Set if the last attempt waited for data.
+    pub waiting: Option<Waiting>,
+    /// The time on the clock in which attempts have recently lacked data.
+    pub lacked_data: Option<Range<Timestamp>>,
+    /// The time on the clock at which the last attempt began.
+    pub attempted_at: Option<Timestamp>,
+    /// How long the last attempt took.
+    pub took: Millis,
+    /// The error of the last attempt.
+    pub error: Option<String>,
+}
+
+/// A rule that cannot be evaluated for lack of data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Waiting {
+    /// The time on the clock of the first attempt that waited.
+    pub since: Timestamp,
+    /// The time of the evaluation that the last attempt was for.
+    pub slot: Timestamp,
+}
+
+impl Progress {
+    /// Returns a value by which the later of two states of a rule is the greater. One that only waits gains nothing over one that was evaluated.
+    pub fn version(&self) -> (Option<Timestamp>, Option<Timestamp>) {
+        (self.evaluated_at, self.attempted_at)
+    }
+
+    /// Returns true if the rule has not been evaluated for the time `slot` of `group`.
+    pub fn is_due(&self, group: &Group, slot: Timestamp) -> bool {
+        // After the clock was set back, the last evaluation lies far ahead.
+        let done = slot..=slot + group.interval + group.interval;
+        self.evaluated_at.is_none_or(|at| !done.contains(&at))
+    }
+}
+
+/// What another evaluator needs to continue a rule.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Handover {
+    /// See [`RuleState::progress`].
+    pub progress: Progress,
+    /// See [`RuleState::alerts`].
+    pub alerts: Alerts,
+    /// The series from before an edit that no evaluation has continued or ended yet.
+    pub origins: Vec<Origin>,
+}
+
+impl RuleState {
+    /// Returns what another evaluator needs.
+    pub fn handover(&self) -> Handover {
+        Handover {
+            progress: self.progress.clone(),
+            alerts: self.alerts.clone(),
+            origins: self.written.origins.clone(),
+        }
+    }
+
+    /// Continues with the state that another evaluator of `rule` has reached, unless this one is further.
+    pub fn adopt(&mut self, group: &Group, rule: &Rule, other: Handover) {
+        if other.progress.version() > self.progress.version() {
+            let at = other.progress.attempted_at.unwrap_or_default();
+            if rule.alerting.is_some() {
+                self.written = WrittenSeries::of(&other.alerts.samples(at));
+            } else {
+                self.written.forget(group, rule, at);
+            }
+            (self.progress, self.alerts, self.restored) =
+                (other.progress, other.alerts, Vec::new());
+        } else if self.progress.attempted_at.is_none() {
+            // The rule is new. Only a process that ran before the edit knows what it has inherited.
+            self.written.inherit(WrittenSeries::of(
+                &other.alerts.samples(Timestamp::default()),
+            ));
+            self.alerts.inherit(other.alerts);
+        } else {
+            return;
+        }
+        other
+            .origins
+            .into_iter()
+            .for_each(|origin| self.written.add(origin));
+    }
+
+    /// Takes over the alerts and series of a rule that no longer exists. The next evaluation continues or ends them.
+    pub(crate) fn inherit(&mut self, other: Self) {
+        self.alerts.inherit(other.alerts);
+        self.written.inherit(other.written);
+    }
+}

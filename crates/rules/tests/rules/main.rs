@@ -1,0 +1,8 @@
+//! Rules over series in memory. `docs/rules.md` maps the tests of Prometheus to these.
+mod alerts;
+mod edits;
+mod missing_data;
+mod records;
+mod restoring;
+mod support;
+mod templates;

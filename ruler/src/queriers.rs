@@ -1,0 +1,219 @@
+//! Runs the queries of rules on queriers.
+use std::{
+    collections::BTreeMap,
+    error::Error as _,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use cluster::Cluster;
+use model::{Labels, Matcher, Millis, Sample, TimeRange, Timestamp, Value};
+use parking_lot::Mutex;
+use promql::ast::VectorSelector;
+use proto::{
+    MAX_MESSAGE_BYTES,
+    v1::{self, querier_client::QuerierClient},
+};
+use rules::{Answer, Completeness, Incomplete, QueryError, Source};
+use runtime::Components;
+use tokio::sync::watch;
+use tonic::{Code, Status};
+
+/// The queriers of the cluster.
+pub(crate) struct Queriers {
+    cluster: watch::Receiver<Arc<Cluster>>,
+    /// See [`crate::Settings::queriers`].
+    others: Vec<String>,
+    components: Components,
+    /// The address that has answered last. It is asked first, since finding out that a querier hangs takes seconds.
+    preferred: Mutex<String>,
+    is_reachable: AtomicBool,
+}
+
+impl Queriers {
+    pub(crate) fn new(
+        cluster: watch::Receiver<Arc<Cluster>>,
+        others: Vec<String>,
+        components: Components,
+    ) -> Self {
+        Self {
+            cluster,
+            others,
+            components,
+            preferred: Mutex::default(),
+            is_reachable: AtomicBool::new(true),
+        }
+    }
+
+    /// Returns false if no querier has answered the last query.
+    pub(crate) fn is_reachable(&self) -> bool {
+        self.is_reachable.load(Ordering::Relaxed)
+    }
+
+    /// Returns true if a query for recent samples gets a complete answer.
+    pub(crate) async fn probe(&self) -> bool {
+        let answer = self.instant(
+            r#"ALERTS{alertname=""}"#,
+            self.now(),
+            Completeness::Required,
+        );
+        answer.await.is_ok()
+    }
+
+    /// Returns the addresses in the order in which they are asked.
+    fn addresses(&self) -> Vec<String> {
+        let (cluster, preferred) = (self.cluster.borrow(), self.preferred.lock());
+        let members = cluster.members_of(v1::Role::Querier);
+        let members = members.map(|m| (m.state() != v1::MemberState::Active, &m.grpc));
+        let mut all: Vec<_> = members
+            .chain(self.others.iter().map(|other| (true, other)))
+            .collect();
+        all.sort_by_key(|(is_doubtful, address)| (**address != *preferred, *is_doubtful));
+        all.into_iter()
+            .map(|(_, address)| address.clone())
+            .collect()
+    }
+
+    /// Sends `request` to one querier after the other, until one has a complete result, or an error that the others would have, too.
+    async fn ask(&self, request: v1::InstantRequest) -> Result<Answer, QueryError> {
+        let (mut answered, mut unanswered) = (None, None);
+        for address in self.addresses() {
+            let status = match self.call(&address, request.clone()).await {
+                Ok(response) if response.incomplete.is_some() => {
+                    answered = Some(answer(response));
+                    continue;
+                }
+                Ok(response) => {
+                    *self.preferred.lock() = address;
+                    answered = Some(answer(response));
+                    break;
+                }
+                Err(status) => status,
+            };
+            let message = status.message().to_owned();
+            // Only the errors of the connection have a source.
+            match (status.code(), status.source()) {
+                (
+                    Code::InvalidArgument | Code::FailedPrecondition | Code::DeadlineExceeded,
+                    None,
+                ) => {
+                    answered = Some(Err(QueryError::Failed(message)));
+                    break;
+                }
+                (Code::ResourceExhausted | Code::OutOfRange, None) => {
+                    answered.get_or_insert(Err(QueryError::Failed(message)));
+                }
+                (Code::Unavailable, None) => {
+                    answered.get_or_insert(Err(QueryError::MissingData(message)));
+                }
+                _ => {
+                    unanswered.get_or_insert(format!("no querier answers: {address}: {message}"));
+                }
+            }
+        }
+        self.is_reachable
+            .store(answered.is_some(), Ordering::Relaxed);
+        let unanswered = unanswered.unwrap_or_else(|| "the cluster has no querier".to_owned());
+        answered.unwrap_or(Err(QueryError::Unreachable(unanswered)))
+    }
+
+    async fn call(
+        &self,
+        address: &str,
+        request: v1::InstantRequest,
+    ) -> Result<v1::InstantResponse, Status> {
+        let client = QuerierClient::new(self.components.channels.to(address)?);
+        let mut client = client.max_decoding_message_size(MAX_MESSAGE_BYTES);
+        Ok(client.instant(request).await?.into_inner())
+    }
+}
+
+impl Source for Queriers {
+    async fn instant(
+        &self,
+        expr: &str,
+        at: Timestamp,
+        completeness: Completeness,
+    ) -> Result<Answer, QueryError> {
+        let request = v1::InstantRequest {
+            query: expr.to_owned(),
+            time_millis: at.as_millis(),
+            complete: completeness != Completeness::Ignored,
+            describe_incomplete: completeness == Completeness::Described,
+            lookback_millis: 0,
+        };
+        self.ask(request).await
+    }
+
+    /// A selector with `range` as its lookback returns exactly these samples, and `timestamp` their times.
+    async fn last_samples(
+        &self,
+        selector: &[Matcher],
+        range: TimeRange,
+    ) -> Result<Vec<(Labels, Sample)>, QueryError> {
+        let selector = VectorSelector {
+            name: None,
+            matchers: selector.to_vec(),
+            time: Default::default(),
+            edges: Default::default(),
+        };
+        let floats = async |query: String| {
+            let request = v1::InstantRequest {
+                query,
+                time_millis: range.end().as_millis(),
+                lookback_millis: (range.end() - range.start() + Millis::new(1)).as_millis(),
+                ..Default::default()
+            };
+            let series = self.ask(request).await?.series.into_iter();
+            Ok(series.map(|(labels, value)| match value {
+                Value::Float(value) => (labels, value),
+                Value::Histogram(histogram) => (labels, histogram.sum),
+            }))
+        };
+        let values: Vec<_> = floats(selector.to_string()).await?.collect();
+        if values.is_empty() {
+            return Ok(Vec::new());
+        }
+        let times: BTreeMap<_, _> = floats(format!("timestamp({selector})")).await?.collect();
+        let samples = values.into_iter().filter_map(|(labels, value)| {
+            let seconds = times.get(&labels.without_metric_name())?;
+            let at = Timestamp::from_millis((seconds * 1000.0).round() as i64);
+            range.contains(at).then_some((labels, Sample { at, value }))
+        });
+        Ok(samples.collect())
+    }
+
+    fn now(&self) -> Timestamp {
+        self.components.clock.now()
+    }
+}
+
+fn answer(response: v1::InstantResponse) -> Result<Answer, QueryError> {
+    let series = |sample: v1::InstantSample| {
+        let labels = sample.labels.as_ref().map(Into::into).unwrap_or_default();
+        let value = match &sample.histogram {
+            None => Value::Float(sample.value),
+            Some(sent) => {
+                let histogram = proto::histogram(sent, sample.value);
+                Value::Histogram(
+                    histogram
+                        .map_err(|e| QueryError::Failed(e.to_string()))?
+                        .into(),
+                )
+            }
+        };
+        Ok((labels, value))
+    };
+    Ok(Answer {
+        series: response
+            .samples
+            .into_iter()
+            .map(series)
+            .collect::<Result<_, _>>()?,
+        incomplete: response.incomplete.map(|incomplete| Incomplete {
+            complete_series: incomplete.complete_series.iter().map(Into::into).collect(),
+        }),
+    })
+}
