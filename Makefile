@@ -7,6 +7,7 @@
 # kills         Repeat kill -9 under load and verify the stored data each time. KILLS=n
 # soak          Check that memory stays flat during half an hour of series churn.
 # chaos         Inject faults into a local cluster under load and check that nothing is lost. CHAOS="flags"
+# twin          Compare rules and alerts with those of Prometheus in random operation. PROMETHEUS=binary, TWIN="flags"
 # upgrade       Check a rolling upgrade of a local cluster under load from an earlier binary to this build. FROM=binary
 # attack        Attack a local cluster under load and check that only the attacker suffers. ATTACK="flags"
 # differential  Compare the time series database with a simple model in random test cases. CASES=n
@@ -23,7 +24,7 @@
 # screenshots   Take screenshots of every page of the web UI into ui/screenshots.
 # verify        Check formatting, lints and types, and run cargo-deny if it is installed.
 # fix           Format the code and apply clippy's suggestions.
-.PHONY: setup build package run test conformance kills soak chaos upgrade attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
+.PHONY: setup build package run test conformance kills soak chaos twin upgrade attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
 
 PROFILE ?= release
 DATA ?= data
@@ -33,6 +34,7 @@ KILLS ?= 50
 CASES ?= 2000
 FUZZ_SECONDS ?= 300
 BENCH ?= ingest
+PROMETHEUS ?= prometheus
 IMAGE ?= pleiades:0.1.0
 # Packages that only tests need, to compare with Prometheus.
 TEST_PACKAGES = prometheus prometheus-node-exporter
@@ -81,6 +83,11 @@ soak: build
 chaos: setup
 	cargo build --release --locked -p pleiades -p loadtest
 	"$$(scripts/target-dir)/release/loadtest" chaos $(CHAOS)
+
+twin:
+	@scripts/setup prometheus
+	cargo build --release --locked -p pleiades -p loadtest
+	"$$(scripts/target-dir)/release/loadtest" twin --prometheus $(PROMETHEUS) $(TWIN)
 
 upgrade: setup
 	@if [ ! -x "$(FROM)" ]; then echo "usage: make upgrade FROM=binary, the pleiades of an earlier release"; exit 2; fi

@@ -2,7 +2,7 @@
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use loadtest::{attack, bench, chaos, compare, fleet, hostile, simulate, soak};
+use loadtest::{attack, bench, chaos, compare, fleet, hostile, simulate, soak, twin};
 
 /// Tools for tests and benchmarks of monitoring systems.
 #[derive(Debug, Parser)]
@@ -26,6 +26,8 @@ enum Command {
     Attack(attack::Args),
     /// Send the same queries to two Prometheus APIs. The exit code is 1 if the results differ.
     Compare(compare::Args),
+    /// Run Prometheus and Pleiades side by side through random operation. The exit code is 1 if they behave differently.
+    Twin(twin::Args),
     /// Measure placement and assignment for a very large cluster, in this process.
     Simulate(simulate::Args),
     /// Compare the resource usage of Pleiades, Prometheus and VictoriaMetrics.
@@ -42,6 +44,7 @@ async fn main() -> anyhow::Result<ExitCode> {
         Command::Chaos(args) => chaos::run(args).await?,
         Command::Attack(args) => attack::run(args).await?,
         Command::Compare(args) => compare::run(args).await?,
+        Command::Twin(args) => twin::run(args).await?,
         Command::Simulate(args) => simulate::run(&args).map(|()| true)?,
         Command::Bench(command) => bench::run(command).await.map(|()| true)?,
     };

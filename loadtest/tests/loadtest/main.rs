@@ -5,3 +5,4 @@ mod node_exporter;
 mod pleiades;
 mod prometheus;
 mod support;
+mod twin;

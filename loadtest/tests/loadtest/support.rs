@@ -112,8 +112,15 @@ pub(crate) fn free_address() -> String {
     listener.local_addr().unwrap().to_string()
 }
 
-/// Returns the command `pleiades all` of the binary in the target directory of this test.
+/// Returns the command `pleiades all`.
 pub(crate) fn pleiades() -> Command {
+    let mut all = Command::new(pleiades_binary());
+    all.arg("all");
+    all
+}
+
+/// Returns the binary in the target directory of this test.
+pub(crate) fn pleiades_binary() -> PathBuf {
     let test = std::env::current_exe().unwrap();
     let folder: Option<PathBuf> = test.ancestors().nth(2).map(Path::to_owned);
     let program = folder.unwrap().join("pleiades");
@@ -122,9 +129,7 @@ pub(crate) fn pleiades() -> Command {
         "{} is missing: run `cargo build -p pleiades` or `cargo test --workspace`",
         program.display()
     );
-    let mut all = Command::new(program);
-    all.arg("all");
-    all
+    program
 }
 
 /// Returns false if the calling test must be skipped, because one of `programs` is not installed.

@@ -1,0 +1,184 @@
+//! Runs Prometheus and Pleiades side by side on the same targets, rule files and Alertmanager, and compares what they do.
+//!
+//! ```text
+//! seed -> script of events -> values, failures, edits, reloads -> Prometheus -> timelines ─┐
+//!                          └> the same, and renames and kills  -> Pleiades   -> timelines ─┴> differences -> shortest script
+//! ```
+//!
+//! `docs/rules.md` lists the intended differences. Prometheus is spared the events behind them, so that it shows an undisturbed course.
+mod installation;
+mod mocks;
+mod observe;
+mod script;
+mod system;
+mod timeline;
+mod trial;
+
+use std::{path::PathBuf, sync::OnceLock};
+
+use anyhow::Context as _;
+use futures::{StreamExt as _, future::join_all, stream};
+
+use self::{
+    script::Script,
+    trial::{Binaries, Verdict},
+};
+use crate::print_line;
+
+/// The number of differences that are printed for a seed.
+const N_SHOWN: usize = 6;
+
+/// Arguments of `twin`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    /// The binary of Prometheus, 2.42 or later.
+    #[arg(long, default_value = "prometheus")]
+    pub prometheus: PathBuf,
+    /// The binary of Pleiades. The default is in the directory of this program.
+    #[arg(long)]
+    pub pleiades: Option<PathBuf>,
+    /// How Pleiades runs.
+    #[arg(long, value_enum, default_value = "both")]
+    pub deployment: Deployment,
+    /// The first seed.
+    #[arg(long, default_value_t = 0)]
+    pub first_seed: u64,
+    /// The number of seeds.
+    #[arg(long, default_value_t = 100)]
+    pub seeds: u64,
+    /// The number of steps of each seed. A step takes 7 s.
+    #[arg(long, default_value_t = 8)]
+    pub steps: usize,
+    /// The number of seeds that run at once. An overloaded machine causes differences.
+    #[arg(long, default_value_t = 6)]
+    pub jobs: usize,
+    /// Do not search for the shortest script that shows a difference.
+    #[arg(long)]
+    pub no_shrinking: bool,
+}
+
+/// How Pleiades runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Deployment {
+    /// `pleiades all`.
+    All,
+    /// A cluster of processes, whose members are killed.
+    Cluster,
+    /// A cluster for odd seeds.
+    Both,
+}
+
+/// Runs all seeds and prints the differences. Returns true if there are none.
+///
+/// # Errors
+/// If a system does not start, or does not answer.
+pub async fn run(args: Args) -> anyhow::Result<bool> {
+    let binaries = &Binaries {
+        prometheus: args.prometheus.clone(),
+        pleiades: match &args.pleiades {
+            Some(path) => path.clone(),
+            None => std::env::current_exe()?.with_file_name("pleiades"),
+        },
+    };
+    let jobs = args.jobs.max(1);
+    // After an error, the trials that run may end, so that they stop their processes.
+    let failure = OnceLock::new();
+    let seeds =
+        (args.first_seed..args.first_seed + args.seeds).take_while(|_| failure.get().is_none());
+    let trials = seeds.map(|seed| async move {
+        let is_cluster = match args.deployment {
+            Deployment::Both => seed % 2 == 1,
+            other => other == Deployment::Cluster,
+        };
+        let script = Script::draw(seed, args.steps, is_cluster);
+        let verdict = trial::run(binaries, &script).await;
+        (seed, script, verdict)
+    });
+    let mut trials = stream::iter(trials).buffer_unordered(jobs);
+    let mut different = Vec::new();
+    while let Some((seed, script, verdict)) = trials.next().await {
+        let verdict = match verdict.with_context(|| format!("seed {seed}")) {
+            Ok(verdict) => verdict,
+            Err(error) => {
+                failure.get_or_init(|| error);
+                continue;
+            }
+        };
+        let (n_events, n_changes) = (script.events.len(), verdict.n_changes);
+        let deployment = if script.is_cluster { "cluster" } else { "all" };
+        let outcome = if verdict.differences.is_empty() {
+            "equal"
+        } else {
+            "DIFFERENT"
+        };
+        print_line(&format!(
+            "seed {seed} ({deployment}): {outcome}, {n_events} events, {n_changes} changes"
+        ));
+        if !verdict.differences.is_empty() {
+            print_differences(&script, &verdict);
+            different.push((seed, script, verdict));
+        }
+    }
+    drop(trials);
+    failure.into_inner().map_or(Ok(()), Err)?;
+    print_line(&format!(
+        "{} seeds, {} with differences",
+        args.seeds,
+        different.len()
+    ));
+    let is_equal = different.is_empty();
+    if let Some((seed, script, verdict)) =
+        different.into_iter().next().filter(|_| !args.no_shrinking)
+    {
+        print_line(&format!("searching for the shortest script of seed {seed}"));
+        let (script, verdict) = shrink(binaries, script, verdict, jobs).await?;
+        print_differences(&script, &verdict);
+    }
+    Ok(is_equal)
+}
+
+fn print_differences(script: &Script, verdict: &Verdict) {
+    print_line(&script.to_string());
+    for difference in verdict.differences.iter().take(N_SHOWN) {
+        print_line(&format!("  {difference}"));
+    }
+}
+
+/// Removes events from `script` while it still shows a difference: first large parts, and at last single events.
+async fn shrink(
+    binaries: &Binaries,
+    mut script: Script,
+    mut verdict: Verdict,
+    jobs: usize,
+) -> anyhow::Result<(Script, Verdict)> {
+    let mut n_parts = jobs.max(2);
+    loop {
+        script = script.until(verdict.differences[0].at);
+        let trials = script
+            .reductions(n_parts)
+            .into_iter()
+            .map(|smaller| async move {
+                let verdict = trial::run(binaries, &smaller).await?;
+                anyhow::Ok((smaller, verdict))
+            });
+        let mut trials = stream::iter(trials).chunks(jobs);
+        let mut found = None;
+        while found.is_none()
+            && let Some(batch) = trials.next().await
+        {
+            let ended = join_all(batch)
+                .await
+                .into_iter()
+                .collect::<Result<Vec<_>, _>>()?;
+            let different = ended
+                .into_iter()
+                .filter(|(_, verdict)| !verdict.differences.is_empty());
+            found = different.min_by_key(|(smaller, _)| smaller.events.len());
+        }
+        match found {
+            Some(smaller) => (script, verdict) = smaller,
+            None if n_parts < script.events.len() => n_parts *= 2,
+            None => return Ok((script, verdict)),
+        }
+    }
+}

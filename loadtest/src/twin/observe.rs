@@ -1,0 +1,191 @@
+//! Turns the answers of a system, and what its Alertmanager has received, into timelines.
+use std::{collections::BTreeMap, ops::Range};
+
+use serde_json::Value;
+
+use super::{
+    system::System,
+    timeline::{State, Timelines},
+};
+
+/// All series of the lanes, except those that measure scrapes.
+const SERIES: &str = r#"{lane!="", __name__!~"scrape_.*"}"#;
+/// A series has a gap if its last sample is older than this many seconds: more than one sample is missing.
+const MAX_AGE: f64 = 2.5;
+/// The seconds between two points of the series.
+const QUERY_STEP: f64 = 0.1;
+
+/// Returns how many seconds the course of the thing `name` may differ because of phases: one interval for the scrape, one for the rules, and
+/// the time of reloads and requests.
+pub(super) fn tolerance(name: &str) -> f64 {
+    let is_scraped = name.starts_with("series load") || name.starts_with("series up");
+    if is_scraped { 1.5 } else { 2.8 }
+}
+
+/// Converts Unix times to the seconds since the start of the script.
+#[derive(Clone, Copy)]
+pub(super) struct Start(pub(super) f64);
+
+impl Start {
+    pub(super) fn now(self) -> f64 {
+        crate::now().as_seconds() - self.0
+    }
+
+    fn parse(self, time: &Value) -> f64 {
+        let time = chrono::DateTime::parse_from_rfc3339(time.as_str().unwrap_or_default());
+        time.map_or(f64::NAN, |time| {
+            time.timestamp_millis() as f64 / 1000.0 - self.0
+        })
+    }
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// Prints labels without the name of the metric and the external label.
+fn text_of(labels: &Value) -> String {
+    let labels: BTreeMap<_, _> = labels.as_object().into_iter().flatten().collect();
+    let own = labels
+        .iter()
+        .filter(|(name, _)| !["__name__", "region"].contains(&name.as_str()));
+    let pairs: Vec<_> = own.map(|(name, value)| format!("{name}={value}")).collect();
+    format!("{{{}}}", pairs.join(", "))
+}
+
+/// Returns the rules and alerts in an answer of `/api/v1/rules`.
+pub(super) fn rules(answer: &Value, start: Start) -> BTreeMap<String, State> {
+    let mut states = BTreeMap::new();
+    for rule in items(&answer["groups"]).flat_map(|group| items(&group["rules"])) {
+        let [query, hold, kept, error] =
+            ["query", "duration", "keepFiringFor", "lastError"].map(|field| &rule[field]);
+        let definition = format!(
+            "{query} for {:?} kept {:?}, error {error}",
+            hold.as_f64(),
+            kept.as_f64()
+        );
+        let name = format!("rule {} {}", rule["name"], text_of(&rule["labels"]));
+        states.insert(name, State::Text(definition));
+        for alert in items(&rule["alerts"]) {
+            let name = text_of(&alert["labels"]);
+            // After a restart, an alert that keeps firing has the annotations of the current templates.
+            let annotations = match &alert["keepFiringSince"] {
+                Value::Null => text_of(&alert["annotations"]),
+                _ => format!("kept, {}", alert["annotations"]["summary"]),
+            };
+            states.extend([
+                (
+                    format!("state of {name}"),
+                    State::Text(alert["state"].to_string()),
+                ),
+                (
+                    format!("activeAt of {name}"),
+                    State::Time(start.parse(&alert["activeAt"])),
+                ),
+                (format!("annotations of {name}"), State::Text(annotations)),
+            ]);
+        }
+    }
+    states
+}
+
+/// Returns the values of all series until the second `end`, with their ends and gaps. Recorded series may have gaps during `outages`.
+pub(super) async fn series(
+    system: &System,
+    start: Start,
+    end: f64,
+    outages: &[Range<f64>],
+) -> anyhow::Result<Timelines> {
+    let encoded =
+        |query: &str| form_urlencoded::byte_serialize(query.as_bytes()).collect::<String>();
+    let (from, to) = ((start.0 - 3.0).floor(), start.0 + end);
+    let range = format!(
+        "/api/v1/query_range?query={}&start={from}&end={to:.3}&step={QUERY_STEP}",
+        encoded(SERIES)
+    );
+    let raw = format!(
+        "/api/v1/query?query={}&time={to:.3}",
+        encoded(&format!("{SERIES}[1h]"))
+    );
+    let (range, raw) = (system.get(&range).await?, system.get(&raw).await?);
+    let time = |point: &Value| point[0].as_f64().unwrap_or(f64::NAN) - start.0;
+    let mut timelines = Timelines::default();
+    for series in items(&range["result"]) {
+        let metric = series["metric"]["__name__"].as_str().unwrap_or_default();
+        let name = format!("series {metric}{}", text_of(&series["metric"]));
+        let samples = items(&raw["result"]).filter(|other| other["metric"] == series["metric"]);
+        let times: Vec<f64> = samples
+            .flat_map(|series| items(&series["values"]))
+            .map(time)
+            .collect();
+        let mut previous = None;
+        for point in items(&series["values"]) {
+            let (at, value) = (time(point), point[1].as_str().unwrap_or_default());
+            if let Some(previous) = previous.replace(at).filter(|p| at - p > 1.5 * QUERY_STEP) {
+                timelines.set(&name, previous + QUERY_STEP, State::Absent);
+            }
+            let age = at
+                - times
+                    .iter()
+                    .rfind(|sampled| **sampled <= at + 0.001)
+                    .unwrap_or(&f64::MIN);
+            let is_excused = outages
+                .iter()
+                .any(|outage| (outage.start..outage.end + MAX_AGE).contains(&at));
+            let state = match metric {
+                _ if age > MAX_AGE && !is_excused => State::Text("gap".to_owned()),
+                "ALERTS_FOR_STATE" => State::Time(value.parse::<f64>()? + 0.5 - start.0),
+                _ => State::Text(value.to_owned()),
+            };
+            timelines.set(&name, at, state);
+        }
+        if let Some(last) = previous.filter(|last| end - last > 1.5 * QUERY_STEP) {
+            timelines.set(&name, last + QUERY_STEP, State::Absent);
+        }
+    }
+    Ok(timelines)
+}
+
+/// Returns which alerts fire at Alertmanager, and since when.
+///
+/// Prometheus lets the alerts of a removed rule expire. For it, `rules` are the timelines of its API, and an alert ends when it ends there.
+pub(super) fn notifications(
+    received: &[(f64, Value)],
+    start: Start,
+    rules: Option<&Timelines>,
+) -> Timelines {
+    let mut changes = BTreeMap::<String, Vec<(f64, State)>>::new();
+    for (at, alert) in received {
+        let at = at - start.0;
+        let is_whole =
+            alert["annotations"]["summary"].is_string() && alert["labels"]["region"] == "eu";
+        let state = match start.parse(&alert["endsAt"]) > at {
+            _ if !is_whole => State::Text(format!("incomplete: {alert}")),
+            true => State::Time(start.parse(&alert["startsAt"])),
+            false => State::Absent,
+        };
+        changes
+            .entry(text_of(&alert["labels"]))
+            .or_default()
+            .push((at, state));
+    }
+    let mut timelines = Timelines::default();
+    for (labels, mut changes) in changes {
+        let listed = rules.map_or(&[][..], |rules| {
+            rules.changes(&format!("state of {labels}"))
+        });
+        changes.extend(
+            listed
+                .iter()
+                .filter(|(_, state)| *state == State::Absent)
+                .cloned(),
+        );
+        changes.sort_by(|a, b| a.0.total_cmp(&b.0));
+        // Alertmanager keeps the start of an alert that is sent again.
+        changes.dedup_by(|a, b| matches!((&a.1, &b.1), (State::Time(_), State::Time(_))));
+        for (at, state) in changes {
+            timelines.set(&format!("notification of {labels}"), at, state);
+        }
+    }
+    timelines
+}

@@ -1,0 +1,238 @@
+//! Draws the events of a trial from a seed, and makes shorter scripts of it.
+use std::fmt;
+
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::installation::{AlertRule, DURATIONS, Event, Installation, N_LANES};
+
+/// The seconds from one step to the next.
+pub(super) const STEP: f64 = 7.0;
+
+/// What happens in a trial.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Script {
+    pub(super) is_cluster: bool,
+    pub(super) n_steps: usize,
+    /// The events with their steps, in order.
+    pub(super) events: Vec<(usize, Event)>,
+}
+
+struct Dice {
+    seed: u64,
+    n_rolls: u64,
+}
+
+impl Dice {
+    fn below(&mut self, n: usize) -> usize {
+        self.n_rolls += 1;
+        (xxh3_64_with_seed(&self.n_rolls.to_le_bytes(), self.seed) % n as u64) as usize
+    }
+
+    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())]
+    }
+}
+
+impl Script {
+    pub(super) fn draw(seed: u64, n_steps: usize, is_cluster: bool) -> Self {
+        let (mut dice, mut installation) = (Dice { seed, n_rolls: 0 }, Installation::default());
+        let (mut events, mut has_killed_ingester) = (Vec::new(), false);
+        for step in 0..n_steps {
+            let mut drawn: Vec<_> = (0..N_LANES)
+                .map(|lane| of_lane(&mut dice, &installation, lane, step))
+                .collect();
+            drawn.push(match dice.below(5) {
+                0 => Event::ExtraGroup {
+                    exists: dice.below(3) > 0,
+                },
+                1 | 2 => Event::Rename {
+                    group: dice.below(2),
+                    name: step as u32 + 2,
+                },
+                3 => Event::Move {
+                    lane: dice.below(N_LANES),
+                    group: dice.below(2),
+                },
+                _ => Event::Reload,
+            });
+            if is_cluster && step > 0 {
+                drawn.extend(kill(&mut dice, &mut has_killed_ingester));
+            }
+            for event in drawn {
+                installation.apply(&event);
+                events.push((step, event));
+            }
+        }
+        Self {
+            is_cluster,
+            n_steps,
+            events,
+        }
+    }
+
+    /// Returns the script without the steps after the second `at`, but for one in which a difference lasts.
+    pub(super) fn until(mut self, at: f64) -> Self {
+        let last = (at / STEP) as usize;
+        self.events.retain(|(step, _)| *step <= last);
+        self.n_steps = self.n_steps.min(last + 2);
+        self
+    }
+
+    /// Returns scripts that lack events: those with one lane alone, and those without one of `n_parts` parts.
+    pub(super) fn reductions(&self, n_parts: usize) -> Vec<Self> {
+        let with = |is_kept: &dyn Fn(usize, &Event) -> bool| {
+            let kept = self
+                .events
+                .iter()
+                .enumerate()
+                .filter(|(i, (_, event))| is_kept(*i, event));
+            Self {
+                events: kept.map(|(_, event)| event.clone()).collect(),
+                ..*self
+            }
+        };
+        let part_len = self.events.len().div_ceil(n_parts).max(1);
+        let lanes =
+            (0..N_LANES).map(|lane| with(&|_, event| lane_of(event).is_none_or(|own| own == lane)));
+        let parts = (0..n_parts).map(|part| with(&|i, _| i / part_len != part));
+        let mut all = Vec::new();
+        for smaller in lanes.chain(parts) {
+            if smaller.events.len() < self.events.len() && !all.contains(&smaller) {
+                all.push(smaller);
+            }
+        }
+        all
+    }
+}
+
+fn lane_of(event: &Event) -> Option<usize> {
+    match event {
+        Event::Value { lane, .. }
+        | Event::Target { lane, .. }
+        | Event::Record { lane, .. }
+        | Event::Alert { lane, .. } => Some(*lane),
+        _ => None,
+    }
+}
+
+/// Draws what happens to a lane. Most lanes begin with a high value, so that the later events meet alerts.
+fn of_lane(dice: &mut Dice, installation: &Installation, lane: usize, step: usize) -> Event {
+    let (state, series) = (installation.lanes[lane], dice.below(2));
+    match dice.below(12) {
+        1.. if step == 0 => Event::Value {
+            lane,
+            series,
+            value: dice.pick(&[Some(10), Some(20)]),
+        },
+        0..6 if state.is_down => Event::Target {
+            lane,
+            is_down: false,
+        },
+        0..4 => Event::Value {
+            lane,
+            series,
+            value: dice.pick(&[None, Some(1), Some(1), Some(10), Some(20)]),
+        },
+        4 => Event::Target {
+            lane,
+            is_down: true,
+        },
+        5 | 6 => Event::Record {
+            lane,
+            team: dice.pick(&[None, Some(0), Some(1)]),
+        },
+        _ => {
+            let index = dice.below(2);
+            let rule = match (state.alerts[index], dice.below(7)) {
+                (None, _) => Some(AlertRule {
+                    threshold: 5,
+                    hold: dice.pick(&DURATIONS),
+                    keep_firing_for: dice.pick(&DURATIONS[..3]),
+                    team: 0,
+                    revision: 0,
+                }),
+                (Some(_), 0) => None,
+                (Some(rule), 1) => Some(AlertRule {
+                    team: rule.team + 1,
+                    ..rule
+                }),
+                (Some(rule), 2) => Some(AlertRule {
+                    hold: dice.pick(&DURATIONS[..3]),
+                    ..rule
+                }),
+                (Some(rule), 3) => Some(AlertRule {
+                    keep_firing_for: dice.pick(&DURATIONS[..3]),
+                    ..rule
+                }),
+                (Some(rule), 4) => Some(AlertRule {
+                    revision: rule.revision + 1,
+                    ..rule
+                }),
+                (Some(rule), _) => Some(AlertRule {
+                    threshold: dice.pick(&[0, 5, 15, 50]),
+                    ..rule
+                }),
+            };
+            Event::Alert { lane, index, rule }
+        }
+    }
+}
+
+/// Draws which members end. Only one ingester does, since the next one would have to wait for the repair.
+fn kill(dice: &mut Dice, has_killed_ingester: &mut bool) -> Option<Event> {
+    let one = |dice: &mut Dice, role: &str, n| vec![format!("{role}-{}", dice.below(n))];
+    let (members, is_graceful) = match dice.below(9) {
+        0 | 1 => (one(dice, "ruler", 2), false),
+        2 => (one(dice, "ruler", 2), true),
+        3 | 4 => (vec!["ruler-0".to_owned(), "ruler-1".to_owned()], false),
+        5 => (one(dice, "querier", 2), false),
+        6 => (one(dice, "discoverer", 3), false),
+        7 if !std::mem::replace(has_killed_ingester, true) => (one(dice, "ingester", 3), false),
+        _ => return None,
+    };
+    Some(Event::Kill {
+        members,
+        is_graceful,
+    })
+}
+
+impl fmt::Display for Script {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "  {} events in {} s:",
+            self.events.len(),
+            self.n_steps as f64 * STEP
+        )?;
+        let mut events = self.events.iter();
+        events.try_for_each(|(step, event)| write!(f, "\n  {:4} s  {event}", *step as f64 * STEP))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_seed_has_one_script_and_each_event_can_be_removed_alone() {
+        let script = Script::draw(1, 5, true);
+        assert_eq!(script, Script::draw(1, 5, true));
+        assert_ne!(script, Script::draw(2, 5, true));
+        let n_events = script.events.len();
+        let smaller = script.reductions(n_events);
+        assert_eq!(
+            smaller
+                .iter()
+                .filter(|one| one.events.len() == n_events - 1)
+                .count(),
+            n_events
+        );
+        assert!(
+            script
+                .until(STEP + 1.0)
+                .events
+                .iter()
+                .all(|(step, _)| *step <= 1)
+        );
+    }
+}

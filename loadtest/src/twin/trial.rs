@@ -1,0 +1,187 @@
+//! Plays one script on both systems.
+use std::{ops::Range, path::PathBuf, time::Duration};
+
+use serde_json::Value;
+use tokio::time::sleep;
+
+use super::{
+    installation::{Event, Installation, N_LANES},
+    mocks::Mocks,
+    observe::{self, Start},
+    script::{STEP, Script},
+    system::{Kind, System},
+    timeline::{Difference, Timelines, Tolerance, differences},
+};
+
+/// The seconds into a step at which members are killed: its changes have just taken effect.
+const KILL_AT: f64 = 2.5;
+/// The seconds before the first step, and after the last one, in which the systems are observed but not compared.
+const MARGIN: f64 = 4.0;
+/// The time between two requests for the rules and alerts.
+const POLL: Duration = Duration::from_millis(200);
+const RULES: &str = "/api/v1/rules";
+
+/// The programs to compare.
+pub(super) struct Binaries {
+    pub(super) prometheus: PathBuf,
+    pub(super) pleiades: PathBuf,
+}
+
+/// The result of a trial.
+pub(super) struct Verdict {
+    /// The earliest comes first.
+    pub(super) differences: Vec<Difference>,
+    /// The number of changes that were observed in Prometheus.
+    pub(super) n_changes: usize,
+}
+
+/// Starts both systems, plays `script`, and compares them.
+pub(super) async fn run(binaries: &Binaries, script: &Script) -> anyhow::Result<Verdict> {
+    let (dir, mocks) = (tempfile::tempdir()?, Mocks::start().await?);
+    let start = async |index: usize, kind, binary: &PathBuf| {
+        let rules = Installation::default().rule_file(kind == Kind::Prometheus);
+        let dir = dir.path().join(index.to_string());
+        System::start(kind, binary, dir, &mocks.configuration(index), &rules).await
+    };
+    let kind = if script.is_cluster {
+        Kind::Cluster
+    } else {
+        Kind::All
+    };
+    let systems = [
+        start(0, Kind::Prometheus, &binaries.prometheus).await?,
+        start(1, kind, &binaries.pleiades).await?,
+    ];
+    let verdict = compare(&systems, &mocks, script).await;
+    for system in systems {
+        system.stop().await?;
+    }
+    verdict
+}
+
+async fn compare(systems: &[System; 2], mocks: &Mocks, script: &Script) -> anyhow::Result<Verdict> {
+    for system in systems {
+        let has_all_lanes = |answer: &Value| {
+            answer["result"]
+                .as_array()
+                .is_some_and(|all| all.len() == N_LANES)
+        };
+        system
+            .wait_for("/api/v1/query?query=lane:sum", has_all_lanes)
+            .await?;
+    }
+    let start = Start(crate::now().as_seconds() + MARGIN);
+    let end = script.n_steps as f64 * STEP;
+    let (outages, prometheus, pleiades) = tokio::join!(
+        play(systems, mocks, script, start),
+        poll(&systems[0], start, end + MARGIN),
+        poll(&systems[1], start, end + MARGIN),
+    );
+    let (outages, mut courses) = (outages?, Vec::new());
+    for (index, polls) in [prometheus, pleiades].into_iter().enumerate() {
+        let mut course = Timelines::default();
+        // Rulers that have all started over know their alerts after their first evaluation.
+        let is_blind = |at: f64| index == 1 && outages.iter().any(|outage| outage.contains(&at));
+        for (at, answer) in polls.into_iter().filter(|(at, _)| !is_blind(*at)) {
+            course.set_all(at, observe::rules(&answer, start));
+        }
+        let series = observe::series(&systems[index], start, end + MARGIN, &outages).await?;
+        let received = &mocks.outside().notifications[index];
+        course.extend(observe::notifications(
+            received,
+            start,
+            (index == 0).then_some(&course),
+        ));
+        course.extend(series);
+        courses.push(course);
+    }
+    let tolerance = Tolerance {
+        of_phases: observe::tolerance,
+        outages: &outages,
+    };
+    Ok(Verdict {
+        differences: differences([&courses[0], &courses[1]], end, &tolerance),
+        n_changes: courses[0].n_changes(),
+    })
+}
+
+/// Makes the events of `script` happen. Returns the times in which Pleiades had no ruler.
+async fn play(
+    systems: &[System; 2],
+    mocks: &Mocks,
+    script: &Script,
+    start: Start,
+) -> anyhow::Result<Vec<Range<f64>>> {
+    let until = |second: f64| sleep(Duration::from_secs_f64((second - start.now()).max(0.0)));
+    let (pleiades, mut outages) = (&systems[1], Vec::new());
+    for step in 0..script.n_steps {
+        let events = || {
+            script
+                .events
+                .iter()
+                .filter(|(own, _)| *own == step)
+                .map(|(_, event)| event)
+        };
+        until(step as f64 * STEP).await;
+        events().for_each(|event| mocks.outside().installation.apply(event));
+        if events().any(Event::needs_reload) {
+            let [left, right] = systems.each_ref().map(|system| {
+                let rules = mocks
+                    .outside()
+                    .installation
+                    .rule_file(system.kind == Kind::Prometheus);
+                async move { system.reload(&rules).await }
+            });
+            tokio::try_join!(left, right)?;
+        }
+        until(step as f64 * STEP + KILL_AT - 2.0).await;
+        let before = script.events.iter().filter(|(own, _)| own + 1 == step);
+        for (_, event) in before {
+            if let Event::Kill { members, .. } = event
+                && members.len() == 1
+            {
+                pleiades.control("start", members).await?;
+            }
+        }
+        until(step as f64 * STEP + KILL_AT).await;
+        for event in events() {
+            let Event::Kill {
+                members,
+                is_graceful,
+            } = event
+            else {
+                continue;
+            };
+            let began = start.now();
+            pleiades
+                .control(if *is_graceful { "stop" } else { "kill" }, members)
+                .await?;
+            if members.len() > 1 {
+                pleiades.control("start", members).await?;
+                pleiades.wait_for(RULES, are_evaluated).await?;
+                outages.push(began..start.now());
+            }
+        }
+    }
+    Ok(outages)
+}
+
+fn are_evaluated(answer: &Value) -> bool {
+    let groups = answer["groups"].as_array().into_iter().flatten();
+    let mut rules = groups
+        .flat_map(|group| group["rules"].as_array())
+        .flatten()
+        .peekable();
+    rules.peek().is_some() && rules.all(|rule| rule["health"] == "ok")
+}
+
+/// Returns the answers for the rules and alerts until the second `end`, with their times. Requests that fail count as empty answers.
+async fn poll(system: &System, start: Start, end: f64) -> Vec<(f64, Value)> {
+    let mut answers = Vec::new();
+    while start.now() < end {
+        let answer = system.get(RULES).await.unwrap_or_default();
+        answers.push((start.now(), answer));
+        sleep(POLL).await;
+    }
+    answers
+}
