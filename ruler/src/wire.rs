@@ -51,8 +51,11 @@ pub(crate) fn state(message: v1::RuleState) -> Handover {
         fired_at: alert.fired_at.map(at),
         resolved_at: alert.resolved_at.map(at),
         keep_firing_since: alert.keep_firing_since.map(at),
-        // The other ruler may end before its notification has left the queue, so a takeover sends all alerts again.
-        last_sent_at: None,
+        // The other ruler may end before its notification has left the queue, so a takeover sends alerts again. Old ends wait for their
+        // turn, since they could overtake a new start.
+        last_sent_at: (message.evaluated_at)
+            .filter(|last| alert.resolved_at.is_some_and(|end| end < *last))
+            .map(at),
     };
     let waiting = message.waiting_since.zip(message.waiting_slot);
     let lacked_data = message.lacked_data_since.zip(message.lacked_data_until);
@@ -133,5 +136,12 @@ mod tests {
             origins,
         };
         assert_eq!(state(message(1, &sent)), sent);
+
+        let later = v1::RuleState {
+            evaluated_at: Some(20),
+            ..message(1, &sent)
+        };
+        let old_end = state(later).alerts.iter().next().cloned();
+        assert_eq!(old_end.unwrap().last_sent_at, Some(at(20)));
     }
 }

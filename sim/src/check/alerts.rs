@@ -21,6 +21,8 @@ const LATENCY: i64 = 2_000;
 const TAKEOVER: i64 = 2_500;
 /// The time until an ingester or a querier is found to hang.
 const HANG: i64 = 5_000;
+/// The time in which an ingester gets the rows that it has missed, or those of new shards.
+const REPAIR: i64 = 15_000;
 /// The time in which a ruler starts, if no discoverer answers.
 const START: i64 = 4_000;
 
@@ -202,15 +204,18 @@ fn is_interrupted(evidence: &Evidence<'_>, time: Range<i64>) -> bool {
         };
         is_incomplete && (time.start - 2 * HANG..time.end + INTERVAL).contains(&millis(query.at))
     });
-    // The queries of the user may miss a moment without two ingesters, or without one and a majority of the discoverers.
-    let n_failed = |is_counted: fn(Victim) -> bool| {
-        let faults = evidence.faults.iter().filter(|f| overlaps(f, &time, 0));
-        faults.filter(|fault| is_counted(fault.victim)).count()
+    // The queries of the user may miss the moments in which a failed ingester meets a second failure, or shards that move.
+    let count = |aftermath, is_counted: fn(&Fault) -> bool| {
+        let faults = evidence
+            .faults
+            .iter()
+            .filter(|f| overlaps(f, &time, aftermath));
+        faults.filter(|fault| is_counted(fault)).count()
     };
-    let n_ingesters = n_failed(|victim| matches!(victim, Victim::Ingester(_)));
-    let n_discoverers = n_failed(|victim| matches!(victim, Victim::Leader | Victim::Discoverer(_)));
-    lacks_data
-        || n_ingesters > 1
-        || (n_ingesters == 1 && n_discoverers > 1)
-        || (0..N_RULERS).all(is_down)
+    let is_ingester = |fault: &Fault| matches!(fault.victim, Victim::Ingester(_));
+    let is_move = |fault: &Fault| matches!(fault.kind, Kind::Join | Kind::Leave);
+    let is_discoverer = |f: &Fault| matches!(f.victim, Victim::Leader | Victim::Discoverer(_));
+    let has_second =
+        count(REPAIR, is_ingester) + count(REPAIR, is_move) > 1 || count(0, is_discoverer) > 1;
+    lacks_data || (count(0, is_ingester) > 0 && has_second) || (0..N_RULERS).all(is_down)
 }

@@ -172,3 +172,23 @@ fn an_alert_that_has_ended_while_its_rule_waited_is_resolved_after_a_restart() {
     assert_eq!(ruler.sent(), [r#"resolved {alertname="A"} {v="0"}"#]);
     assert_eq!(ruler.query(r#"{alertname="A"}"#), NOTHING);
 }
+
+#[test]
+fn an_end_that_is_found_late_after_a_wait_is_sent_only_if_it_is_still_true() {
+    for (value, expected) in [(0.0, "firing"), (1.0, "resolved")] {
+        let mut ruler = degraded(&group("{alert: A, expr: min(up) == 0}"));
+        ruler.set(LOST, 1.0);
+        ruler.set(KEPT, 1.0);
+        ruler.run(20);
+        ruler.store.0.lock().missing = None;
+        ruler.store.0.lock().latency = model::Millis::from_seconds(15);
+        ruler.run(10);
+        ruler.store.0.lock().latency = model::Millis::ZERO;
+        ruler.set(KEPT, value);
+        ruler.run(10);
+        assert_eq!(
+            ruler.sent(),
+            [format!(r#"{expected} {{alertname="A"}} {{}}"#)]
+        );
+    }
+}
