@@ -189,3 +189,22 @@ pub(super) fn notifications(
     }
     timelines
 }
+
+/// Returns what [`notifications`] would return if each alert that fires in the API, whose timelines are `rules`, had arrived.
+pub(super) fn due_notifications(rules: &Timelines) -> Timelines {
+    let (mut timelines, firing) = (Timelines::default(), State::Text(r#""firing""#.to_owned()));
+    for name in rules.names() {
+        let Some(labels) = name.strip_prefix("state of ") else {
+            continue;
+        };
+        for (at, state) in rules.changes(name) {
+            let sent = match state {
+                State::Absent => State::Absent,
+                _ if *state == firing => State::Time(*at),
+                _ => continue,
+            };
+            timelines.set(&format!("notification of {labels}"), *at, sent);
+        }
+    }
+    timelines
+}

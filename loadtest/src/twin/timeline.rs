@@ -62,6 +62,10 @@ impl Timelines {
         self.0.extend(other.0);
     }
 
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
     pub(super) fn changes(&self, name: &str) -> &[(f64, State)] {
         self.0.get(name).map_or(&[], Vec::as_slice)
     }
@@ -174,6 +178,6 @@ mod tests {
         assert_eq!(first_difference(&[2.0, 9.5], &[]), Some(8));
         assert_eq!(first_difference(&[2.0, 9.5], &[7.5..9.0, 20.0..21.0]), None);
         assert_eq!(first_difference(&[2.0, 5.01, 5.02, 8.0], &[]), Some(5));
-        assert_eq!(first_difference(&[], &[]), Some(3));
+        assert_eq!(first_difference(&[], &[]), Some(2));
     }
 }

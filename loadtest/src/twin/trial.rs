@@ -70,6 +70,11 @@ async fn compare(systems: &[System; 2], mocks: &Mocks, script: &Script) -> anyho
             .wait_for("/api/v1/query?query=lane:sum", has_all_lanes)
             .await?;
     }
+    // Prometheus 2 has no Alertmanagers for five seconds after each reload.
+    let build = systems[0].get("/api/v1/status/buildinfo").await?;
+    let drops_alerts = build["version"]
+        .as_str()
+        .is_some_and(|version| version.starts_with("2."));
     let start = Start(crate::now().as_seconds() + MARGIN);
     let end = script.n_steps as f64 * STEP;
     let (outages, prometheus, pleiades) = tokio::join!(
@@ -87,11 +92,10 @@ async fn compare(systems: &[System; 2], mocks: &Mocks, script: &Script) -> anyho
         }
         let series = observe::series(&systems[index], start, end + MARGIN, &outages).await?;
         let received = &mocks.outside().notifications[index];
-        course.extend(observe::notifications(
-            received,
-            start,
-            (index == 0).then_some(&course),
-        ));
+        course.extend(match index {
+            0 if drops_alerts => observe::due_notifications(&course),
+            _ => observe::notifications(received, start, (index == 0).then_some(&course)),
+        });
         course.extend(series);
         courses.push(course);
     }
