@@ -147,7 +147,7 @@ impl Cluster {
 
     /// Starts the process of `host` unless it runs.
     pub(crate) fn restart(&mut self, host: Host) {
-        let seed = self.rng.next_u64();
+        let (seed, is_restart) = (self.rng.next_u64(), !self.now.is_zero());
         let machine = self.machines.get_mut(&host);
         let Some(machine) = machine.filter(|machine| machine.process.is_none()) else {
             return;
@@ -169,7 +169,7 @@ impl Cluster {
                 let clock = TokioClock::starting_at(now);
                 let components =
                     Components::new(Arc::new(clock), Arc::new(network), Offload::Inline);
-                run_role(host, zone, components, store).await
+                run_role(host, zone, is_restart, components, store).await
             }),
         };
         self.trace.enter(self.now, Some(host));
@@ -246,6 +246,7 @@ fn without_power(host: Host) -> Partition {
 async fn run_role(
     host: Host,
     zone: Option<usize>,
+    is_restart: bool,
     components: Components,
     store: Arc<dyn Store>,
 ) -> Result<(), String> {
@@ -271,7 +272,12 @@ async fn run_role(
             ended.await.map_err(|error| Chain(&error).to_string())
         }
         _ => {
-            let ended = querier::run(querier_settings(host), components, stop);
+            let mut settings = querier_settings(host);
+            // Until it restarts, the first querier keeps an old state while it is cut off, which the protocol must tolerate.
+            if host == Host::Querier(0) && !is_restart {
+                settings.member.ingesters.clear();
+            }
+            let ended = querier::run(settings, components, stop);
             ended.await.map_err(|error| Chain(&error).to_string())
         }
     }
@@ -300,9 +306,8 @@ fn member(host: Host, role: Role) -> MemberSettings {
         web: web::Settings::default(),
         grpc_listen_address: GRPC.to_owned(),
         discoverers: discoverers(),
-        // The first querier keeps an old state while it is cut off, which the protocol must tolerate.
         ingesters: match host {
-            Host::Ruler(_) | Host::Querier(1..) => (0..2).map(Host::Ingester).map(grpc).collect(),
+            Host::Ruler(_) | Host::Querier(_) => (0..2).map(Host::Ingester).map(grpc).collect(),
             _ => Vec::new(),
         },
     }
