@@ -116,6 +116,7 @@ fn histogram_name(name: &str) -> &str {
 /// A classic histogram whose series are still being read.
 struct PendingHistogram<'p> {
     labels: Labels,
+    empty_labels: Vec<String>,
     histogram: Result<ClassicHistogram, ClassicError>,
     exemplars: Vec<Exemplar<'p>>,
     timestamp: Option<Timestamp>,
@@ -208,6 +209,7 @@ impl<'p, E: From<SyntaxError> + From<LabelsError>, V: FnMut(Item<'_>) -> Result<
     ) {
         let pending = self.pending.get_or_insert_with(|| PendingHistogram {
             labels,
+            empty_labels: series.empty_labels(),
             histogram: Ok(ClassicHistogram::default()),
             exemplars: Vec::new(),
             timestamp: None,
@@ -244,6 +246,9 @@ impl<'p, E: From<SyntaxError> + From<LabelsError>, V: FnMut(Item<'_>) -> Result<
         self.text.begin_metric();
         for (name, value) in pending.labels.iter() {
             self.text.label(name, value);
+        }
+        for name in &pending.empty_labels {
+            self.text.label(name, "");
         }
         self.text.series(&self.family, "", None);
         let series = self.text.with_sample(native.sum, pending.timestamp);

@@ -71,6 +71,11 @@ impl Series<'_> {
     pub fn labels(&self) -> Result<Labels, LabelsError> {
         labels::of_series(self.text, self.kind)
     }
+
+    /// Returns the names of the labels with an empty value, which [`Series::labels`] leaves out.
+    pub fn empty_labels(&self) -> Vec<String> {
+        labels::empty_of_series(self.text)
+    }
 }
 
 impl PartialEq for Series<'_> {

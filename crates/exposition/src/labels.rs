@@ -64,6 +64,20 @@ pub(crate) fn of_series(text: &[u8], kind: MetricType) -> Result<Labels, LabelsE
     pairs.labels()
 }
 
+/// Returns the names of the labels that the series `text` sets to the empty string.
+pub(crate) fn empty_of_series(text: &[u8]) -> Vec<String> {
+    let mut names = Vec::new();
+    if text.len() <= MAX_SERIES_BYTES && memchr::memmem::find(text, b"\"\"").is_some() {
+        // `of_series` reports a syntax error.
+        let _ = Parser::for_series(text).series_parts(&mut |part| {
+            if let SeriesPart::Label(name, b"") = part {
+                names.push(unescaped(&String::from_utf8_lossy(name)).into_owned());
+            }
+        });
+    }
+    names
+}
+
 /// Returns the labels of the exemplar `text`, which includes the braces.
 pub(crate) fn of_exemplar(text: &[u8]) -> Result<Labels, LabelsError> {
     let mut pairs = LabelPairs::new(text);

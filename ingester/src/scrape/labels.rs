@@ -77,10 +77,18 @@ impl SeriesError {
 
 impl LabelRules {
     /// Returns the labels of the stored series for a series on the page; `None` if relabeling drops it.
-    pub(crate) fn apply(&self, page: &Labels) -> Result<Option<Labels>, SeriesError> {
+    ///
+    /// `empty` names the labels that the page sets to the empty string. If they are honored, they keep those of the target off the series.
+    pub(crate) fn apply(
+        &self,
+        page: &Labels,
+        empty: &[String],
+    ) -> Result<Option<Labels>, SeriesError> {
         let mut builder = page.to_builder();
         if self.honor_labels {
-            for (name, value) in self.target.iter().filter(|(n, _)| page.get(n).is_none()) {
+            let is_on_page =
+                |name: &str| page.get(name).is_some() || empty.iter().any(|other| other == name);
+            for (name, value) in self.target.iter().filter(|(name, _)| !is_on_page(name)) {
                 builder.set(name, value);
             }
         } else {
@@ -183,7 +191,7 @@ mod tests {
 
     #[track_caller]
     fn check(rules: &LabelRules, page: &[(&str, &str)], expect: Expect) {
-        let text = match rules.apply(&Labels::from_pairs(page.iter().copied())) {
+        let text = match rules.apply(&Labels::from_pairs(page.iter().copied()), &[]) {
             Ok(Some(labels)) => labels.to_string(),
             Ok(None) => "dropped".to_owned(),
             Err(error) => error.to_string(),

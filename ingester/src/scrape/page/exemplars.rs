@@ -71,11 +71,7 @@ impl PageReader<'_> {
 
     /// Adds a new exemplar. An exemplar with invalid labels is ignored, but its sample is not, as in Prometheus.
     fn add_exemplar(&mut self, series: &Series<'_>, exemplar: &Exemplar<'_>) {
-        let Ok(page_labels) = self.labels(series) else {
-            return;
-        };
-        let series_labels = self.rules.labels.apply(&page_labels);
-        if let (Ok(Some(series_labels)), Ok(labels)) = (series_labels, exemplar.labels()) {
+        if let (Ok(Some(series_labels)), Ok(labels)) = (self.labels(series), exemplar.labels()) {
             self.parsed.exemplars.push(ScrapedExemplar {
                 series: series_labels,
                 labels,

@@ -1,7 +1,7 @@
 //! Reads one page: finds the series of each line and sets its sample.
 use exposition::{
-    Encoding, Entry, Format, Item, LabelsError, Parser, Sample, Series, TextFingerprint,
-    read_combined, read_protobuf,
+    Encoding, Entry, Format, Item, Parser, Sample, Series, TextFingerprint, read_combined,
+    read_protobuf,
 };
 use hashbrown::HashTable;
 use model::{Labels, Timestamp};
@@ -276,8 +276,7 @@ impl<'a> PageReader<'a> {
             self.metadata_lines(series);
         }
         if self.exceeds_sample_limit() {
-            let rules = &self.rules.labels;
-            let is_kept = rules.relabel.is_empty() || rules.apply(&self.labels(series)?)?.is_some();
+            let is_kept = self.rules.labels.relabel.is_empty() || self.labels(series)?.is_some();
             self.counts.post_relabel += u64::from(is_kept);
             return Ok(None);
         }
@@ -380,7 +379,7 @@ impl<'a> PageReader<'a> {
     /// Parses the labels of a series that is not in the cache, and adds it to the new series unless relabeling drops
     /// it.
     fn add_series(&mut self, series: &Series<'_>) -> Result<SeriesRef, PageError> {
-        let Some(labels) = self.rules.labels.apply(&self.labels(series)?)? else {
+        let Some(labels) = self.labels(series)? else {
             return Ok(SeriesRef::DROPPED);
         };
         let limit = self.rules.sample_limit;
@@ -393,12 +392,13 @@ impl<'a> PageReader<'a> {
         Ok(SeriesRef::new_series(new_series.len() - 1))
     }
 
-    /// Returns the labels of a series on the page, with its type and unit if they become labels.
-    pub(super) fn labels(&self, series: &Series<'_>) -> Result<Labels, LabelsError> {
-        let labels = series.labels()?;
-        Ok(match &self.family {
-            Some(family) => family.add_labels(labels),
-            None => labels,
-        })
+    /// Returns the labels with which a series on the page is stored; `None` if relabeling drops it.
+    pub(super) fn labels(&self, series: &Series<'_>) -> Result<Option<Labels>, PageError> {
+        let (rules, mut labels) = (&self.rules.labels, series.labels()?);
+        if let Some(family) = &self.family {
+            labels = family.add_labels(labels);
+        }
+        let empty = rules.honor_labels.then(|| series.empty_labels());
+        Ok(rules.apply(&labels, &empty.unwrap_or_default())?)
     }
 }

@@ -1,4 +1,4 @@
-//! Types and units as labels of the series on text pages.
+//! The labels of the series on text pages.
 use super::*;
 
 fn scraper() -> Scraper {
@@ -67,4 +67,21 @@ fn a_series_of_more_than_a_mebibyte_is_rejected() {
     let page = format!("a{{b=\"{}\"}} 1\n", "x".repeat(1 << 20));
     let error = Scraper::new(rules()).scrape(&page).error;
     assert_eq!(error, Some(exposition::LabelsError::TooLong.into()));
+}
+
+#[test]
+fn an_honored_empty_label_keeps_that_of_the_target_off_the_series() {
+    let page = "a{job=\"\"} 1\nb{x=\"\\\"\"} 2\n# TYPE h histogram\nh_bucket{job=\"\",le=\"+Inf\"} 1\nh_count{job=\"\"} 1\n";
+    let jobs = |honor_labels| {
+        let mut rules = rules();
+        (rules.labels.honor_labels, rules.histograms.to_nhcb) = (honor_labels, true);
+        let mut scraper = Scraper::new(rules);
+        scraper.scrape(page);
+        let row = scraper.row().into_iter().skip(5);
+        let jobs =
+            row.map(|(labels, _)| format!("{}/{}", labels.metric_name(), labels.value("job")));
+        jobs.collect::<Vec<_>>()
+    };
+    assert_eq!(jobs(true), ["a/", "b/j", "h/"]);
+    assert_eq!(jobs(false), ["a/j", "b/j", "h/j"]);
 }
