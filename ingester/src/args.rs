@@ -60,6 +60,7 @@ impl From<Args> for Settings {
             type_and_unit_labels: args.features.has(Feature::TypeAndUnitLabels),
             snapshot_dir: args.data_dir.join("snapshots"),
             snapshot_subdir: "",
+            is_only_ingester: false,
             grace: Duration::from_secs(10),
         }
     }

@@ -11,6 +11,8 @@ use crate::Limits;
 pub struct Settings {
     /// Its name, its addresses, and the discoverers.
     pub member: MemberSettings,
+    /// Whether the cluster never has another ingester, as in `pleiades all`.
+    pub is_only_ingester: bool,
     /// How long samples are kept; `None` keeps them forever.
     pub retention: Option<Millis>,
     /// The maximum size of stored samples in bytes; `None` sets no limit.

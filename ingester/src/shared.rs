@@ -54,6 +54,7 @@ pub(crate) struct Shared {
     pub(crate) cluster: watch::Receiver<Arc<Cluster>>,
     /// Whether each row is synced when it is appended.
     pub(crate) sync_each_row: bool,
+    pub(crate) is_only_ingester: bool,
     pub(crate) limiter: SeriesLimiter,
     /// This node's number; 0 before it first joins the cluster.
     node: AtomicU32,
@@ -110,6 +111,7 @@ impl Shared {
             scrape_memory,
             cluster,
             sync_each_row: settings.sync_interval.is_zero(),
+            is_only_ingester: settings.is_only_ingester,
             limiter: SeriesLimiter::new(settings.limits),
             node: AtomicU32::new(saved.disk.node.0),
             saved_epoch: saved.epoch,

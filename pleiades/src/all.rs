@@ -145,6 +145,7 @@ pub(crate) async fn run(args: All, flags: Vec<(String, String)>) -> anyhow::Resu
         type_and_unit_labels: args.query.features.has(cluster::Feature::TypeAndUnitLabels),
         snapshot_dir: args.storage_path.join("snapshots"),
         snapshot_subdir: Kind::Ingester.name(),
+        is_only_ingester: true,
         grace: std::time::Duration::from_secs(10),
     };
     let store = data.open_subdirectory(Kind::Ingester)?;

@@ -343,6 +343,7 @@ fn ingester_settings(host: Host) -> ingester::Settings {
         type_and_unit_labels: false,
         snapshot_dir: "snapshots".into(),
         snapshot_subdir: "",
+        is_only_ingester: false,
         grace: Duration::from_secs(10),
     }
 }

@@ -14,7 +14,7 @@ use super::{
     error::ScrapeError,
     page::{Page, PageError},
     plan::Plan,
-    slot::{row_rank, row_time},
+    slot::{row_rank, row_time, time_left},
 };
 use crate::{
     shared::Shared,
@@ -68,7 +68,9 @@ impl Attempt {
         page_len: usize,
     ) -> Self {
         let (started_at, started) = (shared.now(), Instant::now());
-        let request = plan.request(started_at - slot);
+        let interval = plan.state.target.settings.interval;
+        let time_left = time_left(interval, started_at - slot, shared.is_only_ingester);
+        let request = plan.request(time_left);
         let page = fetch_page(shared, plan, &request, page_len).await;
         let duration = started.elapsed();
         match &page {
@@ -90,7 +92,7 @@ impl Attempt {
             state: Arc::clone(&plan.state),
             relay,
             slot,
-            row_time: row_time(slot, started_at, plan.state.target.settings.interval),
+            row_time: row_time(slot, started_at, interval),
             started_at,
             started,
             duration,

@@ -2,6 +2,7 @@
 use std::{
     collections::HashMap,
     sync::{Arc, Weak},
+    time::Duration,
 };
 
 use config::ScrapeJob;
@@ -11,7 +12,7 @@ use exposition::{
 };
 use fetch::{Client, Request};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
-use model::{RelabelRule, Target};
+use model::{Millis, RelabelRule, Target};
 use parking_lot::Mutex;
 use runtime::{Components, UnixSocket};
 use tracing::debug;
@@ -139,16 +140,13 @@ impl Job {
 
     /// Returns the request for the pages of `target`.
     pub(crate) fn request(&self, target: &Target) -> Request {
-        let timeout = target.settings.timeout;
-        let mut headers = self.headers.clone();
-        let seconds = HeaderValue::try_from(timeout.as_seconds().to_string());
-        headers.insert(TIMEOUT, seconds.expect("a number is plain ASCII"));
-        Request {
+        let request = Request {
             url: target.url(),
-            headers,
-            timeout: timeout.to_std(),
+            headers: self.headers.clone(),
+            timeout: Duration::ZERO,
             body_limit: self.max_body_size,
-        }
+        };
+        with_timeout(request, target.settings.timeout)
     }
 
     /// Returns the format of a page with this `Content-Type`.
@@ -160,6 +158,15 @@ impl Job {
         }
         Ok(chosen.format)
     }
+}
+
+/// Sets the timeout of a scrape and announces it. Probers give up shortly before that time, and report the failure in their page.
+pub(super) fn with_timeout(mut request: Request, timeout: Millis) -> Request {
+    let seconds = HeaderValue::try_from(timeout.as_seconds().to_string());
+    let seconds = seconds.expect("a number is plain ASCII");
+    request.headers.insert(TIMEOUT, seconds);
+    request.timeout = timeout.to_std();
+    request
 }
 
 /// Returns the headers that the requests for all targets of a job have in common.

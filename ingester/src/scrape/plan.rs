@@ -5,7 +5,10 @@ use fetch::{Client, Request};
 
 use model::{Millis, Timestamp};
 
-use super::{job::Job, rules::ScrapeRules, slot::limit};
+use super::{
+    job::{Job, with_timeout},
+    rules::ScrapeRules,
+};
 use crate::targets::TargetState;
 
 /// How a target is scraped. Built when its assignment or the configuration changes.
@@ -16,7 +19,7 @@ pub(super) struct Plan {
     pub(super) client: Arc<Client>,
     request: Arc<Request>,
     pub(super) rules: Arc<ScrapeRules>,
-    /// When the target was removed, if a slot was due then. The loop finishes that slot, and then ends the series.
+    /// When the target was removed, if a slot was due then. The loop finishes that slot.
     pub(super) removed_at: Option<Timestamp>,
 }
 
@@ -32,15 +35,12 @@ impl Plan {
         }
     }
 
-    /// Returns the request of a scrape that starts `delay` after its slot.
-    pub(super) fn request(&self, delay: Millis) -> Arc<Request> {
-        let left = (limit(self.state.target.settings.interval) - delay).to_std();
-        if self.request.timeout <= left {
+    /// Returns the request of a scrape that must end within `time_left`.
+    pub(super) fn request(&self, time_left: Millis) -> Arc<Request> {
+        if self.state.target.settings.timeout <= time_left {
             return Arc::clone(&self.request);
         }
-        Arc::new(Request {
-            timeout: left,
-            ..Request::clone(&self.request)
-        })
+        let timeout = time_left.max(Millis::ZERO);
+        Arc::new(with_timeout(Request::clone(&self.request), timeout))
     }
 }

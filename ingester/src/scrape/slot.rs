@@ -49,6 +49,17 @@ pub(crate) fn limit(interval: Millis) -> Millis {
     interval - MAX_CLOCK_DIFFERENCE.min(Millis::new(interval.as_millis() / 10))
 }
 
+/// Returns how long a scrape may take that starts `delay` after its slot. Without other ingesters, a punctual one has the whole interval.
+pub(crate) fn time_left(interval: Millis, delay: Millis, is_only_ingester: bool) -> Millis {
+    if !is_only_ingester {
+        limit(interval) - delay
+    } else if delay <= tolerance(interval) {
+        interval
+    } else {
+        interval - delay
+    }
+}
+
 /// Returns how long after its slot a scrape may start if the slot before has no row, as after a pause. Unlike [`limit`], this allows for
 /// the whole difference of clocks from an interval of 1 s on.
 pub(crate) fn limit_after_gap(interval: Millis) -> Millis {
@@ -98,6 +109,13 @@ mod tests {
         assert_eq!(skipped(7, 45_007), Some(at(15_007)..at(45_007)));
         // The clock was set back.
         assert_eq!(next(0, Some(15_007)), 30_007);
+    }
+
+    #[test]
+    fn only_a_single_ingester_scrapes_until_the_next_slot() {
+        let left = |delay, is_only| time_left(INTERVAL, Millis::new(delay), is_only).as_millis();
+        assert_eq!([left(3, true), left(4000, true)], [15_000, 11_000]);
+        assert_eq!([left(3, false), left(4000, false)], [14_497, 10_500]);
     }
 
     #[test]

@@ -184,6 +184,7 @@ impl Harness {
             type_and_unit_labels: false,
             snapshot_dir: "snapshots".into(),
             snapshot_subdir: "",
+            is_only_ingester: false,
             grace: Duration::from_secs(10),
         };
         let stop = CancellationToken::new();
