@@ -79,6 +79,31 @@ impl Target {
         GroupKey::for_target(hasher.digest())
     }
 
+    /// Returns the key that the target has while another one has the same [`Target::key`]. It is in the same shard.
+    pub fn distinct_key(&self) -> GroupKey {
+        let (key, settings) = (self.key(), &self.settings);
+        let own = settings.overrides.as_deref().cloned().unwrap_or_default();
+        let flags = [
+            own.native_histograms,
+            own.always_classic_histograms,
+            own.classic_to_nhcb,
+        ];
+        let mut hasher = Xxh3Default::new();
+        for text in [
+            &*self.job,
+            &settings.scheme,
+            &settings.address,
+            &own.unix_socket,
+        ] {
+            hasher.update(text.as_bytes());
+            hasher.update(&[0xff]);
+        }
+        hasher.update(&flags.map(|flag| flag.map_or(2, u8::from)));
+        hasher.update(&settings.interval.as_millis().to_le_bytes());
+        hasher.update(&settings.timeout.as_millis().to_le_bytes());
+        GroupKey::for_target(key.0 ^ hasher.digest() >> u16::BITS)
+    }
+
     /// Returns the URL to scrape, with the query parameters.
     pub fn url(&self) -> String {
         let TargetSettings {
@@ -159,6 +184,16 @@ mod tests {
         there.settings.address = "10.0.0.2:9100".to_owned();
         assert_eq!(here.key(), there.key());
         expect_test::expect!["726d22830530ae8c"].assert_eq(&here.key().to_string());
+    }
+
+    #[test]
+    fn the_distinct_key_depends_on_the_address_and_the_job() {
+        let (here, mut there, mut other_job) = (target(), target(), target());
+        there.settings.address = "10.0.0.2:9100".to_owned();
+        other_job.job = "other".to_owned();
+        let keys = [here, there, other_job].map(|target| target.distinct_key().to_string());
+        expect_test::expect!["726d72da35659be5 726d139ce6d1fd68 726d4c03999a9a74"]
+            .assert_eq(&keys.join(" "));
     }
 
     #[test]

@@ -334,3 +334,32 @@ fn updated_targets_equal_those_that_are_indexed_anew() {
         }
     }
 }
+
+#[test]
+fn targets_with_equal_labels_get_keys_of_their_own() {
+    let (a, b, alone) = (("box", "a:1"), ("box", "b:1"), ("other", "c:1"));
+    let step = |before: &Targets, instances: &[(&str, &str)]| {
+        before.updated(resolved(&[("j", true, instances)]), Timestamp::default())
+    };
+    let keys = |targets: &Targets| -> Vec<&str> {
+        let of = |target: &Arc<Target>| {
+            let has = |key| {
+                targets
+                    .get(key)
+                    .is_some_and(|active| active.target == *target)
+            };
+            match (has(target.key()), has(target.distinct_key())) {
+                (true, false) => "usual",
+                (false, true) => "distinct",
+                _ => "wrong",
+            }
+        };
+        assert_eq!(targets.n_active(), targets.jobs()[0].1.active.len());
+        targets.jobs()[0].1.active.iter().map(of).collect()
+    };
+    let one = step(&Targets::default(), &[a, alone]);
+    let both = step(&one, &[a, b, alone]);
+    assert_eq!(keys(&one), ["usual", "usual"]);
+    assert_eq!(keys(&both), ["distinct", "distinct", "usual"]);
+    assert_eq!(keys(&step(&both, &[b, alone])), ["usual", "usual"]);
+}

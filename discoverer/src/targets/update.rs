@@ -15,7 +15,7 @@ const LEAD_TIME: Millis = Millis::from_seconds(2);
 impl Targets {
     /// Returns the targets that follow these when the same leader has discovered `resolved` at `now`.
     ///
-    /// If several targets have the same key, the first one counts, since they would write the same series.
+    /// Targets with the same key get their [distinct keys](Target::distinct_key), whatever the order of discovery.
     #[must_use]
     pub fn updated(&self, resolved: ResolvedJobs, now: Timestamp) -> Self {
         let is_inherited = |job: &&String| {
@@ -59,7 +59,7 @@ impl Targets {
     }
 
     /// Returns the active targets of the job at `index`, if there is one.
-    fn of_job(&self, index: usize) -> impl DoubleEndedIterator<Item = (GroupKey, &Arc<Target>)> {
+    fn of_job(&self, index: usize) -> impl Iterator<Item = (GroupKey, &Arc<Target>)> {
         let job = self.keys.get(index).zip(self.jobs().get(index));
         job.into_iter()
             .flat_map(|(keys, (_, job))| keys.iter().copied().zip(&job.active))
@@ -76,9 +76,7 @@ impl Targets {
             if keys.is_some_and(|(before, after)| Arc::ptr_eq(before, after)) {
                 continue;
             }
-            // Reversed, so that the first target of a key replaces the others.
-            let [before, after] =
-                [self, next].map(|targets| targets.of_job(i).rev().collect::<HashMap<_, _>>());
+            let [before, after] = [self, next].map(|targets| by_key(targets.of_job(i)));
             let removed = before.keys().filter(|key| !after.contains_key(key));
             let replaced = after.keys().filter(|key| before.get(key) != after.get(key));
             changed.extend(removed.chain(replaced).map(|key| key.shard()));
@@ -94,24 +92,37 @@ impl Targets {
         now: Timestamp,
     ) -> BTreeMap<Shard, BTreeMap<GroupKey, ActiveTarget>> {
         let mut index: BTreeMap<_, _> = shards.iter().map(|s| (*s, BTreeMap::new())).collect();
-        for (key, target) in (0..self.keys.len()).flat_map(|i| self.of_job(i)) {
-            let Some(targets) = index.get_mut(&key.shard()) else {
-                continue;
-            };
-            let known = before.get(key).map(|known| &known.from);
-            let from = if let Some(known) = known.or_else(|| before.absent.get(&key)) {
-                *known
-            } else if self.inherited_jobs.contains(&target.job) {
-                Timestamp::from_millis(0)
-            } else {
-                now + LEAD_TIME
-            };
-            targets.entry(key).or_insert_with(|| ActiveTarget {
-                target: Arc::clone(target),
-                from,
-                zone: zone_of(&target.discovered, &self.resolved.zones),
-            });
+        let all = (0..self.keys.len()).flat_map(|i| self.of_job(i));
+        for (key, targets) in by_key(all.filter(|(key, _)| shards.contains(&key.shard()))) {
+            let collides = targets.len() > 1;
+            for target in targets {
+                let key = if collides { target.distinct_key() } else { key };
+                let known = before.get(key).map(|known| &known.from);
+                let from = if let Some(known) = known.or_else(|| before.absent.get(&key)) {
+                    *known
+                } else if self.inherited_jobs.contains(&target.job) {
+                    Timestamp::from_millis(0)
+                } else {
+                    now + LEAD_TIME
+                };
+                let active = ActiveTarget {
+                    target: Arc::clone(target),
+                    from,
+                    zone: zone_of(&target.discovered, &self.resolved.zones),
+                };
+                index.entry(key.shard()).or_default().insert(key, active);
+            }
         }
         index
     }
+}
+
+fn by_key<'t>(
+    targets: impl Iterator<Item = (GroupKey, &'t Arc<Target>)>,
+) -> HashMap<GroupKey, Vec<&'t Arc<Target>>> {
+    let mut by_key: HashMap<_, Vec<_>> = HashMap::new();
+    for (key, target) in targets {
+        by_key.entry(key).or_default().push(target);
+    }
+    by_key
 }

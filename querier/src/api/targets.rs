@@ -85,8 +85,7 @@ pub(super) async fn targets(State(api): State<Arc<Api>>, params: Params) -> Answ
     let reply = Reply::of(|json| {
         json.object(|fields| {
             fields.key("activeTargets").array(active, |json, target| {
-                let scrape = scrapes.get(&(target.key(), target.url()));
-                write_target(json, target, scrape.map(|(_, scrape)| scrape));
+                write_target(json, target, scrape_of(&scrapes, target));
             });
             fields
                 .key("droppedTargets")
@@ -109,6 +108,13 @@ pub(super) async fn targets(State(api): State<Arc<Api>>, params: Params) -> Answ
         });
     });
     Ok(reply.with_warnings(warnings))
+}
+
+/// Returns the last scrape of `target`, under whichever of its keys it is scraped.
+pub(super) fn scrape_of<'s>(scrapes: &'s Scrapes, target: &Target) -> Option<&'s Scrape> {
+    let find = |key| scrapes.get(&(key, target.url()));
+    let found = find(target.distinct_key()).or_else(|| find(target.key()));
+    found.map(|(_, scrape)| scrape)
 }
 
 fn write_target(json: &mut Json, target: &Target, scrape: Option<&Scrape>) {

@@ -53,7 +53,7 @@ pub(super) async fn trace(State(api): State<Arc<Api>>, params: Params) -> Answer
     let (configuration, cluster) = (api.engine.configuration(), api.engine.cluster()?);
     let n_jobs = configuration.relabeling.len();
 
-    let scrape = |target: &Target| scrapes.get(&(target.key(), target.url())).map(|(_, s)| s);
+    let scrape = |target: &Target| super::targets::scrape_of(&scrapes, target);
     let active: Result<Vec<Target>, _> = found.active.iter().map(Target::try_from).collect();
     let mut active = active.map_err(|error| ApiError::unavailable(error.to_string()))?;
     active.sort_by_cached_key(|target| scrape(target).is_none_or(|s| s.health != Health::Down));
