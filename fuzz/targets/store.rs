@@ -33,8 +33,7 @@ static VALID: LazyLock<Vec<(String, Entry)>> = LazyLock::new(|| {
                 outcome: Outcome::Success,
                 epoch: 1,
                 rank: 0,
-                node: NodeId(1),
-            };
+                node: NodeId(1), timestamps: model::TimestampRules::NONE };
             let head = RowHeader {
                 slot: at,
                 at,

@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use cluster::{Committed, Configurations, bundle_of, read_config};
 use config::{Config, ScrapeJob};
+use model::Millis;
 use proto::v1;
 use runtime::Chain;
 use tokio::sync::watch;
@@ -89,21 +90,22 @@ impl ConfigFollower {
     /// Returns the jobs of `config`. Jobs that did not change are those of `previous`, so that they keep their
     /// connections.
     fn build_jobs(&self, config: Config, previous: &Jobs) -> Jobs {
+        let window = config.storage.out_of_order_time_window;
         let jobs = config.jobs.into_iter().map(|settings| {
             let name = settings.name.clone();
             let job = match previous.get(&name) {
-                Some(job) if *job.settings() == settings => Arc::clone(job),
-                _ => Arc::new(self.build_job(settings)),
+                Some(job) if job.has(&settings, window) => Arc::clone(job),
+                _ => Arc::new(self.build_job(settings, window)),
             };
             (name, job)
         });
         jobs.collect()
     }
 
-    fn build_job(&self, settings: ScrapeJob) -> Job {
+    fn build_job(&self, settings: ScrapeJob, window: Millis) -> Job {
         let shared = &self.shared;
         let (features, components) = (shared.features, &shared.components);
-        Job::new(settings, self.max_body_size, features, components)
+        Job::new(settings, window, self.max_body_size, features, components)
     }
 
     async fn resize_exemplars(&self, max_exemplars: i64) {

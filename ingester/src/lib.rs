@@ -159,10 +159,11 @@ fn start_scraping(
 ) {
     let (changes_to, changes) = mpsc::channel(MAX_PENDING_CHANGES);
     let configuration = ConfigFollower::new(Arc::clone(shared), settings, saved.config.as_ref());
-    let pool = Pool::new(Arc::clone(shared), configuration.jobs());
+    let pool = Pool::new(Arc::clone(shared), configuration.jobs(), saved.ends);
     let assignment =
         AssignmentFollower::new(Arc::clone(shared), membership, saved.targets, changes_to);
     tasks.spawn("scrapes", |stop| pool.run(changes, stop));
+    tasks.spawn_until_stopped("overflow", scrape::write_overflow(Arc::clone(shared)));
     tasks.spawn_until_stopped("shipping", ship::run(Arc::clone(shared)));
     tasks.spawn_until_stopped("assignment", assignment.run());
     tasks.spawn_until_stopped("configuration", configuration.run());

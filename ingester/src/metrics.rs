@@ -36,6 +36,9 @@ pub(crate) struct Metrics {
     pub(crate) scraped_bytes: Counter,
     pub(crate) late_scrapes: Counter,
     pub(crate) duplicate_samples: Counter,
+    pub(crate) out_of_order_samples: Counter,
+    pub(crate) out_of_bounds_samples: Counter,
+    pub(crate) unwritten_samples: Counter,
     pub(crate) samples: Counter,
     pub(crate) pushed_samples: Counter,
     rejected_samples: Family<Reason, Counter>,
@@ -193,8 +196,13 @@ impl Metrics {
         );
         registry.register(
             "duplicate_samples",
-            "Samples ignored because their series already had one on the same page",
+            "Scraped samples that were dropped because their series has another one at that time",
             m.duplicate_samples,
+        );
+        registry.register(
+            "unwritten_samples",
+            "Scraped samples with timestamps that were accepted, but could not be written to their replicas",
+            m.unwritten_samples,
         );
         registry.register("samples", "Samples stored from scrapes", m.samples);
         registry.register(

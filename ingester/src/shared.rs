@@ -19,6 +19,7 @@ use crate::{
     disk::DiskState,
     limits::SeriesLimiter,
     metrics::Metrics,
+    scrape::OverflowQueue,
     settings::{ScrapeFeatures, Settings},
     ship::{Inbox, Outbox},
     snapshots::Snapshots,
@@ -38,6 +39,7 @@ pub(crate) struct Shared {
     pub(crate) catalog_leases: CatalogLeases,
     pub(crate) inbox: Inbox,
     pub(crate) outbox: Outbox,
+    pub(crate) overflow: OverflowQueue,
     pub(crate) started_at: Timestamp,
     /// `None` if exemplars are not stored.
     pub(crate) exemplars: Option<Exemplars>,
@@ -97,6 +99,7 @@ impl Shared {
             catalog_leases,
             inbox: Inbox::default(),
             outbox: Outbox::default(),
+            overflow: OverflowQueue::default(),
             exemplars: storage.exemplars,
             snapshots: storage.snapshots,
             disk: storage.disk,
@@ -147,6 +150,7 @@ impl Shared {
             epoch: self.epoch(),
             rank,
             node: self.node(),
+            timestamps: model::TimestampRules::NONE,
         }
     }
 

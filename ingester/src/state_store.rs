@@ -27,6 +27,16 @@ const COVERAGE: &[u8] = b"coverage";
 const CHECKPOINT: &[u8] = b"checkpoint";
 /// The prefix of the keys of targets.
 const TARGET: &[u8] = b"target/";
+/// The prefix of the keys of pending ends.
+const END: &[u8] = b"end/";
+
+/// The row that will end the series of a removed target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PendingEnd {
+    /// When the series end.
+    pub(crate) at: Timestamp,
+    pub(crate) slot: Timestamp,
+}
 
 /// Saves state in the store.
 #[derive(Clone, Debug)]
@@ -49,6 +59,7 @@ pub(crate) struct SavedState {
     pub(crate) checkpoint: Checkpoint,
     /// An upsert for each target.
     pub(crate) targets: Vec<TargetChange>,
+    pub(crate) ends: Vec<(GroupKey, PendingEnd)>,
 }
 
 impl StateStore {
@@ -84,7 +95,12 @@ impl StateStore {
             },
             checkpoint,
             targets: Vec::new(),
+            ends: Vec::new(),
         };
+        for entry in store.scan(FAMILY, KeyRange::prefix(END))? {
+            let (key, value) = entry?;
+            saved.ends.extend(decode_end(&key[END.len()..], &value));
+        }
         for entry in store.scan(FAMILY, KeyRange::prefix(TARGET))? {
             let (_, value) = entry?;
             match decode(&value) {
@@ -132,6 +148,23 @@ impl StateStore {
                 COVERAGE,
                 v1::Coverage::from(coverage).encode_to_vec(),
             );
+        }
+        self.store.write(batch)
+    }
+
+    /// Saves or deletes the pending end of a group.
+    pub(crate) fn save_end(
+        &self,
+        key: GroupKey,
+        end: Option<PendingEnd>,
+    ) -> Result<(), StoreError> {
+        let (key, mut batch) = ([END, &key.0.to_be_bytes()].concat(), Batch::new());
+        match end {
+            Some(PendingEnd { at, slot }) => {
+                let times = [at, slot].map(|time| time.as_millis().to_be_bytes());
+                batch.put(FAMILY, key, times.concat());
+            }
+            None => batch.delete(FAMILY, key),
         }
         self.store.write(batch)
     }
@@ -198,6 +231,15 @@ fn decode_checkpoint(bytes: &[u8]) -> Option<Checkpoint> {
         epoch: rest.first().copied().map_or(0, u64::from_be_bytes),
         cluster_version: rest.get(1).copied().map_or(0, u64::from_be_bytes),
     })
+}
+
+fn decode_end(key: &[u8], value: &[u8]) -> Option<(GroupKey, PendingEnd)> {
+    let ([at, slot], _) = value.as_chunks() else {
+        return None;
+    };
+    let [at, slot] = [at, slot].map(|bytes| Timestamp::from_millis(i64::from_be_bytes(*bytes)));
+    let key = GroupKey(u64::from_be_bytes(key.try_into().ok()?));
+    Some((key, PendingEnd { at, slot }))
 }
 
 fn target_key(key: GroupKey) -> Vec<u8> {
@@ -286,6 +328,11 @@ mod tests {
             .unwrap();
         let removed = TargetChange::Removed(key);
         state_store.save_changes(4, &[removed], None).unwrap();
+        let end = PendingEnd {
+            at: at(9),
+            slot: at(10),
+        };
+        state_store.save_end(GroupKey(1), Some(end)).unwrap();
         state_store
             .save_config(&v1::ConfigBundle::default())
             .unwrap();
@@ -300,6 +347,7 @@ mod tests {
             config 
             coverage \n\x12\x01\x01\x00\x00\x00\x05\x00\x00\x00\x00\x00\x00\x00\x02\x01\x00\xcd8\x18\x10
             disk version \x00\x00\x00\x00\x00\x00\x00\x06
+            end/\x00\x00\x00\x00\x00\x00\x00\x01 \x00\x00\x00\x00\x00\x00\x00\t\x00\x00\x00\x00\x00\x00\x00\n
             epoch \x00\x00\x00\x00\x00\x00\x00\x04
             node \x00\x00\x00\x00\x00\x00\x00\x07
             shards \x02\x01\x00\xcd8
@@ -309,6 +357,7 @@ mod tests {
         assert_eq!((saved.disk.node, saved.disk.version), (NodeId(7), 6));
         assert_eq!(saved.epoch, 4);
         assert_eq!(saved.targets, [a]);
+        assert_eq!(saved.ends, [(GroupKey(1), end)]);
         assert_eq!((saved.shards, saved.coverage), (shards, coverage));
         assert_eq!(saved.checkpoint, checkpoint);
     }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use column::{EncodedRun, Values};
 use model::{
     GroupKey, GroupSlice, Labels, NodeId, Outcome, Presence, RowHeader, SeriesSlice, Stamp,
-    Timestamp,
+    Timestamp, TimestampRules,
 };
 
 use crate::{SampleExtras, WireError, sample_extras, sample_extras_message, v1};
@@ -170,6 +170,8 @@ pub(crate) fn stamp_run(stamp: Stamp, n_rows: u32) -> v1::StampRun {
         epoch: stamp.epoch,
         rank: u32::from(stamp.rank),
         node: stamp.node.0,
+        tracks_staleness: stamp.timestamps.tracks_staleness,
+        allows_out_of_order: stamp.timestamps.allows_out_of_order,
     }
 }
 
@@ -183,6 +185,10 @@ pub(crate) fn stamp(run: &v1::StampRun) -> Stamp {
         epoch: run.epoch,
         rank: u8::try_from(run.rank).unwrap_or(u8::MAX),
         node: NodeId(run.node),
+        timestamps: TimestampRules {
+            tracks_staleness: run.tracks_staleness,
+            allows_out_of_order: run.allows_out_of_order,
+        },
     }
 }
 
@@ -250,6 +256,10 @@ mod tests {
                 epoch: (i / 3) as u64,
                 rank: 1,
                 node: NodeId(4),
+                timestamps: TimestampRules {
+                    tracks_staleness: true,
+                    allows_out_of_order: false,
+                },
             },
         }
     }

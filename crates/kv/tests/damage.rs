@@ -39,6 +39,7 @@ fn fill(path: &Path) {
                 epoch: 1,
                 rank: 0,
                 node: NodeId(1),
+                timestamps: model::TimestampRules::NONE,
             };
             let (slot, at) = (at(slot), at(slot));
             db.append(group, RowHeader { slot, at, stamp }, &values)

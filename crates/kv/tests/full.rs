@@ -37,6 +37,7 @@ fn append(db: &Tsdb, slot: i64) -> Result<(), TsdbError> {
         epoch: 1,
         rank: 0,
         node: NodeId(1),
+        timestamps: model::TimestampRules::NONE,
     };
     let head = RowHeader {
         slot: at(slot),

@@ -44,6 +44,7 @@ fn run(db: &Tsdb, from: i64, to: i64) {
                 epoch: 1,
                 rank: 0,
                 node: NodeId(1),
+                timestamps: model::TimestampRules::NONE,
             };
             let (slot, at) = (at(slot), at(slot));
             db.append(group, RowHeader { slot, at, stamp }, &values)

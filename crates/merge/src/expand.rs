@@ -1,16 +1,20 @@
 //! Expands the series of a group that arrived as a single slice. Every row is chosen, so columns become samples directly.
 use column::DecodeBuffer;
 use model::{
-    GroupSlice, Labels, STALE_NAN, Sample, Series, SeriesSlice, TimeRange, Timestamp,
+    GroupSlice, Labels, RowHeader, STALE_NAN, Sample, Series, SeriesSlice, TimeRange, Timestamp,
     is_deleted_nan,
 };
 use promql::{EvalError, source::SeriesVisitor};
 
-use super::sample::{FullSample, clear, finish};
+use super::{
+    points::{self, Point},
+    sample::{FullSample, clear, finish},
+};
 
 /// The times of a slice's rows, prepared for expanding its series.
 #[derive(Debug)]
-pub(super) struct Rows {
+pub(super) struct Rows<'s> {
+    headers: &'s [RowHeader],
     times: Vec<Timestamp>,
     range: TimeRange,
     /// Whether each row is newer than the one before.
@@ -23,10 +27,11 @@ pub(super) struct Rows {
     end: usize,
 }
 
-impl Rows {
-    pub(super) fn of(slice: &GroupSlice, range: TimeRange) -> Self {
+impl<'s> Rows<'s> {
+    pub(super) fn of(slice: &'s GroupSlice, range: TimeRange) -> Self {
         let times: Vec<Timestamp> = slice.rows.iter().map(|row| row.at).collect();
         Self {
+            headers: &slice.rows,
             has_markers: !slice.group.is_pushed(),
             is_ascending: times.is_sorted_by(|a, b| a < b),
             first: times.partition_point(|at| *at < range.start()),
@@ -89,32 +94,11 @@ impl Rows {
 
     /// Expands series with gaps, deleted samples, explicit timestamps, histograms or start timestamps.
     fn expand_slowly(&self, series: &SeriesSlice, values: &[f64], expanded: &mut Series) {
-        let mut newest = None;
-        let mut push = |full: FullSample<'_>| {
-            let at = full.sample.at;
-            if newest.is_none_or(|newest| newest < at) {
-                newest = Some(at);
-                if self.range.contains(at) {
-                    full.push_to(expanded);
-                }
-            }
-        };
-        for (i, (row, value)) in series.rows.iter().zip(values).enumerate() {
-            let next = row as usize + 1;
-            let row_time = self.times[next - 1];
-            let at = *series.times.get(i).unwrap_or(&row_time);
-            if is_deleted_nan(*value) {
-                continue;
-            }
-            push(FullSample::of_slice(series, values, i, at));
-            let is_in_next = series.rows.get(i + 1) == Some(row + 1);
-            if let Some(after) = self.times.get(next)
-                && self.has_markers
-                && !is_in_next
-                && at == row_time
-            {
-                push(FullSample::of(*after, STALE_NAN));
-            }
-        }
+        let points = series.rows.iter().enumerate().map(|(i, index)| {
+            let at = series.times.get(i).unwrap_or(&self.times[index as usize]);
+            let full = FullSample::of_slice(series, values, i, *at);
+            Point { index, full }
+        });
+        points::expand(points, self.headers, self.has_markers, self.range, expanded);
     }
 }

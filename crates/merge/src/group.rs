@@ -1,12 +1,13 @@
 //! Merges a scraped group: chooses a row per slot, then collects the series of these rows.
 use std::cmp::Ordering;
 
-use model::{
-    GroupSlice, Labels, RowHeader, STALE_NAN, Series, SeriesSlice, Stamp, TimeRange, Timestamp,
-    is_deleted_nan,
-};
+use model::{GroupSlice, Labels, RowHeader, Series, SeriesSlice, Stamp, TimeRange};
 
-use super::{merge_columns, sample::FullSample};
+use super::{
+    merge_columns,
+    points::{Point, expand},
+    sample::FullSample,
+};
 
 /// Returns the merged series that `wants` selects, sorted by labels, with the samples in `range`.
 pub(super) fn series(
@@ -14,7 +15,7 @@ pub(super) fn series(
     range: TimeRange,
     wants: impl Fn(&Labels) -> bool,
 ) -> Vec<Series> {
-    let ChosenRows { times, indexes } = ChosenRows::of(replicas);
+    let ChosenRows { rows, indexes } = ChosenRows::of(replicas);
     // Skips replicas without any chosen row.
     let is_useful = |indexes: &[u32]| indexes.iter().any(|index| *index != NOT_CHOSEN);
     let useful = replicas.iter().zip(&indexes).filter(|(_, i)| is_useful(i));
@@ -26,14 +27,17 @@ pub(super) fn series(
     merge_columns(
         columns.collect(),
         |column| &column.series.labels,
-        |columns, series| match columns {
-            [column] => expand(column.points(&times), &times, range, series),
-            _ => {
-                let mut points: Vec<Point<'_>> =
-                    columns.iter().flat_map(|c| c.points(&times)).collect();
-                points.sort_by_key(|point| point.index);
-                expand(points.into_iter(), &times, range, series);
+        |columns, series| {
+            let n_points = columns.iter().map(|column| column.series.values.len());
+            series
+                .samples
+                .reserve_exact(n_points.max().unwrap_or(0) + 1);
+            if let [column] = columns {
+                return expand(column.points(&rows), &rows, true, range, series);
             }
+            let mut points: Vec<Point<'_>> = columns.iter().flat_map(|c| c.points(&rows)).collect();
+            points.sort_by_key(|point| point.index);
+            expand(points.into_iter(), &rows, true, range, series);
         },
     )
 }
@@ -54,9 +58,8 @@ const NOT_CHOSEN: u32 = u32::MAX;
 
 /// The chosen rows of a group, sorted by slot.
 struct ChosenRows {
-    /// The time of each chosen row.
-    times: Vec<Timestamp>,
-    /// For each replica and each of its rows, the index into `times` or [`NOT_CHOSEN`].
+    rows: Vec<RowHeader>,
+    /// For each replica and each of its rows, the index into `rows` or [`NOT_CHOSEN`].
     indexes: Vec<Vec<u32>>,
 }
 
@@ -72,7 +75,7 @@ impl ChosenRows {
             (a.slot.cmp(&b.slot)).then_with(|| best_first(&a.stamp, &b.stamp))
         });
         let mut chosen = Self {
-            times: Vec::new(),
+            rows: Vec::new(),
             indexes: replicas
                 .iter()
                 .map(|s| vec![NOT_CHOSEN; s.rows.len()])
@@ -80,8 +83,8 @@ impl ChosenRows {
         };
         for slot in rows.chunk_by(|(a, ..), (b, ..)| a.slot == b.slot) {
             let (row, replica, idx) = slot[0];
-            chosen.indexes[replica][idx] = chosen.times.len() as u32;
-            chosen.times.push(row.at);
+            chosen.indexes[replica][idx] = chosen.rows.len() as u32;
+            chosen.rows.push(*row);
         }
         chosen
     }
@@ -98,16 +101,9 @@ struct Column<'s> {
     indexes: &'s [u32],
 }
 
-/// A sample of a chosen row.
-struct Point<'s> {
-    /// The index of the row.
-    index: u32,
-    full: FullSample<'s>,
-}
-
 impl<'s> Column<'s> {
     /// Returns the samples in chosen rows, sorted by row.
-    fn points(&self, times: &[Timestamp]) -> impl Iterator<Item = Point<'s>> {
+    fn points(&self, chosen: &[RowHeader]) -> impl Iterator<Item = Point<'s>> {
         let Self { series, indexes } = *self;
         let SeriesSlice {
             rows,
@@ -123,46 +119,9 @@ impl<'s> Column<'s> {
                     series,
                     &values,
                     i,
-                    *explicit.get(i).unwrap_or(&times[index as usize]),
+                    *explicit.get(i).unwrap_or(&chosen[index as usize].at),
                 ),
             })
         })
-    }
-}
-
-/// Appends the samples in `range` to `series`, in strictly ascending order and with staleness markers.
-fn expand<'s>(
-    points: impl Iterator<Item = Point<'s>>,
-    times: &[Timestamp],
-    range: TimeRange,
-    series: &mut Series,
-) {
-    let n_points = points.size_hint().1.unwrap_or(0);
-    series.samples.reserve_exact(n_points + 1);
-    let mut last = None;
-    let mut push = |full: FullSample<'_>| {
-        let at = full.sample.at;
-        if last.is_none_or(|last| last < at) {
-            last = Some(at);
-            if range.contains(at) {
-                full.push_to(series);
-            }
-        }
-    };
-    let mut points = points.peekable();
-    while let Some(Point { index, full }) = points.next() {
-        let is_deleted = is_deleted_nan(full.sample.value);
-        if !is_deleted {
-            push(full);
-        }
-        let next = points.peek().map(|next| next.index);
-        let is_explicit = full.sample.at != times[index as usize];
-        if let Some(at) = times.get(index as usize + 1)
-            && next != Some(index + 1)
-            && !is_explicit
-            && !is_deleted
-        {
-            push(FullSample::of(*at, STALE_NAN));
-        }
     }
 }

@@ -9,7 +9,8 @@
 //! **Scraped groups.** The samples of a slot all come from one row, chosen by [`model::Stamp::supersedes`]. Staleness is
 //! derived from the chosen rows: if a series is in one row and not in the next one, it gets a staleness marker at the time
 //! of the next row. Failed scrapes, whose rows contain only `up` and other synthetic series, and removed targets, whose last
-//! row is empty, need no further rules. A missing slot has no meaning. A deleted sample is stored as [`model::DELETED_NAN`]:
+//! row is empty, end their series in the same way, unless another group continues a series of a removed target
+//! ([`model::Outcome::End`]). A missing slot has no meaning. A deleted sample is stored as [`model::DELETED_NAN`]:
 //! it counts as present, but is not returned.
 //!
 //! **Pushed groups.** Their rows are partial, and replicas may have received different batches. The samples of a series are the
@@ -24,8 +25,10 @@
 mod aggregate;
 mod expand;
 mod group;
+mod points;
 mod pushed;
 mod sample;
+mod shared;
 #[cfg(test)]
 mod tests;
 
@@ -40,7 +43,7 @@ use promql::{
 
 pub use aggregate::{Aggregated, Groups, aggregate};
 use expand::Rows;
-use sample::{FullSample, finish};
+use sample::finish;
 
 /// Returns the merged series of one group that `wants` selects, sorted by labels, with the samples in `range`.
 fn group_series(
@@ -81,8 +84,8 @@ fn merge_columns<C>(
 /// Merges `slices`, which one or more ingesters sent in any order. Returns series sorted by labels, with the samples in `range`.
 ///
 /// If two groups have a series with the same labels, its samples are merged by time; at equal times the group with the lower
-/// key wins. Explicit timestamps behave as in Prometheus: samples that are older than the one before are dropped, and a series
-/// with explicit timestamps gets no staleness markers.
+/// key wins. Explicit timestamps behave as in Prometheus: unless [`model::TimestampRules`] say otherwise, samples that are older than
+/// the one before are dropped, and the series gets no staleness markers.
 pub fn merge(slices: impl IntoIterator<Item = GroupSlice>, range: TimeRange) -> Vec<Series> {
     let mut collected = Slices::default();
     for slice in slices {
@@ -270,37 +273,12 @@ impl Merged {
                 series.iter().try_for_each(each)
             }
             Part::Shared => {
-                let mut series = self.shared_series();
+                let is_shared = |labels: &Labels| self.shared.contains(&hash(labels));
+                let mut series = shared::series(&self.groups, self.range, is_shared);
                 series.iter_mut().for_each(finish);
                 series.iter().try_for_each(each)
             }
         }
-    }
-
-    fn shared_series(&self) -> Vec<Series> {
-        let is_shared = |labels: &Labels| self.shared.contains(&hash(labels));
-        let has_shared = |replicas: &&Vec<GroupSlice>| {
-            let mut series = replicas.iter().flat_map(|slice| &slice.series);
-            series.any(|series| is_shared(&series.labels))
-        };
-        let mut parts: Vec<Series> = (self.groups.iter())
-            .filter(has_shared)
-            .flat_map(|replicas| group_series(replicas, self.range, is_shared))
-            .collect();
-        // The sort is stable, so that the parts of a series stay sorted by group key.
-        parts.sort_by(|a, b| a.labels.cmp(&b.labels));
-        let merge = |parts: &[Series]| {
-            let mut series = Series::from_samples(parts[0].labels.clone(), Vec::new());
-            let mut samples: Vec<FullSample<'_>> = parts.iter().flat_map(FullSample::all).collect();
-            samples.sort_by_key(|full| full.sample.at);
-            samples.dedup_by_key(|full| full.sample.at);
-            samples
-                .into_iter()
-                .for_each(|full| full.push_to(&mut series));
-            series
-        };
-        let by_labels = parts.chunk_by(|a, b| a.labels == b.labels);
-        by_labels.map(merge).collect()
     }
 }
 

@@ -2,7 +2,7 @@
 use std::{cmp::Ordering, sync::Arc};
 
 use model::{
-    Histogram, HistogramSample, Sample, Series, SeriesSlice, StartTimestamp, Timestamp,
+    Histogram, HistogramSample, Labels, Sample, Series, SeriesSlice, StartTimestamp, Timestamp,
     histogram::detect_resets,
 };
 
@@ -87,6 +87,17 @@ impl<'s> FullSample<'s> {
         };
         bits(self).cmp(&bits(other)).then_with(rest)
     }
+}
+
+/// Returns the series with `samples`, sorted by time. Of those with the same time, the first one counts.
+pub(super) fn in_order(labels: Labels, mut samples: Vec<FullSample<'_>>) -> Series {
+    samples.sort_by_key(|full| full.sample.at);
+    samples.dedup_by_key(|full| full.sample.at);
+    let mut series = Series::from_samples(labels, Vec::new());
+    for full in samples {
+        full.push_to(&mut series);
+    }
+    series
 }
 
 /// Removes all samples from `series`.

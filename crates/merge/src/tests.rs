@@ -121,6 +121,7 @@ fn stamp(outcome: Outcome, rank: u8) -> Stamp {
         epoch: 1,
         rank,
         node: NodeId(u32::from(rank) + 1),
+        timestamps: model::TimestampRules::NONE,
     }
 }
 
@@ -219,7 +220,7 @@ proptest! {
     #[test]
     fn a_failed_row_never_replaces_a_success(rows in rows()) {
         let failed: Vec<Row> = rows.iter().map(|row| Row {
-            stamp: Stamp { outcome: Outcome::Failed, epoch: 9, rank: 0, node: NodeId(0) },
+            stamp: Stamp { outcome: Outcome::Failed, epoch: 9, rank: 0, node: NodeId(0), timestamps: model::TimestampRules::NONE },
             samples: BTreeMap::from([("up".to_owned(), (0, None))]),
             ..row.clone()
         }).collect();
@@ -394,6 +395,104 @@ fn explicit_timestamps_only_ascend_and_cause_no_staleness_markers() {
             b 5@50
         "#]],
     );
+}
+
+fn with_rules(tracks_staleness: bool, allows_out_of_order: bool) -> Stamp {
+    let timestamps = model::TimestampRules {
+        tracks_staleness,
+        allows_out_of_order,
+    };
+    Stamp {
+        timestamps,
+        ..stamp(OK, 0)
+    }
+}
+
+#[test]
+fn tracked_series_with_timestamps_end_whichever_replica_has_the_next_row() {
+    let tracked = with_rules(true, false);
+    let first = vec![scraped(10, tracked, "a=1@7 b=1@7 c=1@7 ahead=1@25")];
+    let second = vec![
+        scraped(20, tracked, "b=2@17 c=2@17"),
+        scraped(30, stamp(Outcome::Failed, 1), ""),
+        scraped(40, tracked, "c=4@37"),
+        end(1, 50),
+    ];
+    let expected = || {
+        expect![[r#"
+        a 1@7 stale@20
+        ahead 1@25
+        b 1@7 2@17 stale@30
+        c 1@7 2@17 stale@30 4@37 stale@50
+    "#]]
+    };
+    check(&[[first.clone(), second.clone()].concat()], expected());
+    check(&[first, second], expected());
+}
+
+#[test]
+fn a_window_admits_timestamps_that_step_back() {
+    let rows = vec![
+        scraped(10, with_rules(false, true), "a=1@7"),
+        scraped(20, with_rules(false, true), "a=2@3"),
+        scraped(30, with_rules(false, true), "a=3@7"),
+        scraped(40, with_rules(false, false), "a=4@5"),
+        scraped(50, with_rules(false, true), "a=5@47"),
+    ];
+    check(
+        &[rows],
+        expect![[r#"
+        a 2@3 1@7 5@47
+    "#]],
+    );
+}
+
+/// Returns the row that ends `group` at `time`, unless its series continue within 15 ms.
+fn end(group: u64, time: i64) -> Row {
+    Row {
+        group,
+        at: time,
+        ..scraped(time + 15, stamp(Outcome::End, 0), "")
+    }
+}
+
+#[test]
+fn a_series_that_another_target_continues_in_time_does_not_end() {
+    let successor = |slot, samples| Row {
+        group: 2,
+        ..scraped(slot, stamp(OK, 0), samples)
+    };
+    let rows = vec![
+        scraped(10, stamp(OK, 0), "before=1 at=1 after=1 late=1 gone=1"),
+        end(1, 20),
+        successor(15, "before=2"),
+        successor(20, "before=3 at=3"),
+        successor(35, "before=4 at=4 after=4"),
+        successor(36, "before=5 at=5 after=5 late=5"),
+    ];
+    check(
+        &[rows],
+        expect![[r#"
+        after 1@10 4@35 5@36
+        at 1@10 3@20 4@35 5@36
+        before 1@10 2@15 3@20 4@35 5@36
+        gone 1@10 stale@20
+        late 1@10 stale@20 5@36
+    "#]],
+    );
+}
+
+#[test]
+fn a_group_ends_after_the_last_row_of_any_replica() {
+    let early = vec![scraped(10, stamp(OK, 0), "a=1"), end(1, 20)];
+    let late = vec![scraped(20, stamp(OK, 1), "a=2"), end(1, 30)];
+    let expected = || {
+        expect![[r#"
+        a 1@10 2@20 stale@30
+    "#]]
+    };
+    check(&[[early.clone(), late.clone()].concat()], expected());
+    check(&[early, late], expected());
 }
 
 #[test]

@@ -49,7 +49,10 @@ pub use query::{Changes, Damage, DataVersion, SeriesQuery};
 pub use relabel::{
     RelabelAction, RelabelError, RelabelRule, relabel, relabel_builder, relabel_steps,
 };
-pub use row::{GroupSlice, NodeId, Outcome, RowHeader, SeriesSlice, Stamp};
+pub use row::{
+    GroupSlice, MAX_END_DELAY, NodeId, Outcome, RowHeader, SeriesSlice, Stamp, TimestampRules,
+    end_delay,
+};
 pub use sample::{
     DELETED_NAN, HistogramSample, STALE_NAN, Sample, Series, StartTimestamp, Value, is_deleted_nan,
     is_stale_nan,

@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use column::Values;
 
-use crate::{GroupKey, Histogram, Labels, Presence, SparseColumn, Timestamp};
+use crate::{GroupKey, Histogram, Labels, Millis, Presence, SparseColumn, Timestamp};
 
 /// The number of a member, assigned by the Raft group and never reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -12,12 +12,40 @@ pub struct NodeId(pub u32);
 /// The outcome of the scrape that produced a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Outcome {
-    /// The target was removed. The row is empty and ends all series of the group.
+    /// The target was removed. The row is empty, and ends the series of the group at its time, which is that of the next scrape.
+    /// Its slot is [`end_delay`] later. A series that another group continues until then does not end.
     End,
     /// The scrape failed. The row contains only the synthetic series, with `up` 0.
     Failed,
     /// The scrape succeeded, or the samples were pushed.
     Success,
+}
+
+/// The longest [`end_delay`].
+pub const MAX_END_DELAY: Millis = Millis::from_seconds(150);
+
+/// Returns how long the series of a removed target with `interval` wait for a successor: 1.1 intervals as in Prometheus, and the time in
+/// which a new target reaches its ingesters and its first row their storage.
+pub fn end_delay(interval: Millis) -> Millis {
+    let tenth = Millis::new(interval.as_millis() / 10);
+    (interval + tenth + Millis::from_seconds(4)).min(MAX_END_DELAY)
+}
+
+/// The settings that applied to the explicit timestamps of a scraped row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct TimestampRules {
+    /// `track_timestamps_staleness`: a series with an explicit timestamp ends when the next row lacks it.
+    pub tracks_staleness: bool,
+    /// `out_of_order_time_window`: a sample counts although its series has a newer one.
+    pub allows_out_of_order: bool,
+}
+
+impl TimestampRules {
+    /// Prometheus' defaults.
+    pub const NONE: Self = Self {
+        tracks_staleness: false,
+        allows_out_of_order: false,
+    };
 }
 
 /// The origin of a row. Decides between the rows that several replicas stored for one slot.
@@ -31,6 +59,8 @@ pub struct Stamp {
     pub rank: u8,
     /// The ingester.
     pub node: NodeId,
+    /// How the explicit timestamps of the row are merged.
+    pub timestamps: TimestampRules,
 }
 
 impl Stamp {
@@ -103,6 +133,7 @@ mod tests {
             epoch,
             rank,
             node: NodeId(node),
+            timestamps: TimestampRules::NONE,
         };
         let best_first = [
             stamp(Outcome::Success, 2, 0, 1),

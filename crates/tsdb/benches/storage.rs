@@ -74,6 +74,7 @@ fn head(row: usize) -> RowHeader {
             epoch: 1,
             rank: 0,
             node: NodeId(1),
+            timestamps: model::TimestampRules::NONE,
         },
     }
 }

@@ -89,9 +89,9 @@ pub use stats::Stats;
 pub use verify::VerifyReport;
 
 /// The version of the storage format that this release writes.
-const FORMAT: u64 = 3;
-/// The format without entropy-coded blocks, which needs no conversion.
-const PREVIOUS_FORMAT: u64 = 2;
+const FORMAT: u64 = 4;
+/// The oldest format that is read. Later ones only add encodings, so that nothing is converted.
+const OLDEST_FORMAT: u64 = 2;
 
 /// Rows further ahead of the clock are rejected: a single wrong clock must not advance retention.
 pub(crate) const MAX_AHEAD: Millis = Millis::from_seconds(3600);
@@ -101,6 +101,11 @@ pub(crate) const MAX_SLOT_DISTANCE: Millis = Millis::from_seconds(3600);
 pub(crate) const EXPLICIT_BEFORE: Millis = Millis::from_seconds(3600);
 /// … and this much newer, as in Prometheus' scrape loop (`maxAheadTime`).
 pub(crate) const EXPLICIT_AFTER: Millis = Millis::from_seconds(600);
+
+/// Returns the explicit timestamps that the row of `slot` can have.
+pub fn explicit_times(slot: Timestamp) -> TimeRange {
+    TimeRange::at(slot - EXPLICIT_BEFORE).union(TimeRange::at(slot + EXPLICIT_AFTER))
+}
 
 /// The number of low bits of a batch's sequence number that count the batches of one run of the process. The bits above
 /// are the first dictionary ID of the run, which is greater than those of earlier runs.
@@ -399,7 +404,7 @@ fn check_format(store: &dyn Store) -> Result<(), TsdbError> {
     let parse = |found: Vec<u8>| String::from_utf8_lossy(&found).parse().unwrap_or(u64::MAX);
     match store.get(META, FORMAT_KEY)?.map(parse) {
         Some(FORMAT) => Ok(()),
-        None | Some(PREVIOUS_FORMAT) => {
+        None | Some(OLDEST_FORMAT..FORMAT) => {
             let mut batch = Batch::new();
             batch.put(META, FORMAT_KEY, FORMAT.to_string());
             Ok(store.write_synced(batch)?)

@@ -37,6 +37,7 @@ pub use db::{
     Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries,
     RejectReason, RejectedSample, RelayGroup, Retention, Selection, SentSeries, SeriesName,
     SeriesOrdinals, Stats, StoredDay, SummaryOptions, TakeSlice, Tsdb, VerifyReport,
+    explicit_times,
 };
 pub use error::{ErrorKind, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

@@ -1,5 +1,5 @@
 //! The log record of a row.
-use model::{NodeId, Outcome, RowHeader, SparseColumn, Stamp, Timestamp};
+use model::{NodeId, Outcome, RowHeader, SparseColumn, Stamp, Timestamp, TimestampRules};
 
 use crate::{
     codec::{DecodeError, Reader, extras, open, put_uvarint, put_varint, seal},
@@ -11,6 +11,9 @@ const VERSION: u8 = 2;
 const TIMES: u8 = 1;
 /// Histograms or start timestamps follow.
 const EXTRAS: u8 = 2;
+/// The flags that share the first byte of a stamp with its outcome.
+const TRACKS_STALENESS: u8 = 16;
+const ALLOWS_OUT_OF_ORDER: u8 = 32;
 
 /// More series than any target exposes. Bounds what a corrupt count can allocate.
 pub(crate) const MAX_ORDINALS: usize = 1 << 22;
@@ -19,7 +22,6 @@ pub(crate) const MAX_ORDINALS: usize = 1 << 22;
 pub(crate) fn encode(head: &RowHeader, values: &PackedRow) -> Vec<u8> {
     let mut dst = Vec::with_capacity(40 + values.bytes().len());
     dst.push(VERSION);
-    let flag = |flag: u8, is_set: bool| u8::from(is_set) * flag;
     dst.push(flag(TIMES, values.has_times()) + flag(EXTRAS, values.extras().is_some()));
     put_stamp(&mut dst, &head.stamp);
     put_varint(&mut dst, (head.at - head.slot).as_millis());
@@ -43,6 +45,10 @@ pub(crate) fn encode(head: &RowHeader, values: &PackedRow) -> Vec<u8> {
         extras::encode(&mut dst, present.len(), &histograms, &starts);
     }
     seal(dst)
+}
+
+fn flag(flag: u8, is_set: bool) -> u8 {
+    u8::from(is_set) * flag
 }
 
 /// Returns `all` with its ordinals replaced by their indexes in `present`.
@@ -113,18 +119,22 @@ fn read_time(reader: &mut Reader<'_>, at: Timestamp) -> Result<i64, DecodeError>
 }
 
 pub(crate) fn put_stamp(dst: &mut Vec<u8>, stamp: &Stamp) {
-    dst.push(match stamp.outcome {
+    let outcome = match stamp.outcome {
         Outcome::End => 0,
         Outcome::Failed => 1,
         Outcome::Success => 2,
-    });
+    };
+    let tracks = flag(TRACKS_STALENESS, stamp.timestamps.tracks_staleness);
+    let allows = flag(ALLOWS_OUT_OF_ORDER, stamp.timestamps.allows_out_of_order);
+    dst.push(outcome | tracks | allows);
     put_uvarint(dst, stamp.epoch);
     dst.push(stamp.rank);
     put_uvarint(dst, u64::from(stamp.node.0));
 }
 
 pub(crate) fn read_stamp(reader: &mut Reader<'_>) -> Result<Stamp, DecodeError> {
-    let outcome = match reader.u8()? {
+    let first = reader.u8()?;
+    let outcome = match first & !(TRACKS_STALENESS | ALLOWS_OUT_OF_ORDER) {
         0 => Outcome::End,
         1 => Outcome::Failed,
         2 => Outcome::Success,
@@ -138,6 +148,10 @@ pub(crate) fn read_stamp(reader: &mut Reader<'_>) -> Result<Stamp, DecodeError> 
         epoch,
         rank,
         node: NodeId(node),
+        timestamps: TimestampRules {
+            tracks_staleness: first & TRACKS_STALENESS != 0,
+            allows_out_of_order: first & ALLOWS_OUT_OF_ORDER != 0,
+        },
     })
 }
 
@@ -164,6 +178,7 @@ mod tests {
                 epoch: 3,
                 rank: 1,
                 node: NodeId(7),
+                timestamps: TimestampRules::NONE,
             },
         }
     }
@@ -180,6 +195,29 @@ mod tests {
     fn check(values: &RowValues, expect: Expect) {
         let bytes = encode(&head(1000, 1007), &PackedRow::pack(values));
         expect.assert_eq(&crate::codec::hex(&bytes));
+    }
+
+    #[test]
+    fn the_rules_for_timestamps_share_a_byte_with_the_outcome() {
+        let mut bytes = Vec::new();
+        for (tracks_staleness, allows_out_of_order) in [(true, false), (false, true)] {
+            let timestamps = TimestampRules {
+                tracks_staleness,
+                allows_out_of_order,
+            };
+            let (outcome, node) = (Outcome::Success, NodeId(7));
+            let stamp = Stamp {
+                outcome,
+                epoch: 1,
+                rank: 0,
+                node,
+                timestamps,
+            };
+            let start = bytes.len();
+            put_stamp(&mut bytes, &stamp);
+            assert_eq!(read_stamp(&mut Reader::new(&bytes[start..])), Ok(stamp));
+        }
+        expect!["12 01 00 07 22 01 00 07"].assert_eq(&crate::codec::hex(&bytes));
     }
 
     #[test]

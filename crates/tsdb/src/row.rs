@@ -124,6 +124,36 @@ impl RowValues {
         extras.starts.insert(series.0, start);
     }
 
+    /// Removes the value of `series` with its extras.
+    pub fn remove(&mut self, series: Ordinal) {
+        let index = series.0 as usize;
+        if !self.has(index) {
+            return;
+        }
+        self.present[index / 64] &= !(1 << (index % 64));
+        self.n_present -= 1;
+        if let Some(time) = self.times.get_mut(index) {
+            *time = OWN_TIME;
+        }
+        if let Some(extras) = &mut self.extras {
+            extras.histograms.remove(index);
+            extras.starts.remove(index);
+        }
+        self.extras
+            .take_if(|extras| **extras == SampleExtras::default());
+    }
+
+    /// Returns the value of `series` and its explicit timestamp. The value of a histogram is its sum.
+    pub fn sample(&self, series: Ordinal) -> Option<(f64, Option<Timestamp>)> {
+        let index = series.0 as usize;
+        Some((self.get(index)?, self.explicit_time(index)))
+    }
+
+    /// Returns true if a sample with an explicit timestamp was set.
+    pub fn has_times(&self) -> bool {
+        !self.times.is_empty()
+    }
+
     /// Copies the value of `ordinal` from `other`, where it has the ordinal `theirs`, with its extras.
     pub(crate) fn copy_from(&mut self, ordinal: Ordinal, other: &Self, theirs: Ordinal) {
         let index = theirs.0 as usize;

@@ -114,6 +114,16 @@ pub(super) fn register(metrics: &Metrics, registry: &mut Registry) {
             m.duplicate_samples,
         ),
         (
+            "prometheus_target_scrapes_sample_out_of_order",
+            "Scraped samples that were dropped because their series has a newer one",
+            m.out_of_order_samples,
+        ),
+        (
+            "prometheus_target_scrapes_sample_out_of_bounds",
+            "Scraped samples that were dropped because their timestamp is too old or too far ahead",
+            m.out_of_bounds_samples,
+        ),
+        (
             "prometheus_target_scrapes_exemplar_out_of_order",
             "Total number of exemplar rejected due to not being out of the expected order",
             m.out_of_order_exemplars,

@@ -3,7 +3,7 @@ use std::{sync::Arc, time::Duration};
 
 use exposition::{Encoding, Format};
 use fetch::{BodyError, FetchError, Request};
-use model::{Exemplar, Labels, NodeId, Outcome, RowHeader, Timestamp};
+use model::{Exemplar, Labels, NodeId, Outcome, RowHeader, Stamp, Timestamp};
 use tokio::time::Instant;
 use tracing::debug;
 use tsdb::{OutgoingRow, RelayGroup, RowValues, TsdbError};
@@ -12,6 +12,7 @@ use super::{
     admission::Admission,
     cycle::{Cycle, Observation},
     error::ScrapeError,
+    overflow,
     page::{Page, PageError},
     plan::Plan,
     slot::{row_rank, row_time, time_left},
@@ -115,7 +116,7 @@ impl Attempt {
     pub(super) fn observe(&self, cycle: &mut Cycle) -> Observed {
         let mut admission = Admission::new(&self.shared, &self.state, self.started_at);
         let define = |series: &[_]| admission.define(series, self.relay.as_ref());
-        let observation = cycle.observe(self.page.as_ref(), self.duration, define);
+        let observation = cycle.observe(self.page.as_ref(), self.slot, self.duration, define);
         Observed {
             observation,
             rejected: admission.message(),
@@ -133,7 +134,10 @@ impl Attempt {
         let header = RowHeader {
             slot: self.slot,
             at: self.row_time,
-            stamp: shared.stamp(observation.outcome, rank),
+            stamp: Stamp {
+                timestamps: cycle.timestamp_rules(),
+                ..shared.stamp(observation.outcome, rank)
+            },
         };
         let peers = self.receivers(observation.outcome);
         let mut appended = self.append(header, cycle.row(), &peers);
@@ -220,9 +224,10 @@ impl Attempt {
         if self.row_time != self.slot {
             metrics.late_scrapes.inc();
         }
-        metrics
-            .duplicate_samples
-            .inc_by(observation.counts.duplicates);
+        let counts = observation.counts;
+        metrics.duplicate_samples.inc_by(counts.duplicates);
+        metrics.out_of_order_samples.inc_by(counts.out_of_order);
+        metrics.out_of_bounds_samples.inc_by(counts.out_of_bounds);
         if self.relay.is_none() {
             if committed.is_ok() && state.slots().record_row(self.slot) {
                 metrics.count_samples(n_samples);
@@ -232,8 +237,14 @@ impl Attempt {
         let job = &state.target.job;
         shared.limiter.set_target_series(state.key, job, n_samples);
 
-        let page_error = observation.error.map(ScrapeError::Page);
-        let error = self.page.err().or(page_error);
+        let error = match self.page {
+            Ok(page) if !observation.overflow.is_empty() => {
+                overflow::queue(shared, observation.overflow, page.memory);
+                None
+            }
+            Ok(_) => observation.error.map(ScrapeError::Page),
+            Err(error) => Some(error),
+        };
         if let Some(error) = &error {
             metrics.count_scrape_failure(error.reason());
             debug!(target = %state.target.url(), %error, "scrape failed");
@@ -246,7 +257,10 @@ impl Attempt {
         let error = error.map(|error| error.to_string());
         let scrape = LastScrape {
             health,
-            error: error.or(rejected).unwrap_or_default(),
+            error: error
+                .or(rejected)
+                .or_else(|| counts.dropped())
+                .unwrap_or_default(),
             started_at: Some(self.started_at),
             duration_seconds: self.duration.as_secs_f64(),
         };

@@ -1,14 +1,16 @@
 //! Turns the pages of one target into rows, without IO.
 use std::{sync::Arc, time::Duration};
 
-use model::{Labels, Outcome, STALE_NAN};
-use tsdb::{DictionaryId, Ordinal, RowValues, SeriesOrdinals};
+use cluster::PushedSeries;
+use model::{Labels, Outcome, Timestamp, TimestampRules};
+use tsdb::{Ordinal, RowValues, SeriesOrdinals};
 
 use super::{
     error::ScrapeError,
     page::{Counts, Page, PageError, ScrapeCache, ScrapedExemplar},
     rules::ScrapeRules,
     synthetic::{self, SyntheticValues},
+    timestamps::{Bounds, TimestampHistory},
 };
 use crate::metadata_store::MetricMetadata;
 
@@ -23,6 +25,8 @@ pub(crate) struct Observation {
     pub(crate) metadata: Option<Vec<MetricMetadata>>,
     /// The exemplars that were not on the last page.
     pub(crate) exemplars: Vec<ScrapedExemplar>,
+    /// The samples that are stored, but not in the row.
+    pub(crate) overflow: Vec<PushedSeries>,
 }
 
 /// The state that is kept between the scrapes of one target.
@@ -36,10 +40,7 @@ pub(crate) struct Cycle {
     synthetic_labels: Vec<Labels>,
     /// The ordinals of the synthetic series; empty until they are defined in the current dictionary.
     synthetic_ordinals: Vec<Ordinal>,
-    /// The series of the last row with explicit timestamps, if their staleness is tracked.
-    timestamped: Vec<Ordinal>,
-    /// The dictionary of `timestamped`.
-    timestamped_dictionary: DictionaryId,
+    timestamps: TimestampHistory,
 }
 
 impl Cycle {
@@ -50,8 +51,7 @@ impl Cycle {
             row: RowValues::default(),
             synthetic_labels: synthetic::labels(&rules),
             synthetic_ordinals: Vec::new(),
-            timestamped: Vec::new(),
-            timestamped_dictionary: DictionaryId::default(),
+            timestamps: TimestampHistory::default(),
             rules,
         }
     }
@@ -75,19 +75,31 @@ impl Cycle {
         &self.row
     }
 
+    /// Returns the settings for the explicit timestamps of that row.
+    pub(crate) fn timestamp_rules(&self) -> TimestampRules {
+        if !self.row.has_times() {
+            return TimestampRules::NONE;
+        }
+        TimestampRules {
+            tracks_staleness: self.rules.track_timestamps_staleness,
+            allows_out_of_order: self.rules.out_of_order_window.as_millis() > 0,
+        }
+    }
+
     /// Forgets all ordinals: the next page is read without a cache.
     pub(crate) fn clear_cache(&mut self) {
         self.cache = ScrapeCache::default();
         self.synthetic_ordinals.clear();
     }
 
-    /// Turns the result of a fetch that took `duration` into [`Cycle::row`].
+    /// Turns the result of a fetch for `slot` that took `duration` into [`Cycle::row`].
     ///
     /// `define` returns the ordinals of series in the dictionary of the target's group. A page is accepted or rejected
     /// as a whole: a rejected page gives the row of a failed scrape.
     pub(crate) fn observe(
         &mut self,
         page: Result<&Page, &ScrapeError>,
+        slot: Timestamp,
         duration: Duration,
         mut define: impl FnMut(&[Labels]) -> SeriesOrdinals,
     ) -> Observation {
@@ -97,11 +109,12 @@ impl Cycle {
             error: None,
             metadata: None,
             exemplars: Vec::new(),
+            overflow: Vec::new(),
         };
         self.row.clear(self.row.dictionary());
         let body_bytes = match page {
             Ok(page) => {
-                if let Err(error) = self.read(page, &mut observation, &mut define) {
+                if let Err(error) = self.read(page, slot, &mut observation, &mut define) {
                     observation.error = Some(error);
                     self.row.clear(self.row.dictionary());
                 }
@@ -122,9 +135,6 @@ impl Cycle {
             // A series of the page with the same labels has precedence.
             self.row.set(*ordinal, value, None);
         }
-        if self.rules.track_timestamps_staleness {
-            self.mark_stale();
-        }
         observation
     }
 
@@ -132,15 +142,19 @@ impl Cycle {
     fn read(
         &mut self,
         page: &Page,
+        slot: Timestamp,
         observation: &mut Observation,
         define: &mut impl FnMut(&[Labels]) -> SeriesOrdinals,
     ) -> Result<(), PageError> {
         let counts = &mut observation.counts;
+        let bounds = Bounds::new(slot, self.rules.out_of_order_window);
         let mut n_added = None;
         loop {
             self.define_synthetic(define);
             *counts = Counts::default();
-            let read = self.cache.read(page, &self.rules, &mut self.row, counts);
+            let read = self
+                .cache
+                .read(page, &self.rules, bounds, &mut self.row, counts);
             // The second reading of a page finds the series of the first one again.
             counts.added = *n_added.get_or_insert(counts.added);
             let mut parsed = read?;
@@ -156,7 +170,9 @@ impl Cycle {
                 ordinals = defined.ordinals;
             }
             observation.exemplars = std::mem::take(&mut parsed.exemplars);
-            let cache = parsed.finish(&ordinals, &mut self.row, counts);
+            let row = &mut self.row;
+            let (cache, surplus) = parsed.finish(&ordinals, &bounds, row, counts);
+            observation.overflow = self.timestamps.apply(row, surplus, &bounds, counts);
             if !cache.has_metadata_of(&self.cache) {
                 observation.metadata = Some(page.metadata());
             }
@@ -178,21 +194,6 @@ impl Cycle {
             self.row.clear(defined.dictionary);
         }
         self.synthetic_ordinals = defined.ordinals;
-    }
-
-    /// Writes staleness markers for series that had explicit timestamps and have vanished. For all others, staleness
-    /// follows from their absence.
-    fn mark_stale(&mut self) {
-        let timestamped = |(ordinal, _, time): (Ordinal, f64, Option<_>)| time.map(|_| ordinal);
-        let current = self.row.iter().filter_map(timestamped).collect();
-        let previous = std::mem::replace(&mut self.timestamped, current);
-        let dictionary = self.row.dictionary();
-        if std::mem::replace(&mut self.timestamped_dictionary, dictionary) == dictionary {
-            for ordinal in previous {
-                // Has no effect on series that still have a sample.
-                self.row.set(ordinal, STALE_NAN, None);
-            }
-        }
     }
 }
 

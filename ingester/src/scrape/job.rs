@@ -31,6 +31,7 @@ const TIMEOUT: HeaderName = HeaderName::from_static("x-prometheus-scrape-timeout
 /// A scrape job of the configuration, ready for use.
 pub(crate) struct Job {
     settings: ScrapeJob,
+    out_of_order_window: Millis,
     features: ScrapeFeatures,
     components: Components,
     client: Arc<Client>,
@@ -47,6 +48,7 @@ impl Job {
     /// Returns the job for `settings`. `max_body_size` applies if the job sets no limit or a higher one.
     pub(crate) fn new(
         settings: ScrapeJob,
+        out_of_order_window: Millis,
         max_body_size: u64,
         features: ScrapeFeatures,
         components: &Components,
@@ -59,15 +61,16 @@ impl Job {
             headers: headers(&settings, features),
             relabel: settings.metric_relabel.clone().into(),
             max_body_size: limit.min(max_body_size),
+            out_of_order_window,
             features,
             failure_log: FailureLog::new(&settings.failure_log_file, &settings.name),
             settings,
         }
     }
 
-    /// Returns the configuration of the job.
-    pub(crate) fn settings(&self) -> &ScrapeJob {
-        &self.settings
+    /// Returns true if the job was built from this configuration.
+    pub(crate) fn has(&self, settings: &ScrapeJob, out_of_order_window: Millis) -> bool {
+        self.settings == *settings && self.out_of_order_window == out_of_order_window
     }
 
     /// Returns how the pages of `target` become rows.
@@ -88,6 +91,7 @@ impl Job {
             },
             honor_timestamps: settings.honor_timestamps,
             track_timestamps_staleness: settings.track_timestamps_staleness,
+            out_of_order_window: self.out_of_order_window,
             sample_limit: limits.samples,
             extra_metrics: settings.extra_metrics,
             timeout_seconds: target.settings.timeout.as_seconds(),

@@ -12,11 +12,14 @@ mod reader;
 use std::sync::Arc;
 
 use exposition::{Encoding, LabelsError, SyntaxError};
-use model::{Histogram, Labels, Timestamp, shrink_to_len};
+use model::{Histogram, Labels, Sample, Timestamp, shrink_to_len};
 use runtime::RequestMemory;
 use tsdb::{Ordinal, RowValues};
 
-use super::labels::SeriesError;
+use super::{
+    labels::SeriesError,
+    timestamps::{Bounds, Surplus, TimedSample},
+};
 pub(crate) use cache::ScrapeCache;
 use cache::SeriesRef;
 pub(crate) use exemplars::ScrapedExemplar;
@@ -73,21 +76,39 @@ pub(crate) struct Counts {
     pub(crate) post_relabel: u64,
     /// Samples of series that are not in the cache.
     pub(crate) added: u64,
-    /// Ignored samples: their series already had one on the page.
+    /// Dropped samples: their series has another one at the same time.
     pub(crate) duplicates: u64,
+    /// Dropped samples: their series has a newer one.
+    pub(crate) out_of_order: u64,
+    /// Dropped samples: their timestamp is too old, or too far ahead.
+    pub(crate) out_of_bounds: u64,
+}
+
+impl Counts {
+    /// Returns a message for the targets page if samples were dropped.
+    pub(crate) fn dropped(&self) -> Option<String> {
+        let reasons = [
+            (self.duplicates, "duplicate sample for timestamp"),
+            (self.out_of_order, "out of order"),
+            (self.out_of_bounds, "too old or too far into the future"),
+        ];
+        let reasons = reasons.iter().filter(|(n, _)| *n > 0);
+        let reasons: Vec<_> = reasons.map(|(n, why)| format!("{n} {why}")).collect();
+        (!reasons.is_empty()).then(|| format!("samples were dropped: {}", reasons.join(", ")))
+    }
 }
 
 /// The parts of a sample that few samples have.
 #[derive(Clone, Debug, Default)]
-struct SampleExtras {
-    histogram: Option<Arc<Histogram>>,
+pub(super) struct SampleExtras {
+    pub(super) histogram: Option<Arc<Histogram>>,
     /// The start timestamp.
-    start: Option<Timestamp>,
+    pub(super) start: Option<Timestamp>,
 }
 
 impl SampleExtras {
     /// Sets a sample with these extras in `row`. Returns false if the series already has one.
-    fn set(
+    pub(super) fn set(
         self,
         row: &mut RowValues,
         ordinal: Ordinal,
@@ -127,29 +148,47 @@ pub(crate) struct ParsedPage {
     new_samples: Vec<NewSample>,
     /// The extras of some of the new samples, by ascending index.
     new_extras: Vec<(u32, SampleExtras)>,
+    /// The samples of cached series that were not set in the row.
+    surplus: Vec<Surplus>,
 }
 
 impl ParsedPage {
-    /// Sets the samples of the new series in `row` and returns the cache for the next page. `ordinals` are those of
-    /// [`ParsedPage::new_series`].
-    pub(crate) fn finish(
+    /// Sets the samples of the new series in `row`. Returns the cache for the next page, and the samples with timestamps that were not
+    /// set. `ordinals` are those of [`ParsedPage::new_series`].
+    pub(super) fn finish(
         mut self,
         ordinals: &[Ordinal],
+        bounds: &Bounds,
         row: &mut RowValues,
         counts: &mut Counts,
-    ) -> ScrapeCache {
+    ) -> (ScrapeCache, Vec<Surplus>) {
         let mut extras = self.new_extras.into_iter().peekable();
-        for (index, sample) in (0..).zip(self.new_samples) {
+        for (
+            index,
+            NewSample {
+                series,
+                value,
+                time,
+            },
+        ) in (0..).zip(self.new_samples)
+        {
             let extras = extras.next_if(|(of, _)| *of == index);
-            let ordinal = ordinals[sample.series as usize];
+            let extras = extras.map(|(_, extras)| extras).unwrap_or_default();
+            let ordinal = ordinals[series as usize];
             if ordinal == Ordinal::REJECTED {
                 continue;
             }
-            let is_first = match extras {
-                Some((_, extras)) => extras.set(row, ordinal, sample.value, sample.time),
-                None => row.set(ordinal, sample.value, sample.time),
-            };
-            counts.duplicates += u64::from(!is_first);
+            match time.filter(|time| is_surplus(row, ordinal, *time, bounds)) {
+                Some(at) => self.surplus.push(Surplus {
+                    series: ordinal,
+                    labels: self.new_series[series as usize].clone(),
+                    timed: TimedSample {
+                        sample: Sample { at, value },
+                        extras,
+                    },
+                }),
+                None => counts.duplicates += u64::from(!extras.set(row, ordinal, value, time)),
+            }
         }
         for line in &mut self.cache.lines {
             if let Some(index) = line.series.new_index() {
@@ -163,6 +202,12 @@ impl ParsedPage {
         if self.cache.metadata_lines.capacity() > self.cache.metadata_lines.len() / 8 * 9 {
             shrink_to_len(&mut self.cache.metadata_lines);
         }
-        self.cache
+        (self.cache, self.surplus)
     }
+}
+
+/// Returns true if a sample of `series` with the explicit timestamp `time` cannot be set in `row`.
+#[inline]
+fn is_surplus(row: &RowValues, series: Ordinal, time: Timestamp, bounds: &Bounds) -> bool {
+    !bounds.row.contains(time) || row.sample(series).is_some()
 }

@@ -18,12 +18,10 @@ use tokio_util::{
 };
 use tracing::error;
 
-use super::{
-    job::Job,
-    plan::Plan,
-    target::{scrape_target, write_end_row},
+use super::{ends::Ends, job::Job, plan::Plan, target::scrape_target};
+use crate::{
+    shared::Shared, state_store::PendingEnd, target_change::TargetChange, targets::TargetState,
 };
-use crate::{shared::Shared, target_change::TargetChange, targets::TargetState};
 
 /// The scrape jobs by name.
 pub(crate) type Jobs = HashMap<String, Arc<Job>>;
@@ -57,13 +55,19 @@ pub(crate) struct Pool {
     moved: HashMap<GroupKey, (ScrapeLoop, delay_queue::Key)>,
     /// Returns moved targets at the end of that interval.
     moved_until: DelayQueue<GroupKey>,
+    ends: Ends,
     tasks: JoinSet<()>,
 }
 
 impl Pool {
-    /// Returns a pool without targets.
-    pub(crate) fn new(shared: Arc<Shared>, jobs: watch::Receiver<Arc<Jobs>>) -> Self {
+    /// Returns a pool without targets. It writes the `ends` that the previous process has left.
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        jobs: watch::Receiver<Arc<Jobs>>,
+        ends: Vec<(GroupKey, PendingEnd)>,
+    ) -> Self {
         Self {
+            ends: Ends::new(Arc::clone(&shared), ends),
             shared,
             jobs,
             assigned: BTreeMap::new(),
@@ -95,6 +99,7 @@ impl Pool {
                     self.shared.targets.remove(key);
                     self.moved.remove(&key);
                 }
+                Some(key) = self.ends.next() => self.ends.write(key).await,
                 Some(_) = self.tasks.join_next() => {}
             }
         }
@@ -111,7 +116,10 @@ impl Pool {
                 target,
                 rank,
                 zone,
-            } => self.upsert(key, target, rank, zone),
+            } => {
+                self.ends.cancel(key).await;
+                self.upsert(key, target, rank, zone);
+            }
             TargetChange::Moved(key) => self.set_moved(key),
             TargetChange::Removed(key) => self.remove(key).await,
         }
@@ -152,23 +160,26 @@ impl Pool {
         }
     }
 
-    /// Ends the series of a target. If a slot is due, its loop does that afterwards: another replica may have a row for the slot, so
+    /// Ends the series of a target. If a slot is due, its loop finishes that one: another replica may have a row for the slot, so
     /// that it would be a hole here.
     async fn remove(&mut self, key: GroupKey) {
         let now = self.shared.now();
-        if let Some(assigned) = self.assigned.get(&key)
+        let assigned = self.assigned.get(&key);
+        let state = assigned.map(|assigned| Arc::clone(&assigned.state));
+        if let Some(assigned) = assigned
             && let Some(scrape_loop) = &assigned.scrape_loop
             && assigned.state.slots().is_due(now)
         {
             let end = |plan: &mut Plan| plan.removed_at = Some(now);
             scrape_loop.plan.send_modify(end);
-            return self.set_moved(key);
+            self.set_moved(key);
+        } else {
+            drop(self.take_moved(key));
+            self.shared.targets.remove(key);
+            self.assigned.remove(&key);
         }
-        drop(self.take_moved(key));
-        self.shared.targets.remove(key);
-        if let Some(AssignedTarget { state, scrape_loop }) = self.assigned.remove(&key) {
-            drop(scrape_loop);
-            write_end_row(&self.shared, &state).await;
+        if let Some(state) = state {
+            self.ends.add(&state, now).await;
         }
     }
 

@@ -1,5 +1,6 @@
 //! The settings that decide how the pages of a target become rows.
 use exposition::HistogramOptions;
+use model::Millis;
 
 use super::{buckets::BucketLimits, labels::LabelRules};
 use crate::settings::ScrapeFeatures;
@@ -11,6 +12,8 @@ pub(crate) struct ScrapeRules {
     pub(crate) honor_timestamps: bool,
     /// Whether series with explicit timestamps get a staleness marker when they vanish. Other series always do.
     pub(crate) track_timestamps_staleness: bool,
+    /// `out_of_order_time_window`; zero if samples must be in order.
+    pub(crate) out_of_order_window: Millis,
     /// 0 sets no limit.
     pub(crate) sample_limit: u64,
     pub(crate) extra_metrics: bool,

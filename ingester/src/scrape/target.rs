@@ -1,7 +1,7 @@
 //! The scrape loop of one target.
 use std::sync::Arc;
 
-use model::{Millis, Outcome, RowHeader, Timestamp};
+use model::{Millis, Timestamp};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, debug_span};
@@ -35,7 +35,6 @@ pub(crate) async fn scrape_target(
             shared.coverage.miss(key, skipped);
         }
         if plan.removed_at.is_some() {
-            write_end_row(&shared, &plan.state).await;
             plan.state.slots().next = None;
             // The target may return.
             let Some(Ok(())) = stop.run_until_cancelled(plans.changed()).await else {
@@ -160,27 +159,4 @@ impl Scraper {
         }
         self.relay.clone()
     }
-}
-
-/// Writes the row that ends all series of a removed target, at its next slot.
-///
-/// Every replica writes one. If another replica has scraped the slot of this row, the scraped row takes precedence, and the series would
-/// not end.
-pub(crate) async fn write_end_row(shared: &Shared, state: &TargetState) {
-    if state.is_relayed() {
-        return;
-    }
-    let (key, now) = (state.key, shared.now());
-    let after_last = |last: Timestamp| now.max(last + Millis::new(1));
-    let earliest = state.last_scrape().started_at.map_or(now, after_last);
-    let slot = key.slot_at_or_after(earliest, state.target.settings.interval);
-    let row = RowHeader {
-        slot,
-        at: slot,
-        stamp: shared.stamp(Outcome::End, state.rank),
-    };
-    let db = shared.db.clone();
-    let append = move || db.append(key, row, &tsdb::RowValues::default()).map(drop);
-    let result = shared.offload().run(append).await;
-    shared.record_append(key, slot, &result);
 }

@@ -163,6 +163,7 @@ mod tests {
                 epoch: 0,
                 rank: 0,
                 node: NodeId(1),
+                timestamps: model::TimestampRules::NONE,
             },
         };
         let mut series: BTreeMap<u8, SeriesSlice> = BTreeMap::new();

@@ -8,7 +8,7 @@ use std::{
 
 use axum::{body::Body, http::HeaderMap, response::Response};
 use config::{Bundle, Config, ParseContext, ResolvedTargets, TargetGroup, targets};
-use model::{JOB_LABEL, Labels, MatchOp, Matcher, is_stale_nan};
+use model::{JOB_LABEL, Labels, MatchOp, Matcher, TimeRange, is_stale_nan};
 use parking_lot::Mutex;
 
 use crate::harness::{EXPORTER, Harness, START};
@@ -172,15 +172,19 @@ async fn scrape(fields: &str) -> ScrapeResult {
     let error = harness.error_after(7).await;
     let any = Matcher::new(MatchOp::NotEqual, JOB_LABEL, "").unwrap();
     let groups = harness.select(&[any]).await;
+    let merged = merge::merge(groups.clone(), TimeRange::ALL);
+    let has_ended = |labels: &Labels| {
+        let series = merged.iter().find(|series| series.labels == *labels);
+        series
+            .and_then(|series| series.samples.last())
+            .is_some_and(|last| is_stale_nan(last.value))
+    };
     let series = groups.iter().flat_map(|group| &group.series).map(|series| {
         let last = series.values.len() - 1;
-        let value = match (
-            series.histograms.get(last),
-            series.values.to_numbers()[last],
-        ) {
-            (Some(histogram), _) => histogram.to_string(),
-            (None, value) if is_stale_nan(value) => "stale".to_owned(),
-            (None, value) => value.to_string(),
+        let value = match series.histograms.get(last) {
+            _ if has_ended(&series.labels) => "stale".to_owned(),
+            Some(histogram) => histogram.to_string(),
+            None => series.values.to_numbers()[last].to_string(),
         };
         let time = series.times.get(last).map(|time| format!(" @{time}"));
         format!("{} {value}{}", series.labels, time.unwrap_or_default())

@@ -120,6 +120,85 @@ async fn removed_targets_get_an_end_row_and_moved_ones_do_not() {
     assert!(rows("m").await.iter().all(|o| *o == Outcome::Success));
 }
 
+/// Returns the samples of `m` with their times in seconds after the first; `None` is a staleness marker.
+async fn merged(harness: &Harness) -> Vec<(i64, Option<f64>)> {
+    let groups = harness.select(&[Matcher::equal("__name__", "m")]).await;
+    let samples = merge::merge(groups, TimeRange::ALL).remove(0).samples;
+    let point = |sample: &model::Sample| {
+        let value = Some(sample.value).filter(|value| !model::is_stale_nan(*value));
+        ((sample.at - samples[0].at).as_millis() / 1000, value)
+    };
+    samples.iter().map(point).collect()
+}
+
+/// Starts an ingester, and removes its only target right after the first scrape.
+async fn removed_after_one_scrape(target: &model::Target) -> Harness {
+    let harness = Harness::running(CONFIG, vec![target.clone()]).await;
+    harness.exporter.page("/metrics", "m 1\n");
+    while harness.exporter.n_requests() == 0 {
+        seconds(1).await;
+    }
+    harness.discoverer.unassign(target, Reason::Removed);
+    harness
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_removed_target_ends_at_its_next_slot_after_a_delay_and_a_restart() {
+    let mut harness = removed_after_one_scrape(&target("a", "/metrics")).await;
+    seconds(15).await;
+    assert_eq!(merged(&harness).await, [(0, Some(1.0))]);
+    harness.stop_ingester().await;
+    harness.start_ingester();
+    seconds(15).await;
+    assert_eq!(merged(&harness).await, [(0, Some(1.0)), (10, None)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_target_that_returns_with_a_shorter_interval_has_no_gap() {
+    let mut target = target("a", "/metrics");
+    let harness = removed_after_one_scrape(&target).await;
+    seconds(1).await;
+    let second = model::Millis::from_seconds(1);
+    (target.settings.interval, target.settings.timeout) = (second, second);
+    harness.discoverer.assign(vec![target]);
+    seconds(40).await;
+    let samples = merged(&harness).await;
+    assert!(
+        samples.iter().all(|(_, value)| value.is_some()),
+        "{samples:?}"
+    );
+    assert!(
+        samples.windows(2).all(|two| two[1].0 - two[0].0 <= 4),
+        "{samples:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_announced_timeout_is_the_one_after_which_the_scrape_fails() {
+    let mut prober = target("a", "/metrics");
+    prober.settings.timeout = prober.settings.interval;
+    let harness = Harness::running(CONFIG, vec![prober]).await;
+    harness.exporter.on("/metrics", |headers| {
+        let seconds = headers["x-prometheus-scrape-timeout-seconds"]
+            .to_str()
+            .unwrap();
+        let response = Response::builder().header("content-type", "text/plain");
+        response
+            .body(format!("announced {seconds}\n").into())
+            .unwrap()
+    });
+    seconds(15).await;
+    harness.exporter.hang("/metrics");
+    seconds(25).await;
+    let announced = harness.values("announced").await[0];
+    let durations = harness.values("scrape_duration_seconds").await;
+    assert!((9.4..=9.5).contains(&announced), "{announced}");
+    assert!(
+        (durations.last().unwrap() - announced).abs() < 0.01,
+        "{durations:?}"
+    );
+}
+
 #[tokio::test(start_paused = true)]
 async fn heartbeats_report_the_number_of_scraped_targets() {
     let (stays, moves) = (target("a", "/stays"), target("a", "/moves"));

@@ -88,6 +88,7 @@ impl Database {
             epoch: 1,
             rank: 0,
             node: NodeId(1),
+            timestamps: model::TimestampRules::NONE,
         };
         let written = self.tsdb.backfill(&series, &|_| stamp)?;
         if let Some(rejected) = written.rejected.first() {

@@ -138,6 +138,7 @@ fn stamp(_: GroupKey) -> Stamp {
         epoch: 0,
         rank: u8::MAX,
         node: NodeId(0),
+        timestamps: model::TimestampRules::NONE,
     }
 }
 

@@ -21,6 +21,7 @@ mod secrets;
 mod shipping;
 mod support;
 mod surface;
+mod targets;
 mod tls;
 mod tools;
 mod traces;

@@ -314,6 +314,7 @@ async fn sum(
                 epoch: 1,
                 rank: 0,
                 node: NodeId(node),
+                timestamps: model::TimestampRules::NONE,
             };
             let header = RowHeader {
                 slot: at(0),

@@ -5,8 +5,8 @@ use std::{
 };
 
 use cluster::Cluster;
-use model::{NodeId, TimeRange};
-use promql::{EvalError, Evaluation, Plan};
+use model::{MAX_END_DELAY, Millis, NodeId, TimeRange, Timestamp};
+use promql::{EvalError, Evaluation, Plan, source::Selection};
 use runtime::{Canceled, RequestMemory};
 use tokio::{
     sync::OwnedSemaphorePermit,
@@ -62,7 +62,8 @@ impl<E: Into<QueryError>> From<E> for Setback {
 
 impl Execution<'_> {
     /// Returns the result of `plan`.
-    pub(super) async fn run(&self, plan: Plan) -> Result<Answer, QueryError> {
+    pub(super) async fn run(&self, mut plan: Plan) -> Result<Answer, QueryError> {
+        look_ahead(&mut plan, self.engine.components.clock.now());
         let (plan, begun) = (Arc::new(plan), Instant::now());
         let mut strategy = self.query.strategy.max(self.engine.settings.strategy);
         let (mut fallbacks, mut with_running_digests) = (Vec::new(), true);
@@ -293,6 +294,16 @@ impl Execution<'_> {
             )),
             evaluation => Ok(evaluation?),
         }
+    }
+}
+
+/// Extends the selections that end in the past. Only later samples show whether another target continues the series of a removed one.
+fn look_ahead(plan: &mut Plan, now: Timestamp) {
+    // The end of a target is written more than a second after the first row of its successor.
+    let settled = now - Millis::from_seconds(1);
+    for Selection { range, .. } in &mut plan.selections {
+        let end = (range.end() + MAX_END_DELAY).min(settled).max(range.end());
+        *range = range.union(TimeRange::at(end));
     }
 }
 

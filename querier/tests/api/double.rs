@@ -266,6 +266,7 @@ pub(crate) fn group(key: u64, rank: u8, series: &[(Pairs<'_>, &[Option<f64>])]) 
             epoch: 1,
             rank,
             node: NodeId(1),
+            timestamps: model::TimestampRules::NONE,
         },
     };
     let column = |(labels, values): &(Pairs<'_>, &[Option<f64>])| {

@@ -14,6 +14,7 @@ fn row(slot: i64, epoch: u64) -> RowHeader {
             epoch,
             rank: 0,
             node: NodeId(1),
+            timestamps: model::TimestampRules::NONE,
         },
     }
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, atomic::Ordering::Relaxed};
 use model::{GroupKey, Labels, ResetHint, RowHeader, Timestamp, histogram::reset_hint_after};
 use store::Batch;
 
-use super::{EXPLICIT_AFTER, EXPLICIT_BEFORE, Inner, MAX_AHEAD, MAX_SLOT_DISTANCE, Tsdb};
+use super::{Inner, MAX_AHEAD, MAX_SLOT_DISTANCE, Tsdb, explicit_times};
 use crate::{
     dictionary::PendingLabels,
     error::TsdbError,
@@ -252,8 +252,8 @@ impl Inner {
 
     /// Drops and counts the samples whose explicit timestamp is too far from the slot of their row.
     fn drop_distant_samples(&self, header: &RowHeader, values: PackedRow) -> PackedRow {
-        let (from, to) = (header.slot - EXPLICIT_BEFORE, header.slot + EXPLICIT_AFTER);
-        let is_distant = |time: Option<Timestamp>| time.is_some_and(|t| t < from || to < t);
+        let accepted = explicit_times(header.slot);
+        let is_distant = |time: Option<Timestamp>| time.is_some_and(|t| !accepted.contains(t));
         let is_distant_at = |index| is_distant(values.explicit_time(index));
         if !values.has_times() || !values.ordinals().any(is_distant_at) {
             return values;

@@ -1,7 +1,7 @@
 //! Remembers how far into the past recent writes have reached, so that callers know which cached results are still valid.
 use std::collections::VecDeque;
 
-use model::{Changes, DataVersion, Millis, Timestamp};
+use model::{Changes, DataVersion, Millis, Outcome, Timestamp};
 
 use super::{Inner, Tsdb};
 use crate::group::HeadRow;
@@ -86,6 +86,10 @@ impl Inner {
 
     /// Records a new row of a scraped group.
     pub(super) fn record_row(&self, HeadRow { header, values, .. }: &HeadRow) {
+        // The time of such a row lies long before its slot, which must not count as the lag of all rows.
+        if header.stamp.outcome == Outcome::End {
+            return self.record_change(header.at.min(header.slot));
+        }
         let oldest = values
             .oldest_time()
             .map_or(header.at, |time| time.min(header.at));

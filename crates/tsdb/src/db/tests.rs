@@ -25,6 +25,7 @@ pub(super) fn head(slot: i64) -> RowHeader {
             epoch: 1,
             rank: 0,
             node: NodeId(1),
+            timestamps: model::TimestampRules::NONE,
         },
     }
 }
@@ -284,27 +285,29 @@ fn a_newer_format_is_rejected() {
     let store = MemoryStore::new();
     drop(open(&store, 0));
     let mut batch = Batch::new();
-    batch.put(META, FORMAT_KEY, "4");
+    batch.put(META, FORMAT_KEY, "5");
     store.write(batch).unwrap();
     let error = Tsdb::open(Arc::new(store), Options::default(), at(0)).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "its format is 4, this release knows 3: start the release that wrote it, or name another directory"
+        "its format is 5, this release knows 4: start the release that wrote it, or name another directory"
     );
 }
 
 #[test]
-fn the_previous_format_is_read_and_closed_to_its_release() {
-    let store = MemoryStore::new();
-    append(&open(&store, 0), head(10), &[(series("a", "1"), 1.0)]).unwrap();
-    let mut batch = Batch::new();
-    batch.put(META, FORMAT_KEY, "2");
-    store.write(batch).unwrap();
-    assert_eq!(
-        text(&select(&open(&store, 0), &[], TimeRange::ALL)),
-        ["10: a/1=1"]
-    );
-    assert_eq!(store.get(META, FORMAT_KEY).unwrap().unwrap(), b"3");
+fn earlier_formats_are_read_and_closed_to_their_releases() {
+    for format in ["2", "3"] {
+        let store = MemoryStore::new();
+        append(&open(&store, 0), head(10), &[(series("a", "1"), 1.0)]).unwrap();
+        let mut batch = Batch::new();
+        batch.put(META, FORMAT_KEY, format);
+        store.write(batch).unwrap();
+        assert_eq!(
+            text(&select(&open(&store, 0), &[], TimeRange::ALL)),
+            ["10: a/1=1"]
+        );
+        assert_eq!(store.get(META, FORMAT_KEY).unwrap().unwrap(), b"4");
+    }
 }
 
 mod churn;

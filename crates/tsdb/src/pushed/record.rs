@@ -125,6 +125,7 @@ mod tests {
         epoch: 3,
         rank: 1,
         node: NodeId(7),
+        timestamps: model::TimestampRules::NONE,
     };
 
     fn points(samples: impl IntoIterator<Item = ((i64, u16), u64)>) -> Vec<Point> {

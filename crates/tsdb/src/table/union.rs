@@ -176,6 +176,7 @@ mod tests {
                 epoch: position as u64,
                 rank: 0,
                 node: NodeId(1),
+                timestamps: model::TimestampRules::NONE,
             },
         };
         let column = |(ordinal, samples): &(u32, &[(u32, f64)])| {

@@ -1,13 +1,15 @@
 mod labels;
 mod pages;
 mod protobuf;
+mod timestamps;
 
 use expect_test::{Expect, expect};
 use exposition::{Encoding, Format, HistogramOptions};
 use fetch::{BodyError, FetchError};
-use model::{METRIC_NAME, NameValidation, RelabelAction, RelabelRule, regex::Regex};
+use model::{METRIC_NAME, Millis, NameValidation, RelabelAction, RelabelRule, regex::Regex};
 use proptest::prelude::*;
 use runtime::{MemoryLimits, RequestMemory};
+use tsdb::DictionaryId;
 
 use super::*;
 use crate::{
@@ -49,6 +51,7 @@ impl Dictionary {
 struct Scraper {
     cycle: Cycle,
     dictionary: Dictionary,
+    slot: Timestamp,
 }
 
 fn unlimited() -> RequestMemory {
@@ -66,6 +69,7 @@ fn rules() -> ScrapeRules {
         },
         honor_timestamps: true,
         track_timestamps_staleness: false,
+        out_of_order_window: Millis::ZERO,
         sample_limit: 0,
         extra_metrics: false,
         timeout_seconds: 10.0,
@@ -86,12 +90,14 @@ impl Scraper {
         Self {
             cycle: Cycle::new(Arc::new(rules)),
             dictionary: Dictionary::default(),
+            slot: Timestamp::from_millis(10_000),
         }
     }
 
     fn observe(&mut self, page: Result<&Page, &ScrapeError>) -> Observation {
         let define = |series: &[Labels]| self.dictionary.define(series);
-        self.cycle.observe(page, Duration::from_millis(500), define)
+        self.cycle
+            .observe(page, self.slot, Duration::from_millis(500), define)
     }
 
     fn scrape(&mut self, page: &str) -> Observation {
@@ -279,30 +285,6 @@ fn timestamps_are_ignored_unless_they_are_honored() {
     scraper.scrape("a 1 1000\n");
     let mut samples = scraper.cycle.row().iter();
     assert!(samples.all(|(_, _, time)| time.is_none()));
-}
-
-#[test]
-fn vanished_series_with_explicit_timestamps_get_a_staleness_marker_if_tracked() {
-    let mut scraper = Scraper::new(ScrapeRules {
-        track_timestamps_staleness: true,
-        ..rules()
-    });
-    let stale = |scraper: &Scraper| -> Vec<String> {
-        let mut row = scraper.row();
-        row.retain(|(_, value)| model::is_stale_nan(*value));
-        let names = row
-            .iter()
-            .map(|(labels, _)| labels.metric_name().to_owned());
-        names.collect()
-    };
-    scraper.scrape("a 1 1000\nb 1 1000\nc 1\n");
-    assert!(stale(&scraper).is_empty());
-    scraper.scrape("a 1 2000\n");
-    assert_eq!(stale(&scraper), ["b"]);
-    scraper.scrape("a 1 2000\n");
-    assert!(stale(&scraper).is_empty());
-    scraper.fail();
-    assert_eq!(stale(&scraper), ["a"]);
 }
 
 #[test]

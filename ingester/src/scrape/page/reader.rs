@@ -12,8 +12,12 @@ use super::{
     cache::{Line, MetadataLines, ScrapeCache, SeriesRef},
     cursor::Cursor,
     family::MetricFamily,
+    is_surplus,
 };
-use crate::scrape::rules::ScrapeRules;
+use crate::scrape::{
+    rules::ScrapeRules,
+    timestamps::{Bounds, Surplus, TimedSample},
+};
 
 /// The memory of a line: its entry in the cache and its sample, in vectors that grow by doubling.
 const BYTES_PER_LINE: usize = 96;
@@ -32,6 +36,7 @@ impl ScrapeCache {
         &self,
         page: &Page,
         rules: &ScrapeRules,
+        bounds: Bounds,
         row: &mut RowValues,
         counts: &mut Counts,
     ) -> Result<ParsedPage, PageError> {
@@ -42,7 +47,7 @@ impl ScrapeCache {
             empty = Self::default();
             &empty
         };
-        let mut reader = PageReader::new(cache, page, rules, counts);
+        let mut reader = PageReader::new(cache, page, rules, bounds, counts);
         match page.format {
             Encoding::Lines(format) => {
                 let has_starts = rules.features.start_timestamps;
@@ -67,6 +72,7 @@ impl ScrapeCache {
 pub(super) struct PageReader<'a> {
     pub(super) page: &'a Page,
     pub(super) rules: &'a ScrapeRules,
+    bounds: Bounds,
     pub(super) cursor: Cursor<'a>,
     pub(super) parsed: ParsedPage,
     counts: &'a mut Counts,
@@ -91,6 +97,7 @@ impl<'a> PageReader<'a> {
         cache: &'a ScrapeCache,
         page: &'a Page,
         rules: &'a ScrapeRules,
+        bounds: Bounds,
         counts: &'a mut Counts,
     ) -> Self {
         let new_cache = ScrapeCache {
@@ -103,6 +110,7 @@ impl<'a> PageReader<'a> {
         Self {
             page,
             rules,
+            bounds,
             cursor: Cursor::new(cache),
             parsed: ParsedPage {
                 cache: new_cache,
@@ -192,10 +200,12 @@ impl<'a> PageReader<'a> {
         if !self.count_sample() {
             return Ok(());
         }
-        let time = self.explicit_time(series);
+        if let Some(time) = self.explicit_time(series) {
+            return self.timed(series, series_ref, time, SampleExtras::default(), row);
+        }
         if let Some(index) = new_index {
-            self.add_new_sample(index, series.value, time);
-        } else if !row.set(series_ref.ordinal(), series.value, time) {
+            self.add_new_sample(index, series.value, None);
+        } else if !row.set(series_ref.ordinal(), series.value, None) {
             self.counts.duplicates += 1;
         }
         Ok(())
@@ -229,15 +239,59 @@ impl<'a> PageReader<'a> {
         let has_start = self.rules.features.start_timestamps;
         let start = sample.start.filter(|_| has_start);
         let extras = SampleExtras { histogram, start };
-        let time = self.explicit_time(series);
-        if let Some(index) = new_index {
-            let sample_index = self.parsed.new_samples.len() as u32;
-            self.parsed.new_extras.push((sample_index, extras));
-            self.add_new_sample(index, series.value, time);
-        } else if !extras.set(row, series_ref.ordinal(), series.value, time) {
-            self.counts.duplicates += 1;
+        match self.explicit_time(series) {
+            Some(time) => return self.timed(series, series_ref, time, extras, row),
+            None => self.set(series_ref, series.value, None, extras, row),
         }
         Ok(())
+    }
+
+    /// Reads a sample with the explicit timestamp `at`.
+    #[inline]
+    fn timed(
+        &mut self,
+        series: &Series<'_>,
+        series_ref: SeriesRef,
+        at: Timestamp,
+        extras: SampleExtras,
+        row: &mut RowValues,
+    ) -> Result<(), PageError> {
+        let (ordinal, value) = (series_ref.ordinal(), series.value);
+        if !self.bounds.contain(at) {
+            self.counts.out_of_bounds += 1;
+        } else if series_ref.new_index().is_some() || !is_surplus(row, ordinal, at, &self.bounds) {
+            self.set(series_ref, value, Some(at), extras, row);
+        } else if let Some(labels) = self.labels(series)? {
+            self.page.reserve(BYTES_PER_ENTRY + labels.n_bytes())?;
+            let sample = model::Sample { at, value };
+            self.parsed.surplus.push(Surplus {
+                series: ordinal,
+                labels,
+                timed: TimedSample { sample, extras },
+            });
+        }
+        Ok(())
+    }
+
+    /// Sets a sample in `row`, or keeps it until its series has an ordinal.
+    #[inline]
+    fn set(
+        &mut self,
+        series: SeriesRef,
+        value: f64,
+        time: Option<Timestamp>,
+        extras: SampleExtras,
+        row: &mut RowValues,
+    ) {
+        if let Some(index) = series.new_index() {
+            if extras.histogram.is_some() || extras.start.is_some() {
+                let sample_index = self.parsed.new_samples.len() as u32;
+                self.parsed.new_extras.push((sample_index, extras));
+            }
+            self.add_new_sample(index, value, time);
+        } else if !extras.set(row, series.ordinal(), value, time) {
+            self.counts.duplicates += 1;
+        }
     }
 
     fn add_new_sample(&mut self, index: usize, value: f64, time: Option<Timestamp>) {

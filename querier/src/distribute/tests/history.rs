@@ -95,6 +95,7 @@ impl History {
             epoch: 0,
             rank: 0,
             node: NodeId(0),
+            timestamps: model::TimestampRules::NONE,
         };
         let header = RowHeader {
             slot: at(-40),
@@ -140,6 +141,7 @@ impl History {
                     epoch: dice.below(2) as u64,
                     rank: 0,
                     node: NodeId(node as u32),
+                    timestamps: model::TimestampRules::NONE,
                 };
                 self.store(
                     &self.databases[*owner],

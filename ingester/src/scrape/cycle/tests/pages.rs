@@ -12,6 +12,7 @@ fn scrape(page: Vec<u8>, content_type: &str) -> (Observation, BTreeSet<String>) 
     rules.histograms = HistogramOptions::default();
     let mut scraper = Scraper::new(rules);
     let format = exposition::choose_format(content_type, None).unwrap();
+    scraper.slot = Timestamp::from_millis(1_700_000_000_000);
     let observation = scraper.observe(Ok(&Page {
         bytes: page,
         format: format.format,

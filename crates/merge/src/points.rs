@@ -1,0 +1,56 @@
+//! Turns the samples of a series in the chosen rows of its group into a series: order and staleness.
+use model::{Outcome, RowHeader, STALE_NAN, Series, TimeRange, is_deleted_nan};
+
+use super::sample::{FullSample, in_order};
+
+/// A sample of a chosen row.
+pub(super) struct Point<'s> {
+    /// The index of the row.
+    pub(super) index: u32,
+    pub(super) full: FullSample<'s>,
+}
+
+/// Appends the `points` in `range` to the empty `series`, in strictly ascending order. If `has_markers`, a series that is absent from
+/// one of `rows` after it was present gets a staleness marker.
+pub(super) fn expand<'s>(
+    points: impl Iterator<Item = Point<'s>>,
+    rows: &[RowHeader],
+    has_markers: bool,
+    range: TimeRange,
+    series: &mut Series,
+) {
+    let (mut newest, mut out_of_order) = (None, Vec::new());
+    let mut push = |full: FullSample<'s>, allows_out_of_order: bool| {
+        let at = full.sample.at;
+        let is_newest = newest < Some(at);
+        newest = newest.max(Some(at));
+        if range.contains(at) && is_newest {
+            full.push_to(series);
+        } else if range.contains(at) && allows_out_of_order {
+            out_of_order.push(full);
+        }
+    };
+    let mut points = points.peekable();
+    while let Some(Point { index, full }) = points.next() {
+        if is_deleted_nan(full.sample.value) {
+            continue;
+        }
+        let row = &rows[index as usize];
+        let rules = row.stamp.timestamps;
+        push(full, rules.allows_out_of_order);
+        let can_end = has_markers && (rules.tracks_staleness || full.sample.at == row.at);
+        // One replica may have ended the group while another one still scraped it.
+        let is_void = |other: &RowHeader| other.stamp.outcome == Outcome::End && other.at <= row.at;
+        let mut later = rows[index as usize + 1..].iter().zip(index + 1..);
+        if can_end
+            && let Some((next, next_index)) = later.find(|(next, _)| !is_void(next))
+            && points.peek().is_none_or(|point| point.index != next_index)
+        {
+            push(FullSample::of(next.at, STALE_NAN), false);
+        }
+    }
+    if !out_of_order.is_empty() {
+        let all = FullSample::all(series).chain(out_of_order).collect();
+        *series = in_order(series.labels.clone(), all);
+    }
+}
