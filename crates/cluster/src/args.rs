@@ -1,4 +1,6 @@
 //! The flags of every member. Each has an environment variable, so that a StatefulSet can set it.
+use std::convert::Infallible;
+
 use clap::Args;
 use proto::v1;
 use runtime::{ClusterTlsArgs, Components, TlsArgsError};
@@ -29,12 +31,12 @@ pub struct MemberArgs {
     )]
     pub grpc_listen_address: String,
     /// HTTP address under which others reach this member. Default: the address it listens on.
-    #[arg(long = "web.advertise-address", env = "PLEIADES_WEB_ADVERTISE_ADDRESS")]
+    #[arg(long = "web.advertise-address", env = "PLEIADES_WEB_ADVERTISE_ADDRESS", value_parser = address)]
     pub web_advertise_address: Option<String>,
     /// gRPC address under which others reach this member. Default: the address it listens on.
     #[arg(
         long = "grpc.advertise-address",
-        env = "PLEIADES_GRPC_ADVERTISE_ADDRESS"
+        env = "PLEIADES_GRPC_ADVERTISE_ADDRESS", value_parser = address
     )]
     pub grpc_advertise_address: Option<String>,
     /// gRPC addresses of the discoverers.
@@ -59,6 +61,10 @@ pub struct FallbackArgs {
     /// gRPC addresses of some ingesters. They are asked for the members and the configuration while no discoverer answers.
     #[arg(long, env = "PLEIADES_INGESTERS", value_delimiter = ',')]
     pub ingesters: Vec<String>,
+}
+
+fn address(text: &str) -> Result<String, Infallible> {
+    Ok(runtime::with_brackets(text))
 }
 
 impl MemberArgs {

@@ -2,7 +2,10 @@
 use std::{
     io,
     pin::Pin,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     task::{Context, Poll},
 };
 
@@ -10,23 +13,38 @@ use futures::future::BoxFuture;
 use http::Uri;
 use hyper::rt::ReadBufCursor;
 use hyper_util::{
-    client::legacy::connect::{Connected, Connection},
+    client::legacy::connect::{self, Connected},
     rt::TokioIo,
 };
-use runtime::Network;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio_rustls::client::TlsStream;
+use runtime::{Connection, Network};
 
-use super::{proxy::proxy_for, tls::Tls};
+use super::{
+    proxy::{Proxies, is_socks, port},
+    tls::Tls,
+    tunnel,
+};
 
 /// A connection to a server.
-pub(crate) enum Stream {
-    Plain {
-        io: TokioIo<runtime::Connection>,
-        /// Whether the connection leads to a proxy, so that requests must contain the absolute URL.
-        proxied: bool,
-    },
-    Tls(TokioIo<Box<TlsStream<runtime::Connection>>>),
+pub(crate) struct Stream {
+    io: TokioIo<Connection>,
+    /// Whether the connection leads to a proxy, so that requests must contain the absolute URL.
+    is_proxied: bool,
+    is_http2: bool,
+    usage: Usage,
+}
+
+/// Whether a connection has delivered a response. Responses and errors have it among their extensions.
+#[derive(Clone, Default)]
+pub(crate) struct Usage(Arc<AtomicBool>);
+
+impl Usage {
+    pub(crate) fn record(&self) {
+        self.0.store(true, Relaxed);
+    }
+
+    pub(crate) fn is_recorded(&self) -> bool {
+        self.0.load(Relaxed)
+    }
 }
 
 /// The reason why a connection failed, with Go's message.
@@ -37,80 +55,69 @@ pub(crate) struct ConnectError(String);
 /// Opens connections for `hyper`.
 #[derive(Clone)]
 pub(crate) struct Connector {
-    network: Arc<dyn Network>,
-    tls: Arc<Tls>,
-    proxy: Arc<config::Proxy>,
+    pub(crate) network: Arc<dyn Network>,
+    pub(crate) tls: Arc<Tls>,
+    pub(crate) proxies: Arc<Proxies>,
 }
 
 impl Connector {
-    pub(crate) fn new(network: Arc<dyn Network>, tls: Tls, proxy: config::Proxy) -> Self {
-        Self {
-            network,
-            tls: Arc::new(tls),
-            proxy: Arc::new(proxy),
-        }
-    }
-
-    async fn connect(self, uri: Uri) -> Result<Stream, ConnectError> {
-        let secure = uri.scheme() == Some(&http::uri::Scheme::HTTPS);
-        let host = uri.host().unwrap_or_default();
-        let port = uri.port_u16().unwrap_or(if secure { 443 } else { 80 });
-        let address = format!("{host}:{port}");
-        let proxy = proxy_for(&self.proxy, secure, host, port);
-        let first = proxy.as_deref().unwrap_or(&address);
-        let mut connection = match self.network.connect(first.to_owned()).await {
-            Ok(connection) => connection,
-            Err(error) => {
-                let display = self.network.display_address(first);
-                return Err(ConnectError(dial_error(&display, first, &error)));
+    async fn connect(self, uri: Uri) -> Result<Stream, String> {
+        let (is_secure, proxy) = (uri.scheme_str() == Some("https"), self.proxies.of(&uri));
+        let mut connection = match proxy {
+            None => self.dial(&uri).await?,
+            Some(proxy) => {
+                let connection = self.through(proxy, &uri).await;
+                connection.map_err(|reason| format!("proxyconnect tcp: {reason}"))?
             }
         };
-        if !secure {
-            return Ok(Stream::Plain {
-                io: TokioIo::new(connection),
-                proxied: proxy.is_some(),
-            });
+        let mut is_http2 = false;
+        if is_secure {
+            let stream = self.tls.handshake(host(&uri), false, connection).await;
+            let stream = stream.map_err(|error| error.to_string())?;
+            is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+            connection = Connection::new(stream);
         }
-        if proxy.is_some() {
-            let tunnel = open_tunnel(&mut connection, &address, &self.proxy).await;
-            tunnel.map_err(|e| ConnectError(format!("proxyconnect tcp: {e}")))?;
+        Ok(Stream {
+            io: TokioIo::new(connection),
+            is_proxied: !is_secure && proxy.is_some_and(|proxy| !is_socks(proxy)),
+            is_http2,
+            usage: Usage::default(),
+        })
+    }
+
+    async fn dial(&self, uri: &Uri) -> Result<Connection, String> {
+        let address = address(uri);
+        let connection = self.network.connect(address.clone()).await;
+        connection
+            .map_err(|error| dial_error(&self.network.display_address(&address), &address, &error))
+    }
+
+    /// Returns a tunnel to the server of `uri`, or a connection to a proxy that accepts its requests.
+    async fn through(&self, proxy: &Uri, uri: &Uri) -> Result<Connection, String> {
+        let mut connection = self.dial(proxy).await?;
+        if is_socks(proxy) {
+            let tunnel = tunnel::socks(connection, proxy, &address(uri)).await;
+            return tunnel.map_err(|error| error.to_string());
         }
-        let stream = self.tls.handshake(host, connection).await;
-        let stream = stream.map_err(|e| ConnectError(format!("tls: {e}")))?;
-        Ok(Stream::Tls(TokioIo::new(Box::new(stream))))
+        if proxy.scheme_str() == Some("https") {
+            let stream = self.tls.handshake(host(proxy), true, connection).await;
+            connection = Connection::new(stream.map_err(|error| error.to_string())?);
+        }
+        if uri.scheme_str() == Some("https") {
+            let (address, headers) = (address(uri), &self.proxies.connect_headers);
+            let opened = tunnel::connect(&mut connection, proxy, &address, headers).await;
+            opened.map_err(|error| error.to_string())?;
+        }
+        Ok(connection)
     }
 }
 
-/// The maximum size of a proxy's response to CONNECT, in bytes.
-const MAX_TUNNEL_RESPONSE_BYTES: usize = 8 << 10;
+fn host(uri: &Uri) -> &str {
+    uri.host().unwrap_or_default()
+}
 
-async fn open_tunnel(
-    proxy: &mut runtime::Connection,
-    address: &str,
-    settings: &config::Proxy,
-) -> io::Result<()> {
-    let mut request = format!("CONNECT {address} HTTP/1.1\r\nHost: {address}\r\n");
-    for (name, values) in &settings.connect_header {
-        for value in values {
-            request.push_str(&format!("{name}: {}\r\n", value.reveal()));
-        }
-    }
-    request.push_str("\r\n");
-    proxy.write_all(request.as_bytes()).await?;
-    let mut response = Vec::new();
-    // Read byte by byte, since the bytes after the empty line belong to TLS.
-    while !response.ends_with(b"\r\n\r\n") {
-        if response.len() >= MAX_TUNNEL_RESPONSE_BYTES {
-            return Err(io::Error::other("the proxy's response is too long"));
-        }
-        response.push(proxy.read_u8().await?);
-    }
-    let line = String::from_utf8_lossy(&response);
-    let line = line.lines().next().unwrap_or_default();
-    match line.split(' ').nth(1) {
-        Some("200") => Ok(()),
-        _ => Err(io::Error::other(line.to_owned())),
-    }
+fn address(uri: &Uri) -> String {
+    format!("{}:{}", host(uri), port(uri))
 }
 
 /// Returns Go's message for a failed connection.
@@ -143,91 +150,61 @@ impl tower::Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        Box::pin(self.clone().connect(uri))
+        let connector = self.clone();
+        Box::pin(async { connector.connect(uri).await.map_err(ConnectError) })
     }
 }
 
-impl Connection for Stream {
+impl connect::Connection for Stream {
     fn connected(&self) -> Connected {
-        match self {
-            Self::Plain { proxied, .. } => Connected::new().proxy(*proxied),
-            Self::Tls(stream) => match stream.inner().get_ref().1.alpn_protocol() {
-                Some(b"h2") => Connected::new().negotiated_h2(),
-                _ => Connected::new(),
-            },
+        let connected = Connected::new()
+            .proxy(self.is_proxied)
+            .extra(self.usage.clone());
+        if self.is_http2 {
+            connected.negotiated_h2()
+        } else {
+            connected
         }
     }
 }
 
 impl hyper::rt::Read for Stream {
     fn poll_read(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: ReadBufCursor<'_>,
     ) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain { io, .. } => Pin::new(io).poll_read(cx, buf),
-            Self::Tls(io) => Pin::new(io).poll_read(cx, buf),
-        }
+        // Many servers end a body by closing the connection without telling TLS, which Go accepts.
+        Pin::new(&mut self.io)
+            .poll_read(cx, buf)
+            .map(|read| match read {
+                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
+                read => read,
+            })
     }
 }
 
 impl hyper::rt::Write for Stream {
     fn poll_write(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Plain { io, .. } => Pin::new(io).poll_write(cx, buf),
-            Self::Tls(io) => Pin::new(io).poll_write(cx, buf),
-        }
+        Pin::new(&mut self.io).poll_write(cx, buf)
     }
 
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain { io, .. } => Pin::new(io).poll_flush(cx),
-            Self::Tls(io) => Pin::new(io).poll_flush(cx),
-        }
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_flush(cx)
     }
 
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain { io, .. } => Pin::new(io).poll_shutdown(cx),
-            Self::Tls(io) => Pin::new(io).poll_shutdown(cx),
-        }
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_shutdown(cx)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn connect_requests_contain_the_headers_for_the_proxy() {
-        let runtime = tokio::runtime::Builder::new_current_thread().build();
-        let request = runtime.unwrap().block_on(async {
-            let (ours, mut theirs) = tokio::io::duplex(1 << 10);
-            let response = b"HTTP/1.1 200 Connection established\r\n\r\n";
-            theirs.write_all(response).await.unwrap();
-            let settings = config::Proxy {
-                connect_header: [("X-Team".to_owned(), vec![config::Secret::new("one")])].into(),
-                ..Default::default()
-            };
-            let mut connection = runtime::Connection::new(ours);
-            open_tunnel(&mut connection, "a:443", &settings)
-                .await
-                .unwrap();
-            drop(connection);
-            let mut request = String::new();
-            theirs.read_to_string(&mut request).await.unwrap();
-            request
-        });
-        assert_eq!(
-            request,
-            "CONNECT a:443 HTTP/1.1\r\nHost: a:443\r\nX-Team: one\r\n\r\n"
-        );
-    }
 
     #[test]
     fn errors_have_the_messages_of_go() {

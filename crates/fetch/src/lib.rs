@@ -6,11 +6,20 @@
 mod body;
 mod client;
 mod connect;
+mod credentials;
+mod error;
+mod location;
 mod oauth2;
 mod proxy;
 mod secret;
 mod tls;
+mod transport;
+mod tunnel;
 
 pub use body::BodyError;
-pub use client::{Client, FetchError, Request, Response, without_password};
-pub use oauth2::{KeyError, TokenError, TokenSource};
+pub use client::{Client, Request, Response};
+pub use error::FetchError;
+pub use location::without_password;
+pub use oauth2::{KeyError, TokenError};
+pub use proxy::proxy_from_environment;
+pub use tls::check_tls;

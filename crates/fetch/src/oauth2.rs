@@ -1,23 +1,22 @@
 //! Access tokens of OAuth 2.0, obtained with client credentials or a signed JWT and cached until shortly before they
 //! expire.
 mod assertion;
+mod response;
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use base64::Engine as _;
 use bytes::Bytes;
-use config::{Grant, JwtBearer, OAuth2};
+use config::{Grant, HttpClient, JwtBearer, OAuth2};
 use http::{StatusCode, header};
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper_util::{client::legacy, rt::TokioExecutor};
+use http_body_util::{BodyExt as _, Limited};
 use model::quote::quote;
 use runtime::{Components, Offload};
-use serde::Deserialize;
 use tokio::{sync::Mutex, time::Instant};
 use url::form_urlencoded;
 
 pub use self::assertion::KeyError;
-use super::{connect::Connector, secret::read_source, tls::Tls};
+use self::response::TokenResponse;
+use super::{Client, FetchError, location::basic, secret::read_source};
 
 /// A token is renewed this long before it expires, as in Go.
 const MARGIN: Duration = Duration::from_secs(10);
@@ -50,9 +49,9 @@ pub enum TokenError {
 }
 
 /// Obtains access tokens and caches the latest one.
-pub struct TokenSource {
+pub(crate) struct TokenSource {
     settings: OAuth2,
-    hyper: legacy::Client<Connector, Full<Bytes>>,
+    client: Client,
     components: Components,
     offload: Offload,
     state: Mutex<TokenState>,
@@ -61,7 +60,8 @@ pub struct TokenSource {
 /// The cached token and what is known about the token endpoint.
 #[derive(Default)]
 struct TokenState {
-    last: Option<Token>,
+    /// The last token, and the secret or key with which it was obtained.
+    last: Option<(Token, Vec<u8>)>,
     /// The authentication style that the token endpoint accepted before.
     auth_style: Option<AuthStyle>,
 }
@@ -78,27 +78,20 @@ enum AuthStyle {
 #[derive(Clone)]
 struct Token {
     /// The value of the `Authorization` header.
-    header: Arc<str>,
+    header: String,
     expires: Option<Instant>,
-}
-
-#[derive(Deserialize)]
-struct TokenResponse {
-    access_token: String,
-    #[serde(default)]
-    token_type: String,
-    #[serde(default)]
-    expires_in: Option<f64>,
 }
 
 impl TokenSource {
     /// Creates a source without a cached token.
-    pub fn new(settings: OAuth2, components: &Components) -> Self {
-        let tls = Tls::new(settings.tls.clone(), true, components.offload);
-        let network = components.network.clone();
-        let connector = Connector::new(network, tls, settings.proxy.clone());
+    pub(crate) fn new(settings: OAuth2, components: &Components) -> Self {
+        let client = HttpClient {
+            tls: settings.tls.clone(),
+            proxy: settings.proxy.clone(),
+            ..HttpClient::default()
+        };
         Self {
-            hyper: legacy::Client::builder(TokioExecutor::new()).build(connector),
+            client: Client::new(client, components),
             settings,
             components: components.clone(),
             offload: components.offload,
@@ -107,26 +100,28 @@ impl TokenSource {
     }
 
     /// Returns the value of the `Authorization` header. Concurrent callers wait for a single request.
-    ///
-    /// # Errors
-    /// [`TokenError`] if there is no valid token and none can be obtained.
-    pub async fn header(&self) -> Result<Arc<str>, TokenError> {
+    pub(crate) async fn header(&self) -> Result<String, TokenError> {
+        let source = match &self.settings.grant {
+            Grant::ClientCredentials(secret) => secret,
+            Grant::JwtBearer(jwt) => &jwt.key,
+        };
+        let secret = read_source(source, self.offload).await;
+        let secret = secret.map_err(TokenError::Secret)?;
         let mut state = self.state.lock().await;
-        if let Some(token) = &state.last
+        if let Some((token, obtained_with)) = &state.last
+            && *obtained_with == secret
             && token.expires.is_none_or(|at| Instant::now() < at)
         {
-            return Ok(Arc::clone(&token.header));
+            return Ok(token.header.clone());
         }
+        let text = String::from_utf8_lossy(&secret);
         let token = match &self.settings.grant {
-            Grant::ClientCredentials(secret) => {
-                let secret = read_source(secret, self.offload).await;
-                let secret = secret.map_err(TokenError::Secret)?;
-                self.fetch_with_secret(&secret, &mut state.auth_style)
-                    .await?
+            Grant::ClientCredentials(_) => {
+                self.fetch_with_secret(&text, &mut state.auth_style).await?
             }
-            Grant::JwtBearer(jwt) => self.fetch_with_assertion(jwt).await?,
+            Grant::JwtBearer(jwt) => self.fetch_with_assertion(jwt, &text).await?,
         };
-        Ok(Arc::clone(&state.last.insert(token).header))
+        Ok(state.last.insert((token, secret)).0.header.clone())
     }
 
     /// Requests a token with the client secret. Like Go, it tries both authentication styles until the server has
@@ -158,7 +153,7 @@ impl TokenSource {
         &self,
         secret: &str,
         style: AuthStyle,
-    ) -> Result<http::Request<Full<Bytes>>, TokenError> {
+    ) -> Result<http::Request<Bytes>, TokenError> {
         let id = self.settings.client_id.as_str();
         let mut form = vec![("grant_type", "client_credentials")];
         let mut request = http::Request::post(&self.settings.token_url);
@@ -167,9 +162,8 @@ impl TokenSource {
                 let escaped = |text: &str| {
                     form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>()
                 };
-                let pair = format!("{}:{}", escaped(id), escaped(secret));
-                let pair = base64::engine::general_purpose::STANDARD.encode(pair);
-                request = request.header(header::AUTHORIZATION, format!("Basic {pair}"));
+                let login = basic(escaped(id).as_bytes(), escaped(secret).as_bytes());
+                request = request.header(header::AUTHORIZATION, login);
             }
             AuthStyle::Form => {
                 form.push(("client_id", id));
@@ -181,11 +175,9 @@ impl TokenSource {
         self.token_request(request, form)
     }
 
-    async fn fetch_with_assertion(&self, jwt: &JwtBearer) -> Result<Token, TokenError> {
-        let pem = read_source(&jwt.key, self.offload).await;
-        let pem = pem.map_err(TokenError::Secret)?;
+    async fn fetch_with_assertion(&self, jwt: &JwtBearer, pem: &str) -> Result<Token, TokenError> {
         let now = self.components.clock.now();
-        let assertion = assertion::assertion(&self.settings, jwt, &pem, now, &random_uuid()?)?;
+        let assertion = assertion::assertion(&self.settings, jwt, pem, now, &random_uuid()?)?;
         let form = vec![
             ("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer"),
             ("assertion", &assertion),
@@ -199,7 +191,7 @@ impl TokenSource {
         &self,
         request: http::request::Builder,
         fields: Vec<(&str, &str)>,
-    ) -> Result<http::Request<Full<Bytes>>, TokenError> {
+    ) -> Result<http::Request<Bytes>, TokenError> {
         let scopes = self.settings.scopes.join(" ");
         let scopes = (!scopes.is_empty()).then_some(("scope", scopes.as_str()));
         let fields: Vec<(&str, &str)> = fields.into_iter().chain(scopes).collect();
@@ -216,14 +208,21 @@ impl TokenSource {
         form.extend_pairs(added);
         let request = request
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .body(Full::from(form.finish()));
+            .body(Bytes::from(form.finish()));
         request.map_err(|e| TokenError::Fetch(e.to_string()))
     }
 
-    async fn fetch(&self, request: http::Request<Full<Bytes>>) -> Result<Token, TokenError> {
+    async fn fetch(&self, request: http::Request<Bytes>) -> Result<Token, TokenError> {
         let requested_at = Instant::now();
-        let response = self.hyper.request(request).await;
-        let response = response.map_err(|e| TokenError::Fetch(runtime::Chain(&e).to_string()))?;
+        let response = self
+            .client
+            .send(request)
+            .await
+            .map_err(|error| match error {
+                FetchError::Get { url, reason } => FetchError::Post { url, reason },
+                other => other,
+            });
+        let response = response.map_err(|error| TokenError::Fetch(error.to_string()))?;
         let status = response.status();
         let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES)
             .collect()
@@ -231,20 +230,20 @@ impl TokenSource {
         let body = body
             .map_err(|e| TokenError::Fetch(e.to_string()))?
             .to_bytes();
-        if !status.is_success() {
+        let response = TokenResponse::parse(&body);
+        if !status.is_success() || response.as_ref().is_ok_and(|r| !r.error.is_empty()) {
             let text = String::from_utf8_lossy(&body).into_owned();
             return Err(TokenError::Rejected { status, text });
         }
-        let response: TokenResponse =
-            serde_json::from_slice(&body).map_err(|e| TokenError::Fetch(e.to_string()))?;
-        let scheme = match response.token_type.to_ascii_lowercase().as_str() {
-            "" | "bearer" => "Bearer",
-            _ => &response.token_type,
-        };
-        let lifetime = response.expires_in.filter(|seconds| *seconds > 0.0);
-        let lifetime = lifetime.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        let response = response.map_err(|error| TokenError::Fetch(error.to_string()))?;
+        if response.access_token.is_empty() {
+            return Err(TokenError::Fetch(
+                "server response missing access_token".to_owned(),
+            ));
+        }
+        let lifetime = response.lifetime;
         Ok(Token {
-            header: format!("{scheme} {}", response.access_token).into(),
+            header: response.header(),
             expires: lifetime.map(|lifetime| requested_at + lifetime.saturating_sub(MARGIN)),
         })
     }

@@ -41,7 +41,7 @@ pub use http::{Readiness, base_router};
 pub use in_process::InProcess;
 pub use local_services::{LocalServices, Registration};
 pub use memory::{MemoryExceeded, MemoryLimits, ProcessMemory, RequestMemory, available_memory};
-pub use net::{Connection, Io, Listener, Network, Tcp, UnixSocket};
+pub use net::{Connection, Io, Listener, Network, Tcp, UnixSocket, with_brackets};
 pub use offload::Offload;
 pub use peer::{CLUSTER_NAME, Peer};
 pub use server::serve_grpc;

@@ -1,17 +1,27 @@
 //! Listeners and connections, over TCP or a simulated network.
 use std::{
     io,
-    net::SocketAddr,
+    net::{Ipv6Addr, SocketAddr},
     path::PathBuf,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
+    time::Duration,
 };
 
-use futures::future::BoxFuture;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use socket2::{SockRef, TcpKeepalive};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    net::{TcpSocket, TcpStream},
+};
 
 use crate::Peer;
+
+/// How long an address of a host has before the next one is tried as well, as in Go.
+const FALLBACK_DELAY: Duration = Duration::from_millis(300);
+/// An idle connection is probed after this time, so that firewalls do not forget it between two scrapes.
+const KEEP_ALIVE: Duration = Duration::from_secs(45);
 
 /// A bidirectional byte stream.
 pub trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -129,22 +139,55 @@ impl Network for Tcp {
 
     fn connect(&self, address: String) -> BoxFuture<'static, io::Result<Connection>> {
         Box::pin(async move {
-            let stream = tokio::net::TcpStream::connect(address).await?;
+            let stream = connect_any(tokio::net::lookup_host(address).await?).await?;
             stream.set_nodelay(true)?;
+            SockRef::from(&stream).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEP_ALIVE))?;
             Ok(Connection::new(stream))
         })
     }
 }
 
-/// Listens on `address` with a long backlog. With the default of 128, a burst of connections delays others by a second.
+/// Connects to the first of `addresses` that answers. The next one is tried when one fails, or is silent for a moment.
+async fn connect_any(addresses: impl Iterator<Item = SocketAddr>) -> io::Result<TcpStream> {
+    let (mut addresses, mut attempts) = (addresses.peekable(), FuturesUnordered::new());
+    let mut first_error = None;
+    loop {
+        attempts.extend(addresses.next().map(TcpStream::connect));
+        tokio::select! {
+            attempt = attempts.next() => match attempt {
+                Some(Ok(stream)) => return Ok(stream),
+                Some(Err(error)) => first_error = first_error.or(Some(error)),
+                None => return Err(first_error.unwrap_or_else(|| io::ErrorKind::AddrNotAvailable.into())),
+            },
+            () = tokio::time::sleep(FALLBACK_DELAY), if addresses.peek().is_some() => {}
+        }
+    }
+}
+
+/// Listens on `address`. As in Go, `0.0.0.0` and `[::]` both stand for all addresses of IPv4 and IPv6.
 fn bind(address: SocketAddr) -> io::Result<tokio::net::TcpListener> {
-    let socket = match address {
-        SocketAddr::V4(_) => tokio::net::TcpSocket::new_v4()?,
-        SocketAddr::V6(_) => tokio::net::TcpSocket::new_v6()?,
+    let dual_stack = || {
+        let socket = TcpSocket::new_v6()?;
+        SockRef::from(&socket).set_only_v6(false)?;
+        Ok::<_, io::Error>(socket)
+    };
+    let (socket, address) = match address.ip().is_unspecified().then(dual_stack) {
+        Some(Ok(socket)) => (socket, (Ipv6Addr::UNSPECIFIED, address.port()).into()),
+        _ if address.is_ipv4() => (TcpSocket::new_v4()?, address),
+        _ => (TcpSocket::new_v6()?, address),
     };
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
+    // With the default backlog of 128, a burst of connections delays others by a second.
     socket.listen(4096)
+}
+
+/// Puts the host of `host:port` in brackets if it is an IPv6 address, as manifests cannot do with the address of a pod.
+pub fn with_brackets(address: &str) -> String {
+    match address.rsplit_once(':') {
+        Some((host, port)) if host.parse::<Ipv6Addr>().is_ok() => format!("[{host}]:{port}"),
+        _ => address.to_owned(),
+    }
 }
 
 /// A network whose connections all lead to one Unix socket, whatever their address.
@@ -186,12 +229,13 @@ impl Listener for tokio::net::TcpListener {
                         // Without TCP_NODELAY, small answers wait for the peer's acknowledgement. If setting it
                         // fails, the socket is closed already and the first read fails.
                         let _ = stream.set_nodelay(true);
+                        let address = SocketAddr::new(address.ip().to_canonical(), address.port());
                         return Connection::with_peer(stream, Peer::at(address));
                     }
                     Err(error) => {
                         tracing::warn!(%error, "accept failed");
                         // Out of file descriptors: wait until other connections close.
-                        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+                        tokio::time::sleep(Duration::from_millis(100)).await;
                     }
                 }
             }
@@ -211,4 +255,28 @@ pub(crate) async fn connect(
     let authority = uri.authority().map(ToString::to_string).unwrap_or_default();
     let connection = network.connect(authority).await?;
     Ok(hyper_util::rt::TokioIo::new(connection))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_host_is_reached_by_any_of_its_addresses() {
+        let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let open = listener.local_addr().unwrap();
+        let closed = SocketAddr::from(([127, 0, 0, 2], open.port()));
+        let stream = connect_any([closed, open].into_iter()).await.unwrap();
+        assert_eq!(stream.peer_addr().unwrap(), open);
+        let error = connect_any([closed].into_iter()).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused);
+    }
+
+    #[test]
+    fn an_address_of_ipv6_gets_brackets() {
+        assert_eq!(with_brackets("fd00::1:9095"), "[fd00::1]:9095");
+        for address in ["[fd00::1]:9095", "10.0.0.1:1", "a:1", ":1"] {
+            assert_eq!(with_brackets(address), address);
+        }
+    }
 }

@@ -6,7 +6,7 @@ use rustls::{
     DigitallySignedStruct, DistinguishedName, NamedGroup, RootCertStore, ServerConfig,
     SignatureScheme,
     client::danger::HandshakeSignatureValid,
-    crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
+    crypto::CryptoProvider,
     pki_types::{
         CertificateDer, PrivateKeyDer, UnixTime,
         pem::{self, PemObject as _},
@@ -15,6 +15,7 @@ use rustls::{
         VerifierBuilderError, WebPkiClientVerifier,
         danger::{ClientCertVerified, ClientCertVerifier},
     },
+    sign::SingleCertAndKey,
 };
 
 /// Why the TLS section cannot be used.
@@ -73,10 +74,11 @@ pub(crate) fn server_config(
                 .build()?
         }
     };
+    let identity = pki::certified_key(chain.map_err(TlsError::Certificate)?, &key)?;
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(versions)?
         .with_client_cert_verifier(verifier)
-        .with_single_cert(chain.map_err(TlsError::Certificate)?, key)?;
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
     if http2 {
         config.alpn_protocols.push(b"h2".to_vec());
     }
@@ -86,7 +88,7 @@ pub(crate) fn server_config(
 
 /// Returns the cryptography with the configured cipher suites and curves. As in Go, those of TLS 1.3 are always enabled.
 fn provider(tls: &ServerTls) -> CryptoProvider {
-    let mut provider = rustls::crypto::ring::default_provider();
+    let mut provider = pki::provider();
     if !tls.cipher_suites.is_empty() {
         provider.cipher_suites.retain(|suite| {
             let name = format!("{:?}", suite.suite());
@@ -102,6 +104,7 @@ fn provider(tls: &ServerTls) -> CryptoProvider {
                 NamedGroup::X25519 => "X25519",
                 NamedGroup::secp256r1 => "CurveP256",
                 NamedGroup::secp384r1 => "CurveP384",
+                NamedGroup::secp521r1 => "CurveP521",
                 _ => return false,
             };
             tls.curves.iter().any(|listed| listed == name)
@@ -138,8 +141,7 @@ impl ClientCertVerifier for AnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.0.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signature, algorithms)
+        pki::verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -148,8 +150,7 @@ impl ClientCertVerifier for AnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.0.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, algorithms)
+        pki::verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -39,7 +39,7 @@ const TESTED_ELSEWHERE: [(&str, &str); 4] = [
     ),
     (
         "proxy_connect_header",
-        "fetch: connect_requests_contain_the_headers_for_the_proxy",
+        "fetch: proxies_get_their_logins_and_headers",
     ),
 ];
 
