@@ -3,6 +3,7 @@
 //! A watch is a blocking query: Consul responds when something has changed, or after two minutes.
 //!
 //! Source: `discovery/consul/consul.go` in Prometheus.
+mod endpoint;
 mod service;
 mod watch;
 
@@ -23,7 +24,7 @@ use tokio::{
 };
 use tracing::error;
 
-use self::watch::Agent;
+use self::{endpoint::Endpoint, watch::Agent};
 use super::Publisher;
 
 /// Time before the next query after a failure.
@@ -33,7 +34,23 @@ const MAX_SERVICES: usize = 5000;
 
 /// Watches the services and publishes their instances.
 pub(crate) async fn run(discovery: ConsulDiscovery, components: Components, publisher: Publisher) {
-    let agent = Agent::new(discovery, &components, publisher.clone());
+    let endpoint = loop {
+        let (section, variable) = (discovery.clone(), |name: &str| {
+            std::env::var(name).unwrap_or_default()
+        });
+        match components
+            .offload
+            .run(move || Endpoint::of(&section, variable))
+            .await
+        {
+            Ok(endpoint) => break endpoint,
+            Err(failed) => error!(error = %Chain(&failed), "creating the consul client failed"),
+        }
+        publisher.metrics().refresh_failed("consul");
+        publisher.report_unavailable();
+        sleep(RETRY).await;
+    };
+    let agent = Agent::new(discovery, endpoint, components, publisher.clone());
     let datacenter = datacenter(&agent).await;
     let shared = Arc::new(Shared {
         agent,

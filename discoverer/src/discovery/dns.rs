@@ -11,7 +11,7 @@ use hickory_resolver::{
     net::{DnsError, NetError, runtime::TokioRuntimeProvider},
     proto::{
         op::ResponseCode,
-        rr::{RData, Record, RecordType},
+        rr::{Name, RData, Record, RecordType},
     },
     system_conf::read_system_conf,
 };
@@ -131,10 +131,12 @@ async fn lookup(
             .with_options(own)
             .build()
             .map_err(failure)?;
-    let search: Vec<String> = config.search().iter().map(ToString::to_string).collect();
+    let search: Vec<String> = config.search().iter().map(Name::to_ascii).collect();
     let mut failed = None;
     for full in names(name, options.ndots, &search) {
-        match resolver.lookup(full.as_str(), kind).await {
+        // The rules for host names, which a string would have to follow, forbid underscores within a label.
+        let full = Name::from_ascii(full).map_err(|error| failure(error.into()))?;
+        match resolver.lookup(full, kind).await {
             Ok(found) => {
                 // The answer may include CNAME records that lead to the address.
                 let wanted = found.answers().iter().filter(|r| r.record_type() == kind);
@@ -177,15 +179,15 @@ fn group(name: &str, port: u16, records: &[Record]) -> TargetGroup {
         let host = |name: &str, port| host_port(name.trim_end_matches('.'), port);
         let address = match &record.data {
             RData::SRV(record) => {
-                (srv, srv_port) = (record.target.to_string(), record.port.to_string());
+                (srv, srv_port) = (record.target.to_ascii(), record.port.to_string());
                 host(&srv, record.port)
             }
             RData::MX(record) => {
-                mx = record.exchange.to_string();
+                mx = record.exchange.to_ascii();
                 host(&mx, port)
             }
             RData::NS(record) => {
-                ns = record.0.to_string();
+                ns = record.0.to_ascii();
                 host(&ns, port)
             }
             RData::A(record) => host_port(&record.0.to_string(), port),

@@ -1,13 +1,14 @@
 //! Queries to a Consul agent.
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use config::ConsulDiscovery;
 use fetch::Request;
 use http::{HeaderMap, HeaderValue, header};
-use runtime::Components;
+use runtime::{Components, UnixSocket};
 use serde::de::DeserializeOwned;
 
-use super::super::{
+use super::endpoint::Endpoint;
+use crate::discovery::{
     Publisher, USER_AGENT,
     api_client::{ApiClient, ApiError},
 };
@@ -21,17 +22,23 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 pub(super) struct Agent {
     pub(super) discovery: ConsulDiscovery,
     pub(super) client: ApiClient,
+    endpoint: Endpoint,
     publisher: Publisher,
 }
 
 impl Agent {
     pub(super) fn new(
         discovery: ConsulDiscovery,
-        components: &Components,
+        endpoint: Endpoint,
+        mut components: Components,
         publisher: Publisher,
     ) -> Self {
+        if let Some(path) = &endpoint.unix_socket {
+            components.network = Arc::new(UnixSocket::new(path));
+        }
         Self {
-            client: ApiClient::new(discovery.http.clone(), components),
+            client: ApiClient::new(discovery.http.clone(), &components),
+            endpoint,
             publisher,
             discovery,
         }
@@ -79,8 +86,8 @@ impl Agent {
         let mut query = url::form_urlencoded::Serializer::new(String::new());
         let own = [
             ("dc", &discovery.datacenter),
-            ("ns", &discovery.namespace),
-            ("partition", &discovery.partition),
+            ("ns", &self.endpoint.namespace),
+            ("partition", &self.endpoint.partition),
         ];
         let own = own.map(|(name, value)| (name, value.as_str()));
         for (name, value) in own.iter().chain(params) {
@@ -100,19 +107,13 @@ impl Agent {
                 query.append_pair("node-meta", &format!("{name}:{value}"));
             }
         }
-        format!(
-            "{}://{}{}/v1/{path}?{}",
-            discovery.scheme,
-            discovery.server,
-            prefix(&discovery.path_prefix),
-            query.finish()
-        )
+        format!("{}/v1/{path}?{}", self.endpoint.base, query.finish())
     }
 
     fn headers(&self) -> HeaderMap {
         let user_agent = (header::USER_AGENT, HeaderValue::from_static(USER_AGENT));
         let mut headers = HeaderMap::from_iter([user_agent]);
-        let token = self.discovery.token.reveal();
+        let token = self.endpoint.token.reveal();
         if let Some(mut token) = HeaderValue::from_str(token)
             .ok()
             .filter(|_| !token.is_empty())
@@ -121,13 +122,5 @@ impl Agent {
             headers.insert("x-consul-token", token);
         }
         headers
-    }
-}
-
-/// Returns the path with a leading and without a trailing slash. An empty path stays empty.
-fn prefix(path: &str) -> String {
-    match path.trim_matches('/') {
-        "" => String::new(),
-        path => format!("/{path}"),
     }
 }

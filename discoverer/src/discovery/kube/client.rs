@@ -1,27 +1,27 @@
 //! Connects to the API server.
-use std::{fs, io, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use config::{Auth, KubernetesDiscovery, Pem, SecretSource};
-use fetch::TokenSource;
-use futures::future::BoxFuture;
+use config::{HttpClient, KubernetesDiscovery};
 use http::{HeaderValue, Request, header};
 use kube::{
     Client, Config,
     client::{Body, ClientBuilder},
-    config::{
-        AuthInfo, Cluster, Context, InClusterError, KubeConfigOptions, Kubeconfig, KubeconfigError,
-        NamedAuthInfo, NamedCluster, NamedContext,
-    },
+    config::{InClusterError, KubeConfigOptions, Kubeconfig, KubeconfigError},
 };
 use runtime::{Chain, Components};
-use tower::{BoxError, buffer::BufferLayer, filter::AsyncFilterLayer};
+use tower::{
+    BoxError, service_fn,
+    timeout::{Timeout, TimeoutLayer},
+};
 use tracing::error;
+
+use crate::discovery::USER_AGENT;
 
 /// Time before the next attempt to create a client.
 const RETRY: Duration = Duration::from_secs(5);
-/// Maximum number of requests that wait for a token.
-const MAX_WAITING_REQUESTS: usize = 1024;
+const DEFAULT_NAMESPACE: &str = "default";
+/// How long the headers of a response may take. An API server gives up after a minute.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(65);
 
 /// Why no client could be created.
 #[derive(Debug, thiserror::Error)]
@@ -30,10 +30,6 @@ pub(super) enum ClientError {
     InCluster(#[from] InClusterError),
     #[error("read the kubeconfig")]
     Kubeconfig(#[from] KubeconfigError),
-    #[error("read {path}")]
-    Read { path: String, source: io::Error },
-    #[error("{0} is not supported for a Kubernetes API server")]
-    Unsupported(&'static str),
     #[error("create the client")]
     Client(#[source] Box<kube::Error>),
 }
@@ -66,141 +62,55 @@ pub(super) async fn client(
     components: &Components,
 ) -> Result<(Client, String), ClientError> {
     let config = match (&discovery.kubeconfig_file, &discovery.api_server) {
-        (Some(path), _) => client_config(Kubeconfig::read_from(path)?).await?,
-        (None, Some(server)) => client_config(kubeconfig(server, discovery)?).await?,
+        (Some(path), _) => read_kubeconfig(path).await?,
+        (None, Some(server)) => {
+            let client = with_settings(server, discovery.http.clone(), components);
+            return Ok((client, DEFAULT_NAMESPACE.to_owned()));
+        }
         (None, None) => Config::incluster()?,
     };
     let namespace = config.default_namespace.clone();
     let builder = ClientBuilder::try_from(config);
     let builder = builder.map_err(|e| ClientError::Client(Box::new(e)))?;
-    let client = match (&discovery.api_server, &discovery.http.auth) {
-        (Some(_), Auth::OAuth2(settings)) => {
-            let tokens = TokenSource::new((**settings).clone(), components);
-            let shared = BufferLayer::new(MAX_WAITING_REQUESTS);
-            builder
-                .with_layer(&shared)
-                .with_layer(&with_tokens(tokens))
-                .build()
+    let client = builder.with_layer(&TimeoutLayer::new(RESPONSE_TIMEOUT));
+    Ok((client.build(), namespace))
+}
+
+async fn read_kubeconfig(path: &str) -> Result<Config, KubeconfigError> {
+    let file = Kubeconfig::read_from(path)?;
+    let is_current = |name: &String| Some(name) == file.current_context.as_ref();
+    let context = file.contexts.iter().find(|named| is_current(&named.name));
+    let name = context.and_then(|named| Some(&named.context.as_ref()?.cluster));
+    let cluster = file.clusters.iter().find(|named| Some(&named.name) == name);
+    let proxy = cluster.and_then(|named| named.cluster.as_ref()?.proxy_url.as_ref()?.parse().ok());
+    let mut config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
+    // The library compares `NO_PROXY` with the proxy instead of the server.
+    config.proxy_url = proxy.or_else(|| fetch::proxy_from_environment(&config.cluster_url));
+    Ok(config)
+}
+
+/// Returns a client of `server` that has all HTTP settings of Prometheus.
+fn with_settings(server: &str, settings: HttpClient, components: &Components) -> Client {
+    let scheme = if server.contains("://") {
+        ""
+    } else {
+        "http://"
+    };
+    let base = format!("{scheme}{}", server.trim_end_matches('/'));
+    let client = Arc::new(fetch::Client::new(settings, components));
+    let send = move |request: Request<Body>| {
+        let (client, url) = (Arc::clone(&client), format!("{base}{}", request.uri()));
+        async move {
+            let (mut head, body) = request.into_parts();
+            head.uri = url.parse()?;
+            head.headers
+                .insert(header::USER_AGENT, HeaderValue::from_static(USER_AGENT));
+            let request = Request::from_parts(head, body.collect_bytes().await?);
+            Ok::<_, BoxError>(client.send(request).await?)
         }
-        _ => builder.build(),
     };
-    Ok((client, namespace))
-}
-
-/// Returns a layer that adds a token to each request. The request waits until there is one.
-fn with_tokens(
-    tokens: TokenSource,
-) -> AsyncFilterLayer<impl Fn(Request<Body>) -> BoxRequest + Clone + Send + 'static> {
-    let tokens = Arc::new(tokens);
-    AsyncFilterLayer::new(move |mut request: Request<Body>| {
-        let tokens = Arc::clone(&tokens);
-        let with = async move {
-            let mut token = HeaderValue::from_str(&tokens.header().await?)?;
-            token.set_sensitive(true);
-            request.headers_mut().insert(header::AUTHORIZATION, token);
-            Ok::<_, BoxError>(request)
-        };
-        Box::pin(with) as BoxRequest
-    })
-}
-
-/// A future that resolves to a request.
-type BoxRequest = BoxFuture<'static, Result<Request<Body>, BoxError>>;
-
-async fn client_config(kubeconfig: Kubeconfig) -> Result<Config, KubeconfigError> {
-    Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await
-}
-
-/// Converts the settings of a discovery section to a kubeconfig.
-fn kubeconfig(server: &str, discovery: &KubernetesDiscovery) -> Result<Kubeconfig, ClientError> {
-    let (http, tls) = (&discovery.http, &discovery.http.tls);
-    let name = || "cluster".to_owned();
-    let (ca, ca_data) = pem(tls.ca.as_ref());
-    let cluster = Cluster {
-        server: Some(server.to_owned()),
-        insecure_skip_tls_verify: Some(tls.insecure_skip_verify),
-        certificate_authority: ca,
-        certificate_authority_data: ca_data,
-        tls_server_name: (!tls.server_name.is_empty()).then(|| tls.server_name.clone()),
-        proxy_url: http.proxy.url.clone(),
-        ..Cluster::default()
-    };
-    let (cert, cert_data) = pem(tls.cert.as_ref());
-    let (key, key_data) = pem(tls.key.as_ref());
-    let mut user = AuthInfo {
-        client_certificate: cert,
-        client_certificate_data: cert_data,
-        client_key: key,
-        client_key_data: key_data.map(Into::into),
-        ..AuthInfo::default()
-    };
-    match &http.auth {
-        Auth::None => {}
-        Auth::Basic { username, password } => {
-            user.username = Some(text(username)?);
-            user.password = Some(text(password)?.into());
-        }
-        Auth::Authorization {
-            scheme,
-            credentials,
-        } if scheme.eq_ignore_ascii_case("bearer") => match credentials {
-            // The client reads the file again before the token expires.
-            SecretSource::File(path) => user.token_file = Some(path.clone()),
-            inline => user.token = Some(text(inline)?.into()),
-        },
-        Auth::Authorization { .. } => {
-            return Err(ClientError::Unsupported(
-                "an authorization type other than Bearer",
-            ));
-        }
-        // A layer of the client adds the tokens.
-        Auth::OAuth2(_) => {}
-    }
-    let context = Context {
-        cluster: name(),
-        user: Some(name()),
-        ..Context::default()
-    };
-    Ok(Kubeconfig {
-        clusters: vec![NamedCluster {
-            name: name(),
-            cluster: Some(cluster),
-            ..NamedCluster::default()
-        }],
-        auth_infos: vec![NamedAuthInfo {
-            name: name(),
-            auth_info: Some(user),
-            ..NamedAuthInfo::default()
-        }],
-        contexts: vec![NamedContext {
-            name: name(),
-            context: Some(context),
-            ..NamedContext::default()
-        }],
-        current_context: Some(name()),
-        ..Kubeconfig::default()
-    })
-}
-
-/// Returns the path or the encoded content, which are separate fields of a kubeconfig.
-fn pem(pem: Option<&Pem>) -> (Option<String>, Option<String>) {
-    match pem {
-        None => (None, None),
-        Some(Pem::File(path)) => (Some(path.clone()), None),
-        Some(Pem::Inline(text)) => (None, Some(STANDARD.encode(text.reveal()))),
-    }
-}
-
-fn text(source: &SecretSource) -> Result<String, ClientError> {
-    match source {
-        SecretSource::Inline(secret) => Ok(secret.reveal().to_owned()),
-        SecretSource::File(path) => match fs::read_to_string(path) {
-            Ok(text) => Ok(text.trim().to_owned()),
-            Err(source) => Err(ClientError::Read {
-                path: path.clone(),
-                source,
-            }),
-        },
-        SecretSource::Reference(_) => Err(ClientError::Unsupported("a secret manager")),
-    }
+    Client::new(
+        Timeout::new(service_fn(send), RESPONSE_TIMEOUT),
+        DEFAULT_NAMESPACE,
+    )
 }

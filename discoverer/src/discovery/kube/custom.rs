@@ -13,7 +13,7 @@ use k8s_openapi::{api::core::v1::Namespace, apimachinery::pkg::apis::meta::v1::O
 use kube::{
     Api, Client, Resource,
     api::{ApiResource, DynamicObject},
-    runtime::watcher::{self, Event, watcher},
+    runtime::watcher::{self, Event},
 };
 use operator::{Kind, Objects};
 use parking_lot::Mutex;
@@ -26,7 +26,7 @@ use tracing::{info, warn};
 use super::{
     client,
     objects::{Key, key},
-    watch::{FailureLog, is_expired, with_backoff},
+    watch::{FailureLog, events, is_expired},
 };
 
 /// The custom resources of a cluster.
@@ -156,7 +156,7 @@ impl Cluster {
         K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
         T: Send,
     {
-        let mut events = pin!(with_backoff(watcher(api, watcher::Config::default())));
+        let mut events = pin!(events(api, watcher::Config::default()));
         let (mut listed, mut failures) = (BTreeMap::new(), FailureLog::default());
         while let Some(event) = events.next().await {
             failures.observe(&event);

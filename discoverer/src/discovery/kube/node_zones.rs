@@ -11,7 +11,7 @@ use kube::{
 use tokio::sync::watch;
 use tracing::warn;
 
-use super::watch::{FailureLog, is_expired, with_backoff};
+use super::watch::{FailureLog, is_expired};
 use crate::zones::NodeZones;
 
 /// The label of a node that names its zone.
@@ -22,7 +22,7 @@ pub(super) async fn follow(
     events: impl Stream<Item = watcher::Result<Event<PartialObjectMeta<Node>>>>,
     to: &watch::Sender<Arc<NodeZones>>,
 ) {
-    let mut events = pin!(with_backoff(events));
+    let mut events = pin!(events);
     let (mut listed, mut failures) = (NodeZones::new(), FailureLog::default());
     let zone = |node: &PartialObjectMeta<Node>| Some(Arc::from(&**node.labels().get(ZONE_LABEL)?));
     while let Some(event) = events.next().await {

@@ -119,7 +119,7 @@ impl Pods {
     /// Sends the zones of all nodes to `to`, now and whenever they change.
     pub(crate) async fn watch_zones(self, to: watch::Sender<Arc<NodeZones>>) {
         let nodes = Api::all(self.nodes.into_client());
-        node_zones::follow(watcher(nodes, watcher::Config::default()), &to).await;
+        node_zones::follow(super::watch::events(nodes, watcher::Config::default()), &to).await;
     }
 
     /// Sets the number of pods of the StatefulSet `name`.

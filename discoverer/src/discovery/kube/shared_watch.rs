@@ -17,7 +17,7 @@ use futures::StreamExt as _;
 use k8s_openapi::api::core::v1::Service;
 use kube::{
     Api,
-    runtime::watcher::{self, Event, watcher},
+    runtime::watcher::{self, Event},
 };
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
@@ -29,7 +29,7 @@ use super::{
     lean::Pod,
     objects::{Objects, StoredObject, Table, key},
     progress::SyncState,
-    watch::{FailureLog, is_expired, with_backoff},
+    watch::{FailureLog, events, is_expired},
 };
 use crate::discovery::Metrics;
 
@@ -219,7 +219,7 @@ async fn run<K: WatchableObject>(
     metrics: Arc<Metrics>,
 ) {
     let kind = K::kind(&());
-    let mut events = pin!(with_backoff(watcher(api, config)));
+    let mut events = pin!(events(api, config));
     let (mut listed, mut failures) = (Table::new(), FailureLog::default());
     while let Some(event) = events.next().await {
         failures.observe(&event);

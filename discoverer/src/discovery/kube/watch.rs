@@ -1,13 +1,80 @@
-//! Backoff of watches, and the log of their failures.
+//! Watches that recover from every failure, and the log of these failures.
+use std::{fmt::Debug, time::Duration};
+
 use futures::{Stream, StreamExt as _, stream};
-use kube::runtime::{
-    utils::Backoff as _,
-    watcher::{self, DefaultBackoff, Event},
+use kube::{
+    Api, Resource,
+    runtime::{
+        utils::Backoff as _,
+        watcher::{self, DefaultBackoff, Event, watcher},
+    },
 };
 use runtime::Chain;
+use serde::de::DeserializeOwned;
+use tokio::time::timeout;
+
+/// How long a page of a list may take.
+const PAGE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Lists and watches the objects of `api` forever.
+pub(super) fn events<K>(
+    api: Api<K>,
+    config: watcher::Config,
+) -> impl Stream<Item = watcher::Result<Event<K>>>
+where
+    K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
+{
+    with_backoff(relisting(move || watcher(api.clone(), config.clone())))
+}
+
+/// Returns the events of the watch that `start` begins with a list. As in client-go, it starts over after most errors: a resource
+/// version that the API server has refused would be refused forever.
+fn relisting<K, S>(start: impl Fn() -> S) -> impl Stream<Item = watcher::Result<Event<K>>>
+where
+    S: Stream<Item = watcher::Result<Event<K>>>,
+{
+    let state = (Box::pin(start()), start, true);
+    stream::unfold(state, |(mut events, start, is_listing)| async move {
+        let event = if is_listing {
+            timeout(PAGE_TIMEOUT, events.next())
+                .await
+                .unwrap_or_else(|elapsed| {
+                    let error = kube::Error::Service(elapsed.into());
+                    Some(Err(watcher::Error::InitialListFailed(error)))
+                })
+        } else {
+            events.next().await
+        };
+        let event = event?;
+        let is_listing = match &event {
+            Ok(event) => matches!(event, Event::Init | Event::InitApply(_)),
+            Err(failed) if can_resume(failed) => false,
+            Err(_) => {
+                events.set(start());
+                true
+            }
+        };
+        Some((event, (events, start, is_listing)))
+    })
+}
+
+/// Returns whether the watch has missed nothing, since the API server was unreachable or busy.
+fn can_resume(failed: &watcher::Error) -> bool {
+    match failed {
+        watcher::Error::WatchStartFailed(error) | watcher::Error::WatchFailed(error) => match error
+        {
+            kube::Error::Api(status) => status.code == 429,
+            kube::Error::Service(_) | kube::Error::HyperError(_) | kube::Error::ReadEvents(_) => {
+                true
+            }
+            _ => false,
+        },
+        _ => false,
+    }
+}
 
 /// Delays `events` after each error with exponential backoff: 0.8 s at first and at most 30 s, as in client-go.
-pub(super) fn with_backoff<K>(
+fn with_backoff<K>(
     events: impl Stream<Item = watcher::Result<Event<K>>>,
 ) -> impl Stream<Item = watcher::Result<Event<K>>> {
     let state = (Box::pin(events), DefaultBackoff::default(), None);
@@ -74,7 +141,8 @@ fn reason(failed: &watcher::Error) -> String {
 pub(super) fn is_expired(failed: &watcher::Error) -> bool {
     match failed {
         watcher::Error::WatchError(status) => status.code == 410,
-        watcher::Error::WatchStartFailed(kube::Error::Api(status)) => status.code == 410,
+        watcher::Error::WatchStartFailed(kube::Error::Api(status))
+        | watcher::Error::WatchFailed(kube::Error::Api(status)) => status.code == 410,
         _ => false,
     }
 }
@@ -116,6 +184,45 @@ mod tests {
             assert!((least..=2.0 * least).contains(gap), "{gap} after {least}");
         }
         assert!(gaps[6] < 2.0, "the first pause again: {}", gaps[6]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_watch_lists_again_unless_it_can_resume() {
+        let status = |code| Status::failure("no", "No").with_code(code).boxed();
+        let unreachable = || kube::Error::Service("connection refused".into());
+        let n_lists = async |failure: &dyn Fn() -> Option<watcher::Error>| {
+            let start = || {
+                let rest = failure().map(|failed| [Ok(Event::InitDone), Err(failed)]);
+                let events = [Ok(Event::<Pod>::Init)]
+                    .into_iter()
+                    .chain(rest.into_iter().flatten());
+                stream::iter(events).chain(stream::pending())
+            };
+            let events = relisting(start)
+                .take(4)
+                .take_until(tokio::time::sleep(PAGE_TIMEOUT * 3 / 2));
+            let events: Vec<_> = events.collect().await;
+            events
+                .iter()
+                .filter(|event| matches!(event, Ok(Event::Init)))
+                .count()
+        };
+        use watcher::Error::{WatchError, WatchFailed, WatchStartFailed};
+        assert_eq!(n_lists(&|| None).await, 2, "a list that is never answered");
+        assert_eq!(n_lists(&|| Some(WatchError(status(504)))).await, 2);
+        assert_eq!(
+            n_lists(&|| Some(WatchFailed(kube::Error::Api(status(410))))).await,
+            2
+        );
+        assert_eq!(
+            n_lists(&|| Some(WatchStartFailed(kube::Error::Api(status(410))))).await,
+            2
+        );
+        assert_eq!(
+            n_lists(&|| Some(WatchFailed(kube::Error::Api(status(429))))).await,
+            1
+        );
+        assert_eq!(n_lists(&|| Some(WatchStartFailed(unreachable()))).await, 1);
     }
 
     #[test]
