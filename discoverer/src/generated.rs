@@ -40,6 +40,8 @@ pub(crate) struct Generator {
     pub(crate) components: Components,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) settings: watch::Receiver<Arc<Settings>>,
+    /// The experimental parts of PromQL that rules may use.
+    pub(crate) language: promql::Options,
     /// How to reach the API server.
     pub(crate) api: KubernetesDiscovery,
     pub(crate) intervals: Intervals,
@@ -147,8 +149,16 @@ impl Generator {
             .await;
         let values = (cache.values).get(&references, self.intervals.max_age, cluster);
         let values = values.await?;
+        let language = self.language;
         let generated = offload
-            .run(move || operator::generate(&settings, &objects, &values))
+            .run(move || {
+                operator::generate(
+                    &settings,
+                    &objects,
+                    &values,
+                    &cluster::parse_context(language),
+                )
+            })
             .await;
         self.metrics.generated(&generated);
         cache.report(&generated);

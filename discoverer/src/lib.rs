@@ -174,6 +174,7 @@ pub fn run(
             components: components.clone(),
             metrics: Arc::clone(&metrics),
             settings: manifest.settings(),
+            language: settings.language,
             api: generated::own_cluster(),
             intervals: Intervals::default(),
         });
@@ -252,6 +253,9 @@ async fn report_skipped_discovery(
                 for one in &config.generated.skipped {
                     warn!(object = %one.part, reason = %one.reason, "generated configuration skipped");
                 }
+                metrics
+                    .skipped_parts
+                    .set(config.generated.skipped.len() as i64);
                 bundle::warn_without_effect(&config);
                 let unsupported = config.unsupported();
                 for one in &unsupported {

@@ -40,6 +40,8 @@ pub(crate) struct Metrics {
     targets: Gauge,
     /// Number of discovery mechanisms of the configuration that are skipped.
     pub(crate) skipped: Gauge,
+    /// Number of generated jobs and rule files that conflict with the user's configuration.
+    pub(crate) skipped_parts: Gauge,
     reload_successful: Gauge<f64, AtomicU64>,
     /// Number of assignment messages sent to ingesters.
     pub(crate) assignments: Counter,
@@ -92,6 +94,11 @@ impl Metrics {
                 "pleiades_discoverer_skipped_discovery_configs",
                 "Discovery mechanisms of the configuration that are skipped because they are not supported",
                 &metrics.skipped,
+            ),
+            (
+                "pleiades_operator_skipped",
+                "Jobs and rule files of valid objects that are skipped because they conflict with prometheus.yml",
+                &metrics.skipped_parts,
             ),
         ];
         for (name, help, gauge) in gauges {

@@ -69,11 +69,12 @@ pub fn references(settings: &Settings, objects: &Objects) -> BTreeSet<Reference>
 }
 
 /// Generates configuration from the selected objects. Each object is validated on its own, and invalid ones are
-/// rejected. `values` contains the values of [`references`]; some may be missing.
+/// rejected. `values` contains the values of [`references`]; some may be missing. Rules are checked in `context`.
 pub fn generate(
     settings: &Settings,
     objects: &Objects,
     values: &BTreeMap<Reference, String>,
+    context: &ParseContext<'_>,
 ) -> Generated {
     let lookup = ValueLookup::Resolve(values);
     let (mut generated, mut all_jobs) = (Generated::default(), Vec::new());
@@ -82,11 +83,13 @@ pub fn generate(
         generated.selected.insert(kind, selected.len());
         for object in selected {
             let made = match kind {
-                Kind::PrometheusRule => checked_rules(settings, &object).map(|(name, text)| {
-                    generated
-                        .files
-                        .insert(format!("{GENERATED_RULES}{name}"), text);
-                }),
+                Kind::PrometheusRule => {
+                    checked_rules(settings, &object, context).map(|(name, text)| {
+                        generated
+                            .files
+                            .insert(format!("{GENERATED_RULES}{name}"), text);
+                    })
+                }
                 _ => checked_jobs(settings, &object, &lookup).map(|jobs| all_jobs.extend(jobs)),
             };
             if let Err(Reason(reason)) = made {
@@ -165,9 +168,13 @@ fn checked_jobs(
 }
 
 /// Returns name and content of the rule file of an object if all rules are valid.
-fn checked_rules(settings: &Settings, object: &Object<'_>) -> Result<(String, String)> {
+fn checked_rules(
+    settings: &Settings,
+    object: &Object<'_>,
+    context: &ParseContext<'_>,
+) -> Result<(String, String)> {
     let (name, text) = rules::file(settings, object)?;
-    let groups = parse_rules(&name, &text, NameValidation::Utf8, &ParseContext::default());
+    let groups = parse_rules(&name, &text, NameValidation::Utf8, context);
     match groups {
         Ok(_) => Ok((name, text)),
         Err(errors) => {

@@ -191,20 +191,18 @@ impl<'m> JobBuilder<'m> {
             };
             put(job, written, limit);
         }
-        let own_size = own
-            .get("bodySizeLimit")
-            .text()?
-            .or(all.get("bodySizeLimit").text()?);
-        let sizes = [own_size, all.get("enforcedBodySizeLimit").text()?];
-        let mut lowest: Option<(&str, config::Bytes)> = None;
-        for size in sizes.into_iter().flatten() {
-            let bytes =
-                parse_bytes(size).map_err(|message| own.get("bodySizeLimit").reason(message))?;
-            if lowest.as_ref().is_none_or(|(_, least)| bytes < *least) {
-                lowest = Some((size, bytes));
-            }
-        }
-        put(job, "body_size_limit", lowest.map(|(size, _)| size));
+        let size = |field: Field<'m>| {
+            let Some(text) = field.text()? else {
+                return Ok(None);
+            };
+            let bytes = parse_bytes(text).map_err(|message| field.reason(message))?;
+            Ok::<_, crate::field::Reason>(Some((bytes, text)))
+        };
+        let own_size = size(own.get("bodySizeLimit"))?.or(size(all.get("bodySizeLimit"))?);
+        let sizes = [own_size, size(all.get("enforcedBodySizeLimit"))?];
+        // Zero stands for no limit.
+        let limits = sizes.into_iter().flatten().filter(|(bytes, _)| bytes.0 > 0);
+        put(job, "body_size_limit", limits.min().map(|(_, text)| text));
         let mut protocols = own.get("scrapeProtocols").strings()?;
         if protocols.is_empty() {
             protocols = all.get("scrapeProtocols").strings()?;

@@ -18,6 +18,7 @@ mod client;
 mod enforce;
 mod field;
 mod generate;
+mod ignored;
 mod job;
 mod json_path;
 mod keep;

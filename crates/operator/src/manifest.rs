@@ -44,7 +44,7 @@ fn check_defaults(settings: &Settings) -> Result<()> {
         let values = references(&all, &objects);
         let named = |reference: Reference| (reference, "value".to_owned());
         let values: BTreeMap<Reference, String> = values.into_iter().map(named).collect();
-        let generated = generate(&all, &objects, &values);
+        let generated = generate(&all, &objects, &values, &config::ParseContext::default());
         let rejected = generated.rejected.into_iter().map(|one| one.reason).next();
         if let Some(reason) = rejected.or(generated.rejected_alerting) {
             return Err(Reason(reason));

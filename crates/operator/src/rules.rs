@@ -77,7 +77,8 @@ fn rule(from: &Field<'_>, label: Option<&str>, namespace: &str) -> Result<Map<St
             let mut labels = from.get("labels").labels()?;
             labels.insert(label.to_owned(), namespace.to_owned());
             rule.insert("labels".to_owned(), json!(labels));
-            let mut expr = promql::parse(&text).map_err(|error| field.reason(error))?;
+            let mut expr = promql::parse_with(&text, promql::Options::ALL)
+                .map_err(|error| field.reason(error))?;
             enforce(&mut expr, label, namespace);
             expr.to_string()
         }

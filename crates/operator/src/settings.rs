@@ -6,34 +6,13 @@ use serde_json::Value;
 
 use crate::{
     field::{Field, Reason, Result},
+    ignored,
     object::{Kind, Object, Objects},
     selector::{Selection, Selector},
 };
 
 /// The default scrape interval in the definition of the resource.
 const SCRAPE_INTERVAL: &str = "30s";
-
-/// Fields that the operator translates to configuration. Here the user sets them in `prometheus.yml`.
-const IGNORED_FIELDS: [&str; 18] = [
-    "additionalAlertManagerConfigs",
-    "additionalAlertRelabelConfigs",
-    "additionalScrapeConfigs",
-    "apiserverConfig",
-    "evaluationInterval",
-    "exemplars",
-    "externalLabels",
-    "otlp",
-    "prometheusExternalLabelName",
-    "query",
-    "queryLogFile",
-    "remoteRead",
-    "remoteWrite",
-    "retention",
-    "retentionSize",
-    "ruleQueryOffset",
-    "tracingConfig",
-    "tsdb",
-];
 
 /// The reason why a manifest is rejected.
 #[derive(Debug, thiserror::Error)]
@@ -85,18 +64,7 @@ impl Settings {
         for kind in Kind::ALL {
             selections.insert(kind, selection(&spec, kind)?);
         }
-        let warnings = IGNORED_FIELDS.iter().filter_map(|name| {
-            let field = spec.get(name);
-            let empty = match field.value() {
-                Value::Null => true,
-                Value::Object(fields) => fields.is_empty(),
-                Value::Array(items) => items.is_empty(),
-                Value::String(text) => text.is_empty(),
-                _ => false,
-            };
-            (!empty).then(|| format!("spec.{name} is ignored: set it in prometheus.yml"))
-        });
-        let warnings = warnings.collect();
+        let warnings = ignored::warnings(&spec)?;
         let settings = Self {
             namespace,
             selections,
@@ -107,7 +75,7 @@ impl Settings {
         Ok(settings)
     }
 
-    /// Returns a warning for each field that is ignored although it would change what is scraped, stored or sent.
+    /// Returns warnings that name all fields without effect.
     pub fn warnings(&self) -> &[String] {
         &self.warnings
     }

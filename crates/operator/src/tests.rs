@@ -49,7 +49,12 @@ pub(crate) fn generate_from(settings: &Settings, texts: &[&str]) -> Generated {
         .into_iter()
         .map(|r| (r, "secret".to_owned()))
         .collect();
-    generate(settings, &objects, &values)
+    generate(
+        settings,
+        &objects,
+        &values,
+        &config::ParseContext::default(),
+    )
 }
 
 pub(crate) fn jobs(generated: &Generated) -> Vec<Value> {

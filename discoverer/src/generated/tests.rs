@@ -66,6 +66,7 @@ impl Discoverer {
             components,
             metrics,
             settings,
+            language: promql::Options::default(),
             api: api.discovery(),
             intervals: Intervals {
                 debounce: Duration::from_millis(5),

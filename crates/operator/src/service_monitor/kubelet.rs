@@ -71,6 +71,18 @@ pub(super) fn discover(
         json!([{"role": "node"}]),
     );
     let mut rules = RelabelRules::new();
+    // A node has its name as `instance`, and an endpoint its address.
+    rules.push(json!({"action": "labeldrop", "regex": "instance"}));
+    // Monitors use these labels to name the node.
+    rules.set("__meta_kubernetes_endpoint_address_target_kind", "Node");
+    rules.copy(
+        "__meta_kubernetes_node_name",
+        "__meta_kubernetes_endpoint_address_target_name",
+    );
+    rules.copy(
+        "__meta_kubernetes_node_name",
+        "__meta_kubernetes_endpoint_node_name",
+    );
     if port == Port::Http {
         rules.push(json!({
             "source_labels": ["__address__"], "regex": r"(.+):\d+", "replacement": "${1}:10255",
@@ -116,6 +128,10 @@ mod tests {
             kubernetes_sd_configs: [{"role":"node"}]
             relabel_configs:
             - {"source_labels":["job"],"target_label":"__tmp_prometheus_job_name"}
+            - {"action":"labeldrop","regex":"instance"}
+            - {"replacement":"Node","target_label":"__meta_kubernetes_endpoint_address_target_kind"}
+            - {"source_labels":["__meta_kubernetes_node_name"],"target_label":"__meta_kubernetes_endpoint_address_target_name"}
+            - {"source_labels":["__meta_kubernetes_node_name"],"target_label":"__meta_kubernetes_endpoint_node_name"}
             - {"source_labels":["__meta_kubernetes_node_name"],"target_label":"node"}
             - {"replacement":"kube-system","target_label":"namespace"}
             - {"replacement":"kubelet","target_label":"service"}

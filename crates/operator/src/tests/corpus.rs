@@ -25,7 +25,12 @@ fn accepts_the_manifests_of_kube_prometheus() {
     let texts: Vec<&str> = monitors.iter().chain(&rules).map(String::as_str).collect();
     let settings = settings();
     assert!(settings.warnings().is_empty());
-    let generated = generate(&settings, &objects(&texts), &BTreeMap::new());
+    let generated = generate(
+        &settings,
+        &objects(&texts),
+        &BTreeMap::new(),
+        &config::ParseContext::default(),
+    );
     assert_eq!(generated.rejected, []);
     assert_eq!(monitors.len(), 11);
     assert_eq!(generated.selected[&Kind::ServiceMonitor], monitors.len());
@@ -50,7 +55,12 @@ fn accepts_the_objects_of_a_real_api_server() {
             all.objects.entry(kind).or_default().push(object.clone());
         }
     }
-    let generated = generate(&settings(), &all, &BTreeMap::new());
+    let generated = generate(
+        &settings(),
+        &all,
+        &BTreeMap::new(),
+        &config::ParseContext::default(),
+    );
     assert_eq!(generated.rejected, []);
     assert_eq!(generated.selected[&Kind::ServiceMonitor], 13);
     assert_eq!(generated.selected[&Kind::PrometheusRule], 8);
@@ -58,5 +68,13 @@ fn accepts_the_objects_of_a_real_api_server() {
     all.objects
         .values_mut()
         .for_each(|objects| objects.reverse());
-    assert_eq!(generate(&settings(), &all, &BTreeMap::new()), generated);
+    assert_eq!(
+        generate(
+            &settings(),
+            &all,
+            &BTreeMap::new(),
+            &config::ParseContext::default()
+        ),
+        generated
+    );
 }

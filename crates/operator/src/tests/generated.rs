@@ -264,7 +264,13 @@ fn selectors_restrict_objects_and_namespaces() {
             "shop".to_owned(),
             [("env".to_owned(), "a".to_owned())].into(),
         );
-        generate(&settings, &all, &Default::default()).selected[&Kind::ServiceMonitor]
+        generate(
+            &settings,
+            &all,
+            &Default::default(),
+            &config::ParseContext::default(),
+        )
+        .selected[&Kind::ServiceMonitor]
     };
     assert_eq!(n("{}"), 0);
     assert_eq!(n("{serviceMonitorSelector: {}}"), 1);
@@ -325,7 +331,7 @@ fn an_invalid_object_does_not_affect_others() {
         let values = references(&settings, &all);
         let values = values.into_iter().filter(|r| r.name != "none");
         let values = values.map(|r| (r, "secret".to_owned())).collect();
-        let generated = generate(&settings, &all, &values);
+        let generated = generate(&settings, &all, &values, &config::ParseContext::default());
         assert_eq!(jobs(&generated).len(), 2, "{spec}");
         let [rejected] = &generated.rejected[..] else {
             panic!("{spec}: {:?}", generated.rejected);
@@ -406,7 +412,12 @@ fn only_monitors_beside_the_prometheus_object_read_files() {
             "kind: ServiceMonitor\nmetadata: {{name: a, namespace: {namespace}}}\nspec:\n  \
              endpoints: [{{port: m, bearerTokenFile: /x}}]\n"
         );
-        let generated = generate(&settings, &objects(&[&text]), &Default::default());
+        let generated = generate(
+            &settings,
+            &objects(&[&text]),
+            &Default::default(),
+            &config::ParseContext::default(),
+        );
         generated
             .rejected
             .iter()

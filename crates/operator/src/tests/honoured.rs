@@ -299,3 +299,55 @@ fn errors_in_defaults_are_reported_when_the_manifest_is_parsed() {
             .contains("expected Endpoints")
     );
 }
+
+#[test]
+fn a_body_size_of_zero_does_not_lift_the_enforced_limit() {
+    let limit = |manifest: &str, own: &str| {
+        let object = format!(
+            "kind: ScrapeConfig\nmetadata: {{name: a, namespace: monitoring}}\nspec: {{bodySizeLimit: '{own}'}}"
+        );
+        let generated = super::generate_from(&super::settings(manifest), &[&object]);
+        super::jobs(&generated)[0]
+            .get("body_size_limit")
+            .and_then(|size| size.as_str().map(str::to_owned))
+    };
+    assert_eq!(
+        limit("  enforcedBodySizeLimit: 1KB", "0").as_deref(),
+        Some("1KB")
+    );
+    assert_eq!(
+        limit("  enforcedBodySizeLimit: '0'", "2KB").as_deref(),
+        Some("2KB")
+    );
+    assert_eq!(limit("  bodySizeLimit: 1KB", "0"), None);
+}
+
+#[test]
+fn rules_are_checked_with_the_features_and_templates_of_the_server() {
+    let rule = "kind: PrometheusRule\nmetadata: {name: a, namespace: monitoring}\nspec: {groups: [{name: g, rules: \
+        [{alert: A, expr: 'sort_by_label(up, \"a\")', annotations: {a: b}}]}]}";
+    let n_rejected = |context: config::ParseContext<'_>| {
+        let settings = super::settings("  enforcedNamespaceLabel: namespace");
+        crate::generate(
+            &settings,
+            &super::objects(&[rule]),
+            &Default::default(),
+            &context,
+        )
+        .rejected
+        .len()
+    };
+    let enabled = config::ParseContext {
+        promql: promql::Options::ALL,
+        ..Default::default()
+    };
+    assert_eq!(n_rejected(Default::default()), 1);
+    assert_eq!(n_rejected(enabled), 0);
+    assert_eq!(
+        n_rejected(config::ParseContext {
+            template: &|_, _| Err("no".to_owned()),
+            ..enabled
+        }),
+        1
+    );
+}

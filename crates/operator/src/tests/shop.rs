@@ -34,7 +34,12 @@ fn generated(objects: &Objects) -> Generated {
     let values = references
         .filter(|reference| reference.name != "forgotten")
         .map(|reference| (reference, "secret".to_owned()));
-    generate(&settings, objects, &values.collect())
+    generate(
+        &settings,
+        objects,
+        &values.collect(),
+        &config::ParseContext::default(),
+    )
 }
 
 #[test]
