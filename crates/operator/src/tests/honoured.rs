@@ -306,8 +306,8 @@ fn a_body_size_of_zero_does_not_lift_the_enforced_limit() {
         let object = format!(
             "kind: ScrapeConfig\nmetadata: {{name: a, namespace: monitoring}}\nspec: {{bodySizeLimit: '{own}'}}"
         );
-        let generated = super::generate_from(&super::settings(manifest), &[&object]);
-        super::jobs(&generated)[0]
+        let generated = generate_from(&settings(manifest), &[&object]);
+        jobs(&generated)[0]
             .get("body_size_limit")
             .and_then(|size| size.as_str().map(str::to_owned))
     };
@@ -327,7 +327,7 @@ fn rules_are_checked_with_the_features_and_templates_of_the_server() {
     let rule = "kind: PrometheusRule\nmetadata: {name: a, namespace: monitoring}\nspec: {groups: [{name: g, rules: \
         [{alert: A, expr: 'sort_by_label(up, \"a\")', annotations: {a: b}}]}]}";
     let n_rejected = |context: config::ParseContext<'_>| {
-        let settings = super::settings("  enforcedNamespaceLabel: namespace");
+        let settings = settings("  enforcedNamespaceLabel: namespace");
         crate::generate(
             &settings,
             &super::objects(&[rule]),

@@ -161,7 +161,7 @@ fn generate_from(settings: &Settings, all: &Objects) -> Generated {
         .into_iter()
         .map(|r| (r, "secret".to_owned()))
         .collect();
-    let generated = generate(settings, all, &values, &config::ParseContext::default());
+    let generated = generate(settings, all, &values, &ParseContext::default());
     let bundle = Bundle {
         generated: generated.files.clone(),
         ..Bundle::default()
