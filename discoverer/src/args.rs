@@ -55,6 +55,9 @@ pub struct Args {
         default_value = "prometheus.yml"
     )]
     pub config_file: PathBuf,
+    /// When the files are read again.
+    #[command(flatten)]
+    pub reload: ReloadArgs,
     /// Number of replicas of each shard in a new cluster. Change it later with `pleiades scale --replication-factor`.
     #[arg(long = "replication-factor", env = "PLEIADES_REPLICATION_FACTOR", default_value = "2", value_parser = factor)]
     pub replication_factor: ReplicationFactor,
@@ -80,6 +83,32 @@ pub struct Args {
     /// Certificates for gRPC.
     #[command(flatten)]
     pub tls: ClusterTlsArgs,
+}
+
+/// The flags that say when the configuration files are read again.
+#[derive(Clone, Copy, Debug, ClapArgs)]
+pub struct ReloadArgs {
+    /// Apply changes of the configuration files without being asked to.
+    #[arg(long = "config.auto-reload", env = "PLEIADES_CONFIG_AUTO_RELOAD", action = clap::ArgAction::Set)]
+    #[arg(default_value = "true", default_missing_value = "true", num_args = 0..=1, require_equals = true)]
+    auto_reload: bool,
+    /// How often the configuration files are checked for changes; at least 1s.
+    #[arg(
+        long = "config.auto-reload-interval",
+        env = "PLEIADES_CONFIG_AUTO_RELOAD_INTERVAL"
+    )]
+    #[arg(default_value = "5s", value_parser = model::parse_duration)]
+    auto_reload_interval: model::Millis,
+}
+
+impl ReloadArgs {
+    /// Returns how often the files are checked, if at all.
+    pub fn interval(self) -> Option<std::time::Duration> {
+        let interval = self
+            .auto_reload_interval
+            .max(model::Millis::from_seconds(1));
+        self.auto_reload.then_some(interval.to_std())
+    }
 }
 
 impl Args {
@@ -135,6 +164,8 @@ impl From<Args> for Settings {
             member,
             peers,
             config_file: args.config_file,
+            auto_reload: args.reload.interval(),
+            needs_valid_files: false,
             language: args.features.language(),
             skip_unsupported_sd: args.skip_unsupported_sd,
             replication: args.replication_factor,

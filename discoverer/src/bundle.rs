@@ -26,8 +26,8 @@ pub(crate) fn warn_without_effect(config: &Config) {
     for part in config.without_effect() {
         warn!(part, "this part of the configuration has no effect yet");
     }
-    for file in &config.partly_read_rule_files {
-        warn!(file, "{}", config::MORE_DOCUMENTS);
+    for unread in &config.unread_documents {
+        warn!(file = unread.path, "{unread}");
     }
     for file in &config.missing_rule_files {
         warn!(

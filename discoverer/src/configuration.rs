@@ -5,7 +5,8 @@
 //! changes, and a new leader does not fall back to an old copy on its disk.
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
-use config::{Bundle, Config, LoadError, UnsupportedDiscovery};
+use config::{Bundle, Config, LoadError, NotSupported};
+use futures::future::OptionFuture;
 use runtime::{Chain, Offload};
 use tokio::sync::watch;
 use tracing::{error, info};
@@ -17,8 +18,8 @@ use crate::{
     state::{Command, ConfigBundle, Outcome},
 };
 
-/// How often the files are checked for changes.
-const POLL: Duration = Duration::from_secs(5);
+/// How soon files are read again that were never valid, or committed again after a failure.
+const RETRY: Duration = Duration::from_secs(5);
 
 /// Why configuration files cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -27,21 +28,13 @@ pub enum ConfigurationError {
     #[error(transparent)]
     Load(#[from] LoadError),
     /// The files use discovery mechanisms of Prometheus that are not supported.
-    #[error("{path}: {}; --config.skip-unsupported-sd skips such mechanisms", joined(.unsupported))]
+    #[error("{path}: {sections}")]
     Unsupported {
         /// The path of `prometheus.yml`.
         path: String,
-        /// The unsupported mechanisms.
-        unsupported: Vec<UnsupportedDiscovery>,
+        /// The sections with these mechanisms.
+        sections: NotSupported,
     },
-}
-
-fn joined(unsupported: &[UnsupportedDiscovery]) -> String {
-    let all: Vec<String> = unsupported
-        .iter()
-        .map(UnsupportedDiscovery::to_string)
-        .collect();
-    all.join("; ")
 }
 
 /// Why a reload failed.
@@ -105,14 +98,12 @@ impl ConfigSource {
             &parser_input(loaded),
             &cluster::parse_context(self.language),
         )?;
-        let unsupported = config.unsupported();
-        if unsupported.is_empty() || self.skip_unsupported_sd {
-            Ok(())
-        } else {
-            Err(ConfigurationError::Unsupported {
+        match config.require_supported() {
+            Err(sections) if !self.skip_unsupported_sd => Err(ConfigurationError::Unsupported {
                 path: loaded.path.clone(),
-                unsupported,
-            })
+                sections,
+            }),
+            _ => Ok(()),
         }
     }
 }
@@ -140,15 +131,22 @@ impl Reloader {
         Ok(version)
     }
 
-    /// Checks the files periodically, and commits changes while this discoverer leads.
-    pub(crate) async fn watch(&self, mut leadership: watch::Receiver<Leadership>) {
+    /// Reads the files, and again at each `interval`. Commits changes while this discoverer leads.
+    pub(crate) async fn watch(
+        &self,
+        interval: Option<Duration>,
+        mut leadership: watch::Receiver<Leadership>,
+    ) {
         let mut previous: Option<ConfigBundle> = None;
         // The first read counts as a change, since the files may have changed while no discoverer ran.
         let mut pending = true;
         let mut reported_error = String::new();
         loop {
-            match self.source.load(previous.clone()).await {
-                Ok(loaded) => {
+            let is_due = interval.is_some() || previous.is_none();
+            let load = is_due.then(|| self.source.load(previous.clone()));
+            match OptionFuture::from(load).await {
+                None => {}
+                Some(Ok(loaded)) => {
                     if previous.is_none() || !reported_error.is_empty() {
                         // Set even if there is nothing to commit, since the files are valid.
                         self.metrics.reloaded(true);
@@ -161,7 +159,7 @@ impl Reloader {
                         (previous, pending) = (Some(loaded), true);
                     }
                 }
-                Err(error) => {
+                Some(Err(error)) => {
                     let text = Chain(&error).to_string();
                     if text != reported_error {
                         error!(error = %text, "configuration rejected");
@@ -185,8 +183,10 @@ impl Reloader {
                     }
                 }
             }
+            let pause = interval.unwrap_or(RETRY);
+            let pause = if pending { pause.min(RETRY) } else { pause };
             tokio::select! {
-                () = tokio::time::sleep(POLL) => {}
+                () = tokio::time::sleep(pause) => {}
                 changed = leadership.changed() => if changed.is_err() {
                     return;
                 },

@@ -13,7 +13,6 @@ mod dns;
 mod docker;
 mod file;
 mod http;
-mod json_groups;
 pub(crate) mod kube;
 mod metrics;
 mod once;

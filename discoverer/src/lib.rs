@@ -38,7 +38,7 @@ pub mod targets;
 pub mod watcher;
 pub mod zones;
 
-pub use args::Args;
+pub use args::{Args, ReloadArgs};
 pub use configuration::ConfigurationError;
 pub use discovery::{
     kube::{Pods, PodsError, TlsSecretError, TlsSecrets},
@@ -131,7 +131,8 @@ pub fn run(
             offload: components.offload,
         };
         if let Err(source) = config_source.load(None).await
-            && !raft::has_configuration(Arc::clone(&store), components.offload).await?
+            && (settings.needs_valid_files
+                || !raft::has_configuration(Arc::clone(&store), components.offload).await?)
         {
             let path = settings.config_file;
             return Err(Error::Configuration { path, source });
@@ -215,7 +216,7 @@ pub fn run(
         tasks.spawn_until_stopped("metrics", update_metrics);
         let leadership = group.leadership();
         tasks.spawn_until_stopped("configuration", async move {
-            reloader.watch(leadership).await;
+            reloader.watch(settings.auto_reload, leadership).await;
         });
         tasks.spawn_until_stopped("leader", leader.run());
         let routes = tonic::service::Routes::new(group.service()).add_service(service.server());

@@ -1,5 +1,5 @@
 //! The settings of a discoverer.
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
 use cluster::MemberSettings;
 use model::ReplicationFactor;
@@ -15,6 +15,10 @@ pub struct Settings {
     pub peers: Vec<Peer>,
     /// The path of `prometheus.yml`.
     pub config_file: PathBuf,
+    /// How often the files are checked for changes; `None` if only a request reloads them.
+    pub auto_reload: Option<Duration>,
+    /// Whether invalid files keep it from starting, even if a valid configuration was committed before.
+    pub needs_valid_files: bool,
     /// The experimental parts of PromQL that rules may use.
     pub language: promql::Options,
     /// Whether a configuration with unsupported discovery mechanisms is accepted without them.

@@ -57,6 +57,7 @@ impl From<Args> for Settings {
             limits: args.limits,
             exemplar_storage: args.features.has(Feature::ExemplarStorage),
             start_timestamps: args.features.has(Feature::StStorage),
+            extra_scrape_metrics: args.features.has(Feature::ExtraScrapeMetrics),
             type_and_unit_labels: args.features.has(Feature::TypeAndUnitLabels),
             snapshot_dir: args.data_dir.join("snapshots"),
             snapshot_subdir: "",

@@ -31,6 +31,8 @@ pub struct Settings {
     pub start_timestamps: bool,
     /// Whether scraped series get the labels `__type__` and `__unit__`.
     pub type_and_unit_labels: bool,
+    /// Whether all jobs have the series of `extra_scrape_metrics`.
+    pub extra_scrape_metrics: bool,
     /// The directory of snapshots. A snapshot is written to `<snapshot_dir>/<name>/<snapshot_subdir>`.
     pub snapshot_dir: PathBuf,
     /// The directory of this store within a snapshot; empty if the snapshot consists of this store alone.
@@ -48,4 +50,5 @@ pub(crate) struct ScrapeFeatures {
     pub(crate) start_timestamps: bool,
     /// Add the labels `__type__` and `__unit__` to series.
     pub(crate) type_and_unit_labels: bool,
+    pub(crate) extra_scrape_metrics: bool,
 }

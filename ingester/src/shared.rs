@@ -106,6 +106,7 @@ impl Shared {
             features: ScrapeFeatures {
                 exemplars: settings.exemplar_storage,
                 start_timestamps: settings.start_timestamps,
+                extra_scrape_metrics: settings.extra_scrape_metrics,
                 type_and_unit_labels: settings.type_and_unit_labels,
             },
             buffers: PageBuffers::default(),

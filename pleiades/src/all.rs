@@ -2,10 +2,12 @@
 //!
 //! The roles exchange the same messages as separate processes do, over an in-process network. Only the HTTP API
 //! listens on a port.
+pub(crate) mod command_line;
+
 use std::{path::PathBuf, sync::Arc};
 
 use anyhow::Context as _;
-use clap::Args;
+use clap::{ArgMatches, Args, parser::ValueSource};
 use cluster::MemberSettings;
 use model::{Millis, ReplicationFactor};
 use proto::v1::Role;
@@ -22,6 +24,7 @@ use crate::{
 
 /// Run every role in one process, with Prometheus' flags.
 #[derive(Clone, Debug, Args)]
+#[command(args_override_self = true)]
 pub(crate) struct All {
     /// Prometheus configuration file path.
     #[arg(
@@ -30,6 +33,8 @@ pub(crate) struct All {
         default_value = "prometheus.yml"
     )]
     config_file: PathBuf,
+    #[command(flatten)]
+    reload: discoverer::ReloadArgs,
     /// Skip service discovery mechanisms that are not supported, instead of rejecting the configuration.
     #[arg(
         long = "config.skip-unsupported-sd",
@@ -50,8 +55,8 @@ pub(crate) struct All {
         default_value = "data/"
     )]
     storage_path: PathBuf,
-    /// How long to retain samples in storage.
-    #[arg(long = "storage.tsdb.retention.time", env = "PLEIADES_STORAGE_TSDB_RETENTION_TIME", default_value = "15d", value_parser = model::parse_duration)]
+    /// How long to retain samples in storage. The default does not apply if --storage.tsdb.retention.size is set.
+    #[arg(long = "storage.tsdb.retention.time", alias = "storage.tsdb.retention", env = "PLEIADES_STORAGE_TSDB_RETENTION_TIME", default_value = "15d", value_parser = model::parse_duration)]
     retention_time: Millis,
     /// Maximum number of bytes that can be stored for blocks. Supported units: B, KB, MB, GB, TB, PB, EB. 0 means no
     /// limit.
@@ -60,13 +65,13 @@ pub(crate) struct All {
     /// Interval at which samples are synced to disk. A crash of the machine loses at most the samples of one interval.
     #[arg(long = "storage.sync-interval", env = "PLEIADES_STORAGE_SYNC_INTERVAL", default_value = "1s", value_parser = model::parse_duration)]
     sync_interval: Millis,
-    /// Address to listen on for UI, API, and telemetry.
+    /// Address to listen on for UI, API, and telemetry. May be repeated.
     #[arg(
         long = "web.listen-address",
         env = "PLEIADES_WEB_LISTEN_ADDRESS",
         default_value = "0.0.0.0:9090"
     )]
-    web_listen_address: String,
+    web_listen_address: Vec<String>,
     /// Limits of the HTTP server, and its configuration file.
     #[command(flatten)]
     web: web::WebArgs,
@@ -90,6 +95,10 @@ pub(crate) struct All {
         env = "PLEIADES_WEB_ENABLE_REMOTE_WRITE_RECEIVER"
     )]
     remote_write_receiver: bool,
+    #[command(flatten)]
+    cors: querier::CorsArgs,
+    #[command(flatten)]
+    alerts: ruler::AlertArgs,
     /// Limits on new series.
     #[command(flatten)]
     limits: ingester::Limits,
@@ -104,7 +113,13 @@ pub(crate) struct All {
 const DISCOVERER: &str = "discoverer.inside:1";
 
 /// Runs every role until SIGTERM.
-pub(crate) async fn run(args: All, flags: Vec<(String, String)>) -> anyhow::Result<()> {
+pub(crate) async fn run(args: All, matches: &ArgMatches) -> anyhow::Result<()> {
+    let source = matches
+        .subcommand()
+        .and_then(|(_, all)| all.value_source("retention_time"));
+    let has_only_size = args.retention_size > 0 && source == Some(ValueSource::DefaultValue);
+    let (address, further_addresses) =
+        (args.web_listen_address.split_first()).expect("the flag has a default");
     let network = Arc::new(InProcess::default());
     let components = Components::new(Arc::new(SystemClock), network, Offload::Threads);
     let components = args.memory.apply(components);
@@ -119,13 +134,15 @@ pub(crate) async fn run(args: All, flags: Vec<(String, String)>) -> anyhow::Resu
             grpc: DISCOVERER.to_owned(),
         }],
         config_file: args.config_file.clone(),
+        auto_reload: args.reload.interval(),
+        needs_valid_files: true,
         language: args.query.features.language(),
         skip_unsupported_sd: args.skip_unsupported_sd,
         replication: ReplicationFactor::new(1).expect("one is above zero"),
         operator_file: args.operator_file.clone(),
     };
     let data = DataDir::new("--storage.tsdb.path", &args.storage_path);
-    let store = data.open_subdirectory(Kind::Discoverer)?;
+    let [store, samples] = data.open_all()?;
     spawn(
         &mut tasks,
         &stop,
@@ -134,7 +151,7 @@ pub(crate) async fn run(args: All, flags: Vec<(String, String)>) -> anyhow::Resu
 
     let ingester = ingester::Settings {
         member: member("ingester", Role::Ingester),
-        retention: Some(args.retention_time).filter(|time| *time > Millis::ZERO),
+        retention: Some(args.retention_time).filter(|time| *time > Millis::ZERO && !has_only_size),
         retention_bytes: Some(args.retention_size).filter(|size| *size > 0),
         sync_interval: args.sync_interval.to_std(),
         scrub_interval: None,
@@ -143,13 +160,16 @@ pub(crate) async fn run(args: All, flags: Vec<(String, String)>) -> anyhow::Resu
         exemplar_storage: args.query.features.has(cluster::Feature::ExemplarStorage),
         start_timestamps: args.query.features.has(cluster::Feature::StStorage),
         type_and_unit_labels: args.query.features.has(cluster::Feature::TypeAndUnitLabels),
+        extra_scrape_metrics: args
+            .query
+            .features
+            .has(cluster::Feature::ExtraScrapeMetrics),
         snapshot_dir: args.storage_path.join("snapshots"),
         snapshot_subdir: Kind::Ingester.name(),
         is_only_ingester: true,
         grace: std::time::Duration::from_secs(10),
     };
-    let store = data.open_subdirectory(Kind::Ingester)?;
-    let ingester = ingester::run(ingester, components.clone(), store, stop.clone());
+    let ingester = ingester::run(ingester, components.clone(), samples, stop.clone());
     spawn(&mut tasks, &stop, async move {
         ingester.await.map_err(|error| data.explain(error))
     });
@@ -157,17 +177,17 @@ pub(crate) async fn run(args: All, flags: Vec<(String, String)>) -> anyhow::Resu
     // The querier is the only role that listens on a port.
     let mut querier = member("querier", Role::Querier);
     querier.web = args.web.settings(&args.external_url);
-    querier.identity.http.clone_from(&args.web_listen_address);
-    querier
-        .web_listen_address
-        .clone_from(&args.web_listen_address);
+    querier.web.further_addresses = further_addresses.to_vec();
+    querier.identity.http.clone_from(address);
+    querier.web_listen_address.clone_from(address);
     let querier = querier::Settings {
         member: querier,
         enable_lifecycle: args.enable_lifecycle,
         enable_remote_write_receiver: args.remote_write_receiver,
         enable_admin_api: args.enable_admin_api,
         query: args.query.into(),
-        flags,
+        cors_origin: args.cors.origins(),
+        flags: crate::flags::list(matches),
     };
     spawn(
         &mut tasks,
@@ -177,7 +197,9 @@ pub(crate) async fn run(args: All, flags: Vec<(String, String)>) -> anyhow::Resu
 
     let ruler = ruler::Settings {
         member: member("ruler", Role::Ruler),
-        external_url: args.external_url.or_of_listener(&args.web_listen_address),
+        external_url: args.external_url.or_of_listener(address),
+        timing: args.alerts.timing(),
+        queue: args.alerts.queue(),
         queriers: Vec::new(),
     };
     spawn(
@@ -187,7 +209,7 @@ pub(crate) async fn run(args: All, flags: Vec<(String, String)>) -> anyhow::Resu
     );
     tokio::spawn(reload_on_hangup(components, stop.clone()));
 
-    info!(address = args.web_listen_address, "server is listening");
+    info!(address, "server is listening");
     let mut outcome = Ok(());
     while let Some(ended) = tasks.join_next().await {
         outcome = outcome.and(ended.context("a role panicked")?);

@@ -62,6 +62,12 @@ pub(crate) struct ConfigFiles {
     lint: String,
     #[command(flatten)]
     lint_args: LintArgs,
+    /// Accept mechanisms of service discovery that are not supported, as a server with this flag does.
+    #[arg(
+        long = "config.skip-unsupported-sd",
+        env = "PLEIADES_CONFIG_SKIP_UNSUPPORTED_SD"
+    )]
+    skip_unsupported_sd: bool,
     /// Check config file for Prometheus in Agent mode.
     #[arg(long)]
     agent: bool,
@@ -123,9 +129,7 @@ pub(crate) async fn run(command: Command) -> ExitCode {
         }
         Command::Healthy(server) => status(server.ask("/-/healthy").await),
         Command::Ready(server) => status(server.ask("/-/ready").await),
-        Command::WebConfig { files } => {
-            ExitCode::from(print_report(&config::check_web_config(&files)))
-        }
+        Command::WebConfig { files } => web_config_files(&files),
         Command::Metrics(args) => ExitCode::from(metrics::run(&args, io::stdin().lock())),
         Command::ServiceDiscovery(args) => match discovery::run(args).await {
             Ok(()) => ExitCode::SUCCESS,
@@ -162,16 +166,37 @@ fn config_files(args: &ConfigFiles) -> u8 {
             CheckDepth::Full
         },
         agent: args.agent,
+        rejects_unsupported_sd: !args.skip_unsupported_sd && !args.syntax_only,
         ..options
     };
     let context = cluster::parse_context(args.features.language());
-    print_report(&config::check_config(&args.files, &options, &context))
+    print_report(&config::check_config(
+        &args.files,
+        &options,
+        &context,
+        &fetch::check_tls,
+    ))
+}
+
+fn web_config_files(files: &[PathBuf]) -> ExitCode {
+    let mut exit_code = ExitCode::SUCCESS;
+    for file in files {
+        let name = file.display();
+        match web::check_configuration(file) {
+            Ok(()) => crate::print_error(&format!("{name} SUCCESS")),
+            Err(error) => {
+                crate::print_error(&format!("{name} FAILED: {}", runtime::Chain(&error)));
+                exit_code = ExitCode::FAILURE;
+            }
+        }
+    }
+    exit_code
 }
 
 fn rules_from_input() -> io::Result<String> {
-    let mut text = String::new();
-    io::stdin().lock().read_to_string(&mut text)?;
-    Ok(text)
+    let mut bytes = Vec::new();
+    io::stdin().lock().read_to_end(&mut bytes)?;
+    config::decode_text(bytes)
 }
 
 fn print_unknown_lints(options: &[String]) {

@@ -56,17 +56,30 @@ impl DataDir {
         store.with_context(|| self.to_string())
     }
 
-    /// Opens the store of `kind` in its subdirectory. Fails if the directory contains foreign files and no store yet.
-    pub(crate) fn open_subdirectory(&self, kind: Kind) -> anyhow::Result<Arc<dyn Store>> {
+    /// Opens the stores of the discoverer and the ingester of `pleiades all`, each in its subdirectory. The samples of an import into a
+    /// new directory stay where they are. Fails if the directory contains foreign files and no store yet.
+    pub(crate) fn open_all(&self) -> anyhow::Result<[Arc<dyn Store>; 2]> {
         let open = || {
-            let exists = |kind: &Kind| self.path.join(kind.name()).is_dir();
-            if self.path.is_dir() && !Kind::ALL.iter().any(exists) {
+            let is_used = Kind::ALL
+                .iter()
+                .any(|kind| self.path.join(kind.name()).is_dir());
+            let subdirectory = |kind: Kind| self.open_at(&self.path.join(kind.name()), kind);
+            if has_store(&self.path) && !has_store(&self.path.join(Kind::Ingester.name())) {
+                let imported = self.open_at(&self.path, Kind::Ingester)?;
+                if is_used || !has_family(&*imported, Kind::Ingester)? {
+                    return Ok([subdirectory(Kind::Discoverer)?, imported]);
+                }
+            }
+            if self.path.is_dir() && !is_used {
                 let foreign = kv::foreign_files(&self.path, &[])?;
                 if !foreign.is_empty() {
                     bail!("it contains other files ({foreign}): name an empty directory");
                 }
             }
-            self.open_at(&self.path.join(kind.name()), kind)
+            Ok([
+                subdirectory(Kind::Discoverer)?,
+                subdirectory(Kind::Ingester)?,
+            ])
         };
         open().with_context(|| self.to_string())
     }
@@ -78,19 +91,16 @@ impl DataDir {
             ..kv::Tuning::default()
         };
         let store = Arc::new(kv::Db::open(path, tuning)?);
-        let families = store.families()?;
-        let other = Kind::ALL.into_iter().find(|other| {
-            let has = |family: &String| family == other.family();
-            *other != kind && families.iter().any(has)
-        });
-        match other {
-            None => Ok(store),
-            Some(other) => bail!(
-                "open the store at {}: it belongs to the role {}: name another directory",
-                path.display(),
-                other.name()
-            ),
+        for other in Kind::ALL {
+            if other != kind && has_family(&*store, other)? {
+                bail!(
+                    "open the store at {}: it belongs to the role {}: name another directory",
+                    path.display(),
+                    other.name()
+                );
+            }
         }
+        Ok(store)
     }
 
     /// Adds the directory to errors of the ingester that concern it.
@@ -102,6 +112,16 @@ impl DataDir {
             other => other.into(),
         }
     }
+}
+
+/// Returns true if `path` is the directory of a store. Every RocksDB database has this file.
+pub(crate) fn has_store(path: &Path) -> bool {
+    path.join("CURRENT").is_file()
+}
+
+/// Returns true if a member of `kind` has run on `store`.
+fn has_family(store: &dyn Store, kind: Kind) -> anyhow::Result<bool> {
+    Ok(store.families()?.iter().any(|name| name == kind.family()))
 }
 
 impl std::fmt::Display for DataDir {

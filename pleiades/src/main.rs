@@ -30,7 +30,7 @@ mod version;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, error::ErrorKind};
 use runtime::{Chain, Telemetry, TelemetryArgs};
 use rustix::fs::Mode;
 
@@ -106,7 +106,13 @@ async fn main() -> ExitCode {
     rustls::crypto::ring::default_provider()
         .install_default()
         .expect("no other provider was installed");
-    let matches = Cli::command().get_matches();
+    let command_line = all::command_line::translate(std::env::args_os().collect());
+    let command_line = command_line.unwrap_or_else(|refusal| {
+        Cli::command()
+            .error(ErrorKind::ArgumentConflict, refusal)
+            .exit()
+    });
+    let matches = Cli::command().get_matches_from(&command_line.args);
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let telemetry = match Telemetry::start(&cli.telemetry.settings(cli.command.service())) {
         Ok(telemetry) => telemetry,
@@ -115,8 +121,11 @@ async fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+    for (flag, reason) in &command_line.without_effect {
+        tracing::warn!(flag, reason, "this flag has no effect in Pleiades");
+    }
     let result = match cli.command {
-        Command::All(args) => all::run(args, flags::list(&matches)).await,
+        Command::All(args) => all::run(args, &matches).await,
         Command::Discoverer(role) => roles::discoverer(role.args, role.memory).await,
         Command::Ingester(role) => roles::ingester(role.args, role.memory).await,
         Command::Querier(role) => {

@@ -157,7 +157,10 @@ pub(crate) fn router(api: Arc<Api>) -> Router {
         .route("/notifications", get(status::notifications))
         .route("/features", get(features::features))
         .route("/status/tsdb", get(tsdb::tsdb))
-        .layer(middleware::from_fn(cors::allow));
+        .layer(middleware::from_fn_with_state(
+            api.settings.cors_origin.clone(),
+            cors::allow,
+        ));
     Router::new()
         .nest("/api/v1", v1)
         .route(

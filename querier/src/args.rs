@@ -37,9 +37,27 @@ pub struct Args {
     /// Enable API endpoints for admin control actions: deleting series and taking snapshots.
     #[arg(long = "web.enable-admin-api", env = "PLEIADES_WEB_ENABLE_ADMIN_API")]
     pub web_enable_admin_api: bool,
+    /// Which pages may read the API.
+    #[command(flatten)]
+    pub cors: CorsArgs,
     /// Limits and options of queries.
     #[command(flatten)]
     pub query: QueryArgs,
+}
+
+/// The flag for requests from other origins.
+#[derive(Clone, Debug, ClapArgs)]
+pub struct CorsArgs {
+    /// A regular expression for the origins whose pages may read the API. It must match the whole origin.
+    #[arg(long = "web.cors.origin", env = "PLEIADES_WEB_CORS_ORIGIN", default_value = ".*", value_parser = model::regex::Regex::new)]
+    cors_origin: model::regex::Regex,
+}
+
+impl CorsArgs {
+    /// Returns the origins, or `None` for all.
+    pub fn origins(self) -> Option<model::regex::Regex> {
+        Some(self.cors_origin).filter(|origins| origins.as_str() != ".*")
+    }
 }
 
 /// The flags for queries, which are those of Prometheus.
@@ -137,6 +155,7 @@ impl From<Args> for Settings {
             enable_lifecycle: args.web_enable_lifecycle,
             enable_remote_write_receiver: args.web_enable_remote_write_receiver,
             enable_admin_api: args.web_enable_admin_api,
+            cors_origin: args.cors.origins(),
             query: args.query.into(),
             flags: Vec::new(),
         }

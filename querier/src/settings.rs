@@ -15,6 +15,8 @@ pub struct Settings {
     pub enable_remote_write_receiver: bool,
     /// Whether the API can delete series and take snapshots.
     pub enable_admin_api: bool,
+    /// The origins whose pages may read the API; `None` for all.
+    pub cors_origin: Option<model::regex::Regex>,
     /// Limits and options of queries.
     pub query: QuerySettings,
     /// The names and values of the flags of the process, for `/api/v1/status/flags`.

@@ -20,6 +20,7 @@ pub(crate) struct LoadedConfig {
 pub(crate) fn watch_configuration(
     tasks: &mut Tasks,
     mut committed: Configurations,
+    timing: rules::AlertTiming,
     offload: Offload,
 ) -> watch::Receiver<Arc<LoadedConfig>> {
     let (sender, config) = watch::channel(Arc::default());
@@ -29,7 +30,7 @@ pub(crate) fn watch_configuration(
                 continue;
             };
             let load = move || {
-                rules::groups(&config).map(|groups| LoadedConfig {
+                rules::groups(&config, timing).map(|groups| LoadedConfig {
                     version,
                     config,
                     groups,

@@ -28,7 +28,7 @@ mod status;
 mod test_alert;
 mod wire;
 
-pub use args::Args;
+pub use args::{AlertArgs, Args};
 pub use run::{Error, run};
-pub use settings::Settings;
+pub use settings::{QueueSettings, Settings};
 pub use test_alert::send_test_alert;

@@ -288,7 +288,10 @@ mod tests {
             ..Bundle::default()
         };
         let config = Config::from_bundle(&bundle, &ParseContext::default()).unwrap();
-        let (group, mut registry) = (&rules::groups(&config).unwrap()[0], Registry::default());
+        let (group, mut registry) = (
+            &rules::groups(&config, rules::AlertTiming::default()).unwrap()[0],
+            Registry::default(),
+        );
         let metrics = Metrics::new(&mut registry);
         let n_series = || {
             let mut page = String::new();

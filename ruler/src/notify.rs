@@ -22,9 +22,9 @@ use runtime::Components;
 use tokio::{sync::watch, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use self::alertmanager::{Alertmanager, QUEUE_CAPACITY};
+use self::alertmanager::Alertmanager;
 pub(crate) use self::notification::PostableAlert;
-use crate::{configuration::LoadedConfig, metrics::Metrics};
+use crate::{QueueSettings, configuration::LoadedConfig, metrics::Metrics};
 
 /// The Alertmanagers of one section of the configuration.
 struct Section {
@@ -59,14 +59,16 @@ enum State {
 #[derive(Clone)]
 pub(crate) struct Notifier {
     state: Arc<Mutex<State>>,
+    queue: QueueSettings,
     metrics: Metrics,
 }
 
 impl Notifier {
-    pub(crate) fn new(metrics: Metrics) -> Self {
-        metrics.queue_capacity.set(QUEUE_CAPACITY as i64);
+    pub(crate) fn new(queue: QueueSettings, metrics: Metrics) -> Self {
+        metrics.queue_capacity.set(queue.capacity as i64);
         Self {
             state: Arc::new(Mutex::new(State::Starting(Vec::new()))),
+            queue,
             metrics,
         }
     }
@@ -80,7 +82,7 @@ impl Notifier {
         match &mut *self.state.lock() {
             State::Starting(waiting) => {
                 waiting.extend(alerts);
-                waiting.truncate(QUEUE_CAPACITY);
+                waiting.truncate(self.queue.capacity);
             }
             State::Started(sections) => sections.iter().for_each(|section| section.push(&alerts)),
         }
@@ -152,7 +154,8 @@ impl Notifier {
                         return Arc::clone(known);
                     }
                     let (client, timeout) = (Arc::clone(&client), config.timeout.to_std());
-                    let new = Alertmanager::new(url, client, timeout, self.metrics.clone());
+                    let new =
+                        Alertmanager::new(url, client, timeout, self.queue, self.metrics.clone());
                     let new = Arc::new(new);
                     loops.spawn(Arc::clone(&new).run());
                     new

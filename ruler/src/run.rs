@@ -56,11 +56,12 @@ pub fn run(
         );
         let (id, cluster) = (settings.member.identity.id, membership.cluster());
         let committed = Configurations::of(cluster.clone(), components.offload);
-        let config = watch_configuration(&mut tasks, committed, components.offload);
+        let config =
+            watch_configuration(&mut tasks, committed, settings.timing, components.offload);
         let alertmanagers = cluster::follow_alertmanagers(&mut tasks, &membership);
         let queriers = Queriers::new(cluster.clone(), settings.queriers, components.clone());
         let (queriers, states) = (Arc::new(queriers), Arc::new(States::default()));
-        let notifier = Notifier::new(metrics.clone());
+        let notifier = Notifier::new(settings.queue, metrics.clone());
         let (presence, peers) = (watch::Sender::default(), watch::Sender::default());
 
         let service = Service {

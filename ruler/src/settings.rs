@@ -1,5 +1,8 @@
 //! The settings of a ruler.
+use std::num::NonZeroUsize;
+
 use cluster::MemberSettings;
+use rules::AlertTiming;
 use web::ExternalUrl;
 
 /// The settings of a ruler.
@@ -11,4 +14,29 @@ pub struct Settings {
     pub queriers: Vec<String>,
     /// The URL of the querier for people: links in alerts start with it. If it is empty, they name the address of a querier.
     pub external_url: ExternalUrl,
+    /// When alerts are sent again, and how they are restored.
+    pub timing: AlertTiming,
+    /// The queue of each Alertmanager.
+    pub queue: QueueSettings,
+}
+
+/// The settings of the queue of an Alertmanager.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QueueSettings {
+    /// The number of alerts that may wait. If there are more, the oldest are dropped.
+    pub capacity: usize,
+    /// The maximum number of alerts in a request.
+    pub batch_size: NonZeroUsize,
+    /// Whether the alerts that wait are still sent when the ruler stops or the Alertmanager is removed.
+    pub drains: bool,
+}
+
+impl Default for QueueSettings {
+    fn default() -> Self {
+        Self {
+            capacity: 10_000,
+            batch_size: NonZeroUsize::new(256).expect("the size is above zero"),
+            drains: true,
+        }
+    }
 }

@@ -267,6 +267,8 @@ async fn run_role(
                 member: member(host, Role::Ruler),
                 queriers: Vec::new(),
                 external_url: web::ExternalUrl::default(),
+                timing: Default::default(),
+                queue: ruler::QueueSettings::default(),
             };
             let ended = ruler::run(settings, components, stop);
             ended.await.map_err(|error| Chain(&error).to_string())
@@ -323,6 +325,8 @@ fn discoverer_settings(host: Host) -> discoverer::Settings {
         peers: peers.collect(),
         config_file: CONFIG.into(),
         language: Default::default(),
+        auto_reload: Some(Duration::from_secs(5)),
+        needs_valid_files: false,
         skip_unsupported_sd: false,
         replication: REPLICATION_FACTOR,
         operator_file: None,
@@ -341,6 +345,7 @@ fn ingester_settings(host: Host) -> ingester::Settings {
         exemplar_storage: false,
         start_timestamps: false,
         type_and_unit_labels: false,
+        extra_scrape_metrics: false,
         snapshot_dir: "snapshots".into(),
         snapshot_subdir: "",
         is_only_ingester: false,
@@ -354,6 +359,7 @@ fn querier_settings(host: Host) -> querier::Settings {
         enable_lifecycle: false,
         enable_remote_write_receiver: true,
         enable_admin_api: true,
+        cors_origin: None,
         flags: Vec::new(),
         query: querier::QuerySettings::default(),
     }

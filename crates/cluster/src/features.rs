@@ -24,6 +24,8 @@ pub enum Feature {
     PromqlBinopFillModifiers,
     /// Enable the selector modifiers `anchored` and `smoothed`.
     PromqlExtendedRangeSelectors,
+    /// Add the series of extra_scrape_metrics to all jobs.
+    ExtraScrapeMetrics,
     /// Store exemplars.
     ExemplarStorage,
     /// Store the start timestamps of scraped samples, and prefer the protobuf format, which has them.

@@ -55,7 +55,10 @@ impl MemberSettings {
     /// # Errors
     /// [`ListenError`]
     pub async fn listen(&mut self, components: &Components) -> Result<Listeners, ListenError> {
-        let http = components.listen_http(&self.web_listen_address).await?;
+        let mut http = components.listen_http(&self.web_listen_address).await?;
+        for address in &self.web.further_addresses {
+            http = Box::new((http, components.listen_http(address).await?));
+        }
         let http = web::Server::new(http, self.web.clone()).map_err(|error| ListenError {
             address: self.web_listen_address.clone(),
             source: io::Error::other(error),

@@ -4,13 +4,15 @@
 //! as text, so that every role parses the same files, whatever its own disk contains.
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs, io,
+    io,
     path::{Path, PathBuf},
 };
 
 use model::quote::quote;
 
-use crate::{Config, Error, RuleError, RuleGroup, generated, glob, parse_rules, print, yaml};
+use crate::{
+    Config, Error, RuleError, RuleGroup, UnreadDocument, generated, glob, parse_rules, print, yaml,
+};
 
 /// The first line of a rule file whose rules apply only if no other file has a rule of the same name.
 ///
@@ -184,6 +186,8 @@ impl Bundle {
     /// [`LoadError`] for the first file that is invalid.
     pub fn parse_without_rules(&self, context: &ParseContext<'_>) -> Result<Config, LoadError> {
         let mut config = self.parse_main(context)?;
+        let unread = UnreadDocument::find(&self.path.display().to_string(), &self.main);
+        config.unread_documents.extend(unread);
         let main_jobs = config.jobs.iter();
         let mut locations: BTreeMap<String, String> = main_jobs
             .map(|job| (job.name.clone(), "main config file".to_owned()))
@@ -195,6 +199,9 @@ impl Bundle {
             };
             let directory = Path::new(path).parent().unwrap_or(Path::new(""));
             let jobs = Config::parse_jobs(text, &config.global, directory).map_err(rejected)?;
+            config
+                .unread_documents
+                .extend(UnreadDocument::find(path, text));
             for job in jobs {
                 if let Some(first) = locations.insert(job.name.clone(), quote(path)) {
                     let name = &job.name;
@@ -254,9 +261,9 @@ impl Config {
                 errors,
             })?;
             config.rule_groups.append(&mut groups);
-            if text.contains("\n---") && yaml::has_more_documents(text) {
-                config.partly_read_rule_files.push(path.to_owned());
-            }
+            config
+                .unread_documents
+                .extend(UnreadDocument::find(path, text));
             if text.lines().next() == Some(FALLBACK_MARK) {
                 fallback_files.push(path);
             }
@@ -294,7 +301,7 @@ fn remove_redefined(groups: &mut Vec<RuleGroup>, fallback_files: &[&str]) {
 }
 
 fn read(path: &Path) -> Result<String, LoadError> {
-    fs::read_to_string(path).map_err(|cause| LoadError::Read {
+    crate::read_text(path).map_err(|cause| LoadError::Read {
         path: path.display().to_string(),
         cause,
     })
@@ -302,6 +309,8 @@ fn read(path: &Path) -> Result<String, LoadError> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

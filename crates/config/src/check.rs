@@ -1,4 +1,4 @@
-//! The checks behind `check config`, `check rules` and `check web-config`.
+//! The checks behind `check config` and `check rules`.
 //!
 //! Source: `CheckConfig` in Prometheus, `cmd/promtool/main.go`.
 mod lint;
@@ -16,7 +16,7 @@ pub use self::{
 };
 use crate::{
     Alertmanagers, Auth, Bundle, Config, Discovery, ParseContext, Pem, ScrapeJob, TargetGroup,
-    TlsConfig, WebConfig, alertmanager_urls, glob, parse_target_groups, targets,
+    TlsConfig, alertmanager_urls, glob, read_target_file, targets,
 };
 
 /// The exit code if lint errors are the only errors.
@@ -79,16 +79,20 @@ pub enum CheckDepth {
     Full,
 }
 
+/// Returns why the HTTP client cannot use the certificates of a TLS section.
+type TlsCheck<'c> = &'c dyn Fn(&TlsConfig) -> Result<(), String>;
+
 /// Checks main files and, with [`CheckDepth::Full`], the files that they refer to.
 pub fn check_config(
     paths: &[impl AsRef<Path>],
     options: &CheckOptions,
     context: &ParseContext<'_>,
+    check_tls: TlsCheck<'_>,
 ) -> Report {
     let mut report = Report::default();
     for path in paths.iter().map(AsRef::as_ref) {
         report.out(format!("Checking {}", path.display()));
-        match main_file(path, options, context, &mut report) {
+        match main_file(path, options, context, check_tls, &mut report) {
             Err(message) => {
                 report.fail(format!("  FAILED: {message}"));
                 report.out("");
@@ -96,6 +100,9 @@ pub fn check_config(
             Ok((config, rule_files)) => {
                 for unsupported in config.unsupported() {
                     report.out(format!("  WARNING: {unsupported}"));
+                }
+                for unread in &config.unread_documents {
+                    report.out(format!("  WARNING: {}: {unread}", unread.path));
                 }
                 for part in config.without_effect() {
                     report.out(format!("  WARNING: {part} has no effect in Pleiades yet"));
@@ -131,42 +138,13 @@ fn check_intervals(jobs: &[ScrapeJob], lookback: Millis, fatal: bool, report: &m
     }
 }
 
-/// Checks web configuration files.
-pub fn check_web_config(paths: &[impl AsRef<Path>]) -> Report {
-    let mut report = Report::default();
-    for path in paths.iter().map(AsRef::as_ref) {
-        let name = path.display();
-        match web_config(path) {
-            Ok(()) => report.lines.push(Line::Err(format!("{name} SUCCESS"))),
-            Err(message) => report.fail(format!("{name} FAILED: {message}")),
-        }
-    }
-    report
-}
-
-fn web_config(path: &Path) -> Result<(), String> {
-    let text =
-        fs::read_to_string(path).map_err(|error| format!("open {}: {error}", path.display()))?;
-    let directory = path.parent().unwrap_or(Path::new(""));
-    let web = WebConfig::parse(&text, directory).map_err(|error| error.to_string())?;
-    let Some(tls) = web.tls else {
-        return Ok(());
-    };
-    for (pem, description) in [(&tls.cert, "cert_file"), (&tls.key, "key_file")] {
-        if let Some(file) = pem.file() {
-            fs::read(file)
-                .map_err(|error| format!("failed to read {description} ({file}): {error}"))?;
-        }
-    }
-    Ok(())
-}
-
 /// Parses a main file, checks the files that it refers to, and returns the configuration with the paths of its rule
 /// files.
 fn main_file(
     path: &Path,
     options: &CheckOptions,
     context: &ParseContext<'_>,
+    check_tls: TlsCheck<'_>,
     report: &mut Report,
 ) -> Result<(Config, Vec<String>), String> {
     let depth = options.depth;
@@ -197,10 +175,19 @@ fn main_file(
         }
         rule_files.extend(files);
     }
-    let mut check = Check { depth, report };
+    let mut check = Check {
+        depth,
+        check_tls,
+        report,
+    };
     config.jobs.iter().try_for_each(|job| check.job(job))?;
     let mut alertmanagers = config.alerting.alertmanagers.iter();
     alertmanagers.try_for_each(|all| check.alertmanagers(all))?;
+    if options.rejects_unsupported_sd {
+        config
+            .require_supported()
+            .map_err(|error| error.to_string())?;
+    }
     Ok((config, rule_files))
 }
 
@@ -224,6 +211,7 @@ fn check_agent_mode(config: &Config) -> Result<(), String> {
 /// Checks the files that scrape jobs and Alertmanager sections refer to.
 struct Check<'r> {
     depth: CheckDepth,
+    check_tls: TlsCheck<'r>,
     report: &'r mut Report,
 }
 
@@ -255,6 +243,7 @@ impl Check<'_> {
     }
 
     fn alertmanagers(&mut self, all: &Alertmanagers) -> Result<(), String> {
+        self.certificates(&all.http.tls)?;
         self.groups(&all.discovery, "file_sd in alertmanager config", |groups| {
             alertmanager_urls(all, groups)
                 .errors
@@ -299,11 +288,8 @@ impl Check<'_> {
             ));
         }
         for file in found {
-            let invalid =
-                |message: String| format!("checking SD file {}: {message}", quote(pattern));
-            let text = fs::read_to_string(&file)
-                .map_err(|error| invalid(format!("open {file}: {error}")))?;
-            let groups = parse_target_groups(&text).map_err(|error| invalid(error.to_string()))?;
+            let groups = read_target_file(&file)
+                .map_err(|error| format!("checking SD file {}: {error}", quote(&file)))?;
             check(&groups)?;
         }
         Ok(())
@@ -319,6 +305,17 @@ impl Check<'_> {
                     format!("error checking {description} {}: {message}", quote(file))
                 })?;
             }
+        }
+        self.certificates(tls)
+    }
+
+    /// Checks the content of the files of `tls`. Those that are mounted only beside the server may be missing or empty.
+    fn certificates(&self, tls: &TlsConfig) -> Result<(), String> {
+        let pems = [&tls.ca, &tls.cert, &tls.key].into_iter().flatten();
+        let mut files = pems.filter_map(Pem::file).peekable();
+        let has_content = |file: &str| fs::metadata(file).is_ok_and(|found| found.len() > 0);
+        if self.depth == CheckDepth::Full && files.peek().is_some() && files.all(has_content) {
+            (self.check_tls)(tls)?;
         }
         Ok(())
     }

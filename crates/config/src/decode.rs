@@ -15,6 +15,11 @@ pub(crate) trait Decode: Sized {
     const GO_TYPE: &'static str = "config.plain";
 
     fn decode(node: &Node) -> Result<Self, Error>;
+
+    /// Returns what a field without a value means, if that is not its default: Go sets it to zero.
+    fn of_null() -> Option<Self> {
+        None
+    }
 }
 
 /// Returns the error for a node that cannot be decoded into the Go type `wanted`.
@@ -45,6 +50,10 @@ impl Decode for String {
             _ => scalar(node, "string", |text, _| Some(text.to_owned())),
         }
     }
+
+    fn of_null() -> Option<Self> {
+        Some(Self::new())
+    }
 }
 
 impl Decode for bool {
@@ -52,6 +61,10 @@ impl Decode for bool {
 
     fn decode(node: &Node) -> Result<Self, Error> {
         scalar(node, "bool", |text, plain| as_bool(text).filter(|_| plain))
+    }
+
+    fn of_null() -> Option<Self> {
+        Some(false)
     }
 }
 
@@ -89,9 +102,9 @@ impl Decode for f64 {
     }
 }
 
-/// Parses an integer: decimal, `0x1f`, `0o17`, `0b1`, with underscores, or a float without a fraction.
+/// Parses an integer: decimal, `0x1f`, `0o17` or `017`, `0b1`, with underscores, or a float, whose fraction is dropped.
 fn integer(text: &str) -> Option<i128> {
-    let text = text.replace('_', "");
+    let text = text.replace('_', "").to_ascii_lowercase();
     let (negative, digits) = match text.strip_prefix('-') {
         Some(digits) => (true, digits),
         None => (false, text.strip_prefix('+').unwrap_or(&text)),
@@ -99,12 +112,13 @@ fn integer(text: &str) -> Option<i128> {
     let radix = [("0x", 16), ("0o", 8), ("0b", 2)]
         .into_iter()
         .find_map(|(prefix, radix)| Some((digits.strip_prefix(prefix)?, radix)));
-    let value = match radix {
+    let is_octal = digits.starts_with('0') && digits.bytes().all(|b| matches!(b, b'0'..=b'7'));
+    let value = match radix.or(is_octal.then_some((digits, 8))) {
         Some((digits, radix)) => i128::from_str_radix(digits, radix).ok()?,
         None => digits.parse::<i128>().ok().or_else(|| {
             let float = digits.parse::<f64>().ok()?;
             // Beyond 2^53 a float does not represent every integer.
-            (float.fract() == 0.0 && float.abs() < 9e15).then_some(float as i128)
+            (float.abs() < 9e15).then_some(float as i128)
         })?,
     };
     Some(if negative { -value } else { value })
@@ -256,9 +270,13 @@ impl<'n> Fields<'n> {
         }
     }
 
-    /// Decodes the field `name`, which defaults to `default`.
+    /// Decodes the field `name`, which defaults to `default`. Without a value, a string is empty and a boolean false.
     pub(crate) fn or<T: Decode>(&mut self, name: &str, default: T) -> Result<T, Error> {
-        Ok(self.get(name)?.unwrap_or(default))
+        let is_present = self.remaining.iter().any(|(known, ..)| *known == name);
+        let value = self
+            .get(name)?
+            .or_else(|| T::of_null().filter(|_| is_present));
+        Ok(value.unwrap_or(default))
     }
 
     /// Decodes the field `name`, which defaults to the default of its type.
@@ -326,6 +344,10 @@ mod tests {
                     .to_owned()
             )
         );
+        assert_eq!(
+            ["010", "09", "0X10", "7.9"].map(decoded),
+            [8_u64, 9, 16, 7].map(Ok)
+        );
         assert_eq!(decoded("-12"), Ok(-12_i64));
         assert_eq!(decoded("0.5"), Ok(0.5));
         assert_eq!(decoded("1m30s"), Ok(Millis::from_seconds(90)));
@@ -357,6 +379,16 @@ mod tests {
                 .unwrap_err()
                 .contains("key \"a\" already set in map")
         );
+    }
+
+    #[test]
+    fn a_string_or_boolean_without_a_value_is_zero() {
+        let node = parse("path:\nflag: ~\nspan:").unwrap();
+        let mut fields = Fields::new(&node, "config.plain").unwrap();
+        assert_eq!(fields.or("path", "/a".to_owned()), Ok(String::new()));
+        assert_eq!(fields.or("flag", true), Ok(false));
+        assert_eq!(fields.or("absent", true), Ok(true));
+        assert_eq!(fields.or("span", Millis::new(1)), Ok(Millis::new(1)));
     }
 
     #[test]

@@ -3,6 +3,7 @@ mod consul;
 mod dns;
 mod docker;
 mod http;
+mod target_file;
 mod unsupported;
 
 pub use self::{
@@ -10,6 +11,7 @@ pub use self::{
     dns::{DnsDiscovery, DnsRecord},
     docker::{DockerDiscovery, DockerFilter},
     http::HttpDiscovery,
+    target_file::{JsonGroups, TargetFileError, read_target_file},
 };
 
 use std::path::Path;
@@ -262,7 +264,7 @@ fn is_target_file(path: &str) -> bool {
     known && star_is_last
 }
 
-/// Parses a target file of `file_sd_configs`, which is YAML or JSON.
+/// Parses a target file of `file_sd_configs`, in YAML.
 ///
 /// # Errors
 /// [`Error`] if the text is not a list of target groups.

@@ -34,6 +34,26 @@ pub struct FieldError {
     pub message: String,
 }
 
+/// A file with a further YAML document, which is not read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "line {line}: only the first YAML document of a file is read: join the documents, or save each as a file"
+)]
+pub struct UnreadDocument {
+    /// The path of the file.
+    pub path: String,
+    /// The first line of the document, counted from 1.
+    pub line: usize,
+}
+
+impl UnreadDocument {
+    /// Returns the second document of `text`, the content of the file at `path`.
+    pub(crate) fn find(path: &str, text: &str) -> Option<Self> {
+        let (path, line) = (path.to_owned(), crate::yaml::unread_line(text)?);
+        Some(Self { path, line })
+    }
+}
+
 struct Listed<'e>(&'e [FieldError]);
 
 impl fmt::Display for Listed<'_> {

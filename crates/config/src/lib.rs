@@ -34,6 +34,7 @@ mod secret;
 mod selector;
 mod size;
 mod storage;
+mod text;
 mod tracing;
 mod web;
 mod yaml;
@@ -42,13 +43,13 @@ pub use alerting::{Alerting, Alertmanagers};
 pub use bundle::{Bundle, LoadError, ParseContext};
 pub use check::{
     CheckDepth, CheckOptions, Line, Report, check_config, check_rules, check_rules_text,
-    check_web_config,
 };
 pub use discovery::{
     ConsulDiscovery, Discovery, DnsDiscovery, DnsRecord, DockerDiscovery, DockerFilter,
-    FileDiscovery, HttpDiscovery, TargetGroup, parse_target_groups,
+    FileDiscovery, HttpDiscovery, JsonGroups, TargetFileError, TargetGroup, parse_target_groups,
+    read_target_file,
 };
-pub use error::{Error, FieldError};
+pub use error::{Error, FieldError, UnreadDocument};
 pub use generated::{
     GENERATED_ALERTING, GENERATED_JOBS, GENERATED_RULES, GeneratedSummary, SkippedPart,
 };
@@ -60,19 +61,18 @@ pub use http::{
 pub use kubernetes::{
     AttachMetadata, KubernetesDiscovery, KubernetesRole, Namespaces, ObjectSelector,
 };
-pub use main_file::{Config, UnsupportedDiscovery};
+pub use main_file::{Config, NotSupported, UnsupportedDiscovery};
 pub use otlp::{Otlp, PromotedAttributes, TranslationStrategy};
 pub use remote::{MetadataConfig, QueueConfig, RemoteRead, RemoteWrite, WriteMessage};
 pub use resolve::{
     AlertmanagerUrls, DescribedTarget, DroppedTarget, ResolvedTargets, TargetError,
     alertmanager_urls, describe_targets, targets,
 };
-pub use rules::{
-    MORE_DOCUMENTS, PartialResponse, Rule, RuleError, RuleGroup, RuleKind, parse_rules,
-};
+pub use rules::{PartialResponse, Rule, RuleError, RuleGroup, RuleKind, parse_rules};
 pub use scrape::ScrapeJob;
 pub use secret::Secret;
 pub use size::{Bytes, parse_bytes, parse_size};
 pub use storage::{Retention, Storage};
+pub use text::{decode_text, read_text};
 pub use tracing::{Tracing, TracingClient};
 pub use web::{ClientAuth, RateLimit, ServerTls, WebConfig};

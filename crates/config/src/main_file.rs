@@ -7,7 +7,7 @@ use model::quote::quote;
 
 use crate::{
     Alerting, Discovery, Error, GeneratedSummary, Global, Otlp, RemoteRead, RemoteWrite, RuleGroup,
-    ScrapeJob, Storage, Tracing,
+    ScrapeJob, Storage, Tracing, UnreadDocument,
     alerting::AlertingFields,
     decode::{Decode, Fields},
     otlp::OtlpFields,
@@ -44,8 +44,8 @@ pub struct Config {
     pub rule_groups: Vec<RuleGroup>,
     /// The entries of `rule_files` that have no wildcards and name no existing file.
     pub missing_rule_files: Vec<String>,
-    /// The rule files with further YAML documents, which are not read.
-    pub partly_read_rule_files: Vec<String>,
+    /// The YAML documents that follow the first one of their file.
+    pub unread_documents: Vec<UnreadDocument>,
     /// The result of adding generated jobs and rules.
     pub generated: GeneratedSummary,
 }
@@ -129,7 +129,7 @@ impl Config {
             tracing,
             rule_groups: Vec::new(),
             missing_rule_files: Vec::new(),
-            partly_read_rule_files: Vec::new(),
+            unread_documents: Vec::new(),
             generated: GeneratedSummary::default(),
         })
     }
@@ -170,6 +170,17 @@ impl Config {
         present.map(|(part, _)| part).collect()
     }
 
+    /// Fails if a mechanism of service discovery is not supported.
+    ///
+    /// # Errors
+    /// [`NotSupported`]
+    pub fn require_supported(&self) -> Result<(), NotSupported> {
+        match self.unsupported() {
+            none if none.is_empty() => Ok(()),
+            all => Err(NotSupported(all)),
+        }
+    }
+
     /// Returns all service discovery sections whose mechanism is not supported.
     pub fn unsupported(&self) -> Vec<UnsupportedDiscovery> {
         let jobs = self
@@ -202,6 +213,15 @@ pub struct UnsupportedDiscovery {
     pub field: String,
     /// The line of the field in its file, counted from 1.
     pub line: usize,
+}
+
+/// The sections for which a server refuses a configuration.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}; --config.skip-unsupported-sd skips such mechanisms", joined_sections(.0))]
+pub struct NotSupported(Vec<UnsupportedDiscovery>);
+
+fn joined_sections(all: &[UnsupportedDiscovery]) -> String {
+    Vec::from_iter(all.iter().map(UnsupportedDiscovery::to_string)).join("; ")
 }
 
 fn validate_job(

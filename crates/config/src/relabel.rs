@@ -21,14 +21,14 @@ impl Decode for RuleFields {
         let mut fields = Fields::new(node, "relabel.plain")?;
         let rule = RelabelRule {
             source_labels: fields.or_default("source_labels")?,
-            separator: text(&mut fields, "separator", default.separator)?,
+            separator: fields.or("separator", default.separator)?,
             regex: match fields.node("regex") {
                 None => default.regex,
                 Some(node) => fields.defer_errors(pattern(node))?.unwrap_or(default.regex),
             },
             modulus: fields.or_default("modulus")?,
             target_label: fields.or_default("target_label")?,
-            replacement: text(&mut fields, "replacement", default.replacement)?,
+            replacement: fields.or("replacement", default.replacement)?,
             action: match fields.node("action") {
                 None => RelabelAction::default(),
                 Some(node) => fields.defer_errors(action(node))?.unwrap_or_default(),
@@ -38,17 +38,6 @@ impl Decode for RuleFields {
         fields.finish()?;
         let line = fields.line();
         Ok(Self { line, rule })
-    }
-}
-
-/// Decodes a string field that is empty, rather than the default, if it is null.
-fn text(fields: &mut Fields<'_>, name: &str, default: String) -> Result<String, Error> {
-    match fields.node(name) {
-        None => Ok(default),
-        Some(node) => {
-            let text = String::decode(node);
-            Ok(fields.defer_errors(text)?.unwrap_or_default())
-        }
     }
 }
 

@@ -89,9 +89,6 @@ pub enum RuleError {
     Manifest,
 }
 
-/// The warning for a rule file with several YAML documents.
-pub const MORE_DOCUMENTS: &str = "only the first YAML document of a rule file is read: join the documents, or save each as a file";
-
 /// Parses `text`, the content of the rule file `file`. `names` is the validation scheme for metric and label names.
 ///
 /// # Errors
@@ -170,7 +167,7 @@ pub(crate) fn parse(
 }
 
 fn decode(text: &str, unknown: UnknownFields) -> Result<Vec<GroupFields>, Error> {
-    let mut root = yaml::parse(text)?;
+    let mut root = yaml::parse_as(text, yaml::Dialect::V3)?.root;
     if unknown == UnknownFields::Ignore {
         remove_unknown_fields(&mut root, &[&["groups"], GROUP, RULE]);
     }

@@ -3,16 +3,17 @@
 //! Configuration is not decoded with `serde`, since Prometheus' error messages depend on details that it hides: lines
 //! and columns, the difference between absent, null and empty, the original text of scalars (`1.50` remains `1.50` as a
 //! string), and the names of Go types. Only the first document is parsed. Aliases and merge keys (`<<`) are expanded.
+mod merge;
+mod repair;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    borrow::Cow,
-    collections::{HashMap, HashSet},
-};
+use std::collections::HashMap;
 
-use serde_saphyr::granit_parser::{Event, Marker, Parser, ScalarStyle, Tag};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_saphyr::granit_parser::{Event, Marker, Options, Parser, ScalarStyle, ScanError, Tag};
 
+use self::merge::Entry;
 use crate::Error;
 
 /// The maximum depth of nested collections.
@@ -21,9 +22,18 @@ const MAX_DEPTH: usize = 100;
 const MAX_ALIASED_NODES: usize = 1_000_000;
 /// The length of a text that counts as another node.
 const TEXT_PER_NODE: usize = 64;
+/// A text is parsed again after each repair, until this many bytes were parsed.
+const MAX_REPARSED_BYTES: usize = 64 << 20;
 
-/// A noncharacter, which Unicode reserves for internal use.
-const HIDDEN_BACKSLASH: char = '\u{fdd0}';
+/// The version of Go's YAML library whose merge keys a file has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    /// Entries apply in their order, so a merge key overrides the keys before it. For all files but those with rules.
+    #[default]
+    V2,
+    /// The keys of the mapping itself win, as in the standard. For rule files.
+    V3,
+}
 
 /// A position in a file; line and column are counted from 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -99,67 +109,72 @@ pub(crate) fn as_bool(text: &str) -> Option<bool> {
 
 /// Parses the first document of `text`. An empty text is null.
 pub(crate) fn parse(text: &str) -> Result<Node, Error> {
-    let mut builder = Builder::default();
-    for event in Parser::new_from_str(&hide_escaped_apostrophes(text)) {
-        let (event, span) = event.map_err(|error| Error::Syntax {
-            line: error.marker().line().max(1),
-            message: error.info().to_owned(),
-        })?;
-        let position = position(&span.start);
-        match event {
-            Event::DocumentEnd => break,
-            Event::Scalar(text, style, anchor, tag) => {
-                let text = restore_backslashes(text, style);
-                let value = scalar(&text, style, tag.as_deref(), position.line)?;
-                builder.leaf(Node { position, value }, anchor)?;
+    parse_as(text, Dialect::V2).map(|document| document.root)
+}
+
+/// The first document of a file.
+pub(crate) struct Document {
+    pub(crate) root: Node,
+    /// The line on which a further document has content. Prometheus does not read it.
+    pub(crate) unread_line: Option<usize>,
+}
+
+/// Parses the first document of `text` in `dialect`.
+pub(crate) fn parse_as(text: &str, dialect: Dialect) -> Result<Document, Error> {
+    let mut text = repair::hide_escaped_apostrophes(text);
+    let mut budget = MAX_REPARSED_BYTES;
+    loop {
+        let error = match document(&text, dialect) {
+            Ok(document) => return document,
+            Err(error) => error,
+        };
+        budget = budget.saturating_sub(text.len().max(1 << 12));
+        match repair::repaired(&text, &error).filter(|_| budget > 0) {
+            Some(repaired) => text = repaired.into(),
+            None => {
+                return Err(Error::Syntax {
+                    line: error.marker().line().max(1),
+                    message: error.info().to_owned(),
+                });
             }
-            Event::Alias(anchor) => builder.alias(anchor, position)?,
-            Event::SequenceStart(_, anchor, _) => {
-                builder.open(OpenCollection::sequence(position, anchor))?
-            }
-            Event::MappingStart(_, anchor, _) => {
-                builder.open(OpenCollection::mapping(position, anchor))?
-            }
-            Event::SequenceEnd | Event::MappingEnd => builder.close()?,
-            _ => {}
         }
     }
-    Ok(builder.root.unwrap_or(Node {
+}
+
+/// Parses the first document of `text`. The outer error is the parser's.
+fn document(text: &str, dialect: Dialect) -> Result<Result<Document, Error>, ScanError> {
+    let mut options = Options::default();
+    options.block_scalar_eof_without_line_feed = true;
+    let mut events = Parser::new_from_str_with_options(text, options);
+    let mut builder = Builder {
+        dialect,
+        ..Builder::default()
+    };
+    for event in events.by_ref() {
+        let (event, span) = event?;
+        if event == Event::DocumentEnd {
+            break;
+        }
+        if let Err(error) = builder.accept(event, position(&span.start)) {
+            return Ok(Err(error));
+        }
+    }
+    let unread_line = events.find_map(|event| match event {
+        Ok((Event::MappingStart(..) | Event::SequenceStart(..), span)) => Some(span.start.line()),
+        Ok(_) => None,
+        Err(error) => Some(error.marker().line()),
+    });
+    let root = builder.root.unwrap_or(Node {
         position: Position { line: 1, column: 1 },
         value: Value::Null,
-    }))
+    });
+    Ok(Ok(Document { root, unread_line }))
 }
 
-/// Returns true if `text` has another document with content after the first one.
-pub(crate) fn has_more_documents(text: &str) -> bool {
-    let text = hide_escaped_apostrophes(text);
-    let events = Parser::new_from_str(&text).map(|event| event.map(|(event, _)| event));
-    let mut later = events.skip_while(|event| !matches!(event, Ok(Event::DocumentEnd)));
-    later.any(|event| {
-        matches!(
-            event,
-            Err(_) | Ok(Event::MappingStart(..) | Event::SequenceStart(..))
-        )
-    })
-}
-
-/// Replaces the backslash of each `\'` by [`HIDDEN_BACKSLASH`]. Go's YAML library accepts this escape sequence in double quotes, though
-/// the standard and our parser do not.
-fn hide_escaped_apostrophes(text: &str) -> Cow<'_, str> {
-    if !text.contains("\\'") || text.contains(HIDDEN_BACKSLASH) {
-        return text.into();
-    }
-    let parts = text.split("\\\\");
-    let parts = parts.map(|part| part.replace("\\'", &format!("{HIDDEN_BACKSLASH}'")));
-    parts.collect::<Vec<_>>().join("\\\\").into()
-}
-
-fn restore_backslashes(text: Cow<'_, str>, style: ScalarStyle) -> Cow<'_, str> {
-    match style {
-        _ if !text.contains(HIDDEN_BACKSLASH) => text,
-        ScalarStyle::DoubleQuoted => text.replace(HIDDEN_BACKSLASH, "").into(),
-        _ => text.replace(HIDDEN_BACKSLASH, "\\").into(),
-    }
+/// Returns the line on which `text` has a further document with content.
+pub(crate) fn unread_line(text: &str) -> Option<usize> {
+    let may_have = text.contains("\n---") || text.contains("\n...");
+    may_have.then(|| parse_as(text, Dialect::V3).ok()?.unread_line)?
 }
 
 fn position(marker: &Marker) -> Position {
@@ -172,9 +187,16 @@ fn position(marker: &Marker) -> Position {
 fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>, line: usize) -> Result<Value, Error> {
     let tag = tag.map(Tag::suffix);
     if tag == Some("binary") {
-        return Err(Error::invalid(line, "!!binary is not supported"));
+        let bytes = BASE64_STANDARD.decode(String::from_iter(text.split_whitespace()));
+        let text = bytes.ok().and_then(|bytes| String::from_utf8(bytes).ok());
+        let text = text.ok_or_else(|| Error::invalid(line, "!!binary is not UTF-8 in base64"))?;
+        return Ok(Value::Scalar { text, plain: false });
     }
-    let plain = style == ScalarStyle::Plain && tag != Some("str");
+    let plain = match tag {
+        Some("str") => false,
+        Some("int" | "float" | "bool" | "null") => true,
+        _ => style == ScalarStyle::Plain,
+    };
     Ok(match text {
         "" | "~" | "null" | "Null" | "NULL" if plain => Value::Null,
         _ => Value::Scalar {
@@ -194,10 +216,9 @@ struct OpenCollection {
 enum Items {
     Sequence(Vec<Node>),
     Mapping {
-        pairs: Vec<(Key, Node)>,
-        /// The key of the next value.
-        key: Option<Key>,
-        merge_sources: Vec<Node>,
+        entries: Vec<Entry>,
+        /// The key of the next value, and whether it is a merge key.
+        key: Option<(Key, bool)>,
     },
 }
 
@@ -213,9 +234,8 @@ impl OpenCollection {
 
     fn mapping(position: Position, anchor: usize) -> Self {
         let items = Items::Mapping {
-            pairs: Vec::new(),
+            entries: Vec::new(),
             key: None,
-            merge_sources: Vec::new(),
         };
         Self {
             position,
@@ -227,6 +247,7 @@ impl OpenCollection {
 
 #[derive(Default)]
 struct Builder {
+    dialect: Dialect,
     stack: Vec<OpenCollection>,
     anchors: HashMap<usize, Node>,
     /// The number of nodes that aliases have added.
@@ -235,6 +256,25 @@ struct Builder {
 }
 
 impl Builder {
+    fn accept(&mut self, event: Event<'_>, position: Position) -> Result<(), Error> {
+        match event {
+            Event::Scalar(text, style, anchor, tag) => {
+                let text = repair::restore_backslashes(text, style);
+                let value = scalar(&text, style, tag.as_deref(), position.line)?;
+                self.leaf(Node { position, value }, anchor)
+            }
+            Event::Alias(anchor) => self.alias(anchor, position),
+            Event::SequenceStart(_, anchor, _) => {
+                self.open(OpenCollection::sequence(position, anchor))
+            }
+            Event::MappingStart(_, anchor, _) => {
+                self.open(OpenCollection::mapping(position, anchor))
+            }
+            Event::SequenceEnd | Event::MappingEnd => self.close(),
+            _ => Ok(()),
+        }
+    }
+
     fn open(&mut self, open: OpenCollection) -> Result<(), Error> {
         if self.stack.len() == MAX_DEPTH {
             return Err(Error::Syntax {
@@ -280,11 +320,7 @@ impl Builder {
         };
         let value = match items {
             Items::Sequence(items) => Value::Sequence(items),
-            Items::Mapping {
-                pairs,
-                merge_sources,
-                ..
-            } => Value::Mapping(merge(pairs, merge_sources)?),
+            Items::Mapping { entries, .. } => Value::Mapping(merge::pairs(entries, self.dialect)?),
         };
         self.leaf(Node { position, value }, anchor)
     }
@@ -295,23 +331,20 @@ impl Builder {
         match self.stack.last_mut().map(|open| &mut open.items) {
             None => self.root = Some(node),
             Some(Items::Sequence(items)) => items.push(node),
-            Some(Items::Mapping {
-                pairs,
-                key,
-                merge_sources,
-            }) => match key.take() {
-                Some(key) if key.text == "<<" => merge_sources.push(node),
-                Some(key) => pairs.push((key, node)),
+            Some(Items::Mapping { entries, key }) => match key.take() {
+                Some((_, true)) => entries.push(Entry::Merge(node)),
+                Some((key, false)) => entries.push(Entry::Pair(key, node)),
                 None => {
-                    let text = match node.value {
-                        Value::Scalar { text, .. } => text,
-                        Value::Null => String::new(),
+                    let (text, plain) = match node.value {
+                        Value::Scalar { text, plain } => (text, plain),
+                        Value::Null => (String::new(), true),
                         _ => {
                             let message = "invalid map key".to_owned();
                             return Err(Error::Syntax { line, message });
                         }
                     };
-                    *key = Some(Key { text, line });
+                    let is_merge = plain && text == "<<";
+                    *key = Some((Key { text, line }, is_merge));
                 }
             },
         }
@@ -330,31 +363,4 @@ fn n_nodes(node: &Node) -> usize {
             1 + pairs.iter().map(of_pair).sum::<usize>()
         }
     }
-}
-
-/// Adds the pairs of merge keys, whose values are mappings or lists of mappings. Existing keys take precedence.
-fn merge(mut pairs: Vec<(Key, Node)>, merge_sources: Vec<Node>) -> Result<Vec<(Key, Node)>, Error> {
-    if merge_sources.is_empty() {
-        return Ok(pairs);
-    }
-    let mut known: HashSet<String> = pairs.iter().map(|(key, _)| key.text.clone()).collect();
-    for node in merge_sources {
-        let line = node.position.line;
-        let sources = match node.value {
-            Value::Sequence(items) => items,
-            value => vec![Node { value, ..node }],
-        };
-        for source in sources {
-            let Value::Mapping(more) = source.value else {
-                let message = "map merge requires map or sequence of maps as the value".to_owned();
-                return Err(Error::Syntax { line, message });
-            };
-            for (key, value) in more {
-                if known.insert(key.text.clone()) {
-                    pairs.push((key, value));
-                }
-            }
-        }
-    }
-    Ok(pairs)
 }

@@ -50,7 +50,12 @@ fn load(path: &Path) -> Result<(), String> {
 
 /// Runs `check config`, which also reads the files that a configuration names.
 fn check(path: &Path) -> Result<(), String> {
-    let report = check_config(&[path], &CheckOptions::default(), &ParseContext::default());
+    let report = check_config(
+        &[path],
+        &CheckOptions::default(),
+        &ParseContext::default(),
+        &|_| Ok(()),
+    );
     let failed = report
         .lines
         .iter()

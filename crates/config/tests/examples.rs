@@ -18,7 +18,7 @@ fn each_example_is_valid_and_documented() {
     };
     for file in fs::read_dir(docs().join("examples")).unwrap() {
         let path = file.unwrap().path();
-        let report = check_config(&[&path], &options, &ParseContext::default());
+        let report = check_config(&[&path], &options, &ParseContext::default(), &|_| Ok(()));
         assert_eq!(report.exit_code, 0, "{:?}", report.lines);
         let mut lines = report.lines.iter();
         assert!(

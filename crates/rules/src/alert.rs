@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use model::{Labels, METRIC_NAME, Millis, Timestamp, Value};
 
-use crate::{Alerting, Rule, RuleSample};
+use crate::{AlertTiming, Alerting, Group, Rule, RuleSample};
 
 /// The label with the name of the alert.
 pub const ALERT_NAME: &str = "alertname";
@@ -20,8 +20,6 @@ pub(crate) const ALERTS: &str = "ALERTS";
 pub(crate) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
 /// How long a resolved alert is still sent to Alertmanager.
 const RESOLVED_RETENTION: Millis = Millis::from_seconds(15 * 60);
-/// The time between two notifications of an alert that has not changed.
-const RESEND_DELAY: Millis = Millis::from_seconds(60);
 
 /// The state of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -106,18 +104,22 @@ impl Alert {
         }
     }
 
-    /// Returns the notification that is due at `now` in a group with `interval`, if any, and records it as sent.
-    pub(crate) fn notify(&mut self, now: Timestamp, interval: Millis) -> Option<Notification> {
+    /// Returns the notification that is due at `now` in `group`, if any, and records it as sent.
+    pub(crate) fn notify(&mut self, now: Timestamp, group: Option<&Group>) -> Option<Notification> {
+        let resend_delay = group
+            .map_or_else(AlertTiming::default, |group| group.timing)
+            .resend_delay;
+        let interval = group.map_or(Millis::ZERO, |group| group.interval);
         let starts_at = self.fired_at?;
         let is_due = self.last_sent_at.is_none_or(|sent| {
-            self.resolved_at.is_some_and(|resolved| resolved > sent) || sent + RESEND_DELAY < now
+            self.resolved_at.is_some_and(|resolved| resolved > sent) || sent + resend_delay < now
         });
         if !is_due {
             return None;
         }
         self.last_sent_at = Some(now);
         // An alert expires after four missed notifications.
-        let validity = interval.max(RESEND_DELAY).as_millis().saturating_mul(4);
+        let validity = interval.max(resend_delay).as_millis().saturating_mul(4);
         Some(Notification {
             labels: self.labels.clone(),
             annotations: self.annotations.clone(),
@@ -233,21 +235,21 @@ impl Alerts {
         let active = self.0.into_values().filter(|a| a.resolved_at.is_none());
         let resolve = |mut alert: Alert| {
             (alert.resolved_at, alert.last_sent_at) = (Some(now), None);
-            alert.notify(now, Millis::ZERO)
+            alert.notify(now, None)
         };
         active.filter_map(resolve).collect()
     }
 
-    /// Returns the notifications that are due at `now` in a group with `interval`, and records them as sent.
-    pub(crate) fn notify(&mut self, now: Timestamp, interval: Millis) -> Vec<Notification> {
+    /// Returns the notifications that are due at `now` in `group`, and records them as sent.
+    pub(crate) fn notify(&mut self, now: Timestamp, group: &Group) -> Vec<Notification> {
         let alerts = self.0.values_mut();
-        alerts.filter_map(|a| a.notify(now, interval)).collect()
+        alerts.filter_map(|a| a.notify(now, Some(group))).collect()
     }
 
     /// Like [`Self::notify`], without resolved alerts.
-    pub(crate) fn notify_firing(&mut self, now: Timestamp, interval: Millis) -> Vec<Notification> {
+    pub(crate) fn notify_firing(&mut self, now: Timestamp, group: &Group) -> Vec<Notification> {
         let active = self.0.values_mut().filter(|a| a.resolved_at.is_none());
-        active.filter_map(|a| a.notify(now, interval)).collect()
+        active.filter_map(|a| a.notify(now, Some(group))).collect()
     }
 
     /// Returns the samples of the active alerts.

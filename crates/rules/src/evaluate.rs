@@ -326,9 +326,9 @@ impl<'a, S: Source> Attempt<'a, S> {
         let is_behind =
             state.progress.waiting.is_some() && self.source.now() >= self.at + group.interval;
         self.output.notifications = if is_behind {
-            state.alerts.notify_firing(self.at, group.interval)
+            state.alerts.notify_firing(self.at, group)
         } else {
-            state.alerts.notify(self.at, group.interval)
+            state.alerts.notify(self.at, group)
         };
         Ok(())
     }
@@ -372,7 +372,7 @@ impl<'a, S: Source> Attempt<'a, S> {
             self.output.samples = state.alerts.samples(abandoned.slot - group.query_offset);
         }
         // A resolved alert may be firing again by now.
-        self.output.notifications = state.alerts.notify_firing(self.at, group.interval);
+        self.output.notifications = state.alerts.notify_firing(self.at, group);
     }
 }
 

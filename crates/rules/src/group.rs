@@ -25,6 +25,29 @@ pub struct Group {
     pub limit: usize,
     /// The rules in their order of evaluation.
     pub rules: Vec<Rule>,
+    /// The times of its alerts.
+    pub timing: AlertTiming,
+}
+
+/// The times of alerts that Prometheus' flags `--rules.alert.*` set.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AlertTiming {
+    /// The time between two notifications of an alert that has not changed.
+    pub resend_delay: Millis,
+    /// How far back the previous state of an alert is searched.
+    pub outage_tolerance: Millis,
+    /// How long a pending alert waits at least after a longer interruption, unless its `for` is shorter.
+    pub grace_period: Millis,
+}
+
+impl Default for AlertTiming {
+    fn default() -> Self {
+        Self {
+            resend_delay: Millis::from_seconds(60),
+            outage_tolerance: Millis::from_seconds(3600),
+            grace_period: Millis::from_seconds(600),
+        }
+    }
 }
 
 /// Why a rule cannot be evaluated at all. A configuration that was checked has no such rule.
@@ -75,7 +98,7 @@ pub(crate) fn key_of(group: &config::RuleGroup) -> GroupKey {
 ///
 /// # Errors
 /// [`DefinitionError`]
-pub fn groups(config: &Config) -> Result<Vec<Group>, DefinitionError> {
+pub fn groups(config: &Config, timing: AlertTiming) -> Result<Vec<Group>, DefinitionError> {
     let (global, recordings) = (&config.global, Recordings::of(config));
     let convert = |group: &config::RuleGroup| {
         let mut n_namesakes = BTreeMap::new();
@@ -88,6 +111,7 @@ pub fn groups(config: &Config) -> Result<Vec<Group>, DefinitionError> {
             limit: usize::try_from(group.limit).unwrap_or(0),
             rules: rules.collect::<Result<_, DefinitionError>>()?,
             config: group.clone(),
+            timing,
         })
     };
     config.rule_groups.iter().map(convert).collect()

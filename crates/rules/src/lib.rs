@@ -26,7 +26,7 @@ mod waiting;
 pub use alert::{ALERT_NAME, Alert, AlertState, Alerts, Notification};
 pub use edit::{GroupState, Removal, RuleSet};
 pub use evaluate::{Environment, Evaluation, EvaluationError, Sink, evaluate};
-pub use group::{DefinitionError, Group, groups};
+pub use group::{AlertTiming, DefinitionError, Group, groups};
 pub use recordings::{Recording, Recordings};
 pub use rule::{Alerting, Rule};
 pub use source::{Answer, Completeness, Incomplete, QueryError, RuleSample, Source};

@@ -12,10 +12,6 @@ use crate::{
     expand::Expander,
 };
 
-/// How far back the previous state is searched.
-const OUTAGE_TOLERANCE: Millis = Millis::from_seconds(3600);
-/// How long a pending alert waits at least after a longer interruption, unless its `for` is shorter.
-const GRACE_PERIOD: Millis = Millis::from_seconds(600);
 /// The longest interruption without an effect on `for`: the lookback of queries.
 const SEAMLESS: Millis = Millis::from_seconds(300);
 /// If evaluations paused for longer than this, scrapes may have paused as well.
@@ -101,7 +97,9 @@ impl Restorer<'_> {
         } in state.restored.extract_if(.., is_ready)
         {
             if alert.fired_at.is_none() {
-                alert.active_at = active_since(alerting.hold, alert.active_at, seen_at, now);
+                let grace_period = self.group.timing.grace_period;
+                alert.active_at =
+                    active_since(alerting.hold, grace_period, alert.active_at, seen_at, now);
             }
             let series = alert.samples(now).map(|(labels, ..)| labels);
             state.written.extend(series);
@@ -122,7 +120,7 @@ impl Restorer<'_> {
         );
         let after = known_at
             .unwrap_or(Timestamp::MIN)
-            .max(now - OUTAGE_TOLERANCE);
+            .max(now - self.group.timing.outage_tolerance);
         let Ok(range) = TimeRange::new(after - offset + Millis::new(1), now - offset) else {
             return Ok(BTreeMap::new());
         };
@@ -240,9 +238,10 @@ impl Restorer<'_> {
 
 /// Returns the restored start of a pending alert that became active at `active_at` and was last written at `seen_at`.
 ///
-/// Source: `RestoreForState` in Prometheus, where a pending alert waits at least ten more minutes after every restart.
+/// Source: `RestoreForState` in Prometheus, where a pending alert waits at least the grace period after every restart.
 fn active_since(
     hold: Millis,
+    grace_period: Millis,
     active_at: Timestamp,
     seen_at: Timestamp,
     now: Timestamp,
@@ -251,8 +250,8 @@ fn active_since(
     let remaining = hold - (seen_at - active_at);
     if outage <= SEAMLESS || remaining <= Millis::ZERO {
         active_at
-    } else if remaining < GRACE_PERIOD {
-        now + GRACE_PERIOD.min(hold) - hold
+    } else if remaining < grace_period {
+        now + grace_period.min(hold) - hold
     } else {
         active_at + outage
     }

@@ -27,7 +27,7 @@ impl WaitingAlert {
         else {
             let mut alert = self.0.take()?;
             (alert.resolved_at, alert.last_sent_at) = (Some(now), None);
-            return alert.notify(now, Millis::ZERO);
+            return alert.notify(now, None);
         };
         let labels = Labels::from_pairs([(ALERT_NAME, NAME), ("severity", "critical")]);
         let alert = self.0.get_or_insert_with(|| Alert {
@@ -42,6 +42,6 @@ impl WaitingAlert {
         let description = format!("{name} is {error}");
         alert.annotations =
             Labels::from_pairs([("summary", summary), ("description", description)]);
-        alert.notify(now, Millis::ZERO)
+        alert.notify(now, None)
     }
 }

@@ -34,7 +34,7 @@ pub struct TelemetryArgs {
 /// The format of log lines.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub enum Format {
-    /// Plain text.
+    /// One line of key=value pairs.
     Logfmt,
     /// One JSON object per line.
     Json,

@@ -17,6 +17,7 @@ mod free_port;
 mod http;
 mod in_process;
 mod local_services;
+mod logfmt;
 mod memory;
 mod net;
 mod offload;

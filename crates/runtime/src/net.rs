@@ -103,6 +103,18 @@ pub trait Listener: Send {
     fn local_addr(&self) -> SocketAddr;
 }
 
+/// Two listeners as one, with the address of the first.
+impl Listener for (Box<dyn Listener>, Box<dyn Listener>) {
+    fn accept(&mut self) -> BoxFuture<'_, Connection> {
+        let either = futures::future::select(self.0.accept(), self.1.accept());
+        Box::pin(async { either.await.factor_first().0 })
+    }
+
+    fn local_addr(&self) -> SocketAddr {
+        self.0.local_addr()
+    }
+}
+
 /// Opens listeners and connections. Addresses are `host:port`.
 pub trait Network: Send + Sync {
     /// Listens on `address`.

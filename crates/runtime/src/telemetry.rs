@@ -10,10 +10,12 @@ use tracing_subscriber::{
     layer::SubscriberExt as _,
 };
 
+use crate::logfmt::Logfmt;
+
 /// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LogFormat {
-    /// Plain text.
+    /// One line of `key=value` pairs.
     #[default]
     Logfmt,
     /// One JSON object per line.
@@ -37,13 +39,8 @@ pub struct TelemetrySettings {
 #[derive(Debug, thiserror::Error)]
 pub enum TelemetryError {
     /// The log level is invalid.
-    #[error("invalid log level {level:?}")]
-    Level {
-        /// The level.
-        level: String,
-        /// The cause.
-        source: tracing_subscriber::filter::ParseError,
-    },
+    #[error("invalid log level {0:?}: use debug, info, warn or error")]
+    Level(String),
     /// The trace exporter cannot be built.
     #[error("set up trace export to {endpoint:?}")]
     Otlp {
@@ -70,18 +67,10 @@ impl Telemetry {
     /// [`TelemetryError`]
     pub fn start(settings: &TelemetrySettings) -> Result<Self, TelemetryError> {
         opentelemetry::global::set_text_map_propagator(TraceContextPropagator::new());
-        // These crates log every heartbeat, connection and retry. The discoverer logs the relevant events itself.
-        let filter = format!(
-            "openraft=off,kube_client=error,kube_runtime=error,{}",
-            settings.level
-        );
-        let filter = EnvFilter::try_new(filter).map_err(|source| TelemetryError::Level {
-            level: settings.level.clone(),
-            source,
-        })?;
+        let filter = filter(&settings.level)?;
         let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr);
         let lines = match settings.format {
-            LogFormat::Logfmt => lines.with_ansi(false).boxed(),
+            LogFormat::Logfmt => lines.fmt_fields(Logfmt).event_format(Logfmt).boxed(),
             LogFormat::Json => lines.json().boxed(),
         };
         let provider = match &settings.otlp_endpoint {
@@ -107,6 +96,24 @@ impl Drop for Telemetry {
             tracing::warn!(%error, "sending the last traces failed");
         }
     }
+}
+
+/// Returns the filter for `level`. A word that is no level would name a module there, and turn all other logs off.
+fn filter(level: &str) -> Result<EnvFilter, TelemetryError> {
+    let invalid = || TelemetryError::Level(level.to_owned());
+    // These crates log every heartbeat, connection and retry. The discoverer logs the relevant events itself.
+    let mut directives = vec!["openraft=off,kube_client=error,kube_runtime=error"];
+    for directive in level.split(',').map(str::trim) {
+        directives.push(match directive {
+            "" if level.is_empty() => "info",
+            _ if directive.eq_ignore_ascii_case("warning") => "warn",
+            _ if directive.contains(['=', ':']) || directive.parse::<LevelFilter>().is_ok() => {
+                directive
+            }
+            _ => return Err(invalid()),
+        });
+    }
+    EnvFilter::try_new(directives.join(",")).map_err(|_| invalid())
 }
 
 /// Returns which spans are exported; none unless `wanted`.
@@ -141,4 +148,25 @@ fn provider(endpoint: &str, service: &str) -> Result<SdkTracerProvider, Telemetr
                 .build(),
         )
         .build())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_misspelt_level_does_not_turn_logs_off() {
+        let most = |level: &str| {
+            filter(level)
+                .ok()
+                .and_then(|filter| filter.max_level_hint())
+        };
+        assert_eq!(most("warning"), Some(LevelFilter::WARN));
+        assert_eq!(most("DEBUG"), Some(LevelFilter::DEBUG));
+        assert_eq!(
+            most("info,ingester::scrape=trace"),
+            Some(LevelFilter::TRACE)
+        );
+        assert_eq!(most("verbose"), None);
+    }
 }

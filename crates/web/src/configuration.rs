@@ -25,12 +25,34 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigurationError {
     /// A file could not be read.
-    #[error("read {}", path.display())]
+    #[error("open {}", path.display())]
     Read {
         /// The path of the file.
         path: PathBuf,
         /// The cause.
         source: io::Error,
+    },
+    /// A file that the TLS section names could not be read.
+    #[error("failed to read {field} ({path})")]
+    ReadPem {
+        /// The name of the field, such as `cert_file`.
+        field: &'static str,
+        /// The path of the file.
+        path: String,
+        /// The cause.
+        source: io::Error,
+    },
+    /// A user could never log in.
+    #[error(
+        "{}: the password of user {} is not a bcrypt hash: make one with `htpasswd -nBC 10 USER`, and do not double its dollar signs",
+        path.display(),
+        model::quote::quote(user)
+    )]
+    Password {
+        /// The path of the file.
+        path: PathBuf,
+        /// The name of the user.
+        user: String,
     },
     /// The file is invalid.
     #[error("parse {}", path.display())]
@@ -154,11 +176,12 @@ impl Configurations {
     }
 }
 
-fn read_file(path: &Path) -> Result<Vec<u8>, ConfigurationError> {
-    fs::read(path).map_err(|source| ConfigurationError::Read {
-        path: path.to_owned(),
-        source,
-    })
+/// Checks the web configuration file at `path` by loading it as a server does.
+///
+/// # Errors
+/// The error with which a server would not start.
+pub fn check_configuration(path: &Path) -> Result<(), ConfigurationError> {
+    Configurations::load(Some(path.to_owned())).map(drop)
 }
 
 fn parse(path: &Path, text: &str) -> Result<WebConfig, ConfigurationError> {
@@ -170,17 +193,24 @@ fn parse(path: &Path, text: &str) -> Result<WebConfig, ConfigurationError> {
 }
 
 fn read(path: &Path) -> Result<Content, ConfigurationError> {
-    let text = String::from_utf8_lossy(&read_file(path)?).into_owned();
-    let pem = |pem: Option<&Pem>| match pem {
-        Some(Pem::File(file)) => read_file(Path::new(file)),
+    let text = config::read_text(path).map_err(|source| ConfigurationError::Read {
+        path: path.to_owned(),
+        source,
+    })?;
+    let pem = |field: &'static str, pem: Option<&Pem>| match pem {
+        Some(Pem::File(file)) => fs::read(file).map_err(|source| ConfigurationError::ReadPem {
+            field,
+            path: file.clone(),
+            source,
+        }),
         Some(Pem::Inline(secret)) => Ok(secret.reveal().as_bytes().to_vec()),
         None => Ok(Vec::new()),
     };
     let pems = match &parse(path, &text)?.tls {
         Some(tls) => Pems {
-            certificate: pem(Some(&tls.cert))?,
-            key: pem(Some(&tls.key))?,
-            client_authority: pem(tls.client_ca.as_ref())?,
+            certificate: pem("cert_file", Some(&tls.cert))?,
+            key: pem("key_file", Some(&tls.key))?,
+            client_authority: pem("client_ca_file", tls.client_ca.as_ref())?,
         },
         None => Pems::default(),
     };
@@ -189,6 +219,13 @@ fn read(path: &Path) -> Result<Content, ConfigurationError> {
 
 fn build(path: &Path, content: &Content) -> Result<Arc<Configuration>, ConfigurationError> {
     let file = parse(path, &content.text)?;
+    let mut users = file.users.iter();
+    if let Some((user, _)) =
+        users.find(|(_, hash)| hash.reveal().parse::<bcrypt::HashParts>().is_err())
+    {
+        let (path, user) = (path.to_owned(), user.clone());
+        return Err(ConfigurationError::Password { path, user });
+    }
     let tls = file.tls.as_ref();
     let tls = tls.map(|tls| tls::server_config(tls, &content.pems, file.http2));
     let tls = tls
@@ -198,4 +235,40 @@ fn build(path: &Path, content: &Content) -> Result<Arc<Configuration>, Configura
             source: source.into(),
         })?;
     Ok(Configuration::new(file, tls))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_with_which_nobody_could_connect_is_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("web.yml");
+        let check = |text: &str| {
+            fs::write(&path, text).unwrap();
+            check_configuration(&path).map_err(|error| Chain(&error).to_string())
+        };
+        let hash = bcrypt::hash("a", 4).unwrap();
+        assert_eq!(check(&format!("basic_auth_users: {{a: {hash}}}")), Ok(()));
+        let doubled = format!("basic_auth_users: {{a: {}}}", hash.replace('$', "$$"));
+        for (text, cause) in [
+            (
+                "basic_auth_users: {a: plain}",
+                "user \"a\" is not a bcrypt hash",
+            ),
+            (&doubled, "not a bcrypt hash"),
+            (
+                "tls_server_config: {cert_file: none, key_file: web.yml}",
+                "failed to read cert_file (",
+            ),
+            (
+                "tls_server_config: {cert_file: web.yml, key_file: web.yml}",
+                "parse the private key",
+            ),
+        ] {
+            let error = check(text).unwrap_err();
+            assert!(error.contains(cause), "{error}");
+        }
+    }
 }

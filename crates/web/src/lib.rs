@@ -18,7 +18,7 @@ mod stall;
 mod tests;
 mod tls;
 
-pub use configuration::ConfigurationError;
+pub use configuration::{ConfigurationError, check_configuration};
 pub use external_url::ExternalUrl;
 pub use server::{Server, serve};
 pub use settings::{Settings, WebArgs};

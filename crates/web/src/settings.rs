@@ -41,6 +41,8 @@ pub struct WebArgs {
 pub struct Settings {
     /// The web configuration file.
     pub config_file: Option<PathBuf>,
+    /// Addresses that are served besides the member's own.
+    pub further_addresses: Vec<String>,
     /// A path such as `/prometheus` under which everything is served as well, or empty.
     pub route_prefix: String,
     /// The number of connections that are served at the same time.
@@ -53,6 +55,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             config_file: None,
+            further_addresses: Vec::new(),
             route_prefix: String::new(),
             max_connections: 512,
             read_timeout: Duration::from_secs(300),
@@ -77,6 +80,7 @@ impl WebArgs {
         Settings {
             route_prefix,
             config_file: self.config_file,
+            further_addresses: Vec::new(),
             max_connections: self.max_connections,
             read_timeout: self.read_timeout.to_std(),
         }

@@ -3,16 +3,16 @@
 //! Source: `discovery/file/file.go` in Prometheus.
 use std::{
     collections::BTreeMap,
-    fs, io,
+    fs,
     sync::Arc,
     time::{Duration, SystemTime},
 };
 
-use config::{FileDiscovery, TargetGroup, parse_target_groups};
+use config::{FileDiscovery, TargetFileError, TargetGroup, read_target_file};
 use runtime::{Chain, Offload};
 use tracing::error;
 
-use super::{Metrics, Publisher, json_groups::JsonGroups};
+use super::{Metrics, Publisher};
 
 /// The label with the path of the file.
 const FILE_PATH: &str = "__meta_filepath";
@@ -45,16 +45,6 @@ struct CachedFile {
 
 /// Modification time and size, which show whether a file has changed.
 type Stamp = (SystemTime, u64);
-
-#[derive(Debug, thiserror::Error)]
-enum FileError {
-    #[error("read the file")]
-    Read(#[from] io::Error),
-    #[error("parse the file")]
-    Parse(#[from] config::Error),
-    #[error("parse the file")]
-    Json(#[from] serde_json::Error),
-}
 
 impl Files {
     /// Reads the files that have changed. A file that cannot be read or parsed keeps its last groups.
@@ -89,14 +79,8 @@ fn stamp(path: &str) -> Option<Stamp> {
     Some((metadata.modified().ok()?, metadata.len()))
 }
 
-fn groups(path: &str) -> Result<Vec<TargetGroup>, FileError> {
-    let text = fs::read_to_string(path)?;
-    let groups = if path.to_ascii_lowercase().ends_with(".json") {
-        serde_json::from_str::<JsonGroups>(&text)?.0
-    } else {
-        parse_target_groups(&text)?
-    };
-    let named = groups
+fn groups(path: &str) -> Result<Vec<TargetGroup>, TargetFileError> {
+    let named = read_target_file(path)?
         .into_iter()
         .enumerate()
         .map(|(i, group)| TargetGroup {

@@ -1,7 +1,7 @@
 //! Discovers targets from an HTTP endpoint.
 //!
 //! Source: `discovery/http/http.go` in Prometheus.
-use config::{HttpDiscovery, TargetGroup};
+use config::{HttpDiscovery, JsonGroups, TargetGroup};
 use fetch::Request;
 use http::{HeaderMap, HeaderValue, header};
 use runtime::Components;
@@ -9,7 +9,6 @@ use runtime::Components;
 use super::{
     Publisher, USER_AGENT,
     api_client::ApiClient,
-    json_groups::JsonGroups,
     refresh::{self, RefreshError, TargetSource},
 };
 

@@ -1,5 +1,5 @@
 //! The manifest of a `Prometheus` object, which selects monitors and rules and configures scraping.
-use std::{fs, io, path::PathBuf, sync::Arc, time::Duration};
+use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
 use runtime::{Chain, Offload};
 use tokio::sync::watch;
@@ -42,7 +42,7 @@ impl Manifest {
     /// [`ManifestError`]
     pub(crate) async fn read(path: PathBuf, offload: Offload) -> Result<Self, ManifestError> {
         let file = path.clone();
-        let text = offload.run(move || fs::read_to_string(file)).await?;
+        let text = offload.run(move || config::read_text(&file)).await?;
         let (settings, _) = watch::channel(settings(&text)?);
         Ok(Self {
             path,
@@ -78,7 +78,7 @@ impl Manifest {
 
     async fn reload(&mut self) -> Result<(), ManifestError> {
         let file = self.path.clone();
-        let text = (self.offload).run(move || fs::read_to_string(file)).await?;
+        let text = (self.offload).run(move || config::read_text(&file)).await?;
         if text != self.text {
             let settings = settings(&text)?;
             self.settings.send_replace(settings);
@@ -91,6 +91,8 @@ impl Manifest {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     const GOOD: &str = "apiVersion: monitoring.coreos.com/v1\nkind: Prometheus\nmetadata: {name: k8s, namespace: monitoring}\nspec: {serviceMonitorSelector: {}}\n";

@@ -63,6 +63,8 @@ impl TestCluster {
             peers: self.peers.clone(),
             config_file: self.path().join("prometheus.yml"),
             language: promql::Options::default(),
+            auto_reload: Some(Duration::from_secs(5)),
+            needs_valid_files: false,
             skip_unsupported_sd: false,
             replication: ReplicationFactor::new(2).unwrap(),
             operator_file: None,

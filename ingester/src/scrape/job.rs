@@ -93,7 +93,7 @@ impl Job {
             track_timestamps_staleness: settings.track_timestamps_staleness,
             out_of_order_window: self.out_of_order_window,
             sample_limit: limits.samples,
-            extra_metrics: settings.extra_metrics,
+            extra_metrics: settings.extra_metrics || self.features.extra_scrape_metrics,
             timeout_seconds: target.settings.timeout.as_seconds(),
             histograms: self.histogram_options(target),
             buckets: BucketLimits::new(

@@ -182,6 +182,7 @@ impl Harness {
             exemplar_storage: true,
             start_timestamps: false,
             type_and_unit_labels: false,
+            extra_scrape_metrics: false,
             snapshot_dir: "snapshots".into(),
             snapshot_subdir: "",
             is_only_ingester: false,

@@ -44,13 +44,14 @@ impl OpenMetrics {
             n_rejected: 0,
             first_rejection: None,
         };
-        for page in Pages::new(input) {
-            let page = page.with_context(|| format!("read {name}"))?;
-            import
-                .page(&page)
-                .with_context(|| format!("import {name}"))?;
-        }
+        let imported = import.pages(Pages::new(input));
         import.db.sync()?;
+        imported.map_err(|error| match import.n_samples - import.n_rejected {
+            0 => anyhow!("import {name}: {error:#}; nothing was stored"),
+            n => anyhow!(
+                "import {name}: {error:#}; {n} samples of earlier lines are stored, and importing them again changes nothing"
+            ),
+        })?;
         match import.first_rejection {
             None => Ok(import.db),
             Some(first) => bail!(
@@ -73,9 +74,16 @@ struct Import<'a> {
 }
 
 impl Import<'_> {
-    /// Imports one page.
-    fn page(&mut self, page: &[u8]) -> anyhow::Result<()> {
-        let series = self.series(page)?;
+    fn pages(&mut self, mut pages: Pages<File>) -> anyhow::Result<()> {
+        while let (line_offset, Some(page)) = (pages.line_offset(), pages.next()) {
+            self.page(&page?, line_offset)?;
+        }
+        Ok(())
+    }
+
+    /// Imports one page, which follows `line_offset` lines.
+    fn page(&mut self, page: &[u8], line_offset: usize) -> anyhow::Result<()> {
+        let series = self.series(page, line_offset)?;
         let pushed: Vec<PushedSamples<'_>> = series
             .iter()
             .map(|(labels, samples)| PushedSamples::floats(labels, samples))
@@ -99,17 +107,30 @@ impl Import<'_> {
     }
 
     /// Parses `page` into series with their samples.
-    fn series(&self, page: &[u8]) -> anyhow::Result<Vec<(Labels, Vec<Sample>)>> {
+    fn series(
+        &self,
+        page: &[u8],
+        line_offset: usize,
+    ) -> anyhow::Result<Vec<(Labels, Vec<Sample>)>> {
         let mut indexes: HashMap<&[u8], usize> = HashMap::new();
         let mut all: Vec<(Labels, Vec<Sample>)> = Vec::new();
-        for entry in Parser::new(page, Format::OpenMetrics) {
-            let Entry::Series(series) = entry.map_err(|error| anyhow!("parse: {error}"))? else {
+        let mut parser = Parser::new(page, Format::OpenMetrics);
+        while let Some(entry) = parser.next() {
+            let entry = entry.map_err(|error| {
+                anyhow!(
+                    "parse: line {}: {}",
+                    line_offset + error.line,
+                    error.message
+                )
+            })?;
+            let line = || format!("line {}", line_offset + parser.line());
+            let Entry::Series(series) = entry else {
                 continue;
             };
             let series_idx = match indexes.get(series.text) {
                 Some(series_idx) => *series_idx,
                 None => {
-                    let mut labels = series.labels()?.to_builder();
+                    let mut labels = series.labels().with_context(line)?.to_builder();
                     for (name, value) in self.labels {
                         labels.set(name, value);
                     }
@@ -120,7 +141,10 @@ impl Import<'_> {
             };
             let (labels, samples) = &mut all[series_idx];
             let Some(at) = series.timestamp else {
-                bail!("expected timestamp for series {labels}, got none");
+                bail!(
+                    "{}: expected timestamp for series {labels}, got none",
+                    line()
+                );
             };
             samples.push(Sample {
                 at,

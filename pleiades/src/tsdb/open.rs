@@ -8,15 +8,12 @@ use anyhow::bail;
 use model::Timestamp;
 use tsdb::{Options, Tsdb};
 
-use crate::data_dir::{DataDir, Kind};
-
-/// A file that every RocksDB database has.
-const CURRENT: &str = "CURRENT";
+use crate::data_dir::{DataDir, Kind, has_store};
 
 /// Opens the existing store at `path`, which is the directory of an ingester or of `pleiades all`.
 pub(super) fn existing(path: &Path) -> anyhow::Result<Tsdb> {
     let folder = folder(path);
-    if !folder.join(CURRENT).is_file() {
+    if !has_store(&folder) {
         bail!(
             "open {}: not the data directory of an ingester",
             path.display()
@@ -33,7 +30,7 @@ pub(super) fn or_new(path: &Path) -> anyhow::Result<Tsdb> {
 /// Returns the directory of the ingester's store within `path`.
 fn folder(path: &Path) -> PathBuf {
     let subdirectory = path.join("ingester");
-    if subdirectory.join(CURRENT).is_file() {
+    if has_store(&subdirectory) {
         subdirectory
     } else {
         path.to_owned()

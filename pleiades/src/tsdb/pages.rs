@@ -16,6 +16,8 @@ pub(super) struct Pages<R> {
     page_bytes: usize,
     /// The last `# TYPE` line, including its newline.
     type_line: Vec<u8>,
+    /// The number of lines of the input in the pages so far.
+    n_lines: usize,
     /// Input after the last page.
     rest: Vec<u8>,
     /// Whether the end of the input or `# EOF` was read.
@@ -32,9 +34,15 @@ impl<R: Read> Pages<R> {
             input,
             page_bytes,
             type_line: Vec::new(),
+            n_lines: 0,
             rest: Vec::new(),
             ended: false,
         }
+    }
+
+    /// Returns what to add to the number of a line in the next page to get its number in the input.
+    pub(super) fn line_offset(&self) -> usize {
+        self.n_lines - usize::from(!self.type_line.is_empty())
     }
 
     /// Reads until `rest` contains a page with at least one complete line, or until the input ends.
@@ -93,7 +101,7 @@ impl<R: Read> Pages<R> {
         if let Some(line) = backwards.find(|line| line.starts_with(b"# TYPE ")) {
             self.type_line = [line, b"\n"].concat();
         }
-        self.rest.drain(..end);
+        self.n_lines += self.rest.drain(..end).filter(|byte| *byte == b'\n').count();
         Ok(Some(page))
     }
 }
@@ -140,6 +148,21 @@ mod tests {
         assert_eq!(whole.1, None);
         for page_bytes in 1..TEXT.len() + 2 {
             assert_eq!(series(TEXT, page_bytes), whole, "{page_bytes}");
+        }
+    }
+
+    #[test]
+    fn an_error_has_the_line_of_the_input() {
+        let text = TEXT.replace("8 3", "8,5 3");
+        for page_bytes in 1..text.len() {
+            let mut pages = Pages::of_size(text.as_bytes(), page_bytes);
+            let line = loop {
+                let (offset, page) = (pages.line_offset(), pages.next().unwrap().unwrap());
+                if let Some(error) = Parser::new(&page, Format::OpenMetrics).find_map(Result::err) {
+                    break offset + error.line;
+                }
+            };
+            assert_eq!(line, 8, "{page_bytes}");
         }
     }
 

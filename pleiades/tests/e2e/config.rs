@@ -1,4 +1,4 @@
-//! Invalid configurations: the first start fails, and a later start or reload keeps the previous configuration.
+//! Invalid configurations: a start fails, and a reload keeps the previous configuration.
 use std::{fs, path::Path, time::Duration};
 
 use http::Method;
@@ -54,7 +54,7 @@ async fn the_first_start_fails_with_an_invalid_configuration() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_later_start_uses_the_last_valid_configuration() {
+async fn a_reload_keeps_the_last_valid_configuration_and_a_restart_fails() {
     let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("prometheus.yml");
@@ -66,16 +66,8 @@ async fn a_later_start_uses_the_last_valid_configuration() {
     let scraped = async || equal(api.value("count(up{job=\"pages\"} == 1)").await?, 2.0);
     let server = Process::start(&borrowed(&args));
     until("the targets are scraped", SOON, scraped).await;
-    server.signal(Signal::TERM);
-    assert!(server.ended(SOON).await);
 
     fs::write(&path, TYPO).unwrap();
-    let n_scrapes = pages.scrapes(0);
-    let server = Process::start(&borrowed(&args));
-    until("the targets are scraped again", SOON, async || {
-        equal(pages.scrapes(0) > n_scrapes, true)
-    })
-    .await;
     let (status, why) = until("the API answers", SOON, async || {
         api.send(Method::POST, "/-/reload").await
     })
@@ -86,8 +78,17 @@ async fn a_later_start_uses_the_last_valid_configuration() {
         path.display()
     );
     assert_eq!(why.trim_end(), expected);
+    let n_scrapes = pages.scrapes(0);
+    until("the targets are still scraped", SOON, async || {
+        equal(pages.scrapes(0) > n_scrapes, true)
+    })
+    .await;
     server.signal(Signal::TERM);
     assert!(server.ended(SOON).await);
+
+    let restart = pleiades(&borrowed(&args)).await;
+    assert_eq!(restart.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&restart.stderr).contains(TYPO_ERROR));
 }
 
 #[tokio::test(flavor = "multi_thread")]

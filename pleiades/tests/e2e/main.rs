@@ -7,6 +7,7 @@ mod cluster;
 mod config;
 mod crash;
 mod deletions;
+mod flags;
 mod full;
 mod grafana;
 mod killed;

@@ -1,13 +1,15 @@
-//! CORS headers that allow requests from any origin, like Prometheus' default.
+//! CORS headers for the origins of `--web.cors.origin`.
+//!
+//! Source: `util/httputil/cors.go` in Prometheus.
 use axum::{
-    extract::Request,
+    extract::{Request, State},
     http::{HeaderName, HeaderValue, Method, StatusCode, header},
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
+use model::regex::Regex;
 
-const ALLOWED: [(HeaderName, &str); 4] = [
-    (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
+const ALLOWED: [(HeaderName, &str); 3] = [
     (
         header::ACCESS_CONTROL_ALLOW_HEADERS,
         "Accept, Authorization, Content-Type, Origin",
@@ -16,19 +18,30 @@ const ALLOWED: [(HeaderName, &str); 4] = [
     (header::ACCESS_CONTROL_EXPOSE_HEADERS, "Date"),
 ];
 
-/// Answers OPTIONS requests, and adds CORS headers to responses for other origins.
-pub(super) async fn allow(request: Request, next: Next) -> Response {
-    let is_cross_origin = request.headers().contains_key(header::ORIGIN);
+/// Answers OPTIONS requests, and adds CORS headers to responses for other origins. Without `origins`, all are allowed.
+pub(super) async fn allow(
+    State(origins): State<Option<Regex>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let origin = request.headers().get(header::ORIGIN).cloned();
     let mut response = match request.method() {
         &Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
         _ => next.run(request).await,
     };
     let headers = response.headers_mut();
     headers.append(header::VARY, HeaderValue::from_static("Origin"));
-    if is_cross_origin {
-        for (name, value) in ALLOWED {
-            headers.insert(name, HeaderValue::from_static(value));
-        }
+    let Some(origin) = origin else {
+        return response;
+    };
+    for (name, value) in ALLOWED {
+        headers.insert(name, HeaderValue::from_static(value));
     }
+    let allowed = match origins {
+        None => HeaderValue::from_static("*"),
+        Some(origins) if origin.to_str().is_ok_and(|text| origins.is_match(text)) => origin,
+        Some(_) => return response,
+    };
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
     response
 }

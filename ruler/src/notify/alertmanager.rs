@@ -11,18 +11,17 @@ use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
 use super::PostableAlert;
-use crate::metrics::{AlertmanagerLabel, Metrics};
-
-/// The number of alerts that may wait. If there are more, the oldest are dropped.
-pub(super) const QUEUE_CAPACITY: usize = 10_000;
-/// The maximum number of alerts in a request.
-const MAX_BATCH_SIZE: usize = 256;
+use crate::{
+    QueueSettings,
+    metrics::{AlertmanagerLabel, Metrics},
+};
 
 /// The queue of one Alertmanager. Each has its own, so that a slow one does not delay the others.
 pub(super) struct Alertmanager {
     pub(super) url: String,
     pub(super) client: Arc<Client>,
     pub(super) timeout: Duration,
+    settings: QueueSettings,
     queue: Mutex<VecDeque<Arc<PostableAlert>>>,
     has_work: Notify,
     /// Cancelled when no more alerts will come.
@@ -35,12 +34,14 @@ impl Alertmanager {
         url: String,
         client: Arc<Client>,
         timeout: Duration,
+        settings: QueueSettings,
         metrics: Metrics,
     ) -> Self {
         Self {
             url,
             client,
             timeout,
+            settings,
             queue: Mutex::default(),
             has_work: Notify::new(),
             closed: CancellationToken::new(),
@@ -59,7 +60,7 @@ impl Alertmanager {
         let n_dropped = {
             let mut queue = self.queue.lock();
             queue.extend(alerts.iter().cloned());
-            let n_dropped = queue.len().saturating_sub(QUEUE_CAPACITY);
+            let n_dropped = queue.len().saturating_sub(self.settings.capacity);
             queue.drain(..n_dropped);
             self.count_waiting(queue.len());
             n_dropped
@@ -74,8 +75,17 @@ impl Alertmanager {
         self.has_work.notify_one();
     }
 
-    /// Ends [`Self::run`] once all alerts were sent.
+    /// Ends [`Self::run`] once all alerts were sent or dropped.
     pub(super) fn close(&self) {
+        if !self.settings.drains {
+            let n_dropped = std::mem::take(&mut *self.queue.lock()).len();
+            if n_dropped > 0 {
+                warn!(
+                    alertmanager = self.url,
+                    n_dropped, "the queue is not drained, dropping alerts"
+                );
+            }
+        }
         self.closed.cancel();
     }
 
@@ -107,7 +117,7 @@ impl Alertmanager {
 
     fn next_batch(&self) -> Vec<Arc<PostableAlert>> {
         let mut queue = self.queue.lock();
-        let n = queue.len().min(MAX_BATCH_SIZE);
+        let n = queue.len().min(self.settings.batch_size.get());
         let batch = queue.drain(..n).collect();
         self.count_waiting(queue.len());
         batch

@@ -35,7 +35,10 @@ impl Setup {
         let (config, found) = (watch::Sender::default(), watch::Sender::default());
         let clock = Arc::new(TokioClock::starting_at(Timestamp::from_millis(0)));
         let components = Components::new(clock, Arc::new(network.clone()), Offload::Inline);
-        let notifier = Notifier::new(Metrics::new(&mut Registry::default()));
+        let notifier = Notifier::new(
+            QueueSettings::default(),
+            Metrics::new(&mut Registry::default()),
+        );
         let run = notifier.clone().run(
             config.subscribe(),
             found.subscribe(),
@@ -201,9 +204,12 @@ async fn a_full_queue_drops_its_oldest_alerts() {
     setup
         .configure(&format!("alertmanagers: [{}]", section(&["a"], "")))
         .await;
-    setup.notify(QUEUE_CAPACITY + 5);
+    setup.notify(QueueSettings::default().capacity + 5);
     assert_eq!(a.during(1).await[0][0], json!({"alertname": "a5"}));
-    assert_eq!(setup.counts("a.inside:1"), [QUEUE_CAPACITY as u64, 5, 0]);
+    assert_eq!(
+        setup.counts("a.inside:1"),
+        [QueueSettings::default().capacity as u64, 5, 0]
+    );
 }
 
 #[tokio::test(start_paused = true)]

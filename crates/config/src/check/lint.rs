@@ -10,6 +10,8 @@ pub struct CheckOptions {
     pub depth: CheckDepth,
     /// Whether the main file is for Prometheus' agent mode.
     pub agent: bool,
+    /// Whether a discovery mechanism that is not supported is an error, as in a server.
+    pub rejects_unsupported_sd: bool,
     /// Report jobs whose scrape interval is not shorter than this lookback delta.
     pub lookback: Option<Millis>,
     /// Report rules that produce the same series.
@@ -26,6 +28,7 @@ impl Default for CheckOptions {
         Self {
             depth: CheckDepth::Full,
             agent: false,
+            rejects_unsupported_sd: false,
             lookback: None,
             duplicate_rules: true,
             fatal: false,

@@ -1,12 +1,12 @@
 //! The checks of rule files.
 //!
 //! Source: `CheckRules` in Prometheus, `cmd/promtool/main.go`.
-use std::{fs, path::Path};
+use std::path::Path;
 
 use model::{Labels, NameValidation};
 
 use super::{CheckOptions, Report};
-use crate::{ParseContext, RuleGroup, rules};
+use crate::{ParseContext, RuleGroup, UnreadDocument, read_text, rules};
 
 /// Checks rule files.
 pub fn check_rules(
@@ -46,7 +46,7 @@ pub(super) fn check_files(
 ) {
     for path in paths {
         report.out(format!("Checking {path}"));
-        match fs::read_to_string(path) {
+        match read_text(Path::new(path)) {
             Ok(text) => check_content(path, &text, names, options, context, report),
             Err(error) => {
                 report.fail("  FAILED:");
@@ -70,8 +70,8 @@ fn check_content(
     } else {
         rules::UnknownFields::Reject
     };
-    if crate::yaml::has_more_documents(text) {
-        report.out(format!("  WARNING: {}", rules::MORE_DOCUMENTS));
+    if let Some(unread) = UnreadDocument::find(path, text) {
+        report.out(format!("  WARNING: {unread}"));
     }
     let groups = match rules::parse(path, text, names, context, unknown) {
         Ok(groups) => groups,

@@ -34,7 +34,12 @@ fn syntax(folder: &Path) -> Report {
 }
 
 fn with_options(folder: &Path, options: CheckOptions) -> Report {
-    check_config(&[folder.join("p.yml")], &options, &ParseContext::default())
+    check_config(
+        &[folder.join("p.yml")],
+        &options,
+        &ParseContext::default(),
+        &|_| Ok(()),
+    )
 }
 
 const RULES: &str = "groups: [{name: a, rules: [{record: b, expr: up}, {record: c, expr: up}]}]";
@@ -170,26 +175,6 @@ fn rule_files_are_reported_one_by_one() {
             out: Checking /d.yml
             err:   FAILED:
             err: /d.yml: open /d.yml: No such file or directory (os error 2)
-            exit 1"#]],
-    );
-}
-
-#[test]
-fn each_web_configuration_is_reported_in_one_line() {
-    let run = |folder: &Path| {
-        check_web_config(&["a.yml", "b.yml", "c.yml"].map(|name| folder.join(name)))
-    };
-    check(
-        &[
-            ("a.yml", "tls_server_config: {cert_file: a, key_file: a}"),
-            ("a", ""),
-            ("b.yml", "tls_server_config: {cert_file: b, key_file: a}"),
-        ],
-        run,
-        expect![[r#"
-            err: /a.yml SUCCESS
-            err: /b.yml FAILED: failed to read cert_file (/b): No such file or directory (os error 2)
-            err: /c.yml FAILED: open /c.yml: No such file or directory (os error 2)
             exit 1"#]],
     );
 }

@@ -1,23 +1,51 @@
-//! Target groups in JSON, as files and HTTP endpoints have them.
+//! Target groups as the files of `file_sd_configs` and HTTP endpoints have them.
 //!
 //! Source: `discovery/targetgroup/targetgroup.go` in Prometheus.
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, io, path::Path};
 
-use config::TargetGroup;
 use model::Labels;
 use serde::Deserialize;
 
-/// Target groups without sources.
-#[derive(Deserialize)]
+use crate::{Error, TargetGroup, parse_target_groups, read_text};
+
+/// Why a target file cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum TargetFileError {
+    /// The file cannot be read.
+    #[error(transparent)]
+    Read(#[from] io::Error),
+    /// The file is no list of target groups in YAML.
+    #[error(transparent)]
+    Yaml(#[from] Error),
+    /// The file is no list of target groups in JSON.
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+}
+
+/// Reads the target file at `path`, whose extension says whether it is JSON or YAML.
+///
+/// # Errors
+/// [`TargetFileError`]
+pub fn read_target_file(path: &str) -> Result<Vec<TargetGroup>, TargetFileError> {
+    let text = read_text(Path::new(path))?;
+    if path.to_ascii_lowercase().ends_with(".json") {
+        Ok(serde_json::from_str::<JsonGroups>(&text)?.0)
+    } else {
+        Ok(parse_target_groups(&text)?)
+    }
+}
+
+/// Target groups in JSON. Their source is their index.
+#[derive(Debug, Deserialize)]
 #[serde(try_from = "Option<Vec<Option<JsonGroup>>>")]
-pub(super) struct JsonGroups(pub(super) Vec<TargetGroup>);
+pub struct JsonGroups(pub Vec<TargetGroup>);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct JsonGroup {
-    #[serde(alias = "Targets")]
+    #[serde(alias = "Targets", alias = "TARGETS")]
     targets: Option<Vec<String>>,
-    #[serde(alias = "Labels")]
+    #[serde(alias = "Labels", alias = "LABELS")]
     labels: Option<BTreeMap<String, Option<String>>>,
 }
 
@@ -34,7 +62,7 @@ impl TryFrom<Option<Vec<Option<JsonGroup>>>> for JsonGroups {
             let labels = labels.into_iter().filter_map(|(n, v)| Some((n, v?)));
             let target = |address| Labels::from_pairs([("__address__", address)]);
             Ok(TargetGroup {
-                source: String::new(),
+                source: i.to_string(),
                 targets: group.targets.into_iter().flatten().map(target).collect(),
                 labels: Labels::from_pairs(labels),
             })

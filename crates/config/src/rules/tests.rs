@@ -137,7 +137,7 @@ groups:
 }
 
 #[test]
-fn a_manifest_or_a_second_document_is_named_as_the_cause() {
+fn a_manifest_is_named_as_the_cause() {
     let manifest = "kind: PrometheusRule\nspec: {groups: []}";
     let errors = parse_rules(
         "r.yml",
@@ -146,8 +146,4 @@ fn a_manifest_or_a_second_document_is_named_as_the_cause() {
         &ParseContext::default(),
     );
     assert!(matches!(errors.unwrap_err()[..], [_, RuleError::Manifest]));
-    assert!(yaml::has_more_documents("groups: []\n---\ngroups: []"));
-    assert!(!yaml::has_more_documents(
-        "---\ngroups: []\n---\n# nothing\n"
-    ));
 }

@@ -209,10 +209,10 @@ impl Ruler {
         };
         let config = Config::from_bundle(&bundle, &ParseContext::default()).unwrap();
         self.is_running = true;
-        for removal in self
-            .rules
-            .update(rules::groups(&config).unwrap(), at(self.now))
-        {
+        for removal in self.rules.update(
+            rules::groups(&config, rules::AlertTiming::default()).unwrap(),
+            at(self.now),
+        ) {
             self.store.0.lock().write(removal.samples);
             let now = self.now();
             self.sent

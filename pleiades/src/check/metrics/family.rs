@@ -49,7 +49,8 @@ pub(super) fn read(page: &[u8], names: NameValidation) -> Result<Vec<Family>, Pa
         by_name: HashMap::new(),
         by_labels: HashMap::new(),
     };
-    let mut parser = Parser::new(page, Format::Text);
+    let page = as_scraped(page)?;
+    let mut parser = Parser::new(&page, Format::Text);
     while let Some(entry) = parser.next() {
         let entry = entry.map_err(|error| PageError {
             line: error.line,
@@ -64,6 +65,45 @@ pub(super) fn read(page: &[u8], names: NameValidation) -> Result<Vec<Family>, Pa
     let Families { mut all, .. } = families;
     all.retain(|family| !family.metrics.is_empty());
     Ok(all)
+}
+
+/// Applies the rules in which promtool's parser differs from that of scrapes: escape sequences must be known, the last line must end, and
+/// types may have capitals.
+fn as_scraped(page: &[u8]) -> Result<Vec<u8>, PageError> {
+    let mut scraped = Vec::with_capacity(page.len());
+    for (text, line) in page.split_inclusive(|byte| *byte == b'\n').zip(1..) {
+        let error = |message: String| Err(PageError { line, message });
+        let content = text.trim_ascii();
+        let comment = content.strip_prefix(b"#").map(<[u8]>::trim_ascii_start);
+        if comment.is_none_or(|comment| comment.starts_with(b"HELP ")) {
+            let mut bytes = content.iter();
+            while bytes.any(|byte| *byte == b'\\') {
+                match bytes.next() {
+                    Some(b'\\' | b'n' | b'"') => {}
+                    next => {
+                        let next = next.map_or('\n', |byte| char::from(*byte));
+                        return error(format!(
+                            "invalid escape sequence '\\{}'",
+                            next.escape_debug()
+                        ));
+                    }
+                }
+            }
+        }
+        if !content.is_empty() && !text.ends_with(b"\n") {
+            return error("unexpected end of input stream".to_owned());
+        }
+        let start = scraped.len();
+        scraped.extend_from_slice(text);
+        if comment.is_some_and(|comment| comment.starts_with(b"TYPE ")) {
+            let last_word = text
+                .trim_ascii_end()
+                .iter()
+                .rposition(u8::is_ascii_whitespace);
+            scraped[start + last_word.unwrap_or(0)..].make_ascii_lowercase();
+        }
+    }
+    Ok(scraped)
 }
 
 /// The families read so far.
@@ -238,7 +278,10 @@ mod tests {
                 .to_string()
         };
         let pages = [
-            "a 1\nb",
+            "a 1\nb\n",
+            "a 1\nb 2",
+            "a{b=\"C:\\dir\"} 1\n",
+            "# TYPE A COUNTER\n# TYPE A Gauge\n",
             "# HELP a x\n# HELP a y\n",
             "a 1\n# TYPE a counter\n",
             "# TYPE a foo\n",
@@ -252,6 +295,9 @@ mod tests {
         let all: Vec<String> = pages.iter().map(|page| error(page)).collect();
         expect![[r#"
             text format parsing error in line 2: expected value after metric, got "\n" ("INVALID") while parsing: "b\n"
+            text format parsing error in line 2: unexpected end of input stream
+            text format parsing error in line 1: invalid escape sequence '\d'
+            text format parsing error in line 2: second TYPE line for metric name "A", or TYPE reported after samples
             text format parsing error in line 2: second HELP line for metric name "a"
             text format parsing error in line 2: second TYPE line for metric name "a", or TYPE reported after samples
             text format parsing error in line 1: invalid metric type "foo"
