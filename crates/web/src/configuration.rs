@@ -117,6 +117,7 @@ impl Configurations {
             Some(path) => {
                 let content = read(path)?;
                 let configuration = build(path, &content)?;
+                check_passwords(path, &configuration.file)?;
                 (content, configuration)
             }
             None => (
@@ -160,6 +161,10 @@ impl Configurations {
         match loaded {
             Ok(Some((content, configuration))) => {
                 info!(file = %path.display(), "web configuration reloaded");
+                // The file applies nevertheless, since it may remove other users.
+                if let Err(error) = check_passwords(path, &configuration.file) {
+                    warn!(%error, "a user cannot log in");
+                }
                 (state.content, state.configuration) = (content, configuration);
                 state.last_error.clear();
             }
@@ -217,15 +222,17 @@ fn read(path: &Path) -> Result<Content, ConfigurationError> {
     Ok(Content { text, pems })
 }
 
+fn check_passwords(path: &Path, file: &WebConfig) -> Result<(), ConfigurationError> {
+    let mut users = file.users.iter();
+    let invalid = users.find(|(_, hash)| hash.reveal().parse::<bcrypt::HashParts>().is_err());
+    invalid.map_or(Ok(()), |(user, _)| {
+        let (path, user) = (path.to_owned(), user.clone());
+        Err(ConfigurationError::Password { path, user })
+    })
+}
+
 fn build(path: &Path, content: &Content) -> Result<Arc<Configuration>, ConfigurationError> {
     let file = parse(path, &content.text)?;
-    let mut users = file.users.iter();
-    if let Some((user, _)) =
-        users.find(|(_, hash)| hash.reveal().parse::<bcrypt::HashParts>().is_err())
-    {
-        let (path, user) = (path.to_owned(), user.clone());
-        return Err(ConfigurationError::Password { path, user });
-    }
     let tls = file.tls.as_ref();
     let tls = tls.map(|tls| tls::server_config(tls, &content.pems, file.http2));
     let tls = tls

@@ -251,12 +251,12 @@ mod tests {
         answer.metadata.message_type = MessageType::Response;
         let name = query.name().clone();
         let host = |text: &str| Name::from_ascii(text).unwrap();
-        let data = match name.to_string().as_str() {
+        let data = match name.to_ascii().as_str() {
             "_web._tcp.test." => vec![
                 RData::SRV(SRV::new(0, 0, 8080, host("a.test."))),
                 RData::SRV(SRV::new(0, 0, 8081, host("b.test."))),
             ],
-            "a.test." => vec![RData::A(A::new(10, 0, 0, 1))],
+            "a.test." | "tasks.shop_web.test." => vec![RData::A(A::new(10, 0, 0, 1))],
             "mail.test." => vec![RData::MX(MX::new(10, host("mx.test.")))],
             "test." => vec![RData::NS(NS(host("ns.test.")))],
             "broken.test." => {
@@ -297,6 +297,12 @@ mod tests {
     #[track_caller]
     fn check(found: &str, expected: Expect) {
         expected.assert_eq(found);
+    }
+
+    #[tokio::test]
+    async fn a_name_may_have_underscores_as_in_docker_swarm() {
+        let found = found("tasks.shop_web", DnsRecord::A).await;
+        assert!(found.contains("__address__=10.0.0.1:9100"), "{found}");
     }
 
     #[tokio::test]

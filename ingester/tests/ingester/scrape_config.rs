@@ -264,7 +264,9 @@ async fn targets_and_schedule(effects: &mut Effects) {
         })
         .await;
     effects
-        .check("scheme", "", "https", |result| result.error.contains("tls"))
+        .check("scheme", "", "https", |result| {
+            result.error.contains("HTTPS client")
+        })
         .await;
     let has_parameter = |result: &ScrapeResult| result.url.ends_with("/metrics?x=y");
     effects.check("params", "", "{x: [y]}", has_parameter).await;

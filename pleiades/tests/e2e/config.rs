@@ -137,7 +137,16 @@ async fn unsupported_service_discovery_is_an_error_unless_it_is_skipped() {
         "{message}"
     );
 
-    let checked = pleiades(&["check", "config", &path.display().to_string()]).await;
+    let check = [
+        "check",
+        "config",
+        path.to_str().unwrap(),
+        "--config.skip-unsupported-sd",
+    ];
+    let failed = pleiades(&check[..3]).await;
+    assert_eq!(failed.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&failed.stderr).contains(&expected));
+    let checked = pleiades(&check).await;
     assert_eq!(checked.status.code(), Some(0));
     let warning = String::from_utf8_lossy(&checked.stdout).into_owned();
     assert!(

@@ -46,7 +46,9 @@ fn generated(objects: &Objects) -> Generated {
 fn ignored_fields_cause_warnings() {
     expect![[r#"
         spec.externalLabels is ignored: set it in prometheus.yml
-        spec.retention is ignored: set it in prometheus.yml"#]]
+        spec.replicas is ignored: Pleiades distributes and replicates targets itself
+        spec.retention is ignored: set it in prometheus.yml
+        ignored, since no pods of Prometheus are created: spec.serviceAccountName"#]]
     .assert_eq(&settings().warnings().join("\n"));
 }
 
