@@ -1,5 +1,5 @@
 //! Turns the samples of a series in the chosen rows of its group into a series: order and staleness.
-use model::{Outcome, RowHeader, STALE_NAN, Series, TimeRange, is_deleted_nan};
+use model::{Outcome, RowHeader, STALE_NAN, Series, TimeRange, Timestamp, is_deleted_nan};
 
 use super::sample::{FullSample, in_order};
 
@@ -44,7 +44,9 @@ pub(super) fn expand<'s>(
         let mut later = rows[index as usize + 1..].iter().zip(index + 1..);
         if can_end
             && let Some((next, next_index)) = later.find(|(next, _)| !is_void(next))
-            && points.peek().is_none_or(|point| point.index != next_index)
+            && (points.peek()).is_none_or(|point| {
+                point.index != next_index || steps_back(point, next, full.sample.at)
+            })
         {
             push(FullSample::of(next.at, STALE_NAN), false);
         }
@@ -53,4 +55,10 @@ pub(super) fn expand<'s>(
         let all = FullSample::all(series).chain(out_of_order).collect();
         *series = in_order(series.labels.clone(), all);
     }
+}
+
+/// Returns true if `point` of `row` has a timestamp of its own before `previous`, so that it does not continue its series.
+fn steps_back(point: &Point<'_>, row: &RowHeader, previous: Timestamp) -> bool {
+    let (at, rules) = (point.full.sample.at, row.stamp.timestamps);
+    at != row.at && at < previous && !(rules.allows_out_of_order && rules.tracks_staleness)
 }

@@ -85,14 +85,18 @@ fn naive(rows: &[Row], range: TimeRange) -> Vec<Series> {
         let mut samples: BTreeMap<i64, f64> = BTreeMap::new();
         let groups: std::collections::BTreeSet<u64> = rows.iter().map(|row| row.group).collect();
         for group in groups {
-            let (mut newest, mut was_present) = (i64::MIN, false);
+            // The time of the previous row, if it has the series without a timestamp.
+            let (mut newest, mut present) = (i64::MIN, None);
             for row in best.values().filter(|row| row.group == group) {
+                let marker = present.map(|_| (row.at, STALE_NAN));
+                let before = present.take();
                 let found = match row.samples.get(name) {
+                    Some((_, Some(time))) if *time != row.at && Some(*time) < before => marker,
                     Some((value, time)) => {
-                        was_present = time.is_none_or(|time| time == row.at);
+                        present = Some(row.at).filter(|at| time.is_none_or(|time| time == *at));
                         Some((time.unwrap_or(row.at), f64::from_bits(*value)))
                     }
-                    None => std::mem::take(&mut was_present).then_some((row.at, STALE_NAN)),
+                    None => marker,
                 };
                 if let Some((time, value)) = found
                     && time > newest
@@ -428,6 +432,19 @@ fn tracked_series_with_timestamps_end_whichever_replica_has_the_next_row() {
     };
     check(&[[first.clone(), second.clone()].concat()], expected());
     check(&[first, second], expected());
+}
+
+#[test]
+fn a_series_that_can_end_does_when_its_timestamps_step_back() {
+    for (rules, first) in [(stamp(OK, 0), "a=1"), (with_rules(true, false), "a=1@10")] {
+        let rows = vec![scraped(10, rules, first), scraped(20, rules, "a=2@3")];
+        check(
+            &[rows],
+            expect![[r#"
+            a 1@10 stale@20
+        "#]],
+        );
+    }
 }
 
 #[test]
