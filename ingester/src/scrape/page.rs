@@ -8,6 +8,7 @@ mod exemplars;
 mod family;
 mod metadata;
 mod reader;
+mod repeats;
 
 use std::sync::Arc;
 

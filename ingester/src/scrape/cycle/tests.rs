@@ -236,6 +236,23 @@ fn a_page_above_the_sample_limit_is_rejected_but_counted_completely() {
 }
 
 #[test]
+fn repeated_lines_do_not_count_towards_the_sample_limit() {
+    let mut scraper = Scraper::new(ScrapeRules {
+        sample_limit: 2,
+        ..rules()
+    });
+    for (page, is_accepted) in [
+        ("a 1\na 2\nb 1\nb 2\na 3\n", true),
+        ("a 1\na 2\nb 1\nb 2\na 3\n", true),
+        ("a 1\na 2\nb 1\nc 1\n", false),
+        ("a 1 1\na 2 2\nb 1\n", false),
+    ] {
+        let error = scraper.scrape(page).error;
+        assert_eq!(error.is_none(), is_accepted, "{page}{error:?}");
+    }
+}
+
+#[test]
 fn dropped_series_count_as_scraped() {
     let mut rules = rules();
     rules.labels.relabel = [RelabelRule {

@@ -13,6 +13,7 @@ use super::{
     cursor::Cursor,
     family::MetricFamily,
     is_surplus,
+    repeats::Repeats,
 };
 use crate::scrape::{
     rules::ScrapeRules,
@@ -78,6 +79,7 @@ pub(super) struct PageReader<'a> {
     counts: &'a mut Counts,
     /// The number of samples that count towards the sample limit.
     n_samples: u64,
+    repeats: Repeats,
     /// The size of the texts of the series so far, unless the page is read line by line.
     n_text_bytes: usize,
     /// Whether a histogram has too many buckets.
@@ -118,6 +120,7 @@ impl<'a> PageReader<'a> {
             },
             counts,
             n_samples: 0,
+            repeats: Repeats::default(),
             n_text_bytes: 0,
             exceeds_bucket_limit: false,
             table: None,
@@ -197,7 +200,7 @@ impl<'a> PageReader<'a> {
             let exemplars = std::slice::from_ref(exemplar);
             self.exemplars(series, exemplars, new_index.is_none())?;
         }
-        if !self.count_sample() {
+        if !self.count_sample(series) {
             return Ok(());
         }
         if let Some(time) = self.explicit_time(series) {
@@ -230,7 +233,7 @@ impl<'a> PageReader<'a> {
             self.exceeds_bucket_limit = true;
             return Ok(());
         };
-        if !self.count_sample() {
+        if !self.count_sample(series) {
             return Ok(());
         }
         if let Some(histogram) = &histogram {
@@ -309,9 +312,16 @@ impl<'a> PageReader<'a> {
     }
 
     /// Counts a sample that relabeling does not drop. Returns false if it exceeds the limit.
-    fn count_sample(&mut self) -> bool {
+    fn count_sample(&mut self, series: &Series<'_>) -> bool {
         self.counts.post_relabel += 1;
         self.n_samples += 1;
+        let lines = &self.parsed.cache.lines;
+        if self.explicit_time(series).is_some() {
+            self.repeats.n_timed = lines.len();
+        }
+        if self.exceeds_sample_limit() {
+            self.n_samples -= self.repeats.count_new(lines);
+        }
         !self.exceeds_sample_limit()
     }
 
