@@ -7,7 +7,7 @@
 # kills         Repeat kill -9 under load and verify the stored data each time. KILLS=n
 # soak          Check that memory stays flat during half an hour of series churn.
 # chaos         Inject faults into a local cluster under load and check that nothing is lost. CHAOS="flags"
-# twin          Compare rules and alerts with those of Prometheus in random operation. PROMETHEUS=binary, TWIN="flags"
+# twin          Compare scrapes, rules and alerts with those of Prometheus in random operation. PROMETHEUS=binary, TWIN="flags"
 # upgrade       Check a rolling upgrade of a local cluster under load from an earlier binary to this build. FROM=binary
 # attack        Attack a local cluster under load and check that only the attacker suffers. ATTACK="flags"
 # differential  Compare the time series database with a simple model in random test cases. CASES=n
@@ -37,7 +37,7 @@ BENCH ?= ingest
 PROMETHEUS ?= prometheus
 IMAGE ?= pleiades:0.1.0
 # Packages that only tests need, to compare with Prometheus.
-TEST_PACKAGES = prometheus prometheus-node-exporter
+TEST_PACKAGES = prometheus prometheus-node-exporter prometheus-pushgateway prometheus-blackbox-exporter
 # Packages for the tests of the web UI.
 BROWSER_PACKAGES = chromium prometheus-alertmanager
 
@@ -85,7 +85,7 @@ chaos: setup
 	"$$(scripts/target-dir)/release/loadtest" chaos $(CHAOS)
 
 twin:
-	@scripts/setup prometheus
+	@scripts/setup $(TEST_PACKAGES)
 	cargo build --release --locked -p pleiades -p loadtest
 	"$$(scripts/target-dir)/release/loadtest" twin --prometheus $(PROMETHEUS) $(TWIN)
 

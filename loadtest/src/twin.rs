@@ -5,11 +5,14 @@
 //!                          └> the same, and renames and kills  -> Pleiades   -> timelines ─┴> differences -> shortest script
 //! ```
 //!
-//! `docs/rules.md` lists the intended differences. Prometheus is spared the events behind them, so that it shows an undisturbed course.
+//! `docs/rules.md` and `docs/scraping.md` list the intended differences. Prometheus is spared the events behind them, so that it shows an undisturbed course.
+mod dice;
+mod exporters;
 mod installation;
 mod mocks;
 mod observe;
 mod script;
+mod station;
 mod system;
 mod timeline;
 mod trial;
@@ -19,6 +22,7 @@ use std::{path::PathBuf, sync::OnceLock};
 use anyhow::Context as _;
 use futures::{StreamExt as _, future::join_all, stream};
 
+pub use self::exporters::PROGRAMS as EXPORTERS;
 use self::{
     script::Script,
     trial::{Binaries, Verdict},
@@ -73,7 +77,14 @@ pub enum Deployment {
 /// # Errors
 /// If a system does not start, or does not answer.
 pub async fn run(args: Args) -> anyhow::Result<bool> {
+    let version = tokio::process::Command::new(&args.prometheus)
+        .arg("--version")
+        .output()
+        .await;
+    let version = version.with_context(|| format!("start {}", args.prometheus.display()))?;
+    let version = [version.stdout, version.stderr].concat();
     let binaries = &Binaries {
+        is_old: String::from_utf8_lossy(&version).contains("version 2."),
         prometheus: args.prometheus.clone(),
         pleiades: match &args.pleiades {
             Some(path) => path.clone(),

@@ -82,6 +82,20 @@ impl Client {
             .await
     }
 
+    /// Sends `text` to `path`.
+    ///
+    /// # Errors
+    /// If there is no response, or its status is an error.
+    pub async fn send_text(
+        &self,
+        method: http::Method,
+        path: &str,
+        text: String,
+    ) -> anyhow::Result<()> {
+        let request = Request::builder().method(method).uri(self.uri(path)?);
+        self.send(request, text.into()).await.map(drop)
+    }
+
     /// Sends a request and returns the body of a successful response.
     async fn send(&self, request: http::request::Builder, body: Bytes) -> anyhow::Result<Bytes> {
         let (status, body) = self.exchange(request, body).await?;

@@ -6,6 +6,8 @@ use std::fmt::{self, Write as _};
 
 use serde_json::{Value, json};
 
+use super::station::{Job, N_STATIONS, Page, Reply, Station};
+
 pub(super) const N_LANES: usize = 4;
 /// The values of `for` and `keep_firing_for`, in seconds. None ends near the end of a step.
 pub(super) const DURATIONS: [u32; 4] = [0, 3, 10, 3600];
@@ -14,6 +16,9 @@ pub(super) const DURATIONS: [u32; 4] = [0, 3, 10, 3600];
 #[derive(Clone, Debug)]
 pub(super) struct Installation {
     pub(super) lanes: [Lane; N_LANES],
+    pub(super) stations: [Station; N_STATIONS],
+    /// How the site answers that the blackbox exporter probes.
+    pub(super) site: Reply,
     /// The names of the two groups in Pleiades.
     group_names: [u32; 2],
     has_extra_group: bool,
@@ -67,6 +72,20 @@ pub(super) enum Event {
         exists: bool,
     },
     Reload,
+    Page {
+        station: usize,
+        page: Page,
+    },
+    Job {
+        station: usize,
+        job: Job,
+    },
+    Site(Reply),
+    /// Without a value, the group is deleted from the Pushgateway.
+    Push {
+        group: &'static str,
+        value: Option<u32>,
+    },
     /// Only in Pleiades.
     Rename {
         group: usize,
@@ -88,7 +107,12 @@ impl Event {
     pub(super) fn needs_reload(&self) -> bool {
         !matches!(
             self,
-            Self::Value { .. } | Self::Target { .. } | Self::Kill { .. }
+            Self::Value { .. }
+                | Self::Target { .. }
+                | Self::Kill { .. }
+                | Self::Page { .. }
+                | Self::Site(_)
+                | Self::Push { .. }
         )
     }
 }
@@ -119,6 +143,8 @@ impl Default for Installation {
         };
         Self {
             lanes: std::array::from_fn(lane),
+            stations: std::array::from_fn(Station::new),
+            site: Reply::Whole,
             group_names: [0, 1],
             has_extra_group: false,
         }
@@ -147,7 +173,10 @@ impl Installation {
             Event::ExtraGroup { exists } => self.has_extra_group = exists,
             Event::Rename { group, name } => self.group_names[group] = name,
             Event::Move { lane, group } => self.lanes[lane].group = group,
-            Event::Reload | Event::Kill { .. } => {}
+            Event::Page { station, page } => self.stations[station].page = page,
+            Event::Job { station, job } => self.stations[station].job = job,
+            Event::Site(reply) => self.site = reply,
+            Event::Reload | Event::Kill { .. } | Event::Push { .. } => {}
         }
     }
 
@@ -280,6 +309,14 @@ impl fmt::Display for Event {
                 "the extra group is {}",
                 if *exists { "added" } else { "removed" }
             ),
+            Self::Page { station, page } => write!(f, "station {station}: {page:?}"),
+            Self::Job { station, job } => write!(f, "station {station}: {job:?}"),
+            Self::Site(reply) => write!(f, "the probed site becomes {reply:?}"),
+            Self::Push {
+                group,
+                value: Some(value),
+            } => write!(f, "{value} is pushed to {group}"),
+            Self::Push { group, value: None } => write!(f, "{group} is deleted from the gateway"),
             Self::Reload => f.write_str("the files are reloaded"),
             Self::Rename { group, name } => write!(f, "group {group} is renamed to {name}"),
             Self::Move { lane, group } => write!(f, "lane {lane}: its rules move to group {group}"),

@@ -1,4 +1,4 @@
-//! The targets of both systems, and an Alertmanager for each.
+//! The mock and real targets of both systems, and an Alertmanager for each.
 use std::{
     net::SocketAddr,
     sync::{Arc, Mutex, MutexGuard},
@@ -12,9 +12,13 @@ use axum::{
 };
 use bytes::Bytes;
 use serde_json::{Value, json};
-use tokio::{net::TcpListener, task::JoinSet};
+use tokio::{net::TcpListener, task::JoinSet, time::sleep};
 
-use super::installation::{Installation, N_LANES};
+use super::{
+    exporters::Exporters,
+    installation::{Installation, N_LANES},
+    station::Reply,
+};
 
 /// What the mocks serve and receive.
 #[derive(Debug, Default)]
@@ -30,14 +34,17 @@ type Shared = Arc<Mutex<Outside>>;
 pub(super) struct Mocks {
     address: SocketAddr,
     outside: Shared,
+    pub(super) exporters: Exporters,
     _server: JoinSet<std::io::Result<()>>,
 }
 
 impl Mocks {
-    pub(super) async fn start() -> anyhow::Result<Self> {
+    pub(super) async fn start(dir: &std::path::Path) -> anyhow::Result<Self> {
         let (listener, outside) = (TcpListener::bind("127.0.0.1:0").await?, Shared::default());
         let router = Router::new()
             .route("/lanes/{lane}", get(page))
+            .route("/stations/{station}/{metric}/{path}", get(station_page))
+            .route("/site", get(site))
             .route("/{system}/api/v2/alerts", post(receive))
             .with_state(Arc::clone(&outside));
         let (address, mut server) = (listener.local_addr()?, JoinSet::new());
@@ -45,6 +52,7 @@ impl Mocks {
         Ok(Self {
             address,
             outside,
+            exporters: Exporters::start(dir)?,
             _server: server,
         })
     }
@@ -53,8 +61,8 @@ impl Mocks {
         lock(&self.outside)
     }
 
-    /// Returns the `prometheus.yml` of the system with the index `system`.
-    pub(super) fn configuration(&self, system: usize) -> String {
+    /// Returns the `prometheus.yml` of the system with the index `system`. Old releases do not know `track_timestamps_staleness`.
+    pub(super) fn configuration(&self, system: usize, can_track: bool) -> String {
         let targets = json!([self.address]);
         let target = |lane| {
             let labels =
@@ -63,11 +71,19 @@ impl Mocks {
         };
         let alertmanager =
             json!({"path_prefix": format!("/{system}"), "static_configs": [{"targets": targets}]});
+        let lanes =
+            json!({"job_name": "twin", "static_configs": Vec::from_iter((0..N_LANES).map(target))});
+        let stations = self.outside().installation.stations.into_iter().enumerate();
+        let stations =
+            stations.map(|(number, station)| station.job.config(number, self.address, can_track));
+        let jobs = stations
+            .chain(self.exporters.jobs(self.address))
+            .chain([lanes]);
         let configuration = json!({
             "global": {"scrape_interval": "1s", "evaluation_interval": "1s", "external_labels": {"region": "eu"}},
             "rule_files": ["rules.yml"],
             "alerting": {"alertmanagers": [alertmanager]},
-            "scrape_configs": [{"job_name": "twin", "static_configs": Vec::from_iter((0..N_LANES).map(target))}],
+            "scrape_configs": Vec::from_iter(jobs),
         });
         configuration.to_string()
     }
@@ -77,13 +93,38 @@ fn lock(outside: &Shared) -> MutexGuard<'_, Outside> {
     outside.lock().expect("no holder of the lock panics")
 }
 
-async fn page(
-    State(outside): State<Shared>,
-    Path(lane): Path<usize>,
-) -> Result<([(header::HeaderName, &'static str); 1], String), StatusCode> {
+type Text = ([(header::HeaderName, &'static str); 1], String);
+
+const fn text(page: String) -> Text {
+    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], page)
+}
+
+async fn page(State(outside): State<Shared>, Path(lane): Path<usize>) -> Result<Text, StatusCode> {
     let page = lock(&outside).installation.page(lane);
-    let headers = [(header::CONTENT_TYPE, "text/plain; version=0.0.4")];
-    Ok((headers, page.ok_or(StatusCode::SERVICE_UNAVAILABLE)?))
+    page.map(text).ok_or(StatusCode::SERVICE_UNAVAILABLE)
+}
+
+async fn station_page(
+    State(outside): State<Shared>,
+    Path((station, metric, _)): Path<(usize, String, String)>,
+) -> Result<Text, StatusCode> {
+    let station = lock(&outside).installation.stations.get(station).copied();
+    let page = station.ok_or(StatusCode::NOT_FOUND)?.page;
+    let content = page.text(&metric, crate::now().as_millis());
+    answer(page.reply, content).await
+}
+
+async fn site(State(outside): State<Shared>) -> Result<Text, StatusCode> {
+    let reply = lock(&outside).installation.site;
+    answer(reply, String::new()).await
+}
+
+async fn answer(reply: Reply, content: String) -> Result<Text, StatusCode> {
+    sleep(reply.delay()).await;
+    match reply {
+        Reply::Unavailable => Err(StatusCode::SERVICE_UNAVAILABLE),
+        _ => Ok(text(content)),
+    }
 }
 
 async fn receive(

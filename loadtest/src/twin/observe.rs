@@ -8,8 +8,8 @@ use super::{
     timeline::{State, Timelines},
 };
 
-/// All series of the lanes, except those that measure scrapes.
-const SERIES: &str = r#"{lane!="", __name__!~"scrape_.*"}"#;
+/// The metrics of the exporters whose values are compared. The others depend on the moment, and only have to be there.
+const EXACT: [&str; 4] = ["up", "pushed", "probe_success", "probe_http_status_code"];
 /// A series has a gap if its last sample is older than this many seconds: more than one sample is missing.
 const MAX_AGE: f64 = 2.5;
 /// The seconds between two points of the series.
@@ -20,6 +20,39 @@ const QUERY_STEP: f64 = 0.1;
 pub(super) fn tolerance(name: &str) -> f64 {
     let is_scraped = name.starts_with("series load") || name.starts_with("series up");
     if is_scraped { 1.5 } else { 2.8 }
+}
+
+/// The series that are compared.
+pub(super) struct Selection {
+    selector: String,
+    /// The query for their course.
+    query: String,
+}
+
+impl Selection {
+    /// All series of the lanes, except those that measure scrapes.
+    pub(super) fn of_lanes() -> Self {
+        let selector = r#"{lane!="", __name__!~"scrape_.*"}"#.to_owned();
+        let query = selector.clone();
+        Self { selector, query }
+    }
+
+    /// The series of a station, except those that depend on the moment. While its page is rejected, only those about the scrape count:
+    /// Prometheus does not end the series before the error.
+    pub(super) fn of_station(station: &str) -> Self {
+        let of = |names: &str| format!(r#"{{station="{station}", __name__{names}}}"#);
+        let selector = of(r#"!~"scrape_(duration_seconds|series_added)""#);
+        let rejected = format!(
+            "{} == 0 and {} > 0",
+            of(r#"="up""#),
+            of(r#"="scrape_samples_scraped""#)
+        );
+        let query = format!(
+            "{selector} unless on () ({rejected}) or {}",
+            of(r#"=~"up|scrape_samples_.*""#)
+        );
+        Self { selector, query }
+    }
 }
 
 /// Converts Unix times to the seconds since the start of the script.
@@ -89,9 +122,10 @@ pub(super) fn rules(answer: &Value, start: Start) -> BTreeMap<String, State> {
     states
 }
 
-/// Returns the values of all series until the second `end`, with their ends and gaps. Recorded series may have gaps during `outages`.
+/// Returns the values of the selected series until the second `end`, with their ends and gaps. They may have gaps during `outages`.
 pub(super) async fn series(
     system: &System,
+    Selection { selector, query }: &Selection,
     start: Start,
     end: f64,
     outages: &[Range<f64>],
@@ -101,11 +135,11 @@ pub(super) async fn series(
     let (from, to) = ((start.0 - 3.0).floor(), start.0 + end);
     let range = format!(
         "/api/v1/query_range?query={}&start={from}&end={to:.3}&step={QUERY_STEP}",
-        encoded(SERIES)
+        encoded(query)
     );
     let raw = format!(
         "/api/v1/query?query={}&time={to:.3}",
-        encoded(&format!("{SERIES}[1h]"))
+        encoded(&format!("{selector}[1h]"))
     );
     let (range, raw) = (system.get(&range).await?, system.get(&raw).await?);
     let time = |point: &Value| point[0].as_f64().unwrap_or(f64::NAN) - start.0;
@@ -118,6 +152,7 @@ pub(super) async fn series(
             .flat_map(|series| items(&series["values"]))
             .map(time)
             .collect();
+        let is_exact = series["metric"]["station"] != "exporters" || EXACT.contains(&metric);
         let mut previous = None;
         for point in items(&series["values"]) {
             let (at, value) = (time(point), point[1].as_str().unwrap_or_default());
@@ -133,9 +168,10 @@ pub(super) async fn series(
                 .iter()
                 .any(|outage| (outage.start..outage.end + MAX_AGE).contains(&at));
             let state = match metric {
-                _ if age > MAX_AGE && !is_excused => State::Text("gap".to_owned()),
+                _ if age > MAX_AGE && !is_excused => State::Gap,
                 "ALERTS_FOR_STATE" => State::Time(value.parse::<f64>()? + 0.5 - start.0),
-                _ => State::Text(value.to_owned()),
+                _ if is_exact => State::Text(value.to_owned()),
+                _ => State::Text("present".to_owned()),
             };
             timelines.set(&name, at, state);
         }

@@ -1,9 +1,12 @@
 //! Draws the events of a trial from a seed, and makes shorter scripts of it.
 use std::fmt;
 
-use xxhash_rust::xxh3::xxh3_64_with_seed;
-
-use super::installation::{AlertRule, DURATIONS, Event, Installation, N_LANES};
+use super::{
+    dice::Dice,
+    exporters::PUSH_GROUPS,
+    installation::{AlertRule, DURATIONS, Event, Installation, N_LANES},
+    station::{N_STATIONS, Reply},
+};
 
 /// The seconds from one step to the next.
 pub(super) const STEP: f64 = 7.0;
@@ -17,25 +20,9 @@ pub(super) struct Script {
     pub(super) events: Vec<(usize, Event)>,
 }
 
-struct Dice {
-    seed: u64,
-    n_rolls: u64,
-}
-
-impl Dice {
-    fn below(&mut self, n: usize) -> usize {
-        self.n_rolls += 1;
-        (xxh3_64_with_seed(&self.n_rolls.to_le_bytes(), self.seed) % n as u64) as usize
-    }
-
-    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.below(choices.len())]
-    }
-}
-
 impl Script {
     pub(super) fn draw(seed: u64, n_steps: usize, is_cluster: bool) -> Self {
-        let (mut dice, mut installation) = (Dice { seed, n_rolls: 0 }, Installation::default());
+        let (mut dice, mut installation) = (Dice::new(seed), Installation::default());
         let (mut events, mut has_killed_ingester) = (Vec::new(), false);
         for step in 0..n_steps {
             let mut drawn: Vec<_> = (0..N_LANES)
@@ -55,6 +42,16 @@ impl Script {
                 },
                 _ => Event::Reload,
             });
+            // Prometheus takes more than a step to apply an edit of a job.
+            let is_edited = |station: usize| {
+                let mut last = events
+                    .iter()
+                    .filter(|(own, _): &&(usize, Event)| own + 1 == step);
+                last.any(|(_, event)| matches!(event, Event::Job { station: own, .. } if *own == station))
+            };
+            let stations = (0..N_STATIONS).filter(|station| !is_edited(*station));
+            drawn.extend(stations.map(|station| of_station(&mut dice, &installation, station)));
+            drawn.extend(of_exporters(&mut dice));
             if is_cluster && step > 0 {
                 drawn.extend(kill(&mut dice, &mut has_killed_ingester));
             }
@@ -68,6 +65,14 @@ impl Script {
             n_steps,
             events,
         }
+    }
+
+    /// Returns the seconds at which the job of `station` is edited.
+    pub(super) fn edits_of(&self, station: usize) -> impl Iterator<Item = f64> {
+        self.events.iter().filter_map(move |(step, event)| {
+            let is_edit = matches!(event, Event::Job { station: own, .. } if *own == station);
+            is_edit.then_some(*step as f64 * STEP)
+        })
     }
 
     /// Returns the script without the steps after the second `at`, but for one in which a difference lasts.
@@ -92,8 +97,8 @@ impl Script {
             }
         };
         let part_len = self.events.len().div_ceil(n_parts).max(1);
-        let lanes =
-            (0..N_LANES).map(|lane| with(&|_, event| lane_of(event).is_none_or(|own| own == lane)));
+        let lanes = (0..=EXPORTERS)
+            .map(|lane| with(&|_, event| lane_of(event).is_none_or(|own| own == lane)));
         let parts = (0..n_parts).map(|part| with(&|i, _| i / part_len != part));
         let mut all = Vec::new();
         for smaller in lanes.chain(parts) {
@@ -105,12 +110,17 @@ impl Script {
     }
 }
 
+/// Stations count as lanes after those of rules, and the exporters as the last one.
+const EXPORTERS: usize = N_LANES + N_STATIONS;
+
 fn lane_of(event: &Event) -> Option<usize> {
     match event {
         Event::Value { lane, .. }
         | Event::Target { lane, .. }
         | Event::Record { lane, .. }
         | Event::Alert { lane, .. } => Some(*lane),
+        Event::Page { station, .. } | Event::Job { station, .. } => Some(N_LANES + station),
+        Event::Site(_) | Event::Push { .. } => Some(EXPORTERS),
         _ => None,
     }
 }
@@ -176,6 +186,31 @@ fn of_lane(dice: &mut Dice, installation: &Installation, lane: usize, step: usiz
             Event::Alert { lane, index, rule }
         }
     }
+}
+
+fn of_station(dice: &mut Dice, installation: &Installation, station: usize) -> Event {
+    let state = installation.stations[station];
+    if dice.below(3) == 0 {
+        let job = state.job.changed(dice);
+        Event::Job { station, job }
+    } else {
+        let page = state.page.changed(dice);
+        Event::Page { station, page }
+    }
+}
+
+fn of_exporters(dice: &mut Dice) -> [Event; 2] {
+    let site = dice.pick(&[
+        Reply::Whole,
+        Reply::Whole,
+        Reply::Unavailable,
+        Reply::Hanging,
+    ]);
+    let (group, value) = (
+        dice.pick(&PUSH_GROUPS),
+        dice.pick(&[None, Some(1), Some(2)]),
+    );
+    [Event::Site(site), Event::Push { group, value }]
 }
 
 /// Draws which members end. Only one ingester does, since the next one would have to wait for the repair.

@@ -127,10 +127,12 @@ impl System {
         }
     }
 
-    /// Replaces the rule file and reloads it. A cluster may have to elect a leader first.
-    pub(super) async fn reload(&self, rules: &str) -> anyhow::Result<()> {
-        fs::write(self.dir.join("rules.new"), rules)?;
-        fs::rename(self.dir.join("rules.new"), self.dir.join("rules.yml"))?;
+    /// Replaces the files and reloads them. A cluster may have to elect a leader first.
+    pub(super) async fn reload(&self, configuration: &str, rules: &str) -> anyhow::Result<()> {
+        for (name, text) in [("prometheus.yml", configuration), ("rules.yml", rules)] {
+            fs::write(self.dir.join("new"), text)?;
+            fs::rename(self.dir.join("new"), self.dir.join(name))?;
+        }
         let deadline = Instant::now() + PATIENCE;
         for client in self.clients.iter().cycle() {
             match client.post("/-/reload").await {
@@ -169,7 +171,7 @@ impl System {
 }
 
 /// Returns a loopback address for one system, so that no other one takes the ports of members that are starting or down.
-fn next_host() -> Ipv4Addr {
+pub(super) fn next_host() -> Ipv4Addr {
     static N_SYSTEMS: AtomicU8 = AtomicU8::new(0);
     let [.., process] = std::process::id().to_be_bytes();
     Ipv4Addr::new(127, process, N_SYSTEMS.fetch_add(1, Ordering::Relaxed), 2)

@@ -13,6 +13,8 @@ const RESOLUTION: f64 = 0.1;
 pub(super) enum State {
     #[default]
     Absent,
+    /// The series is present, but a sample is overdue.
+    Gap,
     Text(String),
     /// A time, in seconds since the start of the script.
     Time(f64),
@@ -26,7 +28,7 @@ pub(super) struct Timelines(BTreeMap<String, Vec<(f64, State)>>);
 pub(super) struct Tolerance<'a> {
     /// Returns the difference that phases cause for a thing.
     pub(super) of_phases: fn(&str) -> f64,
-    /// The times in which Pleiades had no ruler. It may be late by as much.
+    /// The times in which Pleiades had no ruler, or Prometheus had not applied an edit. One may be late by as much.
     pub(super) outages: &'a [Range<f64>],
 }
 
@@ -55,6 +57,18 @@ impl Timelines {
         }
         for (name, state) in states {
             self.set(&name, at, state);
+        }
+    }
+
+    /// Removes each absence or gap of less than `seconds`.
+    pub(super) fn bridge(&mut self, seconds: f64) {
+        for changes in self.0.values_mut() {
+            let mut ends = Vec::from_iter(changes.iter().skip(1).map(|(at, _)| *at)).into_iter();
+            changes.retain(|(at, state)| {
+                ends.next().is_none_or(|end| {
+                    !matches!(state, State::Absent | State::Gap) || end - at >= seconds
+                })
+            });
         }
     }
 
@@ -126,9 +140,7 @@ pub(super) fn differences(
             courses: systems.map(|system| system.changes(name).to_vec()),
         })
     });
-    let mut differences: Vec<_> = differences.collect();
-    differences.sort_by(|a, b| a.at.total_cmp(&b.at));
-    differences
+    differences.collect()
 }
 
 impl fmt::Display for Difference {
@@ -139,6 +151,7 @@ impl fmt::Display for Difference {
             for (at, state) in course {
                 match state {
                     State::Absent => write!(f, " [{at:.1} s] absent"),
+                    State::Gap => write!(f, " [{at:.1} s] gap"),
                     State::Text(text) => write!(f, " [{at:.1} s] {text}"),
                     State::Time(time) => write!(f, " [{at:.1} s] since {time:.1} s"),
                 }?;

@@ -7,8 +7,9 @@ use tokio::time::sleep;
 use super::{
     installation::{Event, Installation, N_LANES},
     mocks::Mocks,
-    observe::{self, Start},
+    observe::{self, Selection, Start},
     script::{STEP, Script},
+    station::N_STATIONS,
     system::{Kind, System},
     timeline::{Difference, Timelines, Tolerance, differences},
 };
@@ -19,12 +20,20 @@ const KILL_AT: f64 = 2.5;
 const MARGIN: f64 = 4.0;
 /// The time between two requests for the rules and alerts.
 const POLL: Duration = Duration::from_millis(200);
+/// The seconds that Prometheus 3 and 2 may take to apply an edit of a job: they wait for running scrapes, and pass targets on every five seconds, once or twice.
+const EDIT_DELAYS: [f64; 2] = [7.0, 11.0];
+/// The seconds by which the course of a station may differ: one interval, and one timeout or the age of a timestamp.
+const STATION_PHASES: f64 = 2.2;
+/// Prometheus ends a series for up to this many seconds when it gets timestamps, or when a second target with this series goes.
+const MAX_FLICKER: f64 = 2.2;
 const RULES: &str = "/api/v1/rules";
 
 /// The programs to compare.
 pub(super) struct Binaries {
     pub(super) prometheus: PathBuf,
     pub(super) pleiades: PathBuf,
+    /// Whether it is Prometheus 2.
+    pub(super) is_old: bool,
 }
 
 /// The result of a trial.
@@ -37,11 +46,19 @@ pub(super) struct Verdict {
 
 /// Starts both systems, plays `script`, and compares them.
 pub(super) async fn run(binaries: &Binaries, script: &Script) -> anyhow::Result<Verdict> {
-    let (dir, mocks) = (tempfile::tempdir()?, Mocks::start().await?);
+    let dir = tempfile::tempdir()?;
+    let mocks = Mocks::start(dir.path()).await?;
     let start = async |index: usize, kind, binary: &PathBuf| {
         let rules = Installation::default().rule_file(kind == Kind::Prometheus);
         let dir = dir.path().join(index.to_string());
-        System::start(kind, binary, dir, &mocks.configuration(index), &rules).await
+        System::start(
+            kind,
+            binary,
+            dir,
+            &mocks.configuration(index, !binaries.is_old),
+            &rules,
+        )
+        .await
     };
     let kind = if script.is_cluster {
         Kind::Cluster
@@ -52,14 +69,19 @@ pub(super) async fn run(binaries: &Binaries, script: &Script) -> anyhow::Result<
         start(0, Kind::Prometheus, &binaries.prometheus).await?,
         start(1, kind, &binaries.pleiades).await?,
     ];
-    let verdict = compare(&systems, &mocks, script).await;
+    let verdict = compare(&systems, &mocks, script, binaries.is_old).await;
     for system in systems {
         system.stop().await?;
     }
     verdict
 }
 
-async fn compare(systems: &[System; 2], mocks: &Mocks, script: &Script) -> anyhow::Result<Verdict> {
+async fn compare(
+    systems: &[System; 2],
+    mocks: &Mocks,
+    script: &Script,
+    is_old: bool,
+) -> anyhow::Result<Verdict> {
     for system in systems {
         let has_all_lanes = |answer: &Value| {
             answer["result"]
@@ -70,19 +92,15 @@ async fn compare(systems: &[System; 2], mocks: &Mocks, script: &Script) -> anyho
             .wait_for("/api/v1/query?query=lane:sum", has_all_lanes)
             .await?;
     }
-    // Prometheus 2 has no Alertmanagers for five seconds after each reload.
-    let build = systems[0].get("/api/v1/status/buildinfo").await?;
-    let drops_alerts = build["version"]
-        .as_str()
-        .is_some_and(|version| version.starts_with("2."));
     let start = Start(crate::now().as_seconds() + MARGIN);
     let end = script.n_steps as f64 * STEP;
     let (outages, prometheus, pleiades) = tokio::join!(
-        play(systems, mocks, script, start),
+        play(systems, mocks, script, start, is_old),
         poll(&systems[0], start, end + MARGIN),
         poll(&systems[1], start, end + MARGIN),
     );
     let (outages, mut courses) = (outages?, Vec::new());
+    let lanes = Selection::of_lanes();
     for (index, polls) in [prometheus, pleiades].into_iter().enumerate() {
         let mut course = Timelines::default();
         // Rulers that have all started over know their alerts after their first evaluation.
@@ -90,10 +108,12 @@ async fn compare(systems: &[System; 2], mocks: &Mocks, script: &Script) -> anyho
         for (at, answer) in polls.into_iter().filter(|(at, _)| !is_blind(*at)) {
             course.set_all(at, observe::rules(&answer, start));
         }
-        let series = observe::series(&systems[index], start, end + MARGIN, &outages).await?;
+        let series =
+            observe::series(&systems[index], &lanes, start, end + MARGIN, &outages).await?;
         let received = &mocks.outside().notifications[index];
         course.extend(match index {
-            0 if drops_alerts => observe::due_notifications(&course),
+            // Prometheus 2 has no Alertmanagers for five seconds after each reload.
+            0 if is_old => observe::due_notifications(&course),
             _ => observe::notifications(received, start, (index == 0).then_some(&course)),
         });
         course.extend(series);
@@ -103,10 +123,30 @@ async fn compare(systems: &[System; 2], mocks: &Mocks, script: &Script) -> anyho
         of_phases: observe::tolerance,
         outages: &outages,
     };
-    Ok(Verdict {
+    let mut verdict = Verdict {
         differences: differences([&courses[0], &courses[1]], end, &tolerance),
         n_changes: courses[0].n_changes(),
-    })
+    };
+    let stations = (0..N_STATIONS).map(|number| number.to_string());
+    for (number, name) in stations.chain(["exporters".to_owned()]).enumerate() {
+        let edits = script
+            .edits_of(number)
+            .map(|at| at..at + EDIT_DELAYS[usize::from(is_old)]);
+        let (edits, selection) = (Vec::from_iter(edits), Selection::of_station(&name));
+        let course = |system| observe::series(system, &selection, start, end + MARGIN, &edits);
+        let (mut left, right) = tokio::try_join!(course(&systems[0]), course(&systems[1]))?;
+        left.bridge(MAX_FLICKER);
+        let tolerance = Tolerance {
+            of_phases: |_| STATION_PHASES,
+            outages: &edits,
+        };
+        verdict
+            .differences
+            .extend(differences([&left, &right], end, &tolerance));
+        verdict.n_changes += left.n_changes();
+    }
+    verdict.differences.sort_by(|a, b| a.at.total_cmp(&b.at));
+    Ok(verdict)
 }
 
 /// Makes the events of `script` happen. Returns the times in which Pleiades had no ruler.
@@ -115,6 +155,7 @@ async fn play(
     mocks: &Mocks,
     script: &Script,
     start: Start,
+    is_old: bool,
 ) -> anyhow::Result<Vec<Range<f64>>> {
     let until = |second: f64| sleep(Duration::from_secs_f64((second - start.now()).max(0.0)));
     let (pleiades, mut outages) = (&systems[1], Vec::new());
@@ -128,15 +169,19 @@ async fn play(
         };
         until(step as f64 * STEP).await;
         events().for_each(|event| mocks.outside().installation.apply(event));
+        for event in events() {
+            if let Event::Push { group, value } = event {
+                mocks.exporters.push(group, *value).await?;
+            }
+        }
         if events().any(Event::needs_reload) {
-            let [left, right] = systems.each_ref().map(|system| {
-                let rules = mocks
-                    .outside()
-                    .installation
-                    .rule_file(system.kind == Kind::Prometheus);
-                async move { system.reload(&rules).await }
-            });
-            tokio::try_join!(left, right)?;
+            // Prometheus comes first, since it loads rules only when its running scrapes have ended.
+            for (index, system) in systems.iter().enumerate() {
+                let rules = mocks.outside().installation.rule_file(index == 0);
+                system
+                    .reload(&mocks.configuration(index, !is_old), &rules)
+                    .await?;
+            }
         }
         until(step as f64 * STEP + KILL_AT - 2.0).await;
         let before = script.events.iter().filter(|(own, _)| own + 1 == step);

@@ -1,11 +1,11 @@
-//! Rules and alerts behave as in Debian's Prometheus.
+//! Scrapes, rules and alerts behave as in Debian's Prometheus.
 use loadtest::twin::{self, Args, Deployment};
 
 use crate::support::{PROMETHEUS, are_installed, pleiades_binary};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_few_seeds_of_the_twin_are_equal() {
-    if !are_installed(&[PROMETHEUS]) {
+    if !are_installed(&[PROMETHEUS]) || !are_installed(&twin::EXPORTERS) {
         return;
     }
     let args = Args {

@@ -1,0 +1,271 @@
+//! Stations: jobs without rules, each with one mock target, in which everything about scraping changes.
+use std::{fmt::Write as _, net::SocketAddr, time::Duration};
+
+use serde_json::{Value, json};
+
+use super::dice::Dice;
+
+pub(super) const N_STATIONS: usize = 6;
+
+/// The labels with which a page meets those of its target.
+const CLASHES: [&str; 5] = [
+    "",
+    r#",instance="other""#,
+    r#",instance="",zone="""#,
+    r#",job="own",exported_job="older""#,
+    r#",zone="page",note="a value beyond the limit of thirty bytes""#,
+];
+
+/// What the target of a station serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Page {
+    /// The values of its series, which may be absent.
+    values: [Option<u32>; 3],
+    /// One of [`CLASHES`].
+    labels: &'static str,
+    stamps: Stamps,
+    pub(super) reply: Reply,
+}
+
+/// The timestamps on a page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stamps {
+    None,
+    Recent,
+    /// Two samples of each series.
+    Several,
+    /// Ten minutes ago, so that they are out of order.
+    Old,
+}
+
+/// How a target answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reply {
+    Whole,
+    Slow,
+    Hanging,
+    Unavailable,
+    /// A line in the middle does not parse.
+    Broken,
+    /// Each series comes again with another value.
+    Doubled,
+}
+
+impl Reply {
+    pub(super) const fn delay(self) -> Duration {
+        Duration::from_millis(match self {
+            Self::Slow => 300,
+            Self::Hanging => 3000,
+            _ => 0,
+        })
+    }
+}
+
+/// The settings of the job of a station.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Job {
+    honor_labels: bool,
+    timestamps: Timestamps,
+    /// A field of the job with its value.
+    limit: Option<(&'static str, u32)>,
+    metric_relabeling: MetricRelabeling,
+    /// A label of the target.
+    zone: &'static str,
+    /// A part of the path, which is no label.
+    path: &'static str,
+    targets: Targets,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Timestamps {
+    Ignored,
+    Honored,
+    Tracked,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum MetricRelabeling {
+    None,
+    DropSeries,
+    Rename,
+    /// Makes all series equal.
+    DropLabel,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Targets {
+    Dropped,
+    One,
+    /// A second one has the same labels and other series.
+    Two,
+}
+
+/// The state of a station.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Station {
+    pub(super) page: Page,
+    pub(super) job: Job,
+}
+
+const LIMITS: [Option<(&str, u32)>; 5] = [
+    None,
+    None,
+    Some(("sample_limit", 2)),
+    Some(("label_limit", 6)),
+    Some(("label_value_length_limit", 30)),
+];
+const TIMESTAMPS: [Timestamps; 3] = [
+    Timestamps::Ignored,
+    Timestamps::Honored,
+    Timestamps::Tracked,
+];
+
+impl Station {
+    /// Returns the station `number` at the start. Stations differ, so that a few events reach many combinations.
+    pub(super) const fn new(number: usize) -> Self {
+        Self {
+            page: Page {
+                values: [Some(1), Some(2), None],
+                labels: CLASHES[number % 4],
+                stamps: if number < 3 {
+                    Stamps::None
+                } else {
+                    Stamps::Recent
+                },
+                reply: Reply::Whole,
+            },
+            job: Job {
+                honor_labels: number.is_multiple_of(2),
+                timestamps: TIMESTAMPS[if number < 4 { 1 } else { 2 }],
+                limit: LIMITS[number % 3 + 1],
+                metric_relabeling: MetricRelabeling::None,
+                zone: "a",
+                path: "x",
+                targets: Targets::One,
+            },
+        }
+    }
+}
+
+impl Page {
+    /// Returns the page with one change.
+    pub(super) fn changed(mut self, dice: &mut Dice) -> Self {
+        use Reply::{Broken, Doubled, Hanging, Slow, Unavailable, Whole};
+        match dice.below(8) {
+            0..5 if self.reply != Whole => self.reply = Whole,
+            0..3 => {
+                let value = &mut self.values[dice.below(3)];
+                *value = dice.other(*value, &[None, None, Some(1), Some(5)]);
+            }
+            3 => self.labels = dice.other(self.labels, &CLASHES),
+            4 | 5 => {
+                let all = [Stamps::None, Stamps::Recent, Stamps::Several, Stamps::Old];
+                self.stamps = dice.other(self.stamps, &all);
+            }
+            _ => {
+                self.reply = dice.other(self.reply, &[Slow, Hanging, Unavailable, Broken, Doubled])
+            }
+        }
+        self
+    }
+
+    /// Returns the text with the series of `metric` at the Unix time `now`, in milliseconds.
+    pub(super) fn text(&self, metric: &str, now: i64) -> String {
+        let mut text = String::new();
+        let values = self.values.iter().enumerate();
+        for (series, value) in values.filter_map(|(series, value)| Some((series, (*value)?))) {
+            let mut line = |value: u32, age: Option<i64>| {
+                let at = age.map(|age| format!(" {}", now - age)).unwrap_or_default();
+                let _ = writeln!(
+                    text,
+                    "{metric}{{series=\"{series}\"{}}} {value}{at}",
+                    self.labels
+                );
+            };
+            let age = match self.stamps {
+                Stamps::None => None,
+                Stamps::Recent => Some(100),
+                Stamps::Several => {
+                    line(0, Some(500));
+                    Some(100)
+                }
+                Stamps::Old => Some(600_000),
+            };
+            line(value, age);
+            match self.reply {
+                Reply::Doubled => line(value + 100, age),
+                Reply::Broken => text.push_str("not a sample\n"),
+                _ => {}
+            }
+        }
+        text
+    }
+}
+
+impl Job {
+    /// Returns the job with one change.
+    pub(super) fn changed(mut self, dice: &mut Dice) -> Self {
+        use MetricRelabeling::{DropLabel, DropSeries, Rename};
+        match dice.below(8) {
+            0..6 if self.targets == Targets::Dropped => self.targets = Targets::One,
+            0 => self.honor_labels = !self.honor_labels,
+            1 => self.timestamps = dice.other(self.timestamps, &TIMESTAMPS),
+            2 => self.limit = dice.other(self.limit, &LIMITS),
+            3 => {
+                let all = [MetricRelabeling::None, DropSeries, Rename, DropLabel];
+                self.metric_relabeling = dice.other(self.metric_relabeling, &all);
+            }
+            4 => self.zone = dice.other(self.zone, &["a", "b", ""]),
+            5 => self.path = dice.other(self.path, &["x", "y"]),
+            _ => {
+                self.targets = dice.other(
+                    self.targets,
+                    &[Targets::Dropped, Targets::One, Targets::Two],
+                )
+            }
+        }
+        self
+    }
+
+    /// Returns the entry of `scrape_configs` for the station `number` on the mock at `address`.
+    pub(super) fn config(&self, number: usize, address: SocketAddr, can_track: bool) -> Value {
+        let group = |metric: &str| {
+            let path = format!("/stations/{number}/{metric}/{}", self.path);
+            let labels = json!({"station": number.to_string(), "__zone": self.zone, "__metrics_path__": path});
+            json!({"targets": [address], "labels": labels})
+        };
+        let metrics: &[&str] = match self.targets {
+            Targets::Two => &["level", "other_level"],
+            _ => &["level"],
+        };
+        let mut relabeling = vec![json!({"source_labels": ["__zone"], "target_label": "zone"})];
+        if self.targets == Targets::Dropped {
+            relabeling.push(json!({"action": "drop", "source_labels": ["station"]}));
+        }
+        let metric_relabeling = match self.metric_relabeling {
+            MetricRelabeling::None => json!([]),
+            MetricRelabeling::DropSeries => {
+                json!([{"action": "drop", "source_labels": ["series"], "regex": "0"}])
+            }
+            MetricRelabeling::Rename => {
+                json!([{"source_labels": ["__name__"], "target_label": "__name__", "replacement": "new_$1"}])
+            }
+            MetricRelabeling::DropLabel => json!([{"action": "labeldrop", "regex": "series"}]),
+        };
+        let mut job = json!({
+            "job_name": format!("station {number}"),
+            "honor_labels": self.honor_labels,
+            "honor_timestamps": self.timestamps != Timestamps::Ignored,
+            "static_configs": Vec::from_iter(metrics.iter().copied().map(group)),
+            "relabel_configs": relabeling,
+            "metric_relabel_configs": metric_relabeling,
+        });
+        if let Some((field, limit)) = self.limit {
+            job[field] = limit.into();
+        }
+        if can_track {
+            job["track_timestamps_staleness"] = (self.timestamps == Timestamps::Tracked).into();
+        }
+        job
+    }
+}
