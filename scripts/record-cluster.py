@@ -44,6 +44,7 @@ rule_files: [rules.yml]
 storage: {tsdb: {out_of_order_time_window: 1h}}
 scrape_configs:
 - job_name: shop
+  track_timestamps_staleness: true
   always_scrape_classic_histograms: true
   convert_classic_histograms_to_nhcb: true
   static_configs:
@@ -87,6 +88,7 @@ class Exporter(http.server.BaseHTTPRequestHandler):
             f"celsius {20 + 5 * math.sin(n / 9):.2f}",
             f"noise {math.sin(n * n)}",
             f"odd {['NaN', '+Inf', '-0', '1'][n % 4]}",
+            *([f"tracked {n - 1} {now() - 0.5:.3f}", f"tracked {n} {now() - 0.25:.3f}"] if n % 10 < 4 else []),
             f'stamped{{city="Zürich"}} {n} {now() - 0.25:.3f}',
             f'doomed{{by="first"}} {n}',
             f'doomed{{by="second"}} {n}',
@@ -200,7 +202,7 @@ def answers(end: int) -> list[dict[str, Any]]:
         *(
             ("query_range", {"query": query, "start": last - 150, "end": last, "step": 1})
             for last in [first_run, end]
-            for query in ["count(sometimes)", "pushed_stale", "sum(sales_total)", "count by (by) (doomed)"]
+            for query in ["count(sometimes)", "count(tracked)", "count(up)", "pushed_stale", "sum(sales_total)", "count by (by) (doomed)"]
         ),
         ("series", {"match[]": '{__name__=~".+"}', "end": end}),
         ("query_exemplars", {"query": "sales_total", "end": end}),
@@ -244,6 +246,8 @@ def record() -> None:
     with cluster(0, signal.SIGKILL):
         push_for(40)
         delete("second")
+        Path("prometheus.yml").write_text("".join(CONFIG.splitlines(keepends=True)[:-1]))
+        call("querier-0", "/-/reload", b"")
         push_for(35)
         time.sleep(3)
         end = int(now()) - 2
