@@ -38,6 +38,8 @@ pub struct SentAssignments {
     /// See [`SentAssignments::allow_shards`].
     sends_shards: bool,
     sent_shards: Option<ShardSet>,
+    /// The targets that the ingester had before this stream, by job, until their jobs are complete.
+    inherited: BTreeMap<String, Vec<GroupKey>>,
 }
 
 /// A target of one ingester.
@@ -88,6 +90,12 @@ impl SentAssignments {
         }
     }
 
+    /// Records targets of `job` that the ingester has already. It is told which of them were removed, since a complete set alone does
+    /// not tell those from targets that have moved.
+    pub fn inherit(&mut self, job: &str, keys: impl IntoIterator<Item = GroupKey>) {
+        self.inherited.insert(job.to_owned(), Vec::from_iter(keys));
+    }
+
     /// Sends the shards from the next delta on, even if a provider has not reported. By default they wait for the full set.
     ///
     /// The ingester claims coverage of its shards, so the caller must know that nobody scrapes targets that it has not discovered.
@@ -125,6 +133,12 @@ impl SentAssignments {
         let shards: BTreeSet<Shard> = with_targets.chain(self.targets.keys().copied()).collect();
         for shard in shards {
             self.update_shard(shard, targets, &mut delta);
+        }
+        let complete = (self.inherited).extract_if(.., |job, _| targets.is_job_complete(job));
+        for key in complete.flat_map(|(_, keys)| keys) {
+            if targets.get(key).is_none() {
+                delta.removes.push((key, Reason::Removed));
+            }
         }
         self.full |= delta.full;
         self.sends_shards |= delta.full;

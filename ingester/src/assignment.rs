@@ -30,7 +30,7 @@ impl Assignment {
 
     /// Applies `delta` and returns the targets that it changes.
     ///
-    /// A complete set does not say why a target is missing. The target was removed if this ingester still owns its group
+    /// Leaders of earlier releases do not say why a complete set lacks a target. The target was removed if this ingester still owns its group
     /// according to `is_own`, and has moved to another ingester otherwise.
     pub(crate) fn update(
         &mut self,

@@ -79,8 +79,12 @@ impl AssignmentUpdates {
             requests.retain(|_, request| request.strong_count() > 0);
             requests.insert(node, Arc::downgrade(&request));
         });
+        let mut sent = SentAssignments::new(node);
+        for (job, scraped) in &request.targets {
+            sent.inherit(job, scraped.keys.iter().copied().map(GroupKey));
+        }
         Ok(Self {
-            sent: SentAssignments::new(node),
+            sent,
             chunks: None,
             _request: request,
             requests: service.streams.requests.subscribe(),
