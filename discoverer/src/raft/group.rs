@@ -120,9 +120,9 @@ impl Group {
         tasks: &mut Tasks,
     ) -> Result<Self, GroupError> {
         let mut log = LogStore::open(store, components.offload)?;
+        let (machine, state) = StateMachine::open(log.clone()).await?;
         let last = log.get_log_state().await.map_err(Fatal::from)?.last_log_id;
         let newcomer = Newcomer::open(log.clone(), last.is_none()).await?;
-        let (machine, state) = StateMachine::open(log.clone()).await?;
         let clients = PeerClients {
             channels: components.channels.clone(),
             addresses: Arc::new(nodes(&peers).map(|(n, peer)| (n, peer.grpc)).collect()),
@@ -249,8 +249,7 @@ fn config(election_timeout: u64) -> Config {
         election_timeout_min: election_timeout,
         // The upper bound is exclusive.
         election_timeout_max: election_timeout + 1,
-        // A new discoverer receives several shard maps. Entries must be stored within a heartbeat interval, and by default a
-        // snapshot within 200 ms.
+        // A new discoverer receives several shard maps. By default, a snapshot must be stored within 200 ms.
         max_payload_entries: 8,
         install_snapshot_timeout: 10_000,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(SNAPSHOT_INTERVAL),

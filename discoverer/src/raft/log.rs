@@ -20,6 +20,7 @@ use store::{Batch, KeyRange, Store, StoreError};
 
 use super::{
     codec::{RaftCodecError, decode, encode},
+    newcomer::Newcomer,
     types::TypeConfig,
 };
 
@@ -65,6 +66,29 @@ impl LogStore {
         self.offload.run(move || work(&*store)).await
     }
 
+    /// Lets the log begin at `snapshot`, the last entry of the stored snapshot, if it does not continue it. Returns true if so.
+    ///
+    /// A follower purges its log while it stores a snapshot from the leader, and may die in between.
+    pub(super) async fn repair(&self, snapshot: Option<LogId<u64>>) -> Result<bool, LogError> {
+        let repair = self.run(move |store| {
+            let purged: Option<LogId<u64>> = get(store, PURGED)?;
+            let committed = get::<Option<LogId<u64>>>(store, COMMITTED)?.flatten();
+            if purged <= snapshot && committed <= last_entry(store)?.max(snapshot) {
+                return Ok(false);
+            }
+            let mut batch = put(COMMITTED, &snapshot)?;
+            batch.delete_range(LOG, keys(&(..u64::MAX)));
+            match snapshot {
+                Some(last) => batch.put(META, PURGED, encode(&last)?),
+                None => batch.delete(META, PURGED),
+            }
+            Newcomer::mark(&mut batch)?;
+            store.write_synced(batch)?;
+            Ok(true)
+        });
+        repair.await
+    }
+
     async fn meta<T: DeserializeOwned + Send + 'static>(
         &self,
         key: &'static [u8],
@@ -86,6 +110,13 @@ pub(crate) fn put<T: Serialize>(key: &[u8], value: &T) -> Result<Batch, LogError
     let mut batch = Batch::new();
     batch.put(META, key, encode(value)?);
     Ok(batch)
+}
+
+fn last_entry(store: &dyn Store) -> Result<Option<LogId<u64>>, LogError> {
+    let Some((_, bytes)) = store.last(LOG, KeyRange::ALL)? else {
+        return Ok(None);
+    };
+    Ok(Some(*decode::<Entry<TypeConfig>>(&bytes)?.get_log_id()))
 }
 
 fn key(index: u64) -> [u8; 8] {
@@ -134,13 +165,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, RaftStorageError> {
         let read = self.run(|store| {
             let last_purged_log_id: Option<LogId<u64>> = get(store, PURGED)?;
-            let last = match store.last(LOG, KeyRange::ALL)? {
-                Some((_, bytes)) => Some(*decode::<Entry<TypeConfig>>(&bytes)?.get_log_id()),
-                None => None,
-            };
             Ok(LogState {
                 last_purged_log_id,
-                last_log_id: last.or(last_purged_log_id),
+                last_log_id: last_entry(store)?.or(last_purged_log_id),
             })
         });
         read.await.map_err(|e| StorageIOError::read_logs(&e).into())

@@ -52,6 +52,9 @@ impl StateMachine {
                 membership: meta.last_membership,
             };
         }
+        if log.repair(position.last_applied).await? {
+            tracing::warn!("storing a snapshot was interrupted; the leader sends it again");
+        }
         let (sender, states) = watch::channel(Arc::new(state.clone()));
         let machine = Self {
             log,

@@ -2,6 +2,7 @@
 use std::{collections::BTreeMap, error::Error, sync::Arc, time::Duration};
 
 use openraft::{
+    Entry, EntryPayload, LogId, Vote,
     error::{InstallSnapshotError, NetworkError, RPCError, RaftError, RemoteError, Unreachable},
     network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory},
     raft::{
@@ -15,6 +16,7 @@ use proto::{
 };
 use runtime::{Channels, TracedChannel};
 use serde::{Serialize, de::DeserializeOwned};
+use tokio_util::task::AbortOnDropHandle;
 use tonic::{Response, Status};
 
 use super::{
@@ -24,6 +26,10 @@ use super::{
 
 /// Time before an unreachable peer is called again.
 const RETRY: Duration = Duration::from_millis(200);
+/// A call ends with the entry that exceeds this size.
+const APPENDED_BYTES: usize = 1 << 20;
+/// How long a call may take for each [`APPENDED_BYTES`], and at least.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Creates clients of peers.
 pub(crate) struct PeerClients {
@@ -36,16 +42,36 @@ impl RaftNetworkFactory<TypeConfig> for PeerClients {
     type Network = PeerClient;
 
     async fn new_client(&mut self, target: u64, peer: &Peer) -> PeerClient {
-        PeerClient {
+        let link = Link {
             target,
             address: self.addresses.get(&target).unwrap_or(&peer.grpc).clone(),
             channels: self.channels.clone(),
-        }
+        };
+        PeerClient { link, append: None }
     }
 }
 
 /// The client of one peer.
 pub(crate) struct PeerClient {
+    link: Link,
+    append: Option<Append>,
+}
+
+/// A call that appends entries.
+///
+/// Openraft gives up on a call after one heartbeat interval, and repeats it. The call goes on meanwhile, and the repetition waits for
+/// it. Otherwise nothing would be committed if a round trip or a sync takes longer.
+struct Append {
+    vote: Vote<u64>,
+    previous: Option<LogId<u64>>,
+    /// The last entry that the peer has afterwards.
+    last: Option<LogId<u64>>,
+    response: AbortOnDropHandle<Result<AppendEntriesResponse<u64>, RpcError<RaftError<u64>>>>,
+}
+
+/// The way to one peer.
+#[derive(Clone)]
+struct Link {
     target: u64,
     address: String,
     channels: Channels,
@@ -53,7 +79,39 @@ pub(crate) struct PeerClient {
 
 type RpcError<E> = RPCError<u64, Peer, E>;
 
-impl PeerClient {
+fn last_entry(request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId<u64>> {
+    let last = request.entries.last().map(|entry| entry.log_id);
+    last.or(request.prev_log_id)
+}
+
+impl Link {
+    /// Starts to send the first entries of `request`.
+    fn append(self, mut request: AppendEntriesRequest<TypeConfig>) -> Append {
+        let mut n_bytes = 0;
+        request.entries.retain(|entry: &Entry<TypeConfig>| {
+            let has_room = n_bytes < APPENDED_BYTES;
+            if has_room && let EntryPayload::Normal(command) = &entry.payload {
+                n_bytes += command.0.len();
+            }
+            has_room
+        });
+        let (vote, previous, last) = (request.vote, request.prev_log_id, last_entry(&request));
+        let response = tokio::spawn(async move {
+            let call = self.call(&request, |mut client, message| async move {
+                client.append_entries(message).await
+            });
+            let limit = APPEND_TIMEOUT * (1 + n_bytes / APPENDED_BYTES) as u32;
+            let response = tokio::time::timeout(limit, call).await;
+            response.map_err(|elapsed| Unreachable::new(&elapsed))?
+        });
+        Append {
+            vote,
+            previous,
+            last,
+            response: AbortOnDropHandle::new(response),
+        }
+    }
+
     fn client(&self) -> Result<RaftClient<TracedChannel>, Status> {
         let client = RaftClient::new(self.channels.to(&self.address)?);
         Ok(client
@@ -90,10 +148,18 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         request: AppendEntriesRequest<TypeConfig>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, RpcError<RaftError<u64>>> {
-        self.call(&request, |mut client, message| async move {
-            client.append_entries(message).await
+        let (start, wanted) = ((request.vote, request.prev_log_id), last_entry(&request));
+        self.append
+            .take_if(|append| (append.vote, append.previous) != start);
+        let append = (self.append).get_or_insert_with(|| self.link.clone().append(request));
+        let (sent, response) = (append.last, (&mut append.response).await);
+        self.append = None;
+        Ok(match response.map_err(|e| NetworkError::new(&e))?? {
+            AppendEntriesResponse::Success if sent < wanted => {
+                AppendEntriesResponse::PartialSuccess(sent)
+            }
+            response => response,
         })
-        .await
     }
 
     async fn install_snapshot(
@@ -101,10 +167,11 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         request: InstallSnapshotRequest<TypeConfig>,
         _: RPCOption,
     ) -> Result<InstallSnapshotResponse<u64>, RpcError<RaftError<u64, InstallSnapshotError>>> {
-        self.call(&request, |mut client, message| async move {
-            client.install_snapshot(message).await
-        })
-        .await
+        self.link
+            .call(&request, |mut client, message| async move {
+                client.install_snapshot(message).await
+            })
+            .await
     }
 
     async fn vote(
@@ -112,10 +179,11 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         request: VoteRequest<u64>,
         _: RPCOption,
     ) -> Result<VoteResponse<u64>, RpcError<RaftError<u64>>> {
-        self.call(&request, |mut client, message| async move {
-            client.vote(message).await
-        })
-        .await
+        self.link
+            .call(&request, |mut client, message| async move {
+                client.vote(message).await
+            })
+            .await
     }
 
     fn backoff(&self) -> Backoff {

@@ -45,6 +45,12 @@ impl Newcomer {
         Ok(Self { log, state })
     }
 
+    /// Adds to `batch` that this discoverer lacks entries that it may have confirmed.
+    pub(super) fn mark(batch: &mut Batch) -> Result<(), LogError> {
+        batch.put(META, KEY, super::codec::encode(&())?);
+        Ok(())
+    }
+
     /// Returns whether this discoverer may vote for one whose last log entry has the index `last`.
     pub(super) fn may_vote_for(&self, last: Option<u64>) -> bool {
         *self.state.lock() == State::CaughtUp || last.is_none_or(|last| last < NEW_GROUP)
