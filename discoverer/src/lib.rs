@@ -219,6 +219,7 @@ pub fn run(
             reloader.watch(settings.auto_reload, leadership).await;
         });
         tasks.spawn_until_stopped("leader", leader.run());
+        tasks.spawn_until_stopped("copies", service.clone().count_copies());
         let routes = tonic::service::Routes::new(group.service()).add_service(service.server());
         tasks.spawn("grpc", |stop| serve_grpc(listeners.grpc, routes, stop));
 

@@ -35,6 +35,8 @@ pub(crate) struct Metrics {
     leader: Gauge,
     members: Gauge,
     missing_ingesters: Gauge,
+    underreplicated_shards: Gauge,
+    crowded_shards: Gauge,
     epoch: Gauge,
     config_version: Gauge,
     targets: Gauge,
@@ -74,6 +76,16 @@ impl Metrics {
                 "pleiades_discoverer_missing_ingesters",
                 "Ingesters that did not leave the cluster and have no lease",
                 &metrics.missing_ingesters,
+            ),
+            (
+                "pleiades_discoverer_underreplicated_shards",
+                "Shards with fewer complete copies than the replication factor; 0 unless this discoverer leads",
+                &metrics.underreplicated_shards,
+            ),
+            (
+                "pleiades_discoverer_crowded_shards",
+                "Shards whose copies share a zone although there are enough zones; 0 unless this discoverer leads",
+                &metrics.crowded_shards,
             ),
             (
                 "pleiades_discoverer_epoch",
@@ -161,6 +173,12 @@ impl Metrics {
         self.watched.clear();
         self.selected.clear();
         self.rejected.clear();
+    }
+
+    /// Records the numbers of shards with too few copies, and with copies in too few zones.
+    pub(crate) fn copies(&self, n_underreplicated: usize, n_crowded: usize) {
+        self.underreplicated_shards.set(n_underreplicated as i64);
+        self.crowded_shards.set(n_crowded as i64);
     }
 
     /// Records whether a reload succeeded.

@@ -1,6 +1,7 @@
 //! The gRPC service for members of the cluster. This file checks who may make each call; the modules do the work.
 mod alertmanagers;
 mod assignments;
+mod copies;
 mod deletions;
 mod discovered;
 mod members;

@@ -66,6 +66,7 @@ async fn ask(shared: &Shared, member: &v1::Member) -> Option<(Peer, String)> {
     let peer = Peer {
         node: NodeId(member.node),
         coverage: Coverage::try_from(answer.coverage?).ok()?,
+        zone: member.zone.clone(),
         is_staying: member.state() != v1::MemberState::Leaving,
     };
     Some((peer, member.grpc.clone()))

@@ -157,6 +157,7 @@ impl Repairer {
         let peers = Peers::ask(&self.shared, &cluster).await;
         let repair = Repair {
             me,
+            zone: cluster.replicas.zone(me),
             own: &own,
             shards: &shards,
             postponed: &handovers,

@@ -41,6 +41,35 @@ pub(crate) async fn keep_first(discoverers: &Discoverers, n: usize) -> anyhow::R
     }
 }
 
+/// Removes the ingester `id`, which will not return, so that others import its shards now.
+///
+/// # Errors
+/// If no discoverer leads, the ingester is unknown or has a lease, or fewer ingesters than the replication factor would remain.
+pub(crate) async fn give_up(discoverers: &Discoverers, id: &str) -> anyhow::Result<()> {
+    let request = DrainRequest {
+        ids: vec![id.to_owned()],
+        give_up: true,
+        ..DrainRequest::default()
+    };
+    let is_member = async || match drain(discoverers, request.clone()).await {
+        Ok(remaining) => Ok(!remaining.is_empty()),
+        Err(status) => bail!("{}", status.message()),
+    };
+    if !is_member().await? {
+        bail!(
+            "there is no ingester {}: `pleiades ring` lists them",
+            model::quote::quote(id)
+        );
+    }
+    while is_member().await? {
+        tokio::time::sleep(POLL).await;
+    }
+    print(&format!(
+        "{id} is no member any more; the others import its shards"
+    ));
+    Ok(())
+}
+
 /// Tells each ingester whether to leave, unless it knows. Describes those that have not left yet.
 async fn step(discoverers: &Discoverers, n: usize) -> Result<Vec<String>, Status> {
     let state = discoverers.state().await?;
@@ -78,7 +107,7 @@ fn requests(members: &[Member], n: usize) -> Vec<DrainRequest> {
         DrainRequest {
             ids: ids.collect(),
             cancel,
-            only_unwanted: false,
+            ..DrainRequest::default()
         }
     };
     let requests = [true, false].map(request);

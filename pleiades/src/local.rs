@@ -87,6 +87,9 @@ pub(crate) async fn run(command: Command, telemetry: &TelemetryArgs) -> anyhow::
             if let Some(factor) = change.replication_factor {
                 scale::set_replication_factor(&discoverers, factor).await?;
             }
+            if let Some(id) = &change.give_up {
+                drain::give_up(&discoverers, id).await?;
+            }
             let Some(ingesters) = change.ingesters else {
                 return Ok(());
             };

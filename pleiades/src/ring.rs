@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use clap::Args;
 use cluster::Discoverers;
 use hashring::ShardMap;
-use model::Shard;
+use model::{N_SHARDS, Shard, Timestamp};
 use proto::{short_name, v1};
 use runtime::ClusterTlsArgs;
 use serde_json::{Value, json};
@@ -57,14 +57,16 @@ pub(crate) async fn run(args: Ring) -> anyhow::Result<()> {
         None => ShardMap::empty(),
     };
     let rows = rows(&state, &map);
+    let n_short = cluster::n_underreplicated_in(&state, map.clone());
     if args.json {
         let mut ring = as_json(&state, &rows);
+        ring["underreplicatedShards"] = n_short.into();
         if args.shards {
             ring["shards"] = shards(&map);
         }
         crate::print(&ring.to_string());
     } else {
-        crate::print(&as_table(&state, &rows))
+        crate::print(&as_table(&state, &rows, n_short))
     }
     Ok(())
 }
@@ -81,15 +83,19 @@ fn rows<'a>(state: &'a v1::ClusterState, map: &ShardMap) -> Vec<MemberRow<'a>> {
     let row = |member| {
         let member: &v1::Member = member;
         let share = shards.iter().find(|(node, _)| node.0 == member.node);
+        let n_shards = share.map_or(0, |(_, n)| *n);
+        let load = state.loads.iter().find(|load| load.node == member.node);
+        let mut load = load.cloned().unwrap_or_default();
+        if member
+            .away
+            .is_some_and(|away| away.end_millis == Timestamp::MAX.as_millis())
+        {
+            load.n_lacking_shards = n_shards as u64;
+        }
         MemberRow {
             member,
-            n_shards: share.map_or(0, |(_, n)| *n),
-            load: state
-                .loads
-                .iter()
-                .find(|load| load.node == member.node)
-                .cloned()
-                .unwrap_or_default(),
+            n_shards,
+            load,
         }
     };
     state.members.iter().map(row).collect()
@@ -130,7 +136,7 @@ fn as_json(state: &v1::ClusterState, rows: &[MemberRow<'_>]) -> Value {
     })
 }
 
-fn as_table(state: &v1::ClusterState, rows: &[MemberRow<'_>]) -> String {
+fn as_table(state: &v1::ClusterState, rows: &[MemberRow<'_>], n_short: usize) -> String {
     let total: usize = rows.iter().map(|row| row.n_shards).sum();
     let columns = [
         ("NODE", Align::Left),
@@ -165,8 +171,12 @@ fn as_table(state: &v1::ClusterState, rows: &[MemberRow<'_>]) -> String {
         ]
     };
     let cells: Vec<_> = rows.iter().map(cells).collect();
+    let copies = match n_short {
+        0 => String::new(),
+        n => format!("\n{n} of {N_SHARDS} shards have too few copies"),
+    };
     format!(
-        "epoch {}, replication factor {}, leader {}\n\n{}",
+        "epoch {}, replication factor {}, leader {}{copies}\n\n{}",
         state.epoch,
         state.replication_factor,
         or(&state.leader, "none"),

@@ -39,6 +39,9 @@ pub(crate) struct Change {
     /// The new number of copies of each sample. Ingesters import additional copies of stored samples in the background.
     #[arg(long)]
     pub(crate) replication_factor: Option<u32>,
+    /// Remove an unhealthy ingester that will not return, so that its shards get new copies now. What it alone had is lost.
+    #[arg(long, value_name = "ID")]
+    pub(crate) give_up: Option<String>,
 }
 
 /// Sets the replication factor, or waits until the ingesters to remove have left the cluster and then sets the number of pods.
@@ -48,6 +51,9 @@ pub(crate) async fn run(args: Scale) -> anyhow::Result<()> {
     let discoverers = Discoverers::new(args.discoverers, components.channels.clone());
     if let Some(factor) = args.change.replication_factor {
         set_replication_factor(&discoverers, factor).await?;
+    }
+    if let Some(id) = &args.change.give_up {
+        drain::give_up(&discoverers, id).await?;
     }
     if let Some(n) = args.change.ingesters {
         let pods = Pods::connect(&components).await?;

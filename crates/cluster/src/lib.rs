@@ -10,6 +10,7 @@ mod alertmanagers;
 mod args;
 mod cache;
 mod configuration;
+mod copies;
 mod coverage_cache;
 mod discoverers;
 mod disk;
@@ -30,6 +31,7 @@ pub use cache::ClusterCache;
 pub use configuration::{
     Committed, Configurations, bundle_of, parse_context, read_config, readable_config,
 };
+pub use copies::{n_underreplicated, n_underreplicated_in};
 pub use coverage_cache::CoverageCache;
 pub use discoverers::{DiscovererClient, Discoverers};
 pub use disk::Disk;

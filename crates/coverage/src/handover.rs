@@ -63,6 +63,7 @@ mod tests {
     /// Returns a replica of `shard`.
     fn peer(shard: u16, watermark: i64) -> Peer {
         Peer {
+            zone: String::new(),
             node: NodeId(shard.into()),
             coverage: Coverage {
                 rows: ShardTimes::of(Shard(shard).into(), at(0)..Timestamp::MAX),

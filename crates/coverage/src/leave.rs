@@ -78,6 +78,7 @@ mod tests {
 
     fn uncopied(own: &Coverage, others: &[Coverage]) -> ShardTimes {
         let peers = others.iter().zip(2..).map(|(coverage, node)| Peer {
+            zone: String::new(),
             node: NodeId(node),
             coverage: coverage.clone(),
             is_staying: node < 4,

@@ -1,5 +1,5 @@
 //! What an ingester should import, and from whom.
-use std::ops::Range;
+use std::{collections::BTreeMap, ops::Range};
 
 use model::{Millis, NodeId, Timestamp};
 
@@ -19,6 +19,8 @@ pub struct Peer {
     pub coverage: Coverage,
     /// Whether it will keep what it has. A member that leaves does not count as a copy.
     pub is_staying: bool,
+    /// Its topology zone, or empty.
+    pub zone: String,
 }
 
 /// The rows to import next.
@@ -37,6 +39,8 @@ pub struct Import {
 pub struct Repair<'a> {
     /// The number of this ingester.
     pub me: NodeId,
+    /// Its topology zone, or empty.
+    pub zone: &'a str,
     /// What it has.
     pub own: &'a Coverage,
     /// The shards that the shard map assigns to it.
@@ -53,7 +57,7 @@ pub struct Repair<'a> {
 
 impl Repair<'_> {
     /// Returns the pairs that this ingester should have and lacks: those of its shards of which fewer than the wanted number of
-    /// other ingesters have all rows.
+    /// other ingesters have all rows, or to whose copies it would add a zone that they lack.
     pub fn wanted(&self) -> ShardTimes {
         let until = self.own.watermark + Millis::new(1);
         let all = ShardTimes::of(self.shards.clone(), self.since..until);
@@ -62,8 +66,16 @@ impl Repair<'_> {
             return lacking;
         }
         let staying = self.peers.iter().filter(|peer| peer.is_staying);
+        let mut by_zone: BTreeMap<&str, ShardTimes> = BTreeMap::new();
+        for peer in staying.clone() {
+            let rows = by_zone.entry(&peer.zone).or_default();
+            *rows = rows.union(&peer.coverage.rows);
+        }
+        let nearby = by_zone.get(self.zone).cloned().unwrap_or_default();
+        let spread = ShardTimes::at_least(self.n_copies, by_zone.into_values());
         let rows = staying.map(|peer| peer.coverage.rows.clone());
-        lacking.difference(&ShardTimes::at_least(self.n_copies, rows))
+        let copied = ShardTimes::at_least(self.n_copies, rows);
+        lacking.difference(&copied.intersection(&spread.union(&nearby)))
     }
 
     /// Returns the next import: the newest rows of the peer that can add most. `None` if no peer can add anything.
@@ -189,6 +201,7 @@ mod tests {
 
     fn peers_of(me: NodeId, cluster: &BTreeMap<NodeId, Coverage>) -> Vec<Peer> {
         let peer = |(node, coverage): (&NodeId, &Coverage)| Peer {
+            zone: String::new(),
             node: *node,
             coverage: coverage.clone(),
             is_staying: *node != LEAVING,
@@ -209,6 +222,7 @@ mod tests {
             ..own.clone()
         };
         let repair = Repair {
+            zone: "",
             me,
             own: &own,
             shards: &shards,
@@ -231,6 +245,7 @@ mod tests {
             let mut peers = peers_of(me, cluster);
             peers.retain(|peer| Some(peer.node) != silent);
             let repair = Repair {
+                zone: "",
                 postponed: &ShardTimes::default(),
                 me,
                 own: &cluster[&me],

@@ -14,6 +14,7 @@ use crate::{Health, ShardMap, Topology, ring::Ring, share::shares};
 pub fn place(topology: &Topology, previous: &ShardMap) -> ShardMap {
     let mut placement = Placement::from_previous(topology, previous);
     placement.add_new_members();
+    placement.vacate_crowded_zones();
     placement.fill_vacancies();
     placement.into_map()
 }
@@ -105,6 +106,23 @@ impl<'p> Placement<'p> {
                         self.set(shard, rank, receiver);
                         wanted -= 1;
                     }
+                }
+            }
+        }
+    }
+
+    /// Takes pairs from owners whose zone has too many replicas of the shard, if a member of another zone can have them. That
+    /// happens when a member changes its zone.
+    fn vacate_crowded_zones(&mut self) {
+        for shard in Shard::all() {
+            for rank in (0..self.n_replicas).rev() {
+                let fits = |member| self.fits(shard, rank, member);
+                if let Some(owner) = self.owner(shard, rank)
+                    && !fits(owner)
+                    && (0..self.shares.len()).any(|other| self.is_active(other) && fits(other))
+                {
+                    self.counts[rank][owner] -= 1;
+                    self.owners[shard.index() * self.n_replicas + rank] = None;
                 }
             }
         }

@@ -83,6 +83,32 @@ impl Replicas {
         Shard::all().filter(move |shard| self.of(*shard).any(|replica| replica == node))
     }
 
+    /// Returns the number of shards with fewer than `n_copies` healthy owners. Stand-ins do not count, since they lack older rows.
+    pub fn n_short_of(&self, n_copies: usize) -> usize {
+        if self.map.members().is_empty() {
+            return 0;
+        }
+        let is_short = |shard: &Shard| {
+            let owners = self.map.owners(*shard);
+            owners.filter(|node| !self.away.contains(node)).count() < n_copies
+        };
+        Shard::all().filter(is_short).count()
+    }
+
+    /// Returns the number of shards whose owners are in fewer zones than the members of the map allow.
+    pub fn n_crowded(&self) -> usize {
+        let members = self.map.members().iter();
+        let n_zones = BTreeSet::from_iter(members.map(|node| self.zone(*node))).len();
+        if n_zones < 2 {
+            return 0;
+        }
+        let is_crowded = |shard: &Shard| {
+            let zones = self.map.owners(*shard).map(|node| self.zone(node));
+            BTreeSet::from_iter(zones).len() < n_zones.min(self.map.n_replicas)
+        };
+        Shard::all().filter(is_crowded).count()
+    }
+
     fn stand_ins(&self, shard: Shard) -> impl Iterator<Item = NodeId> + Clone {
         let first = self.stand_ins.partition_point(|(s, _)| *s < shard);
         self.stand_ins[first..]

@@ -28,6 +28,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} lacks samples of {{ $value }} shards. Do not stop another ingester"
+      - alert: PleiadesCopiesShareZone
+        expr: max(pleiades_discoverer_crowded_shards) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copies of {{ $value }} shards of Pleiades share a zone, although there are enough zones"
       - alert: PleiadesRepairFailing
         expr: increase(pleiades_ingester_import_failures_total[15m]) > 0 and pleiades_ingester_lacking_shards > 0
         for: 15m

@@ -32,7 +32,7 @@ type Requests = BTreeMap<NodeId, Weak<v1::AssignmentsRequest>>;
 
 impl AssignmentStreams {
     /// Returns the replicas of each shard.
-    fn replicas(&self, state: &State) -> Arc<Replicas> {
+    pub(super) fn replicas(&self, state: &State) -> Arc<Replicas> {
         let (version, replicas) = &mut *self.replicas.lock();
         if *version != state.version {
             let members = cluster::ring_members(&state.member_messages());

@@ -18,11 +18,40 @@ impl Service {
         if request.only_unwanted {
             ids = self.unwanted(ids).await?;
         }
+        if request.give_up {
+            return self.give_up(ids).await;
+        }
         // A terminating ingester repeats its request until it has left.
         if ids.iter().any(|id| self.is_leaving(id) != Some(!cancel)) {
             self.commit_drain(&ids, cancel).await?;
         }
         Ok(ids)
+    }
+
+    /// Takes the next step to remove ingesters that will not return. Returns those that are still members.
+    async fn give_up(&self, ids: Vec<String>) -> Result<Vec<String>, Status> {
+        let mut remaining = Vec::new();
+        for id in ids {
+            let state = self.state();
+            let Some(node) = state.node(Role::Ingester, &id) else {
+                continue;
+            };
+            let member = &state.members[&node];
+            if member.away_since().is_none() {
+                return Err(Status::invalid_argument(format!(
+                    "{id} has a lease: stop it first, or scale in, which keeps its samples"
+                )));
+            } else if !member.is_leaving {
+                self.commit_drain(std::slice::from_ref(&id), false).await?;
+            } else if !state.map().members().contains(&node) {
+                let at = self.clock.now();
+                self.execute(Command::RemoveMember { node, at }, Code::InvalidArgument)
+                    .await?;
+                info!(id, "ingester given up");
+            }
+            remaining.push(id);
+        }
+        Ok(remaining)
     }
 
     /// Tells a leaving ingester to stay if it was started again because its StatefulSet was scaled up.

@@ -94,14 +94,20 @@ impl Service {
         }
     }
 
-    fn loads(&self) -> Vec<v1::MemberLoad> {
+    /// Returns what the members have reported last.
+    pub(super) fn loads(&self) -> Vec<v1::MemberLoad> {
+        let state = self.state();
         let message = |(node, load): (NodeId, &Load)| v1::MemberLoad {
             node: node.0,
             n_series: load.n_series,
             n_targets: load.n_targets,
             n_lacking_shards: load.n_lacking_shards,
         };
-        let loads = |leases: &mut crate::lease::Leases, _| leases.loads().map(message).collect();
-        self.leases.with(loads)
+        self.leases.with(|leases, _| {
+            let loads = leases
+                .loads()
+                .filter(|(node, _)| state.members.contains_key(node));
+            loads.map(message).collect()
+        })
     }
 }

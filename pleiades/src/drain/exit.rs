@@ -23,8 +23,8 @@ pub(crate) async fn before_exit(discoverers: &Discoverers, id: &str) {
     let must_leave = || async {
         let request = DrainRequest {
             ids: vec![id.to_owned()],
-            cancel: false,
             only_unwanted: true,
+            ..DrainRequest::default()
         };
         Ok(!drain(discoverers, request).await?.is_empty())
     };

@@ -34,14 +34,22 @@ pub(super) async fn cluster(State(api): State<Arc<Api>>) -> Answered {
     let state = state.map_err(|status| QueryError::Unavailable(status.message().to_owned()))?;
     let offload = api.engine.components.offload;
     // A map has 65,536 shards.
-    let describe = move || (shards(&state), epochs(&state), state);
-    let ((shards, n_unavailable), epochs, state) = offload.run(describe).await;
+    let describe = move || {
+        (
+            shards(&state),
+            n_underreplicated(&state),
+            epochs(&state),
+            state,
+        )
+    };
+    let ((shards, n_unavailable), n_short, epochs, state) = offload.run(describe).await;
     Ok(Reply::of(|json| {
         json.object(|fields| {
             fields
                 .integer("epoch", state.epoch as i64)
                 .integer("replicationFactor", i64::from(state.replication_factor))
                 .integer("unavailableShards", n_unavailable)
+                .integer("underreplicatedShards", n_short as i64)
                 .string("leader", &state.leader);
             fields.key("members").array(&state.members, |json, member| {
                 let load = state.loads.iter().find(|load| load.node == member.node);
@@ -85,6 +93,14 @@ fn write_member(
         .integer("shards", shards.n_owned as i64)
         .integer("aloneShards", shards.n_alone as i64)
         .integer("lackingShards", load.n_lacking_shards as i64);
+}
+
+fn n_underreplicated(state: &v1::ClusterState) -> usize {
+    let map = state
+        .maps
+        .last()
+        .and_then(|newest| ShardMap::decode(&newest.map).ok());
+    map.map_or(0, |map| cluster::n_underreplicated_in(state, map))
 }
 
 /// Returns the shards of each ingester by the current map, and the number of shards without a healthy owner.

@@ -274,7 +274,7 @@ async fn status_pages_of_user_interfaces_have_their_data() {
     check(
         get("status/cluster").await,
         expect![[
-            r#"200 {"status":"success","data":{"epoch":1,"replicationFactor":2,"unavailableShards":0,"leader":"discoverer-0","members":[{"id":"ingester-1","role":"ingester","state":"active","since":"0001-01-01T00:00:00Z","zone":"","address":"ingester-1.inside:80","targets":0,"series":0,"shards":65536,"aloneShards":0,"lackingShards":0},{"id":"ingester-2","role":"ingester","state":"active","since":"0001-01-01T00:00:00Z","zone":"","address":"ingester-2.inside:80","targets":0,"series":0,"shards":65536,"aloneShards":0,"lackingShards":0}],"epochs":[{"epoch":1,"from":"0001-01-01T00:00:00Z","moved":0,"joined":["ingester-1","ingester-2"],"left":[]}]}}"#
+            r#"200 {"status":"success","data":{"epoch":1,"replicationFactor":2,"unavailableShards":0,"underreplicatedShards":0,"leader":"discoverer-0","members":[{"id":"ingester-1","role":"ingester","state":"active","since":"0001-01-01T00:00:00Z","zone":"","address":"ingester-1.inside:80","targets":0,"series":0,"shards":65536,"aloneShards":0,"lackingShards":0},{"id":"ingester-2","role":"ingester","state":"active","since":"0001-01-01T00:00:00Z","zone":"","address":"ingester-2.inside:80","targets":0,"series":0,"shards":65536,"aloneShards":0,"lackingShards":0}],"epochs":[{"epoch":1,"from":"0001-01-01T00:00:00Z","moved":0,"joined":["ingester-1","ingester-2"],"left":[]}]}}"#
         ]],
     );
     check(

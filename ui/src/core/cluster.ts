@@ -5,6 +5,7 @@ export interface ClusterState {
   replicationFactor: number;
   /** The number of shards whose owners are all unhealthy. */
   unavailableShards: number;
+  underreplicatedShards: number;
   leader: string;
   members: Member[];
   /** The last shard maps, newest first. */

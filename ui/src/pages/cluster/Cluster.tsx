@@ -42,7 +42,7 @@ export function Cluster() {
 }
 
 function Sentence({ state }: { state: ClusterState }) {
-  const { members, replicationFactor: copies, unavailableShards } = state;
+  const { members, replicationFactor: copies, unavailableShards, underreplicatedShards } = state;
   const unhealthy = members.filter((member) => member.state === "unhealthy").map(({ id }) => id);
   const healthy = members.filter((member) => member.role === "ingester" && member.state !== "unhealthy");
   const importing = healthy.filter(({ lackingShards }) => lackingShards > 0).map(({ id }) => id);
@@ -55,7 +55,7 @@ function Sentence({ state }: { state: ClusterState }) {
   if (unavailableShards > 0) return <Answer more={more}>{percent(unavailableShards / N_SHARDS)} of all shards have no copy that answers.</Answer>;
   if (copies === 1) return <Answer more={more || "Each sample has one copy: set --replication-factor to 2 for two."}>Every shard is there.</Answer>;
   if (alone > 0) return <Answer more={more}>Every shard has a copy that answers, {percent(alone / N_SHARDS)} only one.</Answer>;
-  if (healthy.reduce((n, { shards }) => n + shards, 0) < copies * N_SHARDS || importing.length > 0) return <Answer more={more}>Every shard has a copy that answers.</Answer>;
+  if (underreplicatedShards > 0) return <Answer more={more}>Every shard has a copy that answers, {percent(underreplicatedShards / N_SHARDS)} fewer than {copies}.</Answer>;
   return <Answer more={more}>Every shard has {copies === 2 ? "both" : `all ${copies}`} copies.</Answer>;
 }
 

@@ -1,0 +1,32 @@
+//! Counts the shards that lack copies, for the metrics of the leader.
+use std::{sync::Arc, time::Duration};
+
+use hashring::Replicas;
+use model::ReplicationFactor;
+
+use super::Service;
+
+/// How often the shards are counted.
+const PERIOD: Duration = Duration::from_secs(5);
+
+impl Service {
+    /// Keeps the metrics about copies current.
+    pub(crate) async fn count_copies(self) {
+        let (mut counted, mut n_crowded) = (Arc::<Replicas>::default(), 0);
+        loop {
+            tokio::time::sleep(PERIOD).await;
+            if self.check_leader().is_err() {
+                self.metrics.copies(0, 0);
+                continue;
+            }
+            let state = self.state();
+            let replicas = self.streams.replicas(&state);
+            if !Arc::ptr_eq(&counted, &replicas) {
+                (n_crowded, counted) = (replicas.n_crowded(), replicas);
+            }
+            let n_copies = state.replication.map_or(1, ReplicationFactor::get);
+            let n_short = cluster::n_underreplicated(&counted, &self.loads(), n_copies);
+            self.metrics.copies(n_short, n_crowded);
+        }
+    }
+}
