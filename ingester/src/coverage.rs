@@ -21,6 +21,7 @@ use model::{GroupKey, Millis, NodeId, Shard, Timestamp};
 use parking_lot::Mutex;
 use runtime::Chain;
 use tracing::{info, warn};
+use tsdb::Tsdb;
 
 use crate::{maintenance::ticks, shared::Shared};
 
@@ -256,6 +257,14 @@ impl CoverageTracker {
         self.state.lock().update(now, change);
     }
 
+    /// Records where the samples of `db` begin.
+    pub(crate) fn begin_with(&self, db: &Tsdb, now: Timestamp) {
+        self.update(now, |own| {
+            own.beginning.first_day = db.first_day();
+            own.beginning.dropped_until = own.beginning.dropped_until.max(db.dropped_until());
+        });
+    }
+
     /// Raises the watermark: all rows for slots up to `watermark` are stored. Returns what has to be saved; the coverage only if
     /// it has changed.
     fn tick(&self, watermark: Timestamp, now: Timestamp) -> (Checkpoint, Option<Coverage>) {
@@ -374,7 +383,7 @@ impl State {
 /// Returns all of `coverage` but its watermark.
 fn claims(coverage: &Coverage) -> impl PartialEq {
     let holes = (&coverage.missed_slots, &coverage.late_targets);
-    (&coverage.rows, holes, &coverage.heard)
+    (&coverage.rows, holes, &coverage.heard, coverage.beginning)
 }
 
 /// Returns the time in which a push of `now` reaches all replicas. It has whole seconds, so that the coverage changes less often.
@@ -409,6 +418,7 @@ pub(crate) async fn track(shared: Arc<Shared>, membership: Membership, node: Nod
 pub(crate) async fn save(shared: &Shared) {
     let _saving = shared.coverage.saving.lock().await;
     let now = shared.now();
+    shared.coverage.begin_with(&shared.db, now);
     let (checkpoint, changed) = shared.coverage.tick(shared.targets.watermark(now), now);
     let store = shared.state_store.clone();
     let save = move || store.save_coverage(checkpoint, changed.as_ref());

@@ -81,6 +81,7 @@ impl Shared {
             saved.shards.clone(),
             components.clock.now(),
         );
+        coverage.begin_with(&storage.db, components.clock.now());
         let is_restart = saved.disk.node != NodeId::default();
         let catalog_leases = CatalogLeases::new(components.clock.now(), is_restart);
         storage.db.observe_catalog(catalog_leases.observer());

@@ -1,5 +1,5 @@
 //! Converts the coverage of an ingester to and from its message.
-use coverage::{Coverage, DecodeError, ShardTimes};
+use coverage::{Beginning, Coverage, DecodeError, ShardTimes};
 use model::{NodeId, Timestamp};
 
 use crate::v1;
@@ -15,6 +15,8 @@ impl From<&Coverage> for v1::Coverage {
                 .map(|(node, pairs)| (node.0, pairs.encode()))
                 .collect(),
             watermark_millis: coverage.watermark.as_millis(),
+            first_day_millis: coverage.beginning.first_day.map(Timestamp::as_millis),
+            dropped_until_millis: coverage.beginning.dropped_until.as_millis(),
         }
     }
 }
@@ -32,6 +34,10 @@ impl TryFrom<v1::Coverage> for Coverage {
             late_targets: decode_optional(&message.late_targets)?,
             heard: heard.map(decode).collect::<Result<_, _>>()?,
             watermark: Timestamp::from_millis(message.watermark_millis),
+            beginning: Beginning {
+                first_day: message.first_day_millis.map(Timestamp::from_millis),
+                dropped_until: Timestamp::from_millis(message.dropped_until_millis),
+            },
         })
     }
 }
@@ -64,6 +70,10 @@ mod tests {
         let since =
             |shards, from| ShardTimes::of(shards, Timestamp::from_millis(from)..Timestamp::MAX);
         let coverage = Coverage {
+            beginning: Beginning {
+                first_day: Some(Timestamp::from_millis(-1)),
+                dropped_until: Timestamp::from_millis(2),
+            },
             rows: since(ShardSet::ALL, 5),
             missed_slots: since(Shard(4).into(), 2),
             late_targets: ShardTimes::new(),

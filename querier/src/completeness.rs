@@ -2,7 +2,7 @@
 use std::fmt;
 
 use cluster::Cluster;
-use coverage::{Arrivals, Coverage, ShardSet, missing};
+use coverage::{Arrivals, Beginning, Coverage, ShardSet, missing};
 use model::{Millis, N_SHARDS, NodeId, TimeRange, Timestamp};
 
 /// How far a sample may be ahead of the time at which it is pushed or scraped, with a reserve for clocks.
@@ -18,10 +18,10 @@ pub(crate) struct Missing {
     /// The number of shards without an answer for some time of the range.
     n_shards: usize,
     /// The first time for which a shard is missing.
-    since: Timestamp,
+    pub(crate) since: Timestamp,
     /// The end of the last such time; `None` if it is that of the range.
     until: Option<Timestamp>,
-    /// Whether only disks that were lost had the data, so that no later answer will have it.
+    /// Whether the data was on lost disks or was dropped, so that no later answer will have it.
     pub(crate) is_lost: bool,
 }
 
@@ -122,7 +122,11 @@ impl Needed<'_> {
             slots: start - MAX_SCRAPE_DELAY..last,
         };
         let mut missing = missing(arrivals, answers, &self.cluster.lifetimes);
-        missing.lost = missing.lost.within(first..last);
+        let ragged = Beginning::ragged(answers);
+        let dropped = ragged.start.max(start)..ragged.end.min(end + Millis::new(1));
+        if !dropped.is_empty() {
+            missing.lost.insert(&ShardSet::ALL, dropped);
+        }
         missing
     }
 }

@@ -44,6 +44,31 @@ pub struct Coverage {
     pub heard: BTreeMap<NodeId, ShardTimes>,
     /// The ingester makes no more rows for slots up to this time.
     pub watermark: Timestamp,
+    /// Where its samples begin.
+    pub beginning: Beginning,
+}
+
+/// Where the samples of an ingester begin. Each one applies retention by size on its own, so that they may differ.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Beginning {
+    /// The start of the first day of which it has samples.
+    pub first_day: Option<Timestamp>,
+    /// Earlier samples were dropped here or where they were imported from, whatever the coverage says; 0 if there are none.
+    pub dropped_until: Timestamp,
+}
+
+impl Beginning {
+    /// Returns the time of which one ingester of `answers` has dropped samples while one still has some.
+    pub fn ragged(answers: &[(NodeId, &Coverage)]) -> Range<Timestamp> {
+        let all = answers.iter().map(|(_, coverage)| coverage.beginning);
+        let end = all
+            .clone()
+            .map(|one| one.dropped_until)
+            .max()
+            .unwrap_or_default();
+        let start = all.filter_map(|one| one.first_day).min();
+        start.filter(|_| end != Timestamp::default()).unwrap_or(end)..end
+    }
 }
 
 impl Coverage {
@@ -105,6 +130,7 @@ impl Coverage {
                 .filter(|(_, pairs)| !pairs.is_empty())
                 .collect(),
             watermark: self.watermark,
+            beginning: self.beginning,
             ..Self::default()
         }
     }
@@ -125,6 +151,16 @@ impl Coverage {
             rows,
             heard: heard.collect(),
             watermark: self.watermark.min(other.watermark),
+            beginning: Beginning {
+                first_day: [self, other]
+                    .iter()
+                    .filter_map(|c| c.beginning.first_day)
+                    .min(),
+                dropped_until: self
+                    .beginning
+                    .dropped_until
+                    .max(other.beginning.dropped_until),
+            },
         }
     }
 
@@ -164,6 +200,8 @@ impl Coverage {
         }
         let heard = self.heard.entry(peer).or_default();
         heard.insert(shards, passed);
+        let dropped = &mut self.beginning.dropped_until;
+        *dropped = theirs.beginning.dropped_until.max(*dropped);
         self.drop_redundant();
     }
 

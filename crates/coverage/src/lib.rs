@@ -21,7 +21,7 @@ mod shard_times;
 
 pub use codec::DecodeError;
 pub use handover::Handovers;
-pub use held::{Coverage, Lifetime};
+pub use held::{Beginning, Coverage, Lifetime};
 pub use leave::Leave;
 pub use missing::{Arrivals, Missing, missing};
 pub use repair::{Import, Peer, Repair};

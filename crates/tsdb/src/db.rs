@@ -189,6 +189,7 @@ struct Inner {
     tombstones: Tombstones,
     arrivals: Arrivals,
     unreplicated: Mutex<Option<Timestamp>>,
+    dropped_until: AtomicI64,
     /// Locked while data is flushed, compacted, imported or deleted.
     maintenance: Mutex<Maintenance>,
 }
@@ -213,6 +214,7 @@ impl Tsdb {
             dictionary_ids: Mutex::new(dictionary_ids),
             first_sequence,
             unreplicated: Mutex::new(unreplicated::load(&*store)?),
+            dropped_until: AtomicI64::new(retention::load_dropped(&*store)?),
             store,
             retention: RwLock::new(Retention {
                 time: options.retention,

@@ -107,6 +107,7 @@ impl Fixture {
             ids: vec!["ingester-2".to_owned()],
             cancel: false,
             only_unwanted,
+            give_up: false,
         };
         let ids = self.service.drain_ingesters(request).await;
         ids.map(|ids| !ids.is_empty()).map_err(|s| s.code())

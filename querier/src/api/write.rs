@@ -88,16 +88,18 @@ impl WriteRejection {
             Self::Body(BodyError::TooLarge(_) | BodyError::TooMuchMemory) => {
                 StatusCode::PAYLOAD_TOO_LARGE
             }
-            Self::Body(BodyError::Busy) => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Body(_) | Self::Decode(_) | Self::Samples(_) => StatusCode::BAD_REQUEST,
+            // A sender drops its samples after 400, but can repeat a body that stalled or broke off.
+            Self::Body(BodyError::Busy | BodyError::Read(_)) => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Decode(_) | Self::Samples(_) => StatusCode::BAD_REQUEST,
             Self::Cluster(_) | Self::Write(WriteError::NoMap | WriteError::NoReplica { .. }) => {
                 StatusCode::SERVICE_UNAVAILABLE
             }
             Self::Write(WriteError::Replica { code, .. }) => match code {
-                Code::Unavailable | Code::ResourceExhausted | Code::Cancelled => {
-                    StatusCode::SERVICE_UNAVAILABLE
-                }
-                _ => StatusCode::INTERNAL_SERVER_ERROR,
+                Code::DataLoss
+                | Code::InvalidArgument
+                | Code::PermissionDenied
+                | Code::Unimplemented => StatusCode::INTERNAL_SERVER_ERROR,
+                _ => StatusCode::SERVICE_UNAVAILABLE,
             },
         }
     }

@@ -2,7 +2,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use cluster::IngesterError;
-use coverage::{Coverage, ShardSet};
+use coverage::{Beginning, Coverage, ShardSet};
 use model::NodeId;
 
 use crate::completeness::{Gap, Missing, Needed};
@@ -46,7 +46,11 @@ impl<T> Answers<T> {
     /// Returns the warning for `missing`, a part of what the answers lack.
     pub(crate) fn warning_for(&self, missing: Missing) -> String {
         let failures: Vec<String> = self.failures.iter().map(ToString::to_string).collect();
-        if missing.is_lost {
+        if missing.is_lost && Beginning::ragged(&self.all_coverages()).contains(&missing.since) {
+            format!(
+                "{missing} may be missing: some ingesters have dropped this time to stay within retention.size"
+            )
+        } else if missing.is_lost {
             format!("{missing} are missing: the disks that had them were lost")
         } else {
             format!("{missing} are missing: {}", failures.join("; "))

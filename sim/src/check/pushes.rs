@@ -39,8 +39,7 @@ pub(super) fn check_answer(evidence: &Evidence<'_>, query: &Query, answer: &Answ
         samples.is_some_and(|samples| samples.contains(&(push.time, push.time as f64)))
     };
     let mut errors = Vec::new();
-    // Lost disks are reported only for the range of the query.
-    if query.is_complete() && !(query.is_late && evidence.has_lost_disk) {
+    if query.is_complete() {
         let due = kept(evidence)
             .filter(|push| push.acknowledged < query.at && push.series.is_late() == query.is_late);
         let missing = due.filter(|push| !is_found(push));

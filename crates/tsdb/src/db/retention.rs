@@ -2,9 +2,9 @@
 use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
 
 use model::Timestamp;
-use store::Batch;
+use store::{Batch, Store};
 
-use super::{Inner, MAX_AHEAD};
+use super::{Inner, MAX_AHEAD, Tsdb};
 use crate::{
     codec::{DecodeError, Reader, open, put_varint, seal},
     error::TsdbError,
@@ -13,6 +13,8 @@ use crate::{
 
 /// The key of the time range of the stored samples, which maintenance updates.
 const TIME_RANGE_KEY: &[u8] = b"time range";
+/// The key of [`Tsdb::dropped_until`].
+const DROPPED_KEY: &[u8] = b"dropped until";
 const VERSION: u8 = 1;
 
 /// The families that retention drops.
@@ -22,6 +24,25 @@ const KINDS: [FamilyKind; 4] = [
     FamilyKind::Blocks,
     FamilyKind::Index,
 ];
+
+/// Reads [`Tsdb::dropped_until`] in milliseconds.
+pub(super) fn load_dropped(store: &dyn Store) -> Result<i64, TsdbError> {
+    let bytes = store.get(META, DROPPED_KEY)?.unwrap_or_default();
+    Ok(bytes.try_into().map_or(0, i64::from_be_bytes))
+}
+
+impl Tsdb {
+    /// Returns the end of the last day that was dropped because of the size limit; 0 if there is none.
+    pub fn dropped_until(&self) -> Timestamp {
+        Timestamp::from_millis(self.inner.dropped_until.load(Relaxed))
+    }
+
+    /// Returns the start of the first day with samples.
+    pub fn first_day(&self) -> Option<Timestamp> {
+        let day = FamilyKind::Blocks.span_at(self.inner.time_range()?.start());
+        Some(FamilyKind::Blocks.start(day))
+    }
+}
 
 impl Inner {
     /// Drops the families that are older than the retention time, and then the oldest days until the size limit is met.
@@ -68,13 +89,20 @@ impl Inner {
         let mut n_dropped = 0;
         // The newest day stays, since it is being written.
         while total > max_bytes && days.len() > 1 {
-            let Some((_, (families, size))) = days.pop_first() else {
+            let Some((day, (families, size))) = days.pop_first() else {
                 break;
             };
+            let end = FamilyKind::Blocks.start(day + 1).as_millis();
+            let end = self.dropped_until.fetch_max(end, Relaxed).max(end);
+            let mut batch = Batch::new();
+            batch.put(META, DROPPED_KEY, end.to_be_bytes());
+            // On a full disk, this fails until the day is dropped.
+            let recorded = self.store.write_synced(batch.clone());
             for (kind, span) in families {
                 self.drop_span(kind, span)?;
                 n_dropped += 1;
             }
+            recorded.or_else(|_| self.store.write_synced(batch))?;
             total -= size;
         }
         Ok(n_dropped)
