@@ -32,7 +32,7 @@ use tonic::{
 use tsdb::{Tsdb, TsdbError};
 
 use self::batches::Messages;
-pub(crate) use self::write::write;
+pub(crate) use self::write::{Declined, write};
 use crate::{
     deletions,
     error::status,

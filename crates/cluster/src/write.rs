@@ -3,31 +3,35 @@
 //! ```text
 //! series -> shard -> replicas with a lease, at least one -> messages of bounded size, one after the other
 //! ```
+//!
+//! Samples may conflict with stored ones. One replica decides about them, and the others then store what it has accepted.
 mod known;
 mod messages;
+mod refused;
+mod routes;
+mod send;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures::{TryFutureExt as _, future::join_all};
-use model::{
-    Exemplar, GroupKey, HistogramSample, Labels, METRIC_NAME, NodeId, Sample, StartTimestamp,
-};
-use proto::{
-    SKIP_KEY,
-    v1::{self, ingester_client::IngesterClient},
-};
+use model::{Exemplar, HistogramSample, Labels, Sample, StartTimestamp};
+use proto::v1;
 use runtime::Components;
 use tokio::{
     sync::watch,
-    time::{Instant, timeout, timeout_at},
+    time::{Instant, timeout},
 };
-use tonic::{Code, Status};
+use tonic::Code;
 
 pub use self::known::KnownSeries;
-use self::messages::Messages;
-use crate::{Cluster, LocalIngester, request_for};
+use self::{
+    messages::Messages,
+    routes::{Plan, Route, Routes},
+    send::{Delivery, send},
+};
+use crate::Cluster;
 
-/// How long a replica may take to store its samples. Exports rely on it: they include the samples that arrived anywhere within
+/// How long all replicas together may take to store a message. Exports rely on it: they include the samples that arrived anywhere within
 /// this time.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -86,7 +90,7 @@ pub enum WriteError {
 /// The samples that ingesters rejected for good, such as duplicates with another value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WriteOutcome {
-    /// The number of rejected samples, of the replica that rejected most.
+    /// The number of rejected samples.
     pub n_refused: u64,
     /// The first reason, or empty.
     pub reason: String,
@@ -145,151 +149,90 @@ async fn write_by(
     components: &Components,
     on_stored: &(dyn Fn(&[usize]) + Sync),
 ) -> Result<WriteOutcome, WriteError> {
-    let by_node = routes(push, cluster, &[])?;
-    let mut calls = Vec::new();
-    for (node, route) in &by_node {
-        let member = cluster.member(*node).expect("routes lead to members");
-        let messages = Messages::new(push, route);
-        calls.push(
-            send(member, messages, cluster, components).inspect_ok(|delivery| {
-                if let Delivery::Stored(_) = delivery {
+    let mut writer = Writer {
+        plan: Plan::new(push, cluster)?,
+        cluster,
+        components,
+        on_stored,
+        deadline: Instant::now() + TIMEOUT,
+    };
+    let mut verdicts = Vec::new();
+    while !push.backfill
+        && let routes = writer.plan.ask_arbiters()?
+        && !routes.is_empty()
+    {
+        verdicts.extend(writer.deliver(push, false, routes).await?);
+    }
+    let mut outcome = WriteOutcome::default();
+    verdicts.iter().for_each(|verdict| outcome.add(verdict));
+    let mut routes = writer.plan.to_others();
+    if routes.is_empty() {
+        return Ok(outcome);
+    }
+    let accepted = (outcome.n_refused > 0).then(|| refused::without(push, &verdicts, &mut routes));
+    // An ingester of an earlier release does not name what it has refused. Each replica then decides for itself.
+    let (push, is_decided) = match &accepted {
+        Some((accepted, n_removed)) => (accepted, *n_removed >= outcome.n_refused),
+        None => (push, true),
+    };
+    let answers = writer.deliver(push, is_decided, routes).await?;
+    writer.plan.check_replicas()?;
+    if is_decided && let Some(worst) = answers.iter().max_by_key(|answer| answer.n_refused) {
+        outcome.add(worst);
+    }
+    Ok(outcome)
+}
+
+impl WriteOutcome {
+    fn add(&mut self, delivery: &Delivery) {
+        if self.n_refused == 0 {
+            self.reason.clone_from(&delivery.reason);
+        }
+        self.n_refused += delivery.n_refused;
+    }
+}
+
+/// One attempt to write a push.
+struct Writer<'a> {
+    plan: Plan<'a>,
+    cluster: &'a Cluster,
+    components: &'a Components,
+    on_stored: &'a (dyn Fn(&[usize]) + Sync),
+    /// When the last messages must have reached all of their replicas.
+    deadline: Instant,
+}
+
+impl Writer<'_> {
+    /// Sends `push` along `routes`. Returns the answers of the replicas that have stored their part.
+    async fn deliver(
+        &mut self,
+        push: &Push,
+        is_decided: bool,
+        routes: Routes,
+    ) -> Result<Vec<Delivery>, WriteError> {
+        let (cluster, on_stored) = (self.cluster, self.on_stored);
+        let mut calls = Vec::new();
+        for (&(node, may_decline), route) in &routes {
+            let member = cluster.member(node).expect("routes lead to members");
+            let messages = Messages::new(push, route, is_decided, may_decline);
+            let sent = send(member, messages, self.deadline, cluster, self.components);
+            calls.push(sent.inspect_ok(|delivery| {
+                if delivery.disk_error.is_none() && delivery.declined.is_empty() {
                     on_stored(&route.series);
                 }
-            }),
-        );
-    }
-    let mut worst = WriteOutcome::default();
-    let (mut skipped, mut disk_error) = (Vec::new(), None);
-    for delivery in join_all(calls).await {
-        match delivery? {
-            Delivery::Stored(outcome) if outcome.n_refused > worst.n_refused => worst = outcome,
-            Delivery::Stored(_) => {}
-            Delivery::Skipped(node, error) => {
-                skipped.push(node);
-                disk_error = Some(error);
+            }));
+        }
+        let mut stored = Vec::new();
+        for (to, delivery) in routes.keys().zip(join_all(calls).await) {
+            let mut delivery = delivery?;
+            self.deadline = self.deadline.max(delivery.deadline);
+            if let Some(error) = delivery.disk_error.take() {
+                self.plan.skip(to.0, error);
+            } else {
+                self.plan.record(*to, &delivery.declined);
+                stored.push(delivery);
             }
         }
+        Ok(stored)
     }
-    let lacks_replica = |_: &WriteError| routes(push, cluster, &skipped).is_err();
-    disk_error.filter(lacks_replica).map_or(Ok(worst), Err)
-}
-
-/// What a replica did with its part of a push.
-enum Delivery {
-    Stored(WriteOutcome),
-    /// Its disk failed, and it has recorded a hole.
-    Skipped(NodeId, WriteError),
-}
-
-/// The part of a push that one ingester receives, as indexes.
-#[derive(Debug, Default)]
-struct Route {
-    known: Vec<usize>,
-    series: Vec<usize>,
-    metadata: Vec<usize>,
-}
-
-/// Returns the part of `push` for each ingester that is not `skipped`.
-fn routes(
-    push: &Push,
-    cluster: &Cluster,
-    skipped: &[NodeId],
-) -> Result<BTreeMap<NodeId, Route>, WriteError> {
-    if cluster.map().is_none() {
-        return Err(WriteError::NoMap);
-    }
-    let mut routes: BTreeMap<NodeId, Route> = BTreeMap::new();
-    // Most series have the group of the one before.
-    let (mut last_group, mut nodes) = (None, Vec::new());
-    let mut add = |group: GroupKey, to_route: &dyn Fn(&mut Route)| {
-        if last_group.replace(group) != Some(group) {
-            nodes.clear();
-            let replicas = cluster.replicas.healthy(group.shard());
-            nodes.extend(replicas.filter(|node| !skipped.contains(node)));
-        }
-        for node in &nodes {
-            to_route(routes.entry(*node).or_default());
-        }
-        !nodes.is_empty()
-    };
-    let no_replica = |series| Err(WriteError::NoReplica { series });
-    for (i, (id, _)) in push.known.samples.iter().enumerate() {
-        if !add(id.group, &|route| route.known.push(i)) {
-            return no_replica(push.known.labels(i));
-        }
-    }
-    for (i, PushedSeries { labels, .. }) in push.series.iter().enumerate() {
-        if !add(GroupKey::for_pushed(labels), &|route| route.series.push(i)) {
-            return no_replica(labels.clone());
-        }
-    }
-    for (i, metadata) in push.metadata.iter().enumerate() {
-        let labels = Labels::from_pairs([(METRIC_NAME, &metadata.metric)]);
-        if !add(GroupKey::for_pushed(&labels), &|route| {
-            route.metadata.push(i)
-        }) {
-            return no_replica(labels);
-        }
-    }
-    Ok(routes)
-}
-
-/// Sends `messages` to `member`, one after the other.
-async fn send(
-    member: &v1::Member,
-    mut messages: Messages<'_>,
-    cluster: &Cluster,
-    components: &Components,
-) -> Result<Delivery, WriteError> {
-    let failed = |status: Status| WriteError::Replica {
-        ingester: member.id.clone(),
-        code: status.code(),
-        why: status.message().to_owned(),
-    };
-    let (mut outcome, mut skipped) = (WriteOutcome::default(), None);
-    let mut deadline = Instant::now() + TIMEOUT;
-    while let (repetition, Some(request)) = (messages.with_labels(), messages.next()) {
-        let n_by_id = request
-            .by_id
-            .as_ref()
-            .map_or(0, |by_id| by_id.n_samples.len());
-        let answer = timeout_at(deadline, call(member, request, cluster, components)).await;
-        match answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time"))) {
-            Ok(answer) if answer.n_stored_by_id < n_by_id as u64 => {
-                messages = repetition;
-                continue;
-            }
-            Ok(answer) => {
-                if outcome.n_refused == 0 {
-                    outcome.reason = answer.reason;
-                }
-                outcome.n_refused += answer.n_refused;
-            }
-            // The hole is only for this message, so the others are sent, too.
-            Err(status) if status.metadata().contains_key(SKIP_KEY) => {
-                skipped = Some(Delivery::Skipped(NodeId(member.node), failed(status)));
-            }
-            Err(status) => return Err(failed(status)),
-        }
-        deadline = Instant::now() + TIMEOUT;
-    }
-    Ok(skipped.unwrap_or(Delivery::Stored(outcome)))
-}
-
-/// Sends one message, directly if `member` runs in this process.
-///
-/// The ingester waits for the last deletion first, which it might otherwise apply to these newer samples.
-async fn call(
-    member: &v1::Member,
-    mut request: v1::WriteRequest,
-    cluster: &Cluster,
-    components: &Components,
-) -> Result<v1::WriteResponse, Status> {
-    request.version = cluster.version;
-    if let Some(local) = components.local.get::<dyn LocalIngester>(&member.grpc) {
-        return local.write(request, cluster.last_deletion).await;
-    }
-    let mut client = IngesterClient::new(components.channels.to(&member.grpc)?);
-    let request = request_for(NodeId(member.node), cluster.last_deletion, request);
-    Ok(client.write(request).await?.into_inner())
 }

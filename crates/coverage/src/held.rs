@@ -118,6 +118,15 @@ impl Coverage {
         self.for_answers().union(&self.missed_slots)
     }
 
+    /// Returns the shards of which samples that were pushed in `range` may be missing.
+    pub fn lacking_pushes(&self, range: Range<Timestamp>) -> ShardSet {
+        let held = [&self.rows, &self.late_targets, &self.missed_slots];
+        let all = ShardTimes::of(ShardSet::ALL, range);
+        held.into_iter()
+            .fold(all, |lacking, pairs| lacking.difference(pairs))
+            .shards()
+    }
+
     /// Returns the part for `shards` in `range`, as an exporter sends it.
     #[must_use]
     pub fn part(&self, shards: &ShardSet, range: Range<Timestamp>) -> Self {

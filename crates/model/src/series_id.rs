@@ -14,7 +14,7 @@ impl Fingerprint {
 }
 
 /// Identifies a pushed series without its labels.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SeriesId {
     /// The group of the series.
     pub group: GroupKey,

@@ -58,7 +58,7 @@ use crate::{
     group::Group,
     index::ActiveIndex,
     keys::{FORMAT_KEY, FamilyKind, META},
-    pushed::PushedGroup,
+    pushed::{Hidden, PushedGroup},
 };
 
 pub use append::{AppendOutcome, SeriesOrdinals};
@@ -190,6 +190,7 @@ struct Inner {
     arrivals: Arrivals,
     unreplicated: Mutex<Option<Timestamp>>,
     dropped_until: AtomicI64,
+    hidden: Mutex<Hidden>,
     /// Locked while data is flushed, compacted, imported or deleted.
     maintenance: Mutex<Maintenance>,
 }
@@ -221,6 +222,7 @@ impl Tsdb {
                 bytes: options.retention_bytes,
             }),
             options,
+            hidden: Mutex::default(),
             groups: RwLock::default(),
             pushed_groups: RwLock::default(),
             index: RwLock::default(),
@@ -254,6 +256,9 @@ impl Tsdb {
         if !inner.spans(FamilyKind::Series).is_empty() {
             // After a crash, the time range may lack the newest blocks, which are older than `now`.
             inner.invalidate_digests(now.max(inner.latest_time()));
+        }
+        if let Some(stored) = inner.time_range() {
+            inner.hide_until(stored.end());
         }
         inner.maintenance.lock().retention_clock = RetentionClock::new(inner.newest());
         Ok(Self {

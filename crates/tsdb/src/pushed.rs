@@ -47,8 +47,19 @@ pub(crate) struct PushedGroup {
     /// True once the group was removed from the table of groups. Whoever still has it must look it up again.
     pub(crate) evicted: bool,
     pub(crate) digest: RunningDigest,
+    /// Replaces that of the database while both have the same version.
+    pub(crate) hidden: Option<Hidden>,
     /// The location of each series, in the last page that contains it.
     locations: HashTable<SeriesLocation>,
+}
+
+/// The stored samples that may be newer than those which pages know: imported ones, and those of earlier runs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Hidden {
+    /// Increases whenever there are more.
+    pub(crate) version: u64,
+    /// None of them is newer.
+    pub(crate) until: Timestamp,
 }
 
 /// The location of a series in its group.
@@ -87,6 +98,7 @@ impl PushedGroup {
             sequence,
             evicted: false,
             digest,
+            hidden: None,
             locations: HashTable::new(),
         }
     }
@@ -210,7 +222,7 @@ fn hash(series: Fingerprint) -> u64 {
 }
 
 impl SeriesLocation {
-    fn fingerprint(self, pages: &[Page]) -> Fingerprint {
+    pub(crate) fn fingerprint(self, pages: &[Page]) -> Fingerprint {
         pages[self.page as usize].fingerprints[usize::from(self.ordinal)]
     }
 }

@@ -454,6 +454,7 @@ async fn an_ingester_leaves_after_its_shards_have_moved() {
                     ids,
                     cancel: false,
                     only_unwanted,
+                    give_up: false,
                 };
                 client.drain(request).await
             }

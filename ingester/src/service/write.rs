@@ -1,5 +1,10 @@
 //! Stores pushed samples: checks the limits for new series, appends, and reports what was rejected.
-use std::{collections::HashSet, sync::Arc};
+mod turn;
+
+use std::{
+    collections::{BTreeSet, HashSet},
+    sync::Arc,
+};
 
 use model::{
     Exemplar, HistogramSample, Labels, Outcome, Sample, SamplesById, SeriesId, StartTimestamp,
@@ -7,8 +12,9 @@ use model::{
 };
 use proto::{SKIP_KEY, v1};
 use tonic::Status;
-use tsdb::{PushOutcome, PushedSamples, RejectReason, TsdbError};
+use tsdb::{PushOutcome, PushedSamples, RejectReason, SeriesName, TsdbError};
 
+pub(crate) use self::turn::Declined;
 use super::exemplars;
 use crate::{
     disk::is_disk_error,
@@ -39,7 +45,7 @@ struct PushedSeries {
 /// Samples that were not stored.
 #[derive(Default)]
 struct Rejected {
-    n_samples: u64,
+    samples: SamplesById,
     /// Why the first of them was rejected.
     reason: Option<String>,
 }
@@ -60,8 +66,14 @@ pub(crate) async fn write(
         let status = Status::unavailable("the disk does not respond");
         return Err(skip(shared, status));
     }
+    let may_decline = request.may_decline;
     let mut push = Push::try_from(request)?;
     let n_stored_by_id = push.by_id.iter().len() as u64;
+    let declined = if may_decline {
+        push.decline(shared).await
+    } else {
+        BTreeSet::new()
+    };
     // The limits must not count new series twice, as they would if the request were repeated with labels.
     let is_limited = shared.limiter.is_enabled() && !push.series.is_empty();
     if is_limited
@@ -89,9 +101,16 @@ pub(crate) async fn write(
             status(&error)
         }
     })?;
+    let refused: v1::SamplesById = by_limits
+        .samples
+        .iter()
+        .chain(by_database.samples.iter())
+        .collect();
     Ok(v1::WriteResponse {
         n_stored_by_id,
-        n_refused: by_limits.n_samples + by_database.n_samples,
+        n_refused: refused.values.len() as u64,
+        refused: Some(refused).filter(|refused| !refused.values.is_empty()),
+        declined: declined.into_iter().map(|group| group.0).collect(),
         reason: by_limits.reason.or(by_database.reason).unwrap_or_default(),
     })
 }
@@ -118,13 +137,15 @@ fn reject_new_series(shared: &Shared, push: &mut Push) -> Rejected {
         let admitted = shared.limiter.admit(None, labels, now);
         if let Err(error) = admitted {
             shared.metrics.count_rejected_series(error.reason());
-            rejected.n_samples += series.n_samples();
+            rejected
+                .samples
+                .push(SeriesId::of(labels), PushedSamples::from(series).values());
             let reason = || format!("{labels} was rejected: {error}");
             rejected.reason.get_or_insert_with(reason);
         }
         admitted.is_ok()
     });
-    if rejected.n_samples > 0 {
+    if rejected.reason.is_some() {
         let admitted: HashSet<&Labels> = push.series.iter().map(|s| &s.labels).collect();
         push.exemplars
             .retain(|(labels, _)| admitted.contains(labels));
@@ -147,8 +168,11 @@ impl Push {
             shared.db.append_pushed(&series, &stamp)?
         };
         shared.store_exemplars(self.exemplars);
+        let has_metadata = !self.metadata.is_empty();
         shared.targets.metadata_store().push(self.metadata)?;
-        shared.db.sync()?;
+        if !series.is_empty() || has_metadata {
+            shared.db.sync()?;
+        }
         count(shared, &outcome);
         let reason = outcome.rejected.first().map(|first| {
             let (labels, at) = (
@@ -160,10 +184,15 @@ impl Push {
             );
             format!("{}: {labels} at {at}", first.reason)
         });
-        Ok(Rejected {
-            n_samples: outcome.rejected.len() as u64,
-            reason,
-        })
+        let mut samples = SamplesById::default();
+        for rejected in outcome.rejected.chunk_by(|a, b| a.series == b.series) {
+            let id = match series[rejected[0].series].series {
+                SeriesName::Labels(labels) => SeriesId::of(labels),
+                SeriesName::Id(id) => id,
+            };
+            samples.push(id, rejected.iter().map(|rejected| rejected.sample));
+        }
+        Ok(Rejected { samples, reason })
     }
 }
 
@@ -194,13 +223,6 @@ impl TryFrom<v1::WriteRequest> for Push {
             metadata: request.metadata.into_iter().map(from_message).collect(),
             backfill: request.backfill,
         })
-    }
-}
-
-impl PushedSeries {
-    /// Returns the number of samples, including histograms.
-    fn n_samples(&self) -> u64 {
-        (self.samples.len() + self.histograms.len()) as u64
     }
 }
 

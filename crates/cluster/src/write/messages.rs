@@ -25,10 +25,18 @@ pub(super) struct Messages<'a> {
     rest: Option<(&'a PushedSeries, &'a [Sample], &'a [HistogramSample])>,
     /// Whether known series are named by their IDs.
     uses_ids: bool,
+    backfill: bool,
+    may_decline: bool,
 }
 
 impl<'a> Messages<'a> {
-    pub(super) fn new(push: &'a Push, route: &'a Route) -> Self {
+    /// `is_decided` says that another replica has accepted the samples, and `may_decline` that another one can decide.
+    pub(super) fn new(
+        push: &'a Push,
+        route: &'a Route,
+        is_decided: bool,
+        may_decline: bool,
+    ) -> Self {
         Self {
             push,
             known: route.known.iter(),
@@ -36,6 +44,8 @@ impl<'a> Messages<'a> {
             metadata: route.metadata.iter(),
             rest: None,
             uses_ids: true,
+            backfill: push.backfill || is_decided,
+            may_decline,
         }
     }
 
@@ -138,7 +148,8 @@ impl Iterator for Messages<'_> {
                 .by_ref()
                 .map(|i| push.metadata[*i].clone())
                 .collect(),
-            backfill: push.backfill,
+            backfill: self.backfill,
+            may_decline: self.may_decline,
             ..v1::WriteRequest::default()
         })
     }
@@ -185,7 +196,7 @@ mod tests {
             known: (0..8).collect(),
             ..Route::default()
         };
-        let mut messages = Messages::new(&push, &route);
+        let mut messages = Messages::new(&push, &route, false, false);
         let first = SamplesById::try_from(messages.next().unwrap().by_id.unwrap()).unwrap();
         assert!(first.iter().eq(push.known.samples.iter().take(6)));
         let rest: Vec<_> = messages
@@ -243,7 +254,7 @@ mod tests {
             series: vec![0, 1, 0],
             metadata: vec![0],
         };
-        let messages: Vec<_> = Messages::new(&push, &route).collect();
+        let messages: Vec<_> = Messages::new(&push, &route, false, false).collect();
         let metadata = messages.iter().map(|message| message.metadata.len());
         assert!(metadata.eq([1, 0, 0, 0]));
         let messages: Vec<_> = messages.into_iter().map(|message| message.series).collect();

@@ -59,7 +59,12 @@ impl Tsdb {
             let _maintenance = inner.maintenance.lock();
             let slots = slices.iter().filter_map(|slice| slice.rows.first());
             let first = slots.map(|row| row.slot).min();
+            let pushed = slices.iter().filter(|slice| slice.group.is_pushed());
+            let last_pushed = pushed.filter_map(|slice| Some(slice.rows.last()?.at)).max();
             let outcome = inner.import(slices, arrivals, deletion);
+            if let Some(last) = last_pushed {
+                inner.hide_until(last);
+            }
             inner.dictionary_ids.lock().end_import();
             if let Some(first) = first {
                 inner.record_change(first - EXPLICIT_BEFORE);

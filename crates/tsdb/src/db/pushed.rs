@@ -9,17 +9,17 @@
 //!                 │ if there is no window    │                            │                      │
 //! ```
 //!
-//! The newest sample of a series is known while its page is in memory. A series that was silent for hours is treated
-//! like a new one and may continue anywhere within retention. [`Tsdb::backfill`] accepts samples anywhere within
-//! retention.
+//! A series that was silent for hours is treated like a new one and may continue anywhere within retention.
 //!
-//! A second sample of the same series and time changes nothing: it is ignored if the values are identical and rejected
-//! otherwise. If the first one is in a segment already, this cannot be checked; both are then stored, and readers
-//! return the first.
+//! A second sample of the same series and time changes nothing: it is ignored if the values are identical and rejected otherwise.
+//!
+//! [`Tsdb::backfill`] accepts samples anywhere within retention, and compares them with memory alone. If the first of two samples is
+//! in a segment already, both are stored, and readers return the first.
 mod append;
 mod check;
 mod flush;
 mod load;
+mod recall;
 
 use std::sync::Arc;
 
@@ -133,7 +133,7 @@ impl<'a> PushedSamples<'a> {
     }
 
     /// Returns all samples. The value of a histogram is its sum.
-    fn values(&self) -> impl Iterator<Item = Sample> {
+    pub fn values(&self) -> impl Iterator<Item = Sample> {
         let histograms = self.histograms.iter().map(|sample| Sample {
             at: sample.at,
             value: sample.histogram.sum,

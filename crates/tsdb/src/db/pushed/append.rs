@@ -12,7 +12,8 @@ use store::Batch;
 use super::{
     super::Inner,
     PushOutcome, PushedSamples, RejectReason, RejectedSample, SeriesName,
-    check::{Bounds, SampleStatus, with_reset_hint},
+    check::{Bounds, SampleStatus, Stored, with_reset_hint},
+    recall::Recalled,
 };
 use crate::{
     dictionary::PendingLabels,
@@ -41,6 +42,8 @@ struct GroupBatch<'g> {
     stamp: Stamp,
     /// By the index of the page.
     pages: BTreeMap<usize, PageBatch>,
+    /// Whether a sample cannot be checked without reading the store.
+    is_unsure: bool,
 }
 
 impl Inner {
@@ -83,6 +86,8 @@ impl Inner {
                 .pushed_group(group)
                 .ok_or(TsdbError::UnknownSeries { group }),
         };
+        let (hidden, n_out_of_bounds) = (*self.hidden.lock(), outcome.rejected.len());
+        let mut recalled: BTreeMap<GroupKey, Recalled> = BTreeMap::new();
         loop {
             let groups = parts.iter().map(|part| group_of(part[0]));
             let groups = groups.collect::<Result<Vec<_>, _>>()?;
@@ -101,16 +106,49 @@ impl Inner {
             }
             let mut locations = locations.into_iter();
             let mut batches = Vec::with_capacity(guards.len());
-            for (group, part) in guards.into_iter().zip(&parts) {
+            let mut unsure: Vec<&[(GroupKey, usize)]> = Vec::new();
+            for (mut group, part) in guards.into_iter().zip(&parts) {
+                let recalled = recalled.get(&group.key);
+                group.hidden = recalled
+                    .and_then(|recalled| recalled.hidden)
+                    .or(group.hidden);
+                let own = group.hidden.filter(|own| own.version == hidden.version);
                 let mut batch = GroupBatch {
                     stamp: stamp(group.key),
                     group,
                     pages: BTreeMap::new(),
+                    is_unsure: false,
                 };
                 for ((_, i), location) in part.iter().zip(&mut locations) {
-                    batch.stage_series(location, *i, &series[*i], &bounds, &mut outcome);
+                    let stored = match recalled {
+                        _ if is_backfill => Stored::Recalled(&[]),
+                        Some(recalled) => {
+                            Stored::Recalled(recalled.of(location.fingerprint(&batch.group.pages)))
+                        }
+                        None => Stored::HiddenUntil(own.unwrap_or(hidden).until),
+                    };
+                    batch.stage_series(location, *i, &series[*i], &bounds, stored, &mut outcome);
                 }
+                unsure.extend(batch.is_unsure.then_some(*part));
                 batches.push(batch);
+            }
+            if !unsure.is_empty() {
+                // Reading locks the groups, too.
+                batches.into_iter().for_each(|mut batch| batch.undo());
+                outcome.rejected.truncate(n_out_of_bounds);
+                (outcome.n_stored, outcome.n_identical) = (0, 0);
+                for part in unsure {
+                    let times = part
+                        .iter()
+                        .flat_map(|(_, i)| series[*i].values())
+                        .map(|s| s.at);
+                    let times = times.filter(|at| bounds.contain(*at)).map(TimeRange::at);
+                    let times = times
+                        .reduce(TimeRange::union)
+                        .expect("an unsure sample is within bounds");
+                    recalled.insert(part[0].0, self.recall(part[0].0, times, hidden)?);
+                }
+                continue;
             }
             self.write_pushed(&mut batches)?;
             self.count_pushed(&outcome);
@@ -205,6 +243,7 @@ impl Inner {
             group,
             stamp,
             pages,
+            ..
         } = batch;
         let group = &mut **group;
         let (mut is_due, mut is_large) = (false, false);
@@ -298,11 +337,13 @@ impl GroupBatch<'_> {
         i: usize,
         pushed: &PushedSamples<'_>,
         bounds: &Bounds,
+        stored: Stored<'_>,
         outcome: &mut PushOutcome,
     ) {
         let staged = self.pages.entry(page as usize).or_default();
         let page = &mut self.group.pages[page as usize];
-        let mut stage = |point: Point| match bounds.check(page, staged, &point) {
+        let mut stage = |point: Point| match bounds.check(page, staged, &point, stored) {
+            SampleStatus::Unsure => self.is_unsure = true,
             SampleStatus::New => {
                 staged.push(page, point);
                 outcome.n_stored += 1;

@@ -1,7 +1,7 @@
 //! Decides whether a pushed sample is stored.
 use std::sync::Arc;
 
-use model::{Histogram, ResetHint, Timestamp, histogram::reset_hint_after};
+use model::{Histogram, ResetHint, Sample, Timestamp, histogram::reset_hint_after};
 
 use super::{
     super::{Inner, MAX_AHEAD},
@@ -30,6 +30,17 @@ pub(super) enum SampleStatus {
     /// The sample is stored already.
     Identical,
     Rejected(RejectReason),
+    /// It depends on samples that are not in memory.
+    Unsure,
+}
+
+/// What is known of the stored samples of a series, besides its page.
+#[derive(Clone, Copy)]
+pub(super) enum Stored<'a> {
+    /// The page knows the newest sample, unless it is not newer than this time.
+    HiddenUntil(Timestamp),
+    /// They were read.
+    Recalled(&'a [Sample]),
 }
 
 impl Bounds {
@@ -61,7 +72,13 @@ impl Bounds {
     }
 
     /// Checks a sample against those in `page` and those that the current batch adds to it.
-    pub(super) fn check(&self, page: &Page, batch: &PageBatch, point: &Point) -> SampleStatus {
+    pub(super) fn check(
+        &self,
+        page: &Page,
+        batch: &PageBatch,
+        point: &Point,
+        stored: Stored<'_>,
+    ) -> SampleStatus {
         if !self.contain(point.at) {
             return SampleStatus::Rejected(RejectReason::OutOfBounds);
         }
@@ -69,13 +86,26 @@ impl Bounds {
             return SampleStatus::Rejected(RejectReason::TooManyBuckets);
         }
         let newest = page.newest(point.ordinal);
-        if newest.is_none_or(|newest| newest.at < point.at) {
-            return SampleStatus::New;
-        }
-        match is_identical(page, batch, point) {
+        let mut is_newest = newest.is_none_or(|newest| newest.at < point.at);
+        let known = (!is_newest)
+            .then(|| is_identical(page, batch, point))
+            .flatten();
+        let known = match stored {
+            _ if known.is_some() => known,
+            Stored::HiddenUntil(until) if is_newest && until < point.at => None,
+            Stored::HiddenUntil(_) => return SampleStatus::Unsure,
+            Stored::Recalled(samples) => {
+                is_newest &= samples.last().is_none_or(|last| last.at < point.at);
+                let found = samples.binary_search_by_key(&point.at, |sample| sample.at);
+                found
+                    .ok()
+                    .map(|i| samples[i].value.to_bits() == point.value.to_bits())
+            }
+        };
+        match known {
             Some(true) => SampleStatus::Identical,
             Some(false) => SampleStatus::Rejected(RejectReason::Duplicate),
-            None if point.at >= self.out_of_order_since => SampleStatus::New,
+            None if is_newest || point.at >= self.out_of_order_since => SampleStatus::New,
             None => SampleStatus::Rejected(self.out_of_order_reason),
         }
     }

@@ -1,0 +1,104 @@
+//! Sends the messages of a push to one replica.
+use std::collections::BTreeSet;
+
+use model::{GroupKey, NodeId, SamplesById};
+use proto::{
+    MAX_MESSAGE_BYTES, SKIP_KEY,
+    v1::{self, ingester_client::IngesterClient},
+};
+use runtime::Components;
+use tokio::time::{Instant, timeout_at};
+use tonic::Status;
+
+use super::{Messages, TIMEOUT, WriteError};
+use crate::{Cluster, LocalIngester, request_for};
+
+/// What a replica did with its part of a push.
+pub(super) struct Delivery {
+    pub(super) n_refused: u64,
+    /// Why the first sample was refused.
+    pub(super) reason: String,
+    /// The refused samples of each message.
+    pub(super) refused: Vec<SamplesById>,
+    /// The groups about which another replica has to decide.
+    pub(super) declined: BTreeSet<GroupKey>,
+    /// Set if its disk failed. It has recorded a hole.
+    pub(super) disk_error: Option<WriteError>,
+    /// The deadline of the last message.
+    pub(super) deadline: Instant,
+}
+
+/// Sends `messages` to `member`, one after the other. The first one must be stored by `deadline`.
+pub(super) async fn send(
+    member: &v1::Member,
+    mut messages: Messages<'_>,
+    mut deadline: Instant,
+    cluster: &Cluster,
+    components: &Components,
+) -> Result<Delivery, WriteError> {
+    let failed = |status: Status| WriteError::Replica {
+        ingester: member.id.clone(),
+        code: status.code(),
+        why: status.message().to_owned(),
+    };
+    let mut delivery = Delivery {
+        n_refused: 0,
+        reason: String::new(),
+        refused: Vec::new(),
+        declined: BTreeSet::new(),
+        disk_error: None,
+        deadline,
+    };
+    while let (repetition, Some(request)) = (messages.with_labels(), messages.next()) {
+        let n_by_id = request
+            .by_id
+            .as_ref()
+            .map_or(0, |by_id| by_id.n_samples.len());
+        let answer = timeout_at(deadline, call(member, request, cluster, components)).await;
+        match answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time"))) {
+            Ok(answer) if answer.n_stored_by_id < n_by_id as u64 => {
+                messages = repetition;
+                continue;
+            }
+            Ok(answer) => {
+                if delivery.n_refused == 0 {
+                    delivery.reason = answer.reason;
+                }
+                delivery.n_refused += answer.n_refused;
+                let refused = SamplesById::try_from(answer.refused.unwrap_or_default());
+                delivery
+                    .refused
+                    .push(refused.map_err(|error| failed(error.into()))?);
+                delivery
+                    .declined
+                    .extend(answer.declined.into_iter().map(GroupKey));
+            }
+            // The hole is only for this message, so the others are sent, too.
+            Err(status) if status.metadata().contains_key(SKIP_KEY) => {
+                delivery.disk_error = Some(failed(status));
+            }
+            Err(status) => return Err(failed(status)),
+        }
+        delivery.deadline = std::mem::replace(&mut deadline, Instant::now() + TIMEOUT);
+    }
+    Ok(delivery)
+}
+
+/// Sends one message, directly if `member` runs in this process.
+///
+/// The ingester waits for the last deletion first, which it might otherwise apply to these newer samples.
+async fn call(
+    member: &v1::Member,
+    mut request: v1::WriteRequest,
+    cluster: &Cluster,
+    components: &Components,
+) -> Result<v1::WriteResponse, Status> {
+    request.version = cluster.version;
+    if let Some(local) = components.local.get::<dyn LocalIngester>(&member.grpc) {
+        return local.write(request, cluster.last_deletion).await;
+    }
+    let client = IngesterClient::new(components.channels.to(&member.grpc)?);
+    let mut client = client.max_decoding_message_size(MAX_MESSAGE_BYTES);
+    let request = request_for(NodeId(member.node), cluster.last_deletion, request);
+    Ok(client.write(request).await?.into_inner())
+}

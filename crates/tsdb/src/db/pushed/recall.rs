@@ -1,0 +1,73 @@
+//! Reads the stored samples that decide about pushed ones, where memory does not suffice.
+//!
+//! A page knows the newest sample that was pushed to each series since the start, and those that are not flushed. That decides about
+//! nearly all samples. The others are older than that one, or than what was imported or stored before the start.
+use std::collections::HashMap;
+
+use model::{Fingerprint, GroupKey, Millis, Sample, TimeRange, Timestamp};
+
+use super::super::Inner;
+use crate::{error::TsdbError, pushed::Hidden};
+
+/// A series that was silent for this long after a pushed sample is treated like a new one.
+const LOOK_AHEAD: Millis = Millis::from_seconds(2 * 3600);
+
+/// The stored samples of a group, from the oldest pushed one on.
+#[derive(Default)]
+pub(super) struct Recalled {
+    series: HashMap<Fingerprint, Vec<Sample>>,
+    /// What memory lacks of this group, if that is known now.
+    pub(super) hidden: Option<Hidden>,
+}
+
+impl Recalled {
+    /// Returns the samples of a series, oldest first. The value of a histogram is its sum.
+    pub(super) fn of(&self, series: Fingerprint) -> &[Sample] {
+        self.series.get(&series).map_or(&[], Vec::as_slice)
+    }
+}
+
+impl Inner {
+    /// Records that pushed samples up to `until` were stored which no page knows.
+    pub(in crate::db) fn hide_until(&self, until: Timestamp) {
+        let mut hidden = self.hidden.lock();
+        *hidden = Hidden {
+            version: hidden.version + 1,
+            until: hidden.until.max(until),
+        };
+    }
+
+    /// Reads what `group` has in and after `pushed`. `hidden` is what memory lacks of the database.
+    pub(super) fn recall(
+        &self,
+        group: GroupKey,
+        pushed: TimeRange,
+        hidden: Hidden,
+    ) -> Result<Recalled, TsdbError> {
+        let range = pushed.union(TimeRange::at(pushed.end() + LOOK_AHEAD));
+        let on_damage = &mut |error| self.report_damage(&error);
+        let slice = self.read_all_series(group, range, &self.tombstones.current(), on_damage)?;
+        let (mut recalled, mut until) = (Recalled::default(), range.start() - Millis::new(1));
+        for (slice, series) in slice
+            .iter()
+            .flat_map(|slice| slice.series.iter().map(move |s| (slice, s)))
+        {
+            let values = series.values.to_numbers();
+            let times = series.rows.iter().map(|row| slice.rows[row as usize].at);
+            let samples = recalled
+                .series
+                .entry(series.labels.fingerprint())
+                .or_default();
+            samples.extend(times.enumerate().map(|(i, at)| Sample {
+                at,
+                value: values[i],
+            }));
+            until = samples.last().map_or(until, |last| until.max(last.at));
+        }
+        recalled.hidden = (hidden.until <= range.end()).then_some(Hidden {
+            until: until.min(hidden.until),
+            ..hidden
+        });
+        Ok(recalled)
+    }
+}
