@@ -39,8 +39,8 @@ impl LeaseTable {
         Self(Arc::new(Mutex::new((Instant::now(), Leases::default()))))
     }
 
-    /// Clears the table, since a new leadership starts.
-    fn clear(&self) {
+    /// Clears the table, as if a new leadership started.
+    pub(crate) fn clear(&self) {
         *self.0.lock() = (Instant::now(), Leases::default());
     }
 

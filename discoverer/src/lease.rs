@@ -16,11 +16,13 @@ pub struct Leases {
     /// Whether the replicated state is being brought in line with the leases, so that it may soon say that a member has
     /// no lease although it has just renewed it.
     pub is_committing: bool,
+    /// When the first ingester offered a state to restore, and the newest version of all offers.
+    pub offers: Option<(Duration, u64)>,
 }
 
 #[derive(Clone, Debug)]
 struct Lease {
-    renewed: Duration,
+    expires: Duration,
     load: Load,
 }
 
@@ -53,13 +55,26 @@ pub enum LeaseStatus {
 impl Leases {
     /// Renews the lease of `node` at `now`.
     pub fn renew(&mut self, node: NodeId, now: Duration, load: Load) {
-        self.by_node.insert(node, Lease { renewed: now, load });
+        self.by_node.insert(
+            node,
+            Lease {
+                expires: now + LEASE,
+                load,
+            },
+        );
+    }
+
+    /// Ends the lease of `node` at `now`.
+    pub fn end(&mut self, node: NodeId, now: Duration) {
+        if let Some(lease) = self.by_node.get_mut(&node) {
+            lease.expires = now;
+        }
     }
 
     /// Returns the status of the lease of `node` at `now`.
     pub fn status(&self, node: NodeId, now: Duration) -> LeaseStatus {
         match self.by_node.get(&node) {
-            Some(lease) if now < lease.renewed + LEASE => LeaseStatus::Valid,
+            Some(lease) if now < lease.expires => LeaseStatus::Valid,
             None if now < LEASE => LeaseStatus::Unknown,
             _ => LeaseStatus::Expired,
         }

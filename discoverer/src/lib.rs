@@ -50,7 +50,7 @@ pub use settings::Settings;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use cluster::{Disk, Load, Membership};
+use cluster::{Load, Membership, Past};
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
@@ -228,7 +228,7 @@ pub fn run(
             &mut tasks,
             &components,
             &settings.member,
-            Disk::none(),
+            Past::default(),
             Load::default,
         );
         let pages =

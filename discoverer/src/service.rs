@@ -5,6 +5,7 @@ mod copies;
 mod deletions;
 mod discovered;
 mod members;
+mod restore;
 mod scaling;
 mod states;
 #[cfg(test)]
@@ -136,6 +137,16 @@ impl cluster_server::Cluster for Service {
     ) -> Result<Response<v1::HeartbeatResponse>, Status> {
         self.check_leader()?;
         self.renew_lease(request.get_ref()).map(Response::new)
+    }
+
+    async fn restore(
+        &self,
+        request: Request<v1::RestoreRequest>,
+    ) -> Result<Response<v1::RestoreResponse>, Status> {
+        cluster::check_role(&request, v1::Role::Ingester)?;
+        self.check_leader()?;
+        self.take_offer(request.into_inner()).await?;
+        Ok(Response::new(v1::RestoreResponse {}))
     }
 
     async fn drain(

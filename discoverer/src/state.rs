@@ -8,6 +8,7 @@ mod command;
 mod deletions;
 mod member;
 mod membership;
+mod restore;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -20,6 +21,7 @@ use model::{Deletion, Millis, NodeId, ReplicationFactor, Timestamp};
 pub use codec::CodecError;
 pub use command::{Command, Outcome};
 pub use member::{EndedMember, Member, Role};
+pub use restore::VERSION_GAP;
 
 /// How many shard maps are kept. Ingesters still answer queries that were planned with an older one.
 pub const MAX_SHARD_MAPS: usize = 16;
@@ -163,6 +165,9 @@ impl State {
             }
             Command::SetConfig(bundle) => self.set_config(bundle),
             Command::SetGenerated(files) => self.set_generated(files),
+            Command::Restore { seen, known, at } => {
+                self.restore(seen, known.map(|known| *known), at)
+            }
         }
     }
 

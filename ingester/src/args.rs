@@ -17,6 +17,9 @@ pub struct Args {
     /// Directory of the data.
     #[arg(long = "data-dir", env = "PLEIADES_DATA_DIR", default_value = "data")]
     pub data_dir: PathBuf,
+    /// Join although the data directory belongs to another cluster. Its samples stay, and get no further copies.
+    #[arg(long = "cluster.adopt-disk", env = "PLEIADES_CLUSTER_ADOPT_DISK")]
+    pub adopt_disk: bool,
     /// How long to retain samples; 0 retains them forever.
     #[arg(long = "storage.tsdb.retention.time", env = "PLEIADES_STORAGE_TSDB_RETENTION_TIME", default_value = "15d", value_parser = duration)]
     pub retention_time: Millis,
@@ -62,6 +65,7 @@ impl From<Args> for Settings {
             snapshot_dir: args.data_dir.join("snapshots"),
             snapshot_subdir: "",
             is_only_ingester: false,
+            adopt_disk: args.adopt_disk,
             grace: Duration::from_secs(10),
         }
     }

@@ -93,6 +93,8 @@ struct State {
     stall: Option<Range<Timestamp>>,
     /// Whether the own coverage has changed since it was saved.
     is_unsaved: bool,
+    /// Whether the process is about to give up its lease.
+    has_ended: bool,
 }
 
 impl CoverageTracker {
@@ -124,6 +126,7 @@ impl CoverageTracker {
             last_tick: now,
             stall: None,
             is_unsaved: true,
+            has_ended: false,
         };
         state.report(now);
         Self {
@@ -173,7 +176,17 @@ impl CoverageTracker {
         let mut state = self.state.lock();
         let shards = finish(&mut state.handovers);
         let future = push_time(now).end..Timestamp::MAX;
-        state.update(now, |own| own.rows.insert(&shards, future));
+        if !state.has_ended {
+            state.update(now, |own| own.rows.insert(&shards, future));
+        }
+    }
+
+    /// Claims nothing from now on, since writers will skip this ingester before its lease would expire.
+    pub(crate) fn end(&self, now: Timestamp) {
+        let mut state = self.state.lock();
+        state.has_ended = true;
+        let future = now - Millis::from(TICK)..Timestamp::MAX;
+        state.update(now, |own| own.remove(&ShardSet::ALL, future));
     }
 
     /// Sets the shards whose targets are scraped from `now` on.
@@ -414,18 +427,20 @@ pub(crate) async fn track(shared: Arc<Shared>, membership: Membership, node: Nod
     }
 }
 
-/// Saves the coverage with the current watermark.
-pub(crate) async fn save(shared: &Shared) {
+/// Saves the coverage with the current watermark. Returns false if that fails.
+pub(crate) async fn save(shared: &Shared) -> bool {
     let _saving = shared.coverage.saving.lock().await;
     let now = shared.now();
     shared.coverage.begin_with(&shared.db, now);
     let (checkpoint, changed) = shared.coverage.tick(shared.targets.watermark(now), now);
     let store = shared.state_store.clone();
     let save = move || store.save_coverage(checkpoint, changed.as_ref());
-    if let Err(error) = shared.offload().run(save).await {
+    let saved = shared.offload().run(save).await;
+    if let Err(error) = &saved {
         shared.coverage.retry_save();
-        warn!(error = %Chain(&error), "saving the coverage failed");
+        warn!(error = %Chain(error), "saving the coverage failed");
     }
+    saved.is_ok()
 }
 
 /// What decides which shards an ingester owns.

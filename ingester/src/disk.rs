@@ -13,6 +13,8 @@ use crate::shared::Shared;
 /// How long after a failed write the disk counts as failing. While it is full, at least a sync fails each second. A single failure
 /// does not cost the lease.
 const RECOVERY: Duration = Duration::from_secs(6);
+/// How long the store may take to write again by itself. RocksDB looks for new space every 5 s.
+const PATIENCE: Duration = Duration::from_secs(8);
 /// A disk counts as failing while a sync takes longer than a writer waits for a push.
 const MAX_SYNC: Duration = Duration::from_secs(5);
 /// How often the disk gets a new version. A copy that is not older than this may not be recognized.
@@ -39,23 +41,54 @@ pub(crate) fn is_disk_error(error: &TsdbError) -> bool {
 /// Whether the disk accepts new rows. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskState {
-    last_failure: Arc<Mutex<Option<Instant>>>,
+    failures: Arc<Mutex<Option<Failures>>>,
     /// The start of the periodic sync that is in progress.
     sync_started: Arc<Mutex<Option<Instant>>>,
+}
+
+/// Failures of writes that followed each other within [`RECOVERY`].
+#[derive(Clone, Copy, Debug)]
+struct Failures {
+    first: Instant,
+    last: Instant,
+    /// Whether the last one was due to a full disk.
+    is_full: bool,
 }
 
 impl DiskState {
     /// Records the result of writing rows.
     pub(crate) fn record<T>(&self, written: &Result<T, TsdbError>) {
-        if written.as_ref().is_err_and(is_disk_error) {
-            *self.last_failure.lock() = Some(Instant::now());
+        if let Some(error) = written.as_ref().err().filter(|error| is_disk_error(error)) {
+            let (last, is_full) = (Instant::now(), error.kind() == ErrorKind::Limit);
+            let first = self.recent().map_or(last, |failures| failures.first);
+            *self.failures.lock() = Some(Failures {
+                first,
+                last,
+                is_full,
+            });
         }
+    }
+
+    fn recent(&self) -> Option<Failures> {
+        let failures = *self.failures.lock();
+        failures.filter(|failures| failures.last.elapsed() < RECOVERY)
+    }
+
+    /// Returns true if writes have failed for longer than the store needs to recover by itself, and still do.
+    pub(crate) fn keeps_failing(&self) -> bool {
+        self.recent()
+            .is_some_and(|f| f.last - f.first >= PATIENCE && f.last.elapsed() < PATIENCE / 4)
+    }
+
+    /// Returns true if writes keep failing although the disk is not full. A full one must not block the rollout that mends it.
+    pub(crate) fn is_broken(&self) -> bool {
+        self.recent()
+            .is_some_and(|f| f.last - f.first >= PATIENCE && !f.is_full)
     }
 
     /// Returns true if the disk is full or fails otherwise.
     pub(crate) fn is_failing(&self) -> bool {
-        let last = *self.last_failure.lock();
-        last.is_some_and(|last| last.elapsed() < RECOVERY) || self.is_stalled()
+        self.recent().is_some() || self.is_stalled()
     }
 
     /// Runs a periodic `sync`, and records its result.

@@ -19,6 +19,14 @@ pub enum Error {
     /// The last rows could not be made durable.
     #[error("sync the database")]
     Sync(#[source] TsdbError),
+    /// The discoverers belong to another cluster than the disk.
+    #[error(
+        "it belongs to another cluster than the discoverers: correct --discoverers, name an empty directory, or set --cluster.adopt-disk to bring its samples into this cluster"
+    )]
+    ForeignDisk,
+    /// The ingester must be started again, with its store opened anew, for this reason.
+    #[error("{0}")]
+    Restart(&'static str),
     /// A task failed.
     #[error("run the ingester")]
     Task(#[from] runtime::TaskError),

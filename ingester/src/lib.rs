@@ -18,6 +18,7 @@ mod coverage;
 mod damage;
 mod deletions;
 mod disk;
+mod ending;
 mod error;
 mod handover;
 mod import;
@@ -27,6 +28,7 @@ mod load;
 mod maintenance;
 mod metadata_store;
 mod metrics;
+mod past;
 mod peers;
 mod reader;
 mod repair;
@@ -46,12 +48,12 @@ mod targets;
 
 use std::sync::Arc;
 
-use cluster::{Disk, Identity, LocalIngester, Membership};
+use cluster::{Identity, LocalIngester, Membership, Past};
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use runtime::{Components, Tasks};
 use store::Store;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
@@ -85,7 +87,8 @@ pub fn run(
         let mut registry = Registry::default();
         let metrics = Metrics::new(&mut registry);
         let _exposed = components.exposed.add(registry);
-        let mut tasks = Tasks::new(shutdown);
+        let stop = CancellationToken::new();
+        let mut tasks = Tasks::new(stop.clone());
         // Health and metrics are served before the database is open, which can take minutes.
         let pages = StatusPages::serve(&mut tasks, &components, listeners.http);
 
@@ -93,7 +96,8 @@ pub fn run(
         let (last_seen, saved_node) = (saved.checkpoint.watermark, saved.disk.node);
         let load = LoadStats::new(&storage, &metrics);
         let (disk_to, disk) = watch::channel(saved.disk);
-        let membership = join(&mut tasks, &components, &settings, disk, &load);
+        let past = past::recall(&settings, &saved, &storage.db, disk);
+        let membership = join(&mut tasks, &components, &settings, past, &load);
         let (db, offload) = (storage.db.clone(), components.offload);
         let cluster = deletions::apply(&mut tasks, db, offload, membership.cluster());
         let shared = Shared::new(&settings, components, metrics, cluster, storage, &saved);
@@ -108,6 +112,9 @@ pub fn run(
         tasks.spawn_until_stopped("load", load.refresh(Arc::clone(&shared)));
         let raise_versions = disk::raise_versions(Arc::clone(&shared), disk_to);
         tasks.spawn_until_stopped("disk version", raise_versions);
+        if !settings.is_only_ingester {
+            tasks.spawn_until_stopped("cluster state", past::remember(Arc::clone(&shared)));
+        }
         if let Some(interval) = settings.scrub_interval {
             tasks.spawn_until_stopped("scrub", scrub::run(Arc::clone(&shared), interval));
         }
@@ -125,11 +132,19 @@ pub fn run(
         let address = settings.member.identity.grpc;
         let _registration = shared.components.local.register(address, reader);
 
+        let ((ending_to, ending), watched) = (oneshot::channel(), Arc::clone(&shared));
+        tasks.spawn_until_stopped("ending", async move {
+            // Fails only if nobody needs the reason any more.
+            let _ = ending_to.send(ending::wait(&watched, &membership, &shutdown).await);
+            stop.cancel();
+        });
         let ended = tasks.run(settings.grace).await;
-        let db = shared.db.clone();
-        let synced = shared.offload().run(move || db.close()).await;
-        ended?;
-        synced.map_err(Error::Sync)
+        let ending = ending.await.unwrap_or(ending::Ending::Shutdown);
+        let offload = shared.offload();
+        let finished = offload
+            .run(move || ending.finish(&shared, settings.adopt_disk))
+            .await;
+        finished.and(ended.map_err(Error::from))
     })
 }
 
@@ -138,14 +153,14 @@ fn join(
     tasks: &mut Tasks,
     components: &Components,
     settings: &Settings,
-    disk: watch::Receiver<Disk>,
+    past: Past,
     load: &LoadStats,
 ) -> Membership {
     let Identity { id, http, grpc, .. } = &settings.member.identity;
     info!(id, http, grpc, "ingester starting");
     let load = load.clone();
     let current_load = move || load.current();
-    Membership::start(tasks, components, &settings.member, disk, current_load)
+    Membership::start(tasks, components, &settings.member, past, current_load)
 }
 
 /// Starts the pool of scrape loops, and the tasks that follow the targets and the jobs for it. The pool begins with

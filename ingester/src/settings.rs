@@ -13,6 +13,8 @@ pub struct Settings {
     pub member: MemberSettings,
     /// Whether the cluster never has another ingester, as in `pleiades all`.
     pub is_only_ingester: bool,
+    /// Whether a disk that belongs to another cluster joins this one. Otherwise the ingester ends with an error.
+    pub adopt_disk: bool,
     /// How long samples are kept; `None` keeps them forever.
     pub retention: Option<Millis>,
     /// The maximum size of stored samples in bytes; `None` sets no limit.

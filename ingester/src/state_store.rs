@@ -3,7 +3,7 @@
 //! With it an ingester scrapes right after a start, before any discoverer answers.
 use std::sync::Arc;
 
-use cluster::Disk;
+use cluster::{Cluster, Disk};
 use coverage::{Coverage, ShardSet};
 use model::{GroupKey, NodeId, Target, Timestamp};
 use prost::Message as _;
@@ -22,6 +22,8 @@ const NODE: &[u8] = b"node";
 const DISK_VERSION: &[u8] = b"disk version";
 const EPOCH: &[u8] = b"epoch";
 const CONFIG: &[u8] = b"config";
+const CLUSTER: &[u8] = b"cluster";
+const IDENTITY: &[u8] = b"cluster identity";
 const SHARDS: &[u8] = b"shards";
 const COVERAGE: &[u8] = b"coverage";
 const CHECKPOINT: &[u8] = b"checkpoint";
@@ -52,6 +54,10 @@ pub(crate) struct SavedState {
     /// The newest epoch that the process knew.
     pub(crate) epoch: u64,
     pub(crate) config: Option<v1::ConfigBundle>,
+    /// The identity of the cluster to which the disk belongs, or 0.
+    pub(crate) identity: i64,
+    /// The last state of that cluster, without the configuration.
+    pub(crate) cluster: Option<v1::ClusterState>,
     /// The shards whose targets the process scraped.
     pub(crate) shards: ShardSet,
     /// What the process had, up to the watermark of the checkpoint.
@@ -86,6 +92,10 @@ impl StateStore {
             },
             epoch: number(EPOCH)?,
             config: config.and_then(|bytes| v1::ConfigBundle::decode(&*bytes).ok()),
+            identity: number(IDENTITY)? as i64,
+            cluster: store
+                .get(FAMILY, CLUSTER)?
+                .and_then(|bytes| v1::ClusterState::decode(&*bytes).ok()),
             shards: shards
                 .and_then(|bytes| ShardSet::decode(&bytes).ok())
                 .unwrap_or_default(),
@@ -127,6 +137,24 @@ impl StateStore {
             version,
             ..disk
         })
+    }
+
+    /// Saves the state of the cluster, to which the disk belongs from now on.
+    pub(crate) fn save_cluster(&self, cluster: &Cluster) -> Result<(), StoreError> {
+        let mut batch = Batch::new();
+        batch.put(FAMILY, IDENTITY, cluster.seen().cluster.to_be_bytes());
+        batch.put(FAMILY, CLUSTER, cluster.with_deletions().encode_to_vec());
+        self.store.write(batch)
+    }
+
+    /// Forgets the cluster, and all that holds only there: the number, the targets and the coverage.
+    pub(crate) fn forget_cluster(&self) -> Result<(), StoreError> {
+        let mut batch = Batch::new();
+        for key in [IDENTITY, CLUSTER, NODE, SHARDS, COVERAGE, CHECKPOINT] {
+            batch.delete(FAMILY, key);
+        }
+        batch.delete_range(FAMILY, KeyRange::prefix(TARGET));
+        self.store.write_synced(batch)
     }
 
     /// Saves the configuration.

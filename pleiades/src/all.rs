@@ -167,6 +167,7 @@ pub(crate) async fn run(args: All, matches: &ArgMatches) -> anyhow::Result<()> {
         snapshot_dir: args.storage_path.join("snapshots"),
         snapshot_subdir: Kind::Ingester.name(),
         is_only_ingester: true,
+        adopt_disk: false,
         grace: std::time::Duration::from_secs(10),
     };
     let ingester = ingester::run(ingester, components.clone(), samples, stop.clone());
@@ -215,7 +216,7 @@ pub(crate) async fn run(args: All, matches: &ArgMatches) -> anyhow::Result<()> {
         outcome = outcome.and(ended.context("a role panicked")?);
         stop.cancel();
     }
-    outcome
+    outcome.map_err(roles::restart_if_needed)
 }
 
 /// Spawns a role; the first role that ends stops all others.

@@ -106,9 +106,9 @@ impl DataDir {
     /// Adds the directory to errors of the ingester that concern it.
     pub(crate) fn explain(&self, error: ingester::Error) -> anyhow::Error {
         match error {
-            ingester::Error::Open(_) | ingester::Error::SavedState(_) => {
-                anyhow::Error::new(error).context(self.to_string())
-            }
+            ingester::Error::Open(_)
+            | ingester::Error::SavedState(_)
+            | ingester::Error::ForeignDisk => anyhow::Error::new(error).context(self.to_string()),
             other => other.into(),
         }
     }

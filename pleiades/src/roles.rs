@@ -1,4 +1,6 @@
 //! The subcommands that run one role as a process.
+use std::{env, os::unix::process::CommandExt as _, process::Command};
+
 use cluster::Discoverers;
 use tokio_util::sync::CancellationToken;
 
@@ -35,7 +37,19 @@ pub(crate) async fn ingester(args: ingester::Args, memory: MemoryArgs) -> anyhow
     let data = DataDir::new("--data-dir", &args.data_dir);
     let store = data.open(Kind::Ingester)?;
     let result = ingester::run(args.into(), components, store, stop).await;
-    result.map_err(|error| data.explain(error))
+    result.map_err(|error| restart_if_needed(data.explain(error)))
+}
+
+/// Replaces this process by a new one with the same command line if `error` asks for that. Otherwise returns the error.
+pub(crate) fn restart_if_needed(error: anyhow::Error) -> anyhow::Error {
+    let (Some(ingester::Error::Restart(reason)), Ok(binary)) =
+        (error.downcast_ref(), env::current_exe())
+    else {
+        return error;
+    };
+    tracing::warn!(reason, "starting again");
+    let failure = Command::new(binary).args(env::args_os().skip(1)).exec();
+    error.context(format!("start again: {failure}"))
 }
 
 /// Runs a querier until SIGTERM.

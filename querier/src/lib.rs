@@ -37,7 +37,7 @@ pub use settings::{QuerySettings, Settings, Strategy};
 
 use std::{sync::Arc, time::Duration};
 
-use cluster::{Cluster, Disk, Load, Membership};
+use cluster::{Cluster, Load, Membership, Past};
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use proto::v1::querier_server::QuerierServer;
@@ -81,7 +81,7 @@ pub fn run(
             &mut tasks,
             &components,
             &settings.member,
-            Disk::none(),
+            Past::default(),
             Load::default,
         );
 

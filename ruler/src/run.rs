@@ -1,7 +1,7 @@
 //! Starts the tasks of a ruler.
 use std::{sync::Arc, time::Duration};
 
-use cluster::{Configurations, Disk, Load, Membership};
+use cluster::{Configurations, Load, Membership, Past};
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use proto::{MAX_MESSAGE_BYTES, v1::ruler_server::RulerServer};
@@ -51,7 +51,7 @@ pub fn run(
             &mut tasks,
             &components,
             &settings.member,
-            Disk::none(),
+            Past::default(),
             Load::default,
         );
         let (id, cluster) = (settings.member.identity.id, membership.cluster());

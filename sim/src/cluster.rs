@@ -349,6 +349,7 @@ fn ingester_settings(host: Host) -> ingester::Settings {
         snapshot_dir: "snapshots".into(),
         snapshot_subdir: "",
         is_only_ingester: false,
+        adopt_disk: false,
         grace: Duration::from_secs(10),
     }
 }

@@ -1,6 +1,11 @@
-//! The identity of the disk of a member.
+//! The identity of the disk of a member, and what the disk remembers of the cluster.
+use std::{sync::Arc, time::Duration};
+
 use model::NodeId;
+use proto::v1;
 use tokio::sync::watch;
+
+use crate::{Cluster, Seen};
 
 /// Identifies the contents of an ingester's disk. The default stands for an empty disk, and for roles without data.
 ///
@@ -16,9 +21,72 @@ pub struct Disk {
     pub version: i64,
 }
 
-impl Disk {
-    /// Returns the disk of a member without data.
-    pub fn none() -> watch::Receiver<Self> {
-        watch::channel(Self::default()).1
+/// What a member brings from earlier processes. The default is that of a role without data.
+#[derive(Clone, Debug)]
+pub struct Past {
+    /// The member joins again for each new version.
+    pub disk: watch::Receiver<Disk>,
+    /// What its data depends on; `None` if it has no data.
+    pub seen: Option<Seen>,
+    /// The last state that it knew, with the configuration.
+    pub state: Option<Arc<v1::ClusterState>>,
+    /// Whether it belongs to one cluster, which it helps to restore. Otherwise it follows any.
+    pub is_bound: bool,
+    /// How long it waits before it joins.
+    pub delay: Duration,
+}
+
+impl Default for Past {
+    fn default() -> Self {
+        Self {
+            disk: watch::channel(Disk::default()).1,
+            seen: None,
+            state: None,
+            is_bound: false,
+            delay: Duration::ZERO,
+        }
+    }
+}
+
+impl Past {
+    /// Returns what the member tells the leader while it knows `cluster`.
+    pub(crate) fn reported(&self, cluster: &Cluster) -> Seen {
+        let seen = self
+            .seen
+            .map(|seen| seen.and(cluster.seen()))
+            .unwrap_or_default();
+        Seen {
+            cluster: if self.is_bound { seen.cluster } else { 0 },
+            ..seen
+        }
+    }
+
+    /// Returns true if the member, which knows `cluster`, may go on with `next`.
+    pub(crate) fn admits(&self, cluster: &Cluster, next: &Cluster) -> bool {
+        let (seen, next) = (
+            self.seen.unwrap_or_default().and(cluster.seen()),
+            next.seen(),
+        );
+        if seen.is_foreign_to(next) {
+            !self.is_bound
+        } else {
+            !seen.is_ahead_of(next)
+        }
+    }
+
+    /// Returns what the member, which knows `cluster`, offers to discoverers that are behind it.
+    pub(crate) fn offer(&self, cluster: &Cluster) -> v1::RestoreRequest {
+        let saved = self.state.as_deref();
+        let state = match cluster.epoch {
+            0 => saved.cloned(),
+            _ => Some(v1::ClusterState {
+                config: cluster.config.as_deref().cloned(),
+                ..cluster.with_deletions()
+            }),
+        };
+        v1::RestoreRequest {
+            seen: Some(self.reported(cluster).into()),
+            state: state.filter(|_| self.is_bound),
+        }
     }
 }

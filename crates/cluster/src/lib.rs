@@ -21,6 +21,7 @@ mod local_ingester;
 mod membership;
 pub mod partial;
 mod role;
+mod seen;
 mod state;
 mod watch;
 mod write;
@@ -34,7 +35,7 @@ pub use configuration::{
 pub use copies::{n_underreplicated, n_underreplicated_in};
 pub use coverage_cache::CoverageCache;
 pub use discoverers::{DiscovererClient, Discoverers};
-pub use disk::Disk;
+pub use disk::{Disk, Past};
 pub use features::{Feature, FeatureArgs};
 pub use identity::{Identity, Listeners, MemberSettings};
 pub use ingester_client::{
@@ -44,6 +45,7 @@ pub use ingester_client::{
 pub use local_ingester::{LocalIngester, TakeGroup};
 pub use membership::{LEASE, Load, Membership};
 pub use role::{check_role, role_name};
+pub use seen::Seen;
 pub use state::{Cluster, ring_members};
 pub use watch::follow;
 pub use write::{KnownSeries, Push, PushedSeries, WriteError, WriteOutcome, write, write_observed};

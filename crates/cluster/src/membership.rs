@@ -1,24 +1,18 @@
 //! Membership in the cluster: a member joins, renews its lease, and follows the cluster's state.
+mod lease;
+
 use std::{sync::Arc, time::Duration};
 
 use model::{Millis, NodeId};
 use proto::v1;
 use runtime::{Components, Tasks};
-use tokio::{
-    sync::watch,
-    time::{Instant, MissedTickBehavior},
-};
-use tonic::{Code, Status};
-use tracing::{debug, info, warn};
+use tokio::{sync::watch, time::Instant};
 
-use crate::{Cluster, Discoverers, Disk, Identity, MemberSettings, follow};
+use self::lease::Holder;
+use crate::{Cluster, Discoverers, MemberSettings, Past, watch::follow_after};
 
 /// How long a member counts as healthy after its last heartbeat.
 pub const LEASE: Duration = Duration::from_secs(10);
-/// How often the lease is renewed.
-const HEARTBEAT: Duration = Duration::from_secs(2);
-/// The pause after a call that failed.
-const RETRY: Duration = Duration::from_millis(250);
 
 /// What a member reports with each heartbeat.
 #[derive(Clone, Debug, Default)]
@@ -44,6 +38,8 @@ pub struct Membership {
     node: watch::Receiver<Option<NodeId>>,
     renewed: watch::Receiver<Option<Renewal>>,
     cluster: watch::Receiver<Arc<Cluster>>,
+    is_stopping: watch::Sender<bool>,
+    is_foreign: watch::Receiver<bool>,
 }
 
 /// A renewal of the lease.
@@ -57,13 +53,11 @@ struct Renewal {
 
 impl Membership {
     /// Starts the tasks that join the cluster, renew the lease with the current `load`, and follow the cluster's state.
-    ///
-    /// The member joins again for each new version of `disk`.
     pub fn start(
         tasks: &mut Tasks,
         components: &Components,
         settings: &MemberSettings,
-        disk: watch::Receiver<Disk>,
+        past: Past,
         load: impl Fn() -> Load + Send + Sync + 'static,
     ) -> Self {
         let discoverers = Discoverers::new(
@@ -73,22 +67,53 @@ impl Membership {
         .with_ingesters(&settings.ingesters);
         let (node_to, node) = watch::channel(None);
         let (renewed_to, renewed) = watch::channel(None);
-        let identity = settings.identity.clone();
-        let lease = hold_lease(
+        let (is_foreign_to, is_foreign) = watch::channel(false);
+        let is_stopping = watch::Sender::new(false);
+        let cluster = follow_after(
+            tasks,
             discoverers.clone(),
-            identity,
-            disk,
-            load,
-            node_to,
-            renewed_to,
+            settings.identity.role,
+            past.clone(),
         );
-        tasks.spawn_until_stopped("membership lease", lease);
-        let cluster = follow(tasks, discoverers.clone(), settings.identity.role);
+        let holder = Holder {
+            discoverers: discoverers.clone(),
+            identity: settings.identity.clone(),
+            past,
+            cluster: cluster.clone(),
+            node: node_to,
+            renewed: renewed_to,
+            is_stopping: is_stopping.subscribe(),
+            is_foreign: is_foreign_to,
+        };
+        tasks.spawn_until_stopped("membership lease", holder.run(load));
         Self {
             discoverers,
             node,
             renewed,
             cluster,
+            is_stopping,
+            is_foreign,
+        }
+    }
+
+    /// Gives up the lease for good, so that others stand in at once. Returns when the state of the cluster says so.
+    pub async fn resign(&self) {
+        self.is_stopping.send_replace(true);
+        let node = self.node.borrow().unwrap_or_default();
+        let is_away = |cluster: &Arc<Cluster>| {
+            let away = cluster
+                .away(node)
+                .is_some_and(|away| away.end() == model::Timestamp::MAX);
+            away || cluster.member(node).is_none()
+        };
+        // Fails if the process ends.
+        let _ = self.cluster().wait_for(is_away).await;
+    }
+
+    /// Returns when the leader has refused the disk of this member, since it belongs to another cluster.
+    pub async fn refused(&self) {
+        if self.is_foreign.clone().wait_for(|is| *is).await.is_err() {
+            std::future::pending().await
         }
     }
 
@@ -118,117 +143,4 @@ impl Membership {
     pub fn cluster(&self) -> watch::Receiver<Arc<Cluster>> {
         self.cluster.clone()
     }
-}
-
-/// Joins and renews the lease until the member has left; joins again when the leader does not know the node.
-async fn hold_lease(
-    discoverers: Discoverers,
-    identity: Identity,
-    mut disk: watch::Receiver<Disk>,
-    load: impl Fn() -> Load,
-    to: watch::Sender<Option<NodeId>>,
-    renewed: watch::Sender<Option<Renewal>>,
-) {
-    let mut tick = tokio::time::interval(HEARTBEAT);
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut node = disk.borrow().node;
-    loop {
-        let current = Disk {
-            node,
-            ..*disk.borrow_and_update()
-        };
-        let is_rejoin = to.borrow().is_some();
-        node = join(&discoverers, &identity, current, is_rejoin).await;
-        let is_new = to.send_if_modified(|known| known.replace(node) != Some(node));
-        if is_new {
-            info!(id = %identity.id, node = node.0, "joined the cluster");
-        }
-        loop {
-            tokio::select! {
-                _ = tick.tick() => {}
-                Ok(()) = disk.changed() => break,
-            }
-            let load = load();
-            if load.is_disk_failing {
-                debug!("no heartbeat, since the disk is full or fails");
-                continue;
-            }
-            // The lease starts when the heartbeat is sent, not when its answer arrives.
-            let sent_at = Instant::now();
-            match heartbeat(&discoverers, node, load).await {
-                Ok(answer) if answer.has_left => {
-                    info!(id = %identity.id, node = node.0, "left the cluster");
-                    to.send_replace(None);
-                    return to.closed().await;
-                }
-                Ok(answer) => {
-                    let version = answer.version;
-                    renewed.send_replace(Some(Renewal { sent_at, version }));
-                }
-                Err(status) if status.code() == Code::NotFound => break,
-                Err(status) => {
-                    debug!(error = status.message(), "heartbeat failed");
-                    tick.reset_after(RETRY);
-                }
-            }
-        }
-    }
-}
-
-/// Joins with `disk`, and returns the number of the member.
-async fn join(
-    discoverers: &Discoverers,
-    identity: &Identity,
-    disk: Disk,
-    is_rejoin: bool,
-) -> NodeId {
-    let mut is_rivalry_logged = false;
-    loop {
-        let request = v1::JoinRequest {
-            id: identity.id.clone(),
-            role: identity.role.into(),
-            http: identity.http.clone(),
-            grpc: identity.grpc.clone(),
-            zone: identity.zone.clone(),
-            node: disk.node.0,
-            previous_disk_version: disk.previous_version,
-            disk_version: disk.version,
-            is_rejoin,
-        };
-        let joined = discoverers
-            .on_leader(|mut client| {
-                let request = request.clone();
-                async move { client.join(request).await }
-            })
-            .await;
-        match joined {
-            Ok(answer) => return NodeId(answer.into_inner().node),
-            Err(status) if status.code() == Code::AlreadyExists && !is_rivalry_logged => {
-                warn!(error = status.message(), "waiting to join");
-                is_rivalry_logged = true;
-            }
-            Err(status) => debug!(error = status.message(), "join failed"),
-        }
-        tokio::time::sleep(RETRY).await;
-    }
-}
-
-async fn heartbeat(
-    discoverers: &Discoverers,
-    node: NodeId,
-    load: Load,
-) -> Result<v1::HeartbeatResponse, Status> {
-    let request = v1::HeartbeatRequest {
-        node: node.0,
-        n_series: load.n_series,
-        n_targets: load.n_targets,
-        shards: load.shards,
-        n_lacking_shards: load.n_lacking_shards,
-        retention_millis: load.retention.map(Millis::as_millis),
-    };
-    let renewed = discoverers.on_leader(|mut client| {
-        let request = request.clone();
-        async move { client.heartbeat(request).await }
-    });
-    renewed.await.map(tonic::Response::into_inner)
 }

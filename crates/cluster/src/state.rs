@@ -119,6 +119,14 @@ impl Cluster {
         }
     }
 
+    /// Returns the message from which discoverers can restore this state, without the configuration.
+    pub fn with_deletions(&self) -> v1::ClusterState {
+        v1::ClusterState {
+            deletions: self.deletions.iter().map(Into::into).collect(),
+            ..self.message()
+        }
+    }
+
     /// Returns the state after `message`, which carries only the map, the configuration, the deletions and the members
     /// that are new.
     ///

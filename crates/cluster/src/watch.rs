@@ -8,7 +8,7 @@ use tokio::sync::{Notify, watch};
 use tonic::{Status, Streaming};
 use tracing::{debug, warn};
 
-use crate::{Cluster, Discoverers, cache};
+use crate::{Cluster, Discoverers, Past, cache};
 
 /// The pause before the next discoverer is watched.
 const RETRY: Duration = Duration::from_millis(250);
@@ -21,13 +21,23 @@ pub fn follow(
     discoverers: Discoverers,
     role: v1::Role,
 ) -> watch::Receiver<Arc<Cluster>> {
+    follow_after(tasks, discoverers, role, Past::default())
+}
+
+/// Like [`follow`], but ignores states that do not continue `past`.
+pub(crate) fn follow_after(
+    tasks: &mut Tasks,
+    discoverers: Discoverers,
+    role: v1::Role,
+    past: Past,
+) -> watch::Receiver<Arc<Cluster>> {
     let (to, cluster) = watch::channel(Arc::default());
     tasks.spawn_until_stopped("cluster watch", async move {
         let unanswered = Notify::new();
         let watch = async {
             for address in discoverers.addresses().iter().cycle() {
                 let ended = match open(&discoverers, address, role).await {
-                    Ok(states) => publish(states, address, &to).await,
+                    Ok(states) => publish(states, address, &past, &to).await,
                     Err(status) => {
                         unanswered.notify_one();
                         status
@@ -42,7 +52,7 @@ pub fn follow(
                 unanswered.notified().await;
                 let known = Arc::clone(&to.borrow());
                 if let Some(newer) = cache::newer_state(&discoverers, role, &known).await {
-                    publish(stream::iter([Ok(newer)]), "an ingester", &to).await;
+                    publish(stream::iter([Ok(newer)]), "an ingester", &past, &to).await;
                 }
                 tokio::time::sleep(CACHE_INTERVAL).await;
             }
@@ -71,6 +81,7 @@ async fn open(
 async fn publish(
     mut messages: impl Stream<Item = Result<v1::ClusterState, Status>> + Unpin,
     address: &str,
+    past: &Past,
     to: &watch::Sender<Arc<Cluster>>,
 ) -> Status {
     // Each message builds on the previous one, even while the discoverer lags behind the one that was watched before.
@@ -84,7 +95,7 @@ async fn publish(
             }
             Err(status) => return status,
         };
-        if reported.version >= to.borrow().version {
+        if past.admits(&to.borrow(), &reported) {
             to.send_replace(Arc::clone(&reported));
         }
     }
@@ -121,7 +132,7 @@ mod tests {
                 ..Cluster::default()
             }));
             let messages = stream::iter(messages.clone()).take(n_messages);
-            publish(messages, "discoverer", &to).await;
+            publish(messages, "discoverer", &Past::default(), &to).await;
             let cluster = to.borrow();
             (
                 cluster.version,

@@ -384,6 +384,10 @@ impl Store for Db {
         ingested
     }
 
+    fn can_reopen(&self) -> bool {
+        folder::has_room(&self.path)
+    }
+
     fn take_damage(&self) -> Vec<StoreError> {
         std::mem::take(&mut *self.damage.lock())
     }

@@ -59,6 +59,19 @@ pub(crate) fn has_store(path: &Path) -> Result<bool, StoreError> {
     Ok(has_store)
 }
 
+/// Returns true if the disk of `path` stores a file, and has the room that opening a store needs.
+pub(crate) fn has_room(path: &Path) -> bool {
+    const ROOM: u64 = 128 << 20;
+    let probe = path.join(PROBE);
+    let write = || {
+        let mut file = File::create(&probe)?;
+        io::Write::write_all(&mut file, &vec![1; 1 << 20])?;
+        file.sync_all()
+    };
+    let is_free = rustix::fs::statvfs(path).is_ok_and(|disk| disk.f_bavail * disk.f_frsize >= ROOM);
+    is_free && write().and(fs::remove_file(&probe)).is_ok()
+}
+
 /// Returns the error of a directory that cannot be used because of `why`.
 pub(crate) fn unusable_directory(path: &Path, why: &str) -> StoreError {
     let attempt = format!("open the store at {}: {why}", path.display());

@@ -104,6 +104,11 @@ pub trait Store: Send + Sync + fmt::Debug {
     fn take_damage(&self) -> Vec<StoreError> {
         Vec::new()
     }
+
+    /// Returns true if writes that keep failing would succeed after the store is opened again, because the disk works.
+    fn can_reopen(&self) -> bool {
+        false
+    }
 }
 
 /// What a store uses at one moment.

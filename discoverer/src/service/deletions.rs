@@ -15,6 +15,11 @@ const EXTRA_RETENTION: Millis = Millis::from_seconds(2 * 86_400);
 impl Service {
     /// Commits a deletion and returns its number.
     pub(super) async fn commit_deletion(&self, request: v1::DeleteRequest) -> Result<u64, Status> {
+        if self.state().epoch() == 0 {
+            return Err(Status::unavailable(
+                "no ingester has joined the cluster yet",
+            ));
+        }
         let v1::DeleteRequest { selectors, range } = request;
         let committed = self.clock.now() + MAX_CLOCK_DIFFERENCE;
         let deletion = Deletion::try_from(&v1::Deletion {

@@ -22,6 +22,7 @@ impl Service {
         if request.id.is_empty() {
             return Err(Status::invalid_argument("id is empty"));
         }
+        self.check_seen(request.seen)?;
         let (zone, kept) = tokio::join!(self.zone(role, &request), self.keep_if_wanted(&request));
         kept?;
         let has_old_copy = self.has_old_copy(&request);
@@ -72,11 +73,20 @@ impl Service {
         &self,
         request: &v1::HeartbeatRequest,
     ) -> Result<v1::HeartbeatResponse, Status> {
-        if self.state().has_left(NodeId(request.node)) {
+        let join_again = || Status::not_found("unknown member, join again");
+        self.check_seen(request.seen).map_err(|_| join_again())?;
+        let (node, state) = (NodeId(request.node), self.state());
+        // Any other member may have its number from a state that was lost.
+        let is_of_cluster = request.seen.is_none_or(|seen| seen.cluster != 0);
+        if is_of_cluster && state.has_left(node) {
             let (has_left, version) = (true, u64::MAX);
             return Ok(v1::HeartbeatResponse { has_left, version });
         }
-        let node = self.member(request.node)?;
+        let member = state.members.get(&node).ok_or_else(join_again)?;
+        let is_same = member.id == request.id && member.disk_version == request.disk_version;
+        if !is_same && !request.id.is_empty() {
+            return Err(join_again());
+        }
         let shard = |load: &v1::ShardLoad| {
             let shard = u16::try_from(load.shard).ok()?;
             Some((Shard(shard), load.n_series))
@@ -90,7 +100,10 @@ impl Service {
         };
         let is_committing = self.leases.with(|leases, now| {
             leases.renew(node, now, load);
-            leases.is_committing
+            if request.is_stopping {
+                leases.end(node, now);
+            }
+            leases.is_committing || request.is_stopping
         });
         let state = self.state();
         let member = state.members.get(&node);

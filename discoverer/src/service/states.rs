@@ -7,7 +7,12 @@ use tokio::sync::watch;
 use tonic::Status;
 
 use super::{MIN_PAUSE, Service, updates::Updates};
-use crate::{lease::Load, raft::Leadership, state::State, watcher::Watcher};
+use crate::{
+    lease::Load,
+    raft::Leadership,
+    state::{State, VERSION_GAP},
+    watcher::Watcher,
+};
 
 /// How often the leader sends the loads of members if nothing else changes.
 const LOAD_INTERVAL: Duration = Duration::from_secs(5);
@@ -25,7 +30,8 @@ pub(super) struct StateUpdates {
     state: watch::Receiver<Arc<State>>,
     leadership: watch::Receiver<Leadership>,
     watcher: Watcher,
-    has_sent: bool,
+    /// The version of the last message.
+    sent: Option<u64>,
 }
 
 impl StateUpdates {
@@ -35,7 +41,7 @@ impl StateUpdates {
             state: service.group.state(),
             leadership: service.group.leadership(),
             watcher: Watcher::new(request.member_changes),
-            has_sent: false,
+            sent: None,
             service: service.clone(),
         }
     }
@@ -49,7 +55,7 @@ impl Updates for StateUpdates {
     type Message = v1::ClusterState;
 
     async fn next(&mut self) -> Option<Result<v1::ClusterState, Status>> {
-        if std::mem::replace(&mut self.has_sent, true) {
+        if self.sent.is_some() {
             tokio::time::sleep(MIN_PAUSE).await;
             let has_leader = *self.leadership.borrow() != Leadership::Nobody;
             let sends_loads = self.sends_loads();
@@ -65,6 +71,11 @@ impl Updates for StateUpdates {
             }
         }
         let state = self.state.borrow_and_update().clone();
+        let sent = self.sent.replace(state.version);
+        if sent.is_some_and(|sent| state.version >= sent + VERSION_GAP) {
+            // Changes cannot describe that.
+            return Some(Err(Status::unavailable("the state was restored")));
+        }
         self.leadership.mark_unchanged();
         let loads = if self.sends_loads() {
             self.service.loads()

@@ -74,6 +74,11 @@ impl Command {
             Self::SetGenerated(files) => Wire::SetGenerated(v1::SetGenerated {
                 files: files.clone().into_iter().collect(),
             }),
+            Self::Restore { seen, known, at } => Wire::Restore(v1::Restore {
+                seen: Some((*seen).into()),
+                state: known.as_ref().map(|known| known.encode()),
+                at_millis: at.as_millis(),
+            }),
         };
         let command = Some(command);
         v1::Command { command }.encode_to_vec()
@@ -129,6 +134,16 @@ impl Command {
             ),
             Wire::SetConfig(bundle) => Self::SetConfig(ConfigBundle::read(bundle)),
             Wire::SetGenerated(set) => Self::SetGenerated(set.files.into_iter().collect()),
+            Wire::Restore(restore) => Self::Restore {
+                seen: restore.seen.unwrap_or_default().into(),
+                known: restore
+                    .state
+                    .as_deref()
+                    .map(State::decode)
+                    .transpose()?
+                    .map(Box::new),
+                at: Timestamp::from_millis(restore.at_millis),
+            },
         })
     }
 }
@@ -155,7 +170,32 @@ impl State {
     /// # Errors
     /// [`CodecError`] if the bytes are invalid.
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        let message = v1::StateSnapshot::decode(bytes)?;
+        Self::read(v1::StateSnapshot::decode(bytes)?)
+    }
+
+    /// Returns the state that an ingester has offered.
+    ///
+    /// # Errors
+    /// [`CodecError`] if the message is invalid.
+    pub fn offered(message: v1::ClusterState) -> Result<Self, CodecError> {
+        let nodes = message.members.iter().map(|member| member.node);
+        let last_node = nodes
+            .chain(message.ended.iter().map(|member| member.node))
+            .max();
+        Self::read(v1::StateSnapshot {
+            version: message.version,
+            last_node: last_node.unwrap_or_default(),
+            replication_factor: message.replication_factor,
+            members: message.members,
+            maps: message.maps,
+            config: message.config,
+            ended: message.ended,
+            deletions: message.deletions,
+            last_deletion: message.last_deletion,
+        })
+    }
+
+    fn read(message: v1::StateSnapshot) -> Result<Self, CodecError> {
         let member = |m: v1::Member| Ok((NodeId(m.node), Member::read(m)?));
         let members: Result<_, CodecError> = message.members.into_iter().map(member).collect();
         let deletions = message.deletions.iter().map(Deletion::try_from);

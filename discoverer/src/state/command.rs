@@ -1,10 +1,11 @@
 //! Commands of the Raft log.
 use std::{collections::BTreeMap, sync::Arc};
 
+use cluster::Seen;
 use hashring::ShardMap;
 use model::{Deletion, NodeId, ReplicationFactor, Timestamp};
 
-use super::{ConfigBundle, Member};
+use super::{ConfigBundle, Member, State};
 
 /// A change to the replicated state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,6 +76,15 @@ pub enum Command {
     SetConfig(ConfigBundle),
     /// Replaces the generated configuration files.
     SetGenerated(BTreeMap<String, String>),
+    /// Continues after what an ingester has seen, unless the state is that far already.
+    Restore {
+        /// What the ingester has seen.
+        seen: Seen,
+        /// The state that it knows, if its disk belongs to this cluster.
+        known: Option<Box<State>>,
+        /// The time of the request.
+        at: Timestamp,
+    },
 }
 
 /// The result of applying a command.

@@ -71,7 +71,10 @@ impl State {
                 is_lost,
             });
             if self.ended.len() > MAX_ENDED_MEMBERS {
-                self.ended.pop_front();
+                // The first ingester stands for the identity of the cluster.
+                let first = self.ended.iter().map(|member| member.node).min();
+                self.ended
+                    .remove(usize::from(first == Some(self.ended[0].node)));
             }
         }
         Outcome::Changed

@@ -111,8 +111,18 @@ impl TestCluster {
         let stop = CancellationToken::new();
         let mut tasks = Tasks::new(stop.clone());
         let member = self.member(&format!("ingester-{i}"), v1::Role::Ingester);
-        let membership =
-            Membership::start(&mut tasks, &self.components(), &member, disk, Load::default);
+        let membership = Membership::start(
+            &mut tasks,
+            &self.components(),
+            &member,
+            cluster::Past {
+                disk,
+                seen: Some(cluster::Seen::default()),
+                is_bound: true,
+                ..Default::default()
+            },
+            Load::default,
+        );
         tokio::spawn(tasks.run(Duration::from_secs(1)));
         (membership, stop)
     }

@@ -186,6 +186,7 @@ impl Harness {
             snapshot_dir: "snapshots".into(),
             snapshot_subdir: "",
             is_only_ingester: false,
+            adopt_disk: false,
             grace: Duration::from_secs(10),
         };
         let stop = CancellationToken::new();
@@ -504,6 +505,10 @@ impl Cluster for Discoverer {
 
     async fn join(&self, _: Request<v1::JoinRequest>) -> Reply<v1::JoinResponse> {
         Ok(tonic::Response::new(v1::JoinResponse { node: NODE.0 }))
+    }
+
+    async fn restore(&self, _: Request<v1::RestoreRequest>) -> Reply<v1::RestoreResponse> {
+        Err(Status::unimplemented("this discoverer loses nothing"))
     }
 
     async fn heartbeat(

@@ -276,6 +276,7 @@ impl Ingester for Double {
             n_stored_by_id: 0,
             n_refused: u64::from(rejects),
             reason: ["", "out of order sample"][usize::from(rejects)].to_owned(),
+            ..Default::default()
         })
         .await
     }

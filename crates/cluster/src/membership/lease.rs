@@ -1,0 +1,165 @@
+//! Joins the cluster and renews the lease.
+use std::{sync::Arc, time::Duration};
+
+use model::{Millis, NodeId};
+use proto::v1;
+use tokio::{
+    sync::watch,
+    time::{Instant, MissedTickBehavior},
+};
+use tonic::{Code, Status};
+use tracing::{debug, info, warn};
+
+use super::{Load, Renewal};
+use crate::{Cluster, Discoverers, Disk, Identity, Past};
+
+/// How often the lease is renewed.
+const HEARTBEAT: Duration = Duration::from_secs(2);
+/// The pause after a call that failed.
+const RETRY: Duration = Duration::from_millis(250);
+
+/// The task that holds the lease of a member.
+pub(super) struct Holder {
+    pub(super) discoverers: Discoverers,
+    pub(super) identity: Identity,
+    pub(super) past: Past,
+    pub(super) cluster: watch::Receiver<Arc<Cluster>>,
+    pub(super) node: watch::Sender<Option<NodeId>>,
+    pub(super) renewed: watch::Sender<Option<Renewal>>,
+    pub(super) is_stopping: watch::Receiver<bool>,
+    pub(super) is_foreign: watch::Sender<bool>,
+}
+
+impl Holder {
+    /// Joins and renews the lease until the member has left; joins again when the leader does not know the node.
+    pub(super) async fn run(mut self, load: impl Fn() -> Load) {
+        if !self.past.delay.is_zero() {
+            tokio::time::sleep(self.past.delay).await;
+        }
+        let mut tick = tokio::time::interval(HEARTBEAT);
+        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut node = self.past.disk.borrow().node;
+        loop {
+            let mut disk = Disk {
+                node,
+                ..*self.past.disk.borrow_and_update()
+            };
+            node = self.join(disk).await;
+            disk.node = node;
+            if self
+                .node
+                .send_if_modified(|known| known.replace(node) != Some(node))
+            {
+                info!(id = %self.identity.id, node = node.0, "joined the cluster");
+            }
+            loop {
+                tokio::select! {
+                    _ = tick.tick() => {}
+                    Ok(()) = self.is_stopping.changed() => {}
+                    Ok(()) = self.past.disk.changed() => break,
+                }
+                let load = load();
+                if load.is_disk_failing {
+                    debug!("no heartbeat, since the disk is full or fails");
+                    continue;
+                }
+                // The lease starts when the heartbeat is sent, not when its answer arrives.
+                let sent_at = Instant::now();
+                match self.heartbeat(disk, load).await {
+                    Ok(answer) if answer.has_left => {
+                        info!(id = %self.identity.id, node = node.0, "left the cluster");
+                        self.node.send_replace(None);
+                        return self.node.closed().await;
+                    }
+                    Ok(answer) => {
+                        let version = answer.version;
+                        self.renewed
+                            .send_replace(Some(Renewal { sent_at, version }));
+                    }
+                    Err(status) if status.code() == Code::NotFound => break,
+                    Err(status) => {
+                        debug!(error = status.message(), "heartbeat failed");
+                        tick.reset_after(RETRY);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Joins with `disk`, and returns the number of the member.
+    async fn join(&self, disk: Disk) -> NodeId {
+        let (identity, mut logged) = (&self.identity, None);
+        loop {
+            let request = v1::JoinRequest {
+                id: identity.id.clone(),
+                role: identity.role.into(),
+                http: identity.http.clone(),
+                grpc: identity.grpc.clone(),
+                zone: identity.zone.clone(),
+                node: disk.node.0,
+                previous_disk_version: disk.previous_version,
+                disk_version: disk.version,
+                is_rejoin: self.node.borrow().is_some(),
+                seen: Some(self.seen()),
+            };
+            let joined = self.discoverers.on_leader(|mut client| {
+                let request = request.clone();
+                async move { client.join(request).await }
+            });
+            let status = match joined.await {
+                Ok(answer) => return NodeId(answer.into_inner().node),
+                Err(status) => status,
+            };
+            let code = status.code();
+            if matches!(code, Code::AlreadyExists | Code::OutOfRange)
+                && logged.replace(code) != Some(code)
+            {
+                warn!(error = status.message(), "waiting to join");
+            } else {
+                debug!(error = status.message(), "join failed");
+            }
+            match code {
+                Code::OutOfRange => self.offer_state().await,
+                Code::Aborted => drop(self.is_foreign.send_replace(true)),
+                _ => {}
+            }
+            tokio::time::sleep(RETRY).await;
+        }
+    }
+
+    /// Offers what this member knows to a leader that lacks it.
+    async fn offer_state(&self) {
+        let request = self.past.offer(&Arc::clone(&self.cluster.borrow()));
+        let offered = self.discoverers.on_leader(|mut client| {
+            let request = request.clone();
+            async move { client.restore(request).await }
+        });
+        if let Err(status) = offered.await {
+            debug!(error = status.message(), "offering the state failed");
+        }
+    }
+
+    async fn heartbeat(&self, disk: Disk, load: Load) -> Result<v1::HeartbeatResponse, Status> {
+        let request = v1::HeartbeatRequest {
+            node: disk.node.0,
+            n_series: load.n_series,
+            n_targets: load.n_targets,
+            shards: load.shards,
+            n_lacking_shards: load.n_lacking_shards,
+            retention_millis: load.retention.map(Millis::as_millis),
+            id: self.identity.id.clone(),
+            disk_version: disk.version,
+            seen: Some(self.seen()),
+            is_stopping: *self.is_stopping.borrow(),
+        };
+        let renewed = self.discoverers.on_leader(|mut client| {
+            let request = request.clone();
+            async move { client.heartbeat(request).await }
+        });
+        renewed.await.map(tonic::Response::into_inner)
+    }
+
+    fn seen(&self) -> v1::Seen {
+        self.past.reported(&self.cluster.borrow()).into()
+    }
+}

@@ -1,0 +1,65 @@
+//! Collects what the ingesters know of a state that the discoverers have lost, and commits the newest.
+use std::time::Duration;
+
+use cluster::Seen;
+use proto::v1;
+use runtime::Chain;
+use tonic::{Code, Status};
+use tracing::warn;
+
+use super::Service;
+use crate::state::{Command, State};
+
+/// How long offers are collected.
+const COLLECTION: Duration = Duration::from_secs(2);
+/// After this time any offer is taken, since the ingester with the newest one may be gone.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+impl Service {
+    /// Fails unless a member that has `seen` this can go on with the current state.
+    pub(super) fn check_seen(&self, seen: Option<v1::Seen>) -> Result<(), Status> {
+        let (seen, state) = (Seen::from(seen.unwrap_or_default()), self.state());
+        if seen.is_foreign_to(state.seen()) {
+            Err(Status::aborted("the disk belongs to another cluster"))
+        } else if state.is_behind(seen) {
+            Err(Status::out_of_range(
+                "the discoverers lack what this ingester knows, and restore their state from it",
+            ))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Records an offer, and commits it if it is the newest of those that arrived in time.
+    pub(super) async fn take_offer(&self, request: v1::RestoreRequest) -> Result<(), Status> {
+        let seen = Seen::from(request.seen.unwrap_or_default());
+        if !self.state().is_behind(seen) {
+            return Ok(());
+        }
+        let is_due = self.leases.with(|leases, now| {
+            let (first, newest) = leases.offers.get_or_insert((now, seen.version));
+            *newest = seen.version.max(*newest);
+            now >= *first
+                + if seen.version == *newest {
+                    COLLECTION
+                } else {
+                    PATIENCE
+                }
+        });
+        if !is_due {
+            return Ok(());
+        }
+        let known = request.state.map(State::offered).transpose();
+        let known = known.map_err(|error| Status::invalid_argument(Chain(&error).to_string()))?;
+        let (known, at) = (known.map(Box::new), self.clock.now());
+        self.execute(Command::Restore { seen, known, at }, Code::InvalidArgument)
+            .await?;
+        // The numbers of the members have changed.
+        self.leases.clear();
+        warn!(
+            epoch = self.state().epoch(),
+            "the state was restored from what an ingester knows"
+        );
+        Ok(())
+    }
+}

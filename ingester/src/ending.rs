@@ -1,0 +1,99 @@
+//! Why an ingester ends, and what it does before.
+use std::{sync::Arc, time::Duration};
+
+use cluster::Membership;
+use proto::v1::Role;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tracing::{debug, warn};
+
+use crate::{coverage, error::Error, maintenance::ticks, shared::Shared};
+
+/// How long an ingester that stops waits for the discoverers.
+const MAX_RESIGNATION: Duration = Duration::from_millis(1500);
+/// How long it goes on after that, until the writers know, too.
+const LINGER: Duration = Duration::from_millis(300);
+/// How often a store that keeps failing is examined.
+const PROBE_PERIOD: Duration = Duration::from_secs(2);
+
+/// Why an ingester ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    Shutdown,
+    /// Its disk belongs to another cluster.
+    ForeignDisk,
+    /// Its store refuses all writes since an error, although the disk works.
+    StuckStore,
+}
+
+/// Returns when the tasks of the ingester have to end.
+pub(crate) async fn wait(
+    shared: &Shared,
+    membership: &Membership,
+    shutdown: &CancellationToken,
+) -> Ending {
+    tokio::select! {
+        biased;
+        () = shutdown.cancelled() => {}
+        () = membership.refused() => return Ending::ForeignDisk,
+        () = until_stuck(shared) => return Ending::StuckStore,
+    }
+    let n_ingesters = shared.cluster.borrow().members_of(Role::Ingester).count();
+    if n_ingesters > 1
+        && membership.is_leased()
+        && timeout(MAX_RESIGNATION, resign(shared, membership))
+            .await
+            .is_err()
+    {
+        debug!("stopping without an answer of the discoverers");
+    }
+    Ending::Shutdown
+}
+
+/// Lets others stand in while this ingester still works, so that no push waits for its lease to expire.
+async fn resign(shared: &Shared, membership: &Membership) {
+    shared.coverage.end(shared.now());
+    let db = shared.db.clone();
+    // Otherwise the next process would claim the time in which writers skip it.
+    if coverage::save(shared).await && shared.offload().run(move || db.sync()).await.is_ok() {
+        membership.resign().await;
+        sleep(LINGER).await;
+    }
+}
+
+async fn until_stuck(shared: &Shared) {
+    let mut ticks = ticks(PROBE_PERIOD);
+    loop {
+        ticks.tick().await;
+        let store = Arc::clone(&shared.snapshots.store);
+        if shared.disk.keeps_failing() && shared.offload().run(move || store.can_reopen()).await {
+            return;
+        }
+    }
+}
+
+impl Ending {
+    /// Closes the storage after all tasks have ended. `may_adopt` allows a disk of another cluster to join this one.
+    pub(crate) fn finish(self, shared: &Shared, may_adopt: bool) -> Result<(), Error> {
+        let closed = shared.db.close().map_err(Error::Sync);
+        match self {
+            Self::Shutdown => closed,
+            Self::StuckStore => Err(Error::Restart(
+                "the store refuses writes, but the disk works again",
+            )),
+            Self::ForeignDisk if !may_adopt => Err(Error::ForeignDisk),
+            Self::ForeignDisk => {
+                warn!("adopting the disk of another cluster; its samples get no further copies");
+                shared
+                    .db
+                    .record_unreplicated(shared.now())
+                    .map_err(Error::Sync)?;
+                shared
+                    .state_store
+                    .forget_cluster()
+                    .map_err(Error::SavedState)?;
+                Err(Error::Restart("the disk joins another cluster"))
+            }
+        }
+    }
+}

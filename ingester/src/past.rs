@@ -1,0 +1,70 @@
+//! What the disk remembers of the cluster. Discoverers that have lost their state restore it from this.
+use std::{sync::Arc, time::Duration};
+
+use cluster::{CATALOG_LEASE, Disk, Past, Seen};
+use model::{Millis, NodeId, Timestamp};
+use proto::v1;
+use runtime::Chain;
+use tokio::sync::watch;
+use tracing::warn;
+use tsdb::Tsdb;
+
+use crate::{settings::Settings, shared::Shared, state_store::SavedState};
+
+/// Returns what the previous process has left in `saved` and `db`.
+pub(crate) fn recall(
+    settings: &Settings,
+    saved: &SavedState,
+    db: &Tsdb,
+    disk: watch::Receiver<Disk>,
+) -> Past {
+    let is_bound = !settings.is_only_ingester;
+    let state = saved.cluster.clone().filter(|_| is_bound);
+    let (version, epoch) = state.as_ref().map_or((0, 0), |s| (s.version, s.epoch));
+    let seen = Seen {
+        cluster: state.as_ref().map_or(0, |_| saved.identity),
+        version: version.max(saved.checkpoint.cluster_version),
+        epoch: epoch.max(saved.epoch),
+        last_deletion: db.last_deletion(),
+    };
+    let config = saved.config.clone();
+    // Pushes would wait here until the catalogs of the previous process have expired. Meanwhile others stand in.
+    let has_resigned = is_bound
+        && saved.disk.node != NodeId::default()
+        && saved
+            .coverage
+            .rows
+            .at(Timestamp::MAX - Millis::new(1))
+            .is_empty();
+    Past {
+        disk,
+        seen: Some(seen),
+        state: state.map(|state| Arc::new(v1::ClusterState { config, ..state })),
+        is_bound,
+        delay: if has_resigned {
+            CATALOG_LEASE
+        } else {
+            Duration::ZERO
+        },
+    }
+}
+
+/// Saves each version of the cluster's state.
+pub(crate) async fn remember(shared: Arc<Shared>) {
+    let (mut states, mut saved) = (shared.cluster.clone(), 0);
+    loop {
+        let newer = states.wait_for(|cluster| cluster.epoch > 0 && cluster.version != saved);
+        let Ok(cluster) = newer.await.map(|cluster| Arc::clone(&cluster)) else {
+            return;
+        };
+        saved = cluster.version;
+        let store = shared.state_store.clone();
+        if let Err(error) = shared
+            .offload()
+            .run(move || store.save_cluster(&cluster))
+            .await
+        {
+            warn!(error = %Chain(&error), "saving the state of the cluster failed");
+        }
+    }
+}
