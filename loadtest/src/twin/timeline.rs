@@ -60,14 +60,13 @@ impl Timelines {
         }
     }
 
-    /// Removes each absence or gap of less than `seconds`.
+    /// Removes each absence of less than `seconds`.
     pub(super) fn bridge(&mut self, seconds: f64) {
         for changes in self.0.values_mut() {
             let mut ends = Vec::from_iter(changes.iter().skip(1).map(|(at, _)| *at)).into_iter();
             changes.retain(|(at, state)| {
-                ends.next().is_none_or(|end| {
-                    !matches!(state, State::Absent | State::Gap) || end - at >= seconds
-                })
+                ends.next()
+                    .is_none_or(|end| *state != State::Absent || end - at >= seconds)
             });
         }
     }
