@@ -109,6 +109,9 @@ MUTATIONS = {
         instead("ingester/src/scrape/pool.rs", "scrape_loop.plan.send_modify(end)", "self.shared.coverage.miss(key, now - model::Millis::new(1)..now)"),
     ),
     "owe-first-slots": ("discovery-during-crash", never(TRACKER, "now - first <= MAX_DISCOVERY_DELAY")),
+    "stop-covered": ("stop-and-crash", skip("ingester/src/ending.rs", "shared.coverage.end(shared.now())")),
+    "anyone-decides": ("rival-pushes", never("ingester/src/service/write/turn.rs", "lacking.contains(group.shard())")),
+    "forget-the-past": ("lost-discoverers", instead("discoverer/src/state/restore.rs", "!self.is_behind(seen)", "true")),
     "wait-covers": ("unnoticed-pause", skip(SCRAPE_LOOP, "shared.coverage.miss(state.key, slot..slot + Millis::new(1))")),
 }
 

@@ -16,6 +16,7 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
         and targets come and go meanwhile
     P5  when all is well, a target that answers gets one request for each slot; with one failure, every slot has a request that
         reaches the target, and takeovers do not wait until the end of the slot
+    P6  a sample that conflicts with an acknowledged one is not stored, if a replica covers the time since that one
 """
 import argparse
 import collections
@@ -61,6 +62,9 @@ MUTATIONS = {
     "always-wait": "a replica waits again for a scraper that used up the last slot",
     "remove-at-once": "a replica stops waiting for the last row of a removed target, which leaves a hole",
     "owe-first-slots": "queries warn of the first slots of a target, which only a silent replica may have",
+    "stop-covered": "an ingester that stops gives up its lease, but keeps its coverage",
+    "anyone-decides": "a replica decides about a pushed sample although it may lack the one before",
+    "forget-the-past": "discoverers that have lost their state do not take it from the ingesters",
     "wait-covers": "a slot whose row did not arrive in time is no hole",
 }
 MUTATION = ""
@@ -602,6 +606,10 @@ class Cluster:
                     del pushes[key]
                     # Whether a deletion covers what arrives at the same time depends on clocks.
                     deletions = [(s, last) for s, last, at in self.state.deletions if stored[0] <= at + SKEW]
+                    for member in [m for n, m in self.members.items() if not known.members.get(n, Member()).is_healthy]:
+                        is_covered = not span(stored[0] - SKEW, self.now) & ~member.open_coverage(True)[key[0]]
+                        if is_covered and self.is_running(member) and self.state.members[member.number].since == known.members[member.number].since:
+                            raise Violation(f"P1: {member.number} was skipped by {key}, and covers that time")
                     self.short_at = self.now if len(stored) < self.state.rf else self.short_at
                     if not any(key[0] == s and key[1] <= last for s, last in deletions):
                         self.acked[key] = self.now
@@ -653,6 +661,11 @@ class Cluster:
         self.log(what, number, "for", length)
         if what == "kill" and member.down_until <= self.now:
             member.down_until = end
+        elif what == "stop" and self.is_running(member):
+            self.stop(member, end)
+        elif what == "rivals":
+            for at in range(self.now + 1, end):
+                self.later.setdefault(at, []).append(self.push_rival)
         elif what == "pause":
             member.paused_until = max(end, member.paused_until)
         elif what == "full":
@@ -688,6 +701,8 @@ class Cluster:
             self.targets[target], self.born[target] = first, self.now
         elif self.leaderless_until > self.now:
             return
+        elif what == "amnesia":
+            self.restore()
         elif what == "remove":  # Each member that keeps its lease has heard of these targets.
             for target in [t for t, born in self.born.items() if born + WIDEN < self.now]:
                 self.removed.setdefault(target, self.now)
@@ -708,6 +723,34 @@ class Cluster:
                 self.join(self.state.members, disk=self.old_disks.pop() if self.old_disks and who % 2 else None)
         elif what == "scale_in" and number in self.state.active() and len(self.state.active()) > self.state.rf:
             self.commit(members=self.with_member(number, status="leaving"))
+
+    def stop(self, member, until_tick):
+        """Ends its coverage, and then gives up its lease."""
+        if member.full_until <= self.now and max(self.leaderless_until, member.cut_until) <= self.now:
+            if MUTATION != "stop-covered":
+                for shard in range(N_SHARDS):
+                    member.disk.remove(shard, ~until(self.now - SKEW))
+                member.shards = {}
+            self.sync(member)
+            self.heartbeats[member.number] = self.now - LEASE
+        member.down_until = until_tick
+
+    def restore(self):
+        """The discoverers lose their state, and continue after the newest that an ingester offers."""
+        known = max((m.state for m in self.members.values() if self.is_running(m)), key=lambda s: s.version, default=None)
+        if known is self.state:  # What no ingester has heard of is lost.
+            self.commit(deletions=() if MUTATION == "forget-the-past" else known.deletions)
+            self.state = replace(self.state, epoch=known.epoch + 2)
+            self.elect()
+
+    def push_rival(self):
+        """Pushes another value for a recent sample. The first replica that covers the time since then decides, or else the last."""
+        key = max((k for k, at in self.acked.items() if at < self.now - SPREAD), key=lambda k: k[1], default=None)
+        numbers = sorted(self.state.receivers(key[0]), reverse=True) if key else []
+        replicas = [self.members[n] for n in numbers if n in self.members and self.is_running(self.members[n])]
+        informed = [m for m in replicas if not span(key[1] - SKEW, self.now) & ~m.open_coverage(True)[key[0]]]
+        if informed and key not in (replicas if MUTATION == "anyone-decides" else informed)[0].disk.pushed:
+            raise Violation(f"P6: another value for {key} was accepted")
 
     def elect(self):
         """A new leader has heard from nobody, and does not know since when targets exist."""
@@ -817,15 +860,17 @@ class Cluster:
 
 
 KINDS = """kill kill pause cut cut lose restore full lonely lonely blind leaderless join scale_in scale_in roll delete
-    target target remove blocked stale""".split()
+    target target remove blocked stale stop rivals amnesia""".split()
 THEMES = (
     *("lonely blind", "blind join scale_in", "cut lonely", "lonely leaderless target", "kill cut join delete", "roll"),
     *("scale_in join kill", "scale_in join lonely lose", "full", "kill restore lose", "blocked", "stale lonely kill join"),
+    *("stop stop cut", "rivals join kill", "amnesia delete kill"),
 )
 # Schedules that random ones rarely hit. Every tenth seed runs one of them with three members and two replicas.
 SCENARIOS = (
     [(20, "blind", 0, 60)],
     [(23, "kill", 0, 30)],
+    [event for at in range(20, 140, 24) for event in ((at, "stop", 0, 1), (at, "lonely", 0, 8))],
     [(20, "lonely", 2, 6), (20, "scale_in", 2, 0), (25, "join", 0, 0)],
     [*((20, "target", 0, 0),) * 6, (60, "kill", 0, 60), (62, "remove", 0, 0)],
     [(40, "kill", 0, 60), (40, "leaderless", 0, 1), *((40, "target", 0, 0),) * 6],

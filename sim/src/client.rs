@@ -150,6 +150,7 @@ pub(crate) async fn push(
     querier: Host,
     labels: &Labels,
     time: i64,
+    value: f64,
 ) -> Result<(StatusCode, String), String> {
     let labels = labels.iter().map(|(name, value)| Label {
         name: name.to_owned(),
@@ -158,7 +159,7 @@ pub(crate) async fn push(
     let series = TimeSeries {
         labels: labels.collect(),
         samples: vec![Sample {
-            value: time as f64,
+            value,
             timestamp: EPOCH.as_millis() + time,
         }],
     };

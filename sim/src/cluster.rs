@@ -44,6 +44,8 @@ type Main = Pin<Box<dyn Future<Output = Result<(), String>> + Send>>;
 /// A host with its disk.
 struct Machine {
     process: Option<Process>,
+    /// Tells the process to stop.
+    stop: CancellationToken,
     store: MemoryStore,
     /// The difference of its clock to the true time.
     skew: Millis,
@@ -122,7 +124,10 @@ impl Cluster {
             if let Some(process) = &mut machine.process {
                 self.trace.enter(self.now, Some(*host));
                 let ran = process.run(time);
-                ran.map_err(|error| format!("{host} ended: {error}"))?;
+                match ran {
+                    Err(_) if machine.stop.is_cancelled() => machine.process = None,
+                    ran => ran.map_err(|error| format!("{host} ended: {error}"))?,
+                }
             }
         }
         self.now += time;
@@ -137,6 +142,7 @@ impl Cluster {
         let skew = self.rng.between(0, 2 * limit) as i64 - limit as i64;
         let machine = Machine {
             process: None,
+            stop: CancellationToken::new(),
             store: MemoryStore::new(),
             skew: Millis::new(skew),
             has_power: true,
@@ -149,9 +155,11 @@ impl Cluster {
     pub(crate) fn restart(&mut self, host: Host) {
         let (seed, is_restart) = (self.rng.next_u64(), !self.now.is_zero());
         let machine = self.machines.get_mut(&host);
-        let Some(machine) = machine.filter(|machine| machine.process.is_none()) else {
+        let Some(machine) = machine.filter(|m| m.process.is_none() || m.stop.is_cancelled()) else {
             return;
         };
+        (machine.process, machine.stop) = (None, CancellationToken::new());
+        let stop = machine.stop.clone();
         if !machine.has_power {
             machine.has_power = true;
             self.network.heal(without_power(host));
@@ -169,7 +177,7 @@ impl Cluster {
                 let clock = TokioClock::starting_at(now);
                 let components =
                     Components::new(Arc::new(clock), Arc::new(network), Offload::Inline);
-                run_role(host, zone, is_restart, components, store).await
+                run_role(host, zone, is_restart, components, store, stop).await
             }),
         };
         self.trace.enter(self.now, Some(host));
@@ -180,6 +188,13 @@ impl Cluster {
     pub(crate) fn kill(&mut self, host: Host) {
         if let Some(machine) = self.machines.get_mut(&host) {
             machine.process = None;
+        }
+    }
+
+    /// Tells the process of `host` to stop. It is killed if it still runs at the next start.
+    pub(crate) fn stop(&self, host: Host) {
+        if let Some(machine) = self.machines.get(&host) {
+            machine.stop.cancel();
         }
     }
 
@@ -249,8 +264,8 @@ async fn run_role(
     is_restart: bool,
     components: Components,
     store: Arc<dyn Store>,
+    stop: CancellationToken,
 ) -> Result<(), String> {
-    let stop = CancellationToken::new();
     match host {
         Host::Discoverer(_) => {
             let ended = discoverer::run(discoverer_settings(host), components, store, stop);

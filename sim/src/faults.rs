@@ -38,6 +38,12 @@ pub(crate) enum Victim {
 pub(crate) enum Kind {
     /// The process is killed and starts again.
     Kill,
+    /// The process is told to stop, and starts again.
+    Stop,
+    /// All discoverers lose their disks, and return with empty ones.
+    LostDiscoverers,
+    /// Other values are pushed for samples that were acknowledged.
+    RivalPushes,
     /// The host loses its power and all writes that were not synced.
     PowerFailure,
     /// The host loses its disk, and returns with an empty one.
@@ -71,10 +77,10 @@ pub(crate) enum Kind {
 impl Kind {
     /// Returns true if the victim may request a page without storing it.
     pub(crate) fn disturbs_scrapes(self) -> bool {
-        use Kind::{FullDisk, Kill, LostDisk, Partition, Pause, PowerFailure};
+        use Kind::{FullDisk, Kill, LostDisk, Partition, Pause, PowerFailure, Stop};
         matches!(
             self,
-            Kill | PowerFailure | LostDisk | FullDisk | Pause | Partition(Scope::Everybody)
+            Kill | Stop | PowerFailure | LostDisk | FullDisk | Pause | Partition(Scope::Everybody)
         )
     }
 }

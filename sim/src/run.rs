@@ -209,6 +209,11 @@ impl Run {
         let cluster = &mut self.cluster;
         match kind {
             Kind::Kill => cluster.kill(host),
+            Kind::Stop => cluster.stop(host),
+            Kind::LostDiscoverers => {
+                (0..N_DISCOVERERS).for_each(|i| cluster.lose_disk(Host::Discoverer(i)))
+            }
+            Kind::RivalPushes => self.user.with(|seen| seen.orders.push_rivals = true),
             Kind::PowerFailure => cluster.cut_power(host),
             Kind::LostDisk => cluster.lose_disk(host),
             Kind::FullDisk => cluster.set_full(host, true),
@@ -254,7 +259,13 @@ impl Run {
     /// Ends a fault.
     fn end(&mut self, kind: Kind, host: Host) {
         match kind {
-            Kind::Kill | Kind::PowerFailure | Kind::LostDisk => self.cluster.restart(host),
+            Kind::Kill | Kind::Stop | Kind::PowerFailure | Kind::LostDisk => {
+                self.cluster.restart(host)
+            }
+            Kind::LostDiscoverers => {
+                (0..N_DISCOVERERS).for_each(|i| self.cluster.restart(Host::Discoverer(i)))
+            }
+            Kind::RivalPushes => self.user.with(|seen| seen.orders.push_rivals = false),
             Kind::FullDisk => self.cluster.set_full(host, false),
             Kind::Pause => self.cluster.resume(host),
             Kind::Partition(scope) => self.cluster.network().heal(Partition { host, scope }),

@@ -30,6 +30,24 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario("full-disk", &[during(18, 55, Ingester(0), FullDisk)]),
     scenario("slow-targets", &[during(14, 60, Ingester(0), SlowTargets)]),
     scenario("rolling-restart", &[during(25, 38, Cluster, RollingRestart)]),
+    scenario("graceful-stop", &[during(25, 29, Ingester(0), Stop)]),
+    scenario("stop-and-crash", &[
+        during(25, 27, Ingester(0), Stop),
+        during(27, 40, Ingester(0), CUT_OFF),
+        during(30, 40, Ingester(1), Kill),
+        during(30, 40, Ingester(2), Kill),
+    ]),
+    scenario("rival-pushes", &[
+        during(22, 55, Cluster, RivalPushes),
+        at(26, Join),
+    ]),
+    scenario("lost-discoverers", &[
+        at(18, Delete),
+        at(18, Join),
+        during(34, 37, Cluster, LostDiscoverers),
+        at(42, NewTargets),
+        at(46, Delete),
+    ]),
     scenario("lost-lease", &[during(18, 36, Ingester(0), Partition(Scope::Members))]),
     scenario("response-during-pause", &[
         during(20, 29, Ingester(0), Partition(Scope::Everybody)),

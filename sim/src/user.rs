@@ -42,7 +42,7 @@ pub(crate) struct Observations {
     pub(crate) pushes: Vec<Push>,
     pub(crate) deletions: Vec<Deletion>,
     pub(crate) audits: Vec<Audit>,
-    /// How answers differed from the evaluation over all replicas.
+    /// How answers differed from the evaluation over all replicas, and the rival samples that were accepted.
     pub(crate) differences: Vec<String>,
     /// The keys of all targets that an ingester has stored.
     pub(crate) keys: BTreeMap<Target, GroupKey>,
@@ -78,6 +78,7 @@ pub(crate) struct Orders {
     /// The ingesters to remove.
     pub(crate) unwanted: Vec<Host>,
     pub(crate) push_late: bool,
+    pub(crate) push_rivals: bool,
     pub(crate) delete: bool,
     pub(crate) probe_readiness: bool,
     /// Whether to wait for the repair of all data, since no more faults follow.

@@ -50,6 +50,14 @@ fn alerts_go_on_without_discoverers_and_through_a_crash_during_discovery() {
 }
 
 #[test]
+fn stops_rivals_and_lost_discoverers_change_no_answer() {
+    for scenario in ["graceful-stop", "rival-pushes", "lost-discoverers"] {
+        let (is_success, output) = simulate(&format!("0 {scenario}"));
+        assert!(is_success, "{output}");
+    }
+}
+
+#[test]
 fn a_seed_always_gives_the_same_run() {
     let [(_, once), (_, again)] = ["0", "0"].map(simulate);
     // The first different line shows where the runs diverge.

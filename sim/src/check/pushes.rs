@@ -24,8 +24,10 @@ pub(super) fn check_writes(evidence: &Evidence<'_>) -> impl Iterator<Item = Stri
             return Some(format!("{push} was rejected: {reason}"));
         }
         let delay = push.acknowledged - push.first_attempt;
-        let max_delay = match evidence.single?.kind {
+        let fault = evidence.single?;
+        let max_delay = match fault.kind {
             Kind::FullDisk => USUAL_DELAY,
+            Kind::Stop if push.first_attempt >= fault.from => USUAL_DELAY,
             _ => MAX_DELAY,
         };
         (delay > max_delay).then(|| format!("{push} waited for {delay:?}"))

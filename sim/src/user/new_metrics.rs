@@ -16,7 +16,7 @@ pub(super) async fn run(session: Session) {
         let (network, time) = (&session.network, millis(session.now()));
         let name = format!("new_{time}");
         let labels = Labels::from_pairs([("__name__", &name), ("instance", &name)]);
-        let pushed = client::push(network, Host::Querier(writer), &labels, time).await;
+        let pushed = client::push(network, Host::Querier(writer), &labels, time, time as f64).await;
         if !pushed.is_ok_and(|(status, _)| status.is_success()) {
             continue;
         }

@@ -91,7 +91,15 @@ pub(super) async fn run(session: Session, series: PushedSeries) {
         let time = millis(first_attempt) - age;
         let (last_attempt, rejection) = loop {
             let attempt = session.now();
-            match client::push(&session.network, Host::Querier(0), &labels, time).await {
+            match client::push(
+                &session.network,
+                Host::Querier(0),
+                &labels,
+                time,
+                time as f64,
+            )
+            .await
+            {
                 Ok((status, _)) if status.is_success() => break (attempt, None),
                 Ok((status, text)) if status.is_client_error() => break (attempt, Some(text)),
                 Ok(_) | Err(_) => sleep(4 * RETRY).await,
@@ -106,5 +114,32 @@ pub(super) async fn run(session: Session, series: PushedSeries) {
             rejection,
         };
         session.user.with(|seen| seen.pushes.push(push));
+        if series.metric == PUSHED && session.user.with(|seen| seen.orders.push_rivals) {
+            push_rival(&session, series).await;
+        }
+    }
+}
+
+/// Pushes another value for an earlier sample of `series`, as the other server of an HA pair would.
+async fn push_rival(session: &Session, series: PushedSeries) {
+    let earlier = session.user.with(|seen| {
+        let mut own = seen.pushes.iter().filter(|push| push.series == series);
+        own.nth_back(2).cloned()
+    });
+    let Some(earlier) = earlier else {
+        return;
+    };
+    let labels = series.labels();
+    let answer = client::push(
+        &session.network,
+        Host::Querier(0),
+        &labels,
+        earlier.time,
+        -1.0,
+    )
+    .await;
+    if answer.is_ok_and(|(status, _)| status.is_success()) {
+        let text = format!("another value for {earlier} was accepted");
+        session.user.with(|seen| seen.differences.push(text));
     }
 }
