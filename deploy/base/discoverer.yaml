@@ -40,8 +40,6 @@ spec:
   replicas: 3
   serviceName: discoverer
   podManagementPolicy: Parallel
-  # A new pod has a new address, and CoreDNS caches the old one for 30 s. The next pod must not stop before all members reach this one.
-  minReadySeconds: 30
   selector:
     matchLabels:
       app.kubernetes.io/name: pleiades
@@ -120,6 +118,9 @@ spec:
             httpGet:
               path: /-/ready
               port: http
+            # A new pod has a new address, and CoreDNS caches the old one for 30 s. The next pod must not stop before all members
+            # reach this one. Before Kubernetes 1.34, minReadySeconds has no effect on pods that are managed in parallel.
+            initialDelaySeconds: 30
             periodSeconds: 5
           livenessProbe:
             httpGet:

@@ -40,8 +40,6 @@ spec:
   replicas: 3
   serviceName: ingester
   podManagementPolicy: Parallel
-  # A new pod has a new address, and CoreDNS caches the old one for 30 s. The next pod must not stop before all members reach this one.
-  minReadySeconds: 30
   # Volumes are kept when the StatefulSet is scaled down: if an ingester is killed before others have its samples, it
   # continues when the StatefulSet is scaled up again.
   persistentVolumeClaimRetentionPolicy:
@@ -136,6 +134,9 @@ spec:
             httpGet:
               path: /-/ready
               port: http
+            # A new pod has a new address, and CoreDNS caches the old one for 30 s. The next pod must not stop before all members
+            # reach this one. Before Kubernetes 1.34, minReadySeconds has no effect on pods that are managed in parallel.
+            initialDelaySeconds: 30
             periodSeconds: 5
           livenessProbe:
             httpGet:

@@ -87,6 +87,13 @@ impl Cluster for Discoverer {
         Ok(Response::new(v1::JoinResponse { node: 1000 }))
     }
 
+    async fn restore(
+        &self,
+        _: Request<v1::RestoreRequest>,
+    ) -> Result<Response<v1::RestoreResponse>, Status> {
+        Err(Status::unimplemented("only ingesters call it"))
+    }
+
     async fn heartbeat(
         &self,
         _: Request<v1::HeartbeatRequest>,
