@@ -72,7 +72,7 @@ MUTATIONS = {
     ),
     "late-targets": ("unnoticed-targets", skip("ingester/src/assignment/follower.rs", "coverage.miss_first_slots(shards.into_iter().collect(), first, now)")),
     "new-leader": ("inherited-targets", never("discoverer/src/targets/update.rs", "self.inherited_jobs.contains(&target.job)")),
-    "full-heartbeat": ("full-disk", never("crates/cluster/src/membership.rs", "load.is_disk_failing")),
+    "full-heartbeat": ("full-disk", never("crates/cluster/src/membership/lease.rs", "load.is_disk_failing")),
     "skip-unrecorded": (
         "full-disk",
         skip(WRITE, "shared.coverage.lose_push(shared.now())"),

@@ -144,6 +144,33 @@ mod tests {
     const HOUR: i64 = 3_600_000;
 
     #[test]
+    fn a_day_that_only_some_ingesters_have_dropped_is_missed() {
+        let cluster = cluster_of(&[1, 2]);
+        let is_missed = |beginnings: [(i64, i64); 2], hour: i64| {
+            let [one, other] = beginnings.map(|(first, dropped)| Coverage {
+                rows: ShardTimes::of(ShardSet::ALL, Timestamp::MIN..Timestamp::MAX),
+                beginning: Beginning {
+                    first_day: Some(at(first * HOUR)),
+                    dropped_until: at(dropped * HOUR),
+                },
+                ..Coverage::default()
+            });
+            let needed = Needed {
+                cluster: &cluster,
+                range: range(hour * HOUR, hour * HOUR),
+                now: at(99 * HOUR),
+            };
+            needed
+                .missing_from(&[(NodeId(1), &one), (NodeId(2), &other)])
+                .is_some()
+        };
+        let ragged = [23, 24, 47, 48].map(|hour| is_missed([(24, 0), (48, 48)], hour));
+        assert_eq!(ragged, [false, true, true, false]);
+        assert!(!is_missed([(48, 48), (48, 48)], 30), "both have dropped it");
+        assert!(!is_missed([(24, 0), (48, 0)], 30), "one has joined later");
+    }
+
+    #[test]
     fn a_silent_ingester_is_missed_where_no_other_has_its_rows() {
         let cluster = cluster_of(&[1, 2]);
         let mut rows = ShardTimes::of(ShardSet::ALL, Timestamp::MIN..Timestamp::MAX);

@@ -211,6 +211,45 @@ mod tests {
     }
 
     #[test]
+    fn two_copies_in_one_zone_get_a_third_in_another() {
+        let shards = ShardSet::from(Shard(0));
+        let own = Coverage {
+            watermark: at(NOW),
+            ..Coverage::default()
+        };
+        let rows = ShardTimes::of(shards.clone(), Timestamp::MIN..Timestamp::MAX);
+        let is_wanted = |[zone, theirs @ ..]: [&str; 3]| {
+            let peers = theirs.map(|zone| Peer {
+                node: NodeId(2),
+                coverage: Coverage {
+                    rows: rows.clone(),
+                    ..own.clone()
+                },
+                is_staying: true,
+                zone: zone.to_owned(),
+            });
+            let repair = Repair {
+                me: NodeId(1),
+                zone,
+                own: &own,
+                shards: &shards,
+                postponed: &ShardTimes::new(),
+                since: at(0),
+                n_copies: 2,
+                peers: &peers,
+            };
+            !repair.wanted().is_empty()
+        };
+        let cases = [
+            ["b", "a", "a"],
+            ["a", "a", "a"],
+            ["c", "a", "b"],
+            ["", "", ""],
+        ];
+        assert_eq!(cases.map(is_wanted), [true, false, false, false]);
+    }
+
+    #[test]
     fn rows_before_a_stalled_handover_are_imported_meanwhile() {
         let (me, shards) = (NodeId(1), ShardSet::from(Shard(0)));
         let own = Coverage {

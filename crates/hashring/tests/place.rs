@@ -276,3 +276,24 @@ proptest! {
         let _ = ShardMap::decode(&[&[1, 0], &bytes[..]].concat());
     }
 }
+
+#[test]
+fn shards_are_placed_again_when_a_member_changes_its_zone() {
+    let members = |zones: [&str; 3]| {
+        let in_zone = |(node, zone): (u32, &str)| Member {
+            zone: zone.to_owned(),
+            ..member(node)
+        };
+        Vec::from_iter((1..).zip(zones).map(in_zone))
+    };
+    let before = placed(2, members(["a", "b", "c"]));
+    let moved = members(["a", "b", "a"]);
+    let n_crowded =
+        |map: &ShardMap| hashring::Replicas::new(map.clone().into(), moved.clone()).n_crowded();
+    assert!(n_crowded(&before) > N_SHARDS / 4);
+    let topology = topology(2, moved.clone());
+    let after = place(&topology, &before);
+    assert_complete(&topology, &after);
+    assert_eq!(n_crowded(&after), 0);
+    assert_eq!(place(&topology, &after), after);
+}

@@ -363,3 +363,24 @@ fn targets_with_equal_labels_get_keys_of_their_own() {
     assert_eq!(keys(&both), ["distinct", "distinct", "usual"]);
     assert_eq!(keys(&step(&both, &[b, alone])), ["usual", "usual"]);
 }
+
+#[test]
+fn an_ingester_learns_which_of_its_earlier_targets_were_removed_although_it_owns_nothing() {
+    let (both, one) = ([("a", "a:1"), ("b", "b:1")], [("a", "a:1")]);
+    let first = SentAssignments::new(NodeId(1)).delta(&targets(true, &both), &map(1));
+    let mut sent = SentAssignments::new(NodeId(2));
+    sent.inherit("j", first.unwrap().upserts.iter().map(|(key, _)| *key));
+    check(
+        &mut sent,
+        &targets(false, &one),
+        &map(1),
+        expect!["nothing"],
+    );
+    check(
+        &mut sent,
+        &targets(true, &one),
+        &map(1),
+        expect!["full true, upserts [], removes [Removed]"],
+    );
+    check(&mut sent, &targets(true, &one), &map(1), expect!["nothing"]);
+}

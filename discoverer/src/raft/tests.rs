@@ -327,3 +327,49 @@ async fn new_peers_vote_only_once_they_are_reachable() {
         .await
         .unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_that_purged_its_log_without_a_snapshot_starts_and_catches_up() {
+    use openraft::storage::RaftLogStorage as _;
+    let mut cluster = Cluster::with_nodes(3).await;
+    let leader = cluster.leader().await;
+    let follower = (leader + 1) % 3;
+    cluster.write(leader, &factor(2)).await;
+    cluster.state_when(follower, |s| s.version == 1).await;
+    cluster.kill(follower).await;
+    let store = Arc::new(cluster.stores[follower].clone());
+    let mut log = super::log::LogStore::open(store, Offload::Inline).unwrap();
+    let last = log.get_log_state().await.unwrap().last_log_id.unwrap();
+    log.purge(last).await.unwrap();
+    cluster.write(leader, &factor(3)).await;
+    cluster.start(follower).await;
+    let state = cluster.state_when(follower, |s| s.version == 2).await;
+    assert_eq!(state.replication, ReplicationFactor::new(3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn entries_that_exceed_a_message_together_are_sent_one_by_one() {
+    let mut cluster = Cluster::with_nodes(3).await;
+    let leader = cluster.leader().await;
+    let follower = (leader + 1) % 3;
+    cluster.kill(follower).await;
+    for i in 0..8 {
+        let main = i.to_string().repeat(proto::MAX_MESSAGE_BYTES / 6);
+        cluster
+            .write(
+                leader,
+                &Command::SetConfig(ConfigBundle {
+                    main,
+                    ..ConfigBundle::default()
+                }),
+            )
+            .await;
+    }
+    cluster.start(follower).await;
+    let caught_up = cluster.state_when(follower, |s| s.version == 8);
+    assert!(
+        tokio::time::timeout(Duration::from_secs(10), caught_up)
+            .await
+            .is_ok()
+    );
+}

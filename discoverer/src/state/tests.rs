@@ -311,13 +311,13 @@ fn states_of_releases_without_history_are_decoded() {
 }
 
 #[test]
-fn only_the_last_thousand_ended_members_are_kept() {
+fn the_first_and_the_last_ended_members_are_kept() {
     let mut state = State::default();
     for _ in 0..1003 {
         state.apply(joining_with_disk("a", 0));
     }
     let nodes: Vec<u32> = state.ended.iter().map(|m| m.node.0).collect();
-    assert_eq!(nodes, (3..=1002).collect::<Vec<_>>());
+    assert_eq!(nodes, Vec::from_iter([1].into_iter().chain(4..=1002)));
 }
 
 #[test]
@@ -493,4 +493,93 @@ fn deletions_are_rejected_while_there_is_no_room_for_them() {
         state.apply(delete(&long("b"), (0, 1), 11, 11)),
         Outcome::Changed
     );
+}
+
+/// Returns the state after `commands`, in a cluster of two ingesters that joined at `founded`.
+fn cluster_after(founded: i64, commands: &[Command]) -> State {
+    let mut state = State::default();
+    for id in ["a", "b"] {
+        let member = Member {
+            joined: at(founded),
+            ..member(Role::Ingester, id, "x:1")
+        };
+        state.apply(Command::JoinIngester {
+            disk: NodeId(0),
+            member,
+        });
+    }
+    for command in [set_replication(2), set_map(0, 2)].iter().chain(commands) {
+        state.apply(command.clone());
+    }
+    state
+}
+
+fn deleting(name: &str, committed: i64) -> Command {
+    let deletion = Deletion {
+        number: 0,
+        selectors: vec![vec![model::Matcher::equal("__name__", name)]],
+        range: model::TimeRange::ALL,
+        committed: at(committed),
+    };
+    Command::Delete {
+        deletion,
+        expired: Timestamp::MIN,
+    }
+}
+
+fn restore(state: &mut State, seen: cluster::Seen, known: Option<&State>) -> Outcome {
+    let (known, at) = (known.cloned().map(Box::new), at(99));
+    state.apply(Command::decode(&Command::Restore { seen, known, at }.encode()).unwrap())
+}
+
+#[test]
+fn empty_and_older_states_continue_after_what_an_ingester_knows() {
+    let known = cluster_after(7, &[deleting("x", 1), deleting("y", 2), set_map(1, 2)]);
+    let mut empty = State::default();
+    empty.apply(joining(Role::Querier, "q", "q:1"));
+    let older = cluster_after(7, &[deleting("x", 1), deleting("z", 3)]);
+    for (mut state, deleted) in [
+        (empty, &["1 x", "2 y"][..]),
+        (older, &["1 x", "2 y", "3 z"]),
+    ] {
+        assert_eq!(
+            restore(&mut state, known.seen(), Some(&known)),
+            Outcome::Changed
+        );
+        assert_eq!((&state.members, state.map()), (&known.members, known.map()));
+        assert_eq!(
+            (state.seen().cluster, state.epoch(), state.replication),
+            (7, 4, known.replication)
+        );
+        let deletions = state
+            .deletions
+            .iter()
+            .map(|d| format!("{} {}", d.number, d.selectors[0][0].value()));
+        assert_eq!(Vec::from_iter(deletions), deleted);
+        assert_eq!(
+            restore(&mut state, known.seen(), Some(&known)),
+            Outcome::Unchanged
+        );
+    }
+}
+
+#[test]
+fn another_cluster_changes_nothing_and_an_adopted_disk_only_the_counters() {
+    let other = cluster_after(8, &[deleting("x", 1), set_map(1, 2)]);
+    let mut state = cluster_after(7, &[]);
+    assert_eq!(
+        restore(&mut state, other.seen(), Some(&other)),
+        Outcome::Unchanged
+    );
+    let (adopted, members) = (
+        cluster::Seen {
+            cluster: 0,
+            ..other.seen()
+        },
+        state.members.clone(),
+    );
+    assert_eq!(restore(&mut state, adopted, None), Outcome::Changed);
+    assert!(!state.is_behind(adopted));
+    assert_eq!((state.seen().cluster, &state.members), (7, &members));
+    assert!(!state.deletions[0].selects(&model::Labels::from_pairs([("__name__", "x")])));
 }

@@ -10,6 +10,7 @@ mod deletions;
 mod flags;
 mod full;
 mod grafana;
+mod healing;
 mod killed;
 mod pushdown;
 mod refusals;

@@ -136,9 +136,13 @@ fn retention_drops_days_by_age_and_by_size() {
         retention_bytes: Some(10),
         ..Options::default()
     };
-    let db = Tsdb::open(Arc::new(store), options, at(49 * HOUR)).unwrap();
+    let db = Tsdb::open(Arc::new(store.clone()), options, at(49 * HOUR)).unwrap();
+    assert_eq!(db.dropped_until(), at(0));
     db.maintain(at(49 * HOUR)).unwrap();
     assert_eq!(first(&db), 48 * HOUR);
+    assert_eq!(db.first_day(), Some(at(48 * HOUR)));
+    store.crash();
+    assert_eq!(open(&store, 49 * HOUR).dropped_until(), at(48 * HOUR));
 }
 
 #[test]

@@ -517,3 +517,39 @@ fn a_backfill_is_compacted_when_it_has_ended() {
     let slices = select(&open(&store, now), &[], TimeRange::ALL);
     assert_eq!(slices[0].series[0].values.len(), 100_001);
 }
+
+#[test]
+fn flushed_and_imported_samples_decide_like_those_in_memory() {
+    let of = |samples: &[(i64, f64)]| {
+        Vec::from_iter(
+            samples
+                .iter()
+                .map(|(at, value)| (named("m", 0), *at, *value)),
+        )
+    };
+    let check = |db: &Tsdb| {
+        let outcome = push(
+            db,
+            &of(&[(10, 1.0), (20, 9.0), (25, 1.0), (30, 3.0), (40, 4.0)]),
+        );
+        assert_eq!(
+            reasons(&outcome),
+            [(1, RejectReason::Duplicate), (2, RejectReason::OutOfOrder)]
+        );
+        assert_eq!((outcome.n_identical, outcome.n_stored), (2, 1));
+    };
+    let store = MemoryStore::new();
+    let db = open(&store, 0);
+    push(&db, &of(&[(10, 1.0), (20, 2.0), (30, 3.0)]));
+
+    let replica = open(&MemoryStore::new(), 0);
+    push(&replica, &of(&[(10, 1.0)]));
+    let slices = db.export(model::Shard::all(), TimeRange::ALL).unwrap();
+    replica
+        .import(slices.map(Result::unwrap).collect(), &[], 0)
+        .unwrap();
+    check(&replica);
+
+    db.close().unwrap();
+    check(&open(&store, 0));
+}
