@@ -108,10 +108,16 @@ spec:
         - mountPath: /alertmanager
           name: data
       securityContext:
+{{- if .Values.fixedUsers }}
         fsGroup: 65534
+{{- end }}
+{{- if .Values.fixedUsers }}
         runAsGroup: 65534
+{{- end }}
         runAsNonRoot: true
+{{- if .Values.fixedUsers }}
         runAsUser: 65534
+{{- end }}
         seccompProfile:
           type: RuntimeDefault
       volumes:

@@ -111,10 +111,16 @@ spec:
         - mountPath: /tmp
           name: tmp
       securityContext:
+{{- if .Values.fixedUsers }}
         fsGroup: 472
+{{- end }}
+{{- if .Values.fixedUsers }}
         runAsGroup: 472
+{{- end }}
         runAsNonRoot: true
+{{- if .Values.fixedUsers }}
         runAsUser: 472
+{{- end }}
         seccompProfile:
           type: RuntimeDefault
       volumes:

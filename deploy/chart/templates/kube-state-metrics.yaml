@@ -142,9 +142,13 @@ spec:
             - ALL
           readOnlyRootFilesystem: true
       securityContext:
+{{- if .Values.fixedUsers }}
         runAsGroup: 65534
+{{- end }}
         runAsNonRoot: true
+{{- if .Values.fixedUsers }}
         runAsUser: 65534
+{{- end }}
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: kube-state-metrics

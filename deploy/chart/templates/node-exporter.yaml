@@ -75,9 +75,13 @@ spec:
         kubernetes.io/os: linux
       priorityClassName: system-node-critical
       securityContext:
+{{- if .Values.fixedUsers }}
         runAsGroup: 65534
+{{- end }}
         runAsNonRoot: true
+{{- if .Values.fixedUsers }}
         runAsUser: 65534
+{{- end }}
         seccompProfile:
           type: RuntimeDefault
       tolerations:

@@ -210,6 +210,9 @@ subjects:
 ---
 apiVersion: v1
 data:
+{{- range $name, $text := .Values.ruleFiles }}
+  {{ printf "%s.rules.yml" $name | printf "%q" }}: {{ printf "%q" $text }}
+{{- end }}
   control-plane.rules.yml: |
     # The API server, scheduler, controller manager, etcd and CoreDNS. Alerts ignore components that the cluster does not expose.
     # docs/alerts.md describes what to do about each alert.
@@ -840,6 +843,12 @@ data:
             labels: {severity: warning}
             annotations:
               summary: "{{ "{{" }} $labels.pod }} lacks samples of {{ "{{" }} $value }} shards. Do not stop another ingester"
+          - alert: PleiadesCopiesShareZone
+            expr: max(pleiades_discoverer_crowded_shards) > 0
+            for: 15m
+            labels: {severity: warning}
+            annotations:
+              summary: "The copies of {{ "{{" }} $value }} shards of Pleiades share a zone, although there are enough zones"
           - alert: PleiadesRepairFailing
             expr: increase(pleiades_ingester_import_failures_total[15m]) > 0 and pleiades_ingester_lacking_shards > 0
             for: 15m
@@ -4088,9 +4097,13 @@ spec:
             - ALL
           readOnlyRootFilesystem: true
       securityContext:
+{{- if .Values.fixedUsers }}
         runAsGroup: 65532
+{{- end }}
         runAsNonRoot: true
+{{- if .Values.fixedUsers }}
         runAsUser: 65532
+{{- end }}
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: pleiades-certificates
@@ -4202,11 +4215,17 @@ spec:
         - mountPath: /etc/pleiades-tls
           name: tls
       securityContext:
+{{- if .Values.fixedUsers }}
         fsGroup: 65532
+{{- end }}
         fsGroupChangePolicy: OnRootMismatch
+{{- if .Values.fixedUsers }}
         runAsGroup: 65532
+{{- end }}
         runAsNonRoot: true
+{{- if .Values.fixedUsers }}
         runAsUser: 65532
+{{- end }}
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 60
@@ -4226,7 +4245,6 @@ metadata:
   name: discoverer
   namespace: {{ .Release.Namespace }}
 spec:
-  minReadySeconds: 30
   podManagementPolicy: Parallel
   replicas: 3
   selector:
@@ -4296,6 +4314,7 @@ spec:
           httpGet:
             path: /-/ready
             port: http
+          initialDelaySeconds: 30
           periodSeconds: 5
         resources:
           limits:
@@ -4323,11 +4342,17 @@ spec:
         - mountPath: /etc/pleiades
           name: config
       securityContext:
+{{- if .Values.fixedUsers }}
         fsGroup: 65532
+{{- end }}
         fsGroupChangePolicy: OnRootMismatch
+{{- if .Values.fixedUsers }}
         runAsGroup: 65532
+{{- end }}
         runAsNonRoot: true
+{{- if .Values.fixedUsers }}
         runAsUser: 65532
+{{- end }}
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: pleiades-discoverer
@@ -4360,7 +4385,6 @@ metadata:
   name: ingester
   namespace: {{ .Release.Namespace }}
 spec:
-  minReadySeconds: 30
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain
@@ -4435,6 +4459,7 @@ spec:
           httpGet:
             path: /-/ready
             port: http
+          initialDelaySeconds: 30
           periodSeconds: 5
         resources:
           limits:
@@ -4460,11 +4485,17 @@ spec:
         - mountPath: /data
           name: data
       securityContext:
+{{- if .Values.fixedUsers }}
         fsGroup: 65532
+{{- end }}
         fsGroupChangePolicy: OnRootMismatch
+{{- if .Values.fixedUsers }}
         runAsGroup: 65532
+{{- end }}
         runAsNonRoot: true
+{{- if .Values.fixedUsers }}
         runAsUser: 65532
+{{- end }}
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: pleiades-ingester
@@ -4596,11 +4627,17 @@ spec:
         - mountPath: /etc/pleiades-tls
           name: tls
       securityContext:
+{{- if .Values.fixedUsers }}
         fsGroup: 65532
+{{- end }}
         fsGroupChangePolicy: OnRootMismatch
+{{- if .Values.fixedUsers }}
         runAsGroup: 65532
+{{- end }}
         runAsNonRoot: true
+{{- if .Values.fixedUsers }}
         runAsUser: 65532
+{{- end }}
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 60

@@ -64,6 +64,25 @@ const PARTS: [(&str, &str); 4] = [
     ("nodeExporter", "node-exporter"),
 ];
 
+/// The entries of a ConfigMap for the value `ruleFiles`.
+const RULE_FILES: &str = "{{- range $name, $text := .Values.ruleFiles }}
+  {{ printf \"%s.rules.yml\" $name | printf \"%q\" }}: {{ printf \"%q\" $text }}
+{{- end }}
+";
+
+/// Returns `text` in which users and groups depend on the value `fixedUsers`.
+fn with_optional_users(text: &str) -> String {
+    let optional = |line: &str| {
+        let keys = ["runAsUser:", "runAsGroup:", "fsGroup:"];
+        if keys.iter().any(|key| line.trim_start().starts_with(key)) {
+            format!("{{{{- if .Values.fixedUsers }}}}\n{line}{{{{- end }}}}\n")
+        } else {
+            line.to_owned()
+        }
+    };
+    text.split_inclusive('\n').map(optional).collect()
+}
+
 /// Replaces `from`, which must be in `text`.
 fn replace(text: &str, from: &str, to: &str) -> String {
     assert!(text.contains(from), "{from:?} is not in\n{text}");
@@ -83,7 +102,7 @@ fn replace_block(text: &str, name: &str, value: &str) -> String {
 
 /// Returns the template for a rendered object.
 fn template_of(text: &str, object: &Value) -> String {
-    let mut text = text.replace("{{", "{{ \"{{\" }}");
+    let mut text = with_optional_users(&text.replace("{{", "{{ \"{{\" }}"));
     for (from, to) in VARIABLES {
         text = text.replace(from, to);
     }
@@ -117,6 +136,7 @@ fn template_of(text: &str, object: &Value) -> String {
         }
         ("ConfigMap", "pleiades-config") => {
             text = replace_block(&text, "prometheus.yml", "config");
+            text = replace(&text, "\ndata:\n", &format!("\ndata:\n{RULE_FILES}"));
         }
         _ => {}
     }
@@ -179,8 +199,13 @@ memory: 384Mi
 memoryLimit: 1536Mi
 storage: 50Gi
 retention: 15d
-# Copies of each sample. There must be at least as many ingesters.
+# Copies of each sample in a new cluster. There must be at least as many ingesters. To change it later, first run
+# `pleiades scale --replication-factor`.
 replicationFactor: 2
+# Whether pods name their user and group. OpenShift needs false.
+fixedUsers: true
+# Rule files of your own, by name: --set-file ruleFiles.shop=shop.yml
+ruleFiles: {{}}
 
 # Components. Disable those that the cluster already has.
 alertmanager: true
