@@ -33,7 +33,9 @@ static VALID: LazyLock<Vec<(String, Entry)>> = LazyLock::new(|| {
                 outcome: Outcome::Success,
                 epoch: 1,
                 rank: 0,
-                node: NodeId(1), timestamps: model::TimestampRules::NONE };
+                node: NodeId(1),
+                timestamps: model::TimestampRules::NONE,
+            };
             let head = RowHeader {
                 slot: at,
                 at,
