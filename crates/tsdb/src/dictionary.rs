@@ -196,6 +196,11 @@ impl Dictionary {
         }
     }
 
+    /// Records that the family of `day` was dropped, so that a later sample of that day writes all label sets again.
+    pub(crate) fn forget_day(&mut self, day: i64) {
+        self.stored.remove(&day);
+    }
+
     /// Returns true if the family of `day` contains all label sets.
     pub(crate) fn is_stored(&self, day: i64) -> bool {
         self.stored.get(&day) == Some(&self.len())

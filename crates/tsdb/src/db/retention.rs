@@ -111,8 +111,25 @@ impl Inner {
     fn drop_span(&self, kind: FamilyKind, span: i64) -> Result<(), TsdbError> {
         self.invalidate_digests(kind.range(span).end());
         self.drop_family(&kind.family(span))?;
+        if kind == FamilyKind::Series {
+            self.forget_labels_of(span);
+        }
         self.record_change(Timestamp::MIN);
         Ok(())
+    }
+
+    /// Tells the dictionaries in memory that `day` has no label sets. Imports and late pushes may still write to that day.
+    fn forget_labels_of(&self, day: i64) {
+        for group in self.all_groups() {
+            for dictionary in &mut group.lock().dictionaries {
+                dictionary.forget_day(day);
+            }
+        }
+        for group in self.all_pushed_groups() {
+            for page in &mut group.lock().pages {
+                page.dictionary.forget_day(day);
+            }
+        }
     }
 
     /// Stores the time range of the stored samples for the next start.

@@ -143,6 +143,27 @@ fn dropped_samples_are_in_no_digest() {
 }
 
 #[test]
+fn a_dropped_day_gets_its_labels_again_with_a_late_sample() {
+    use Operation::{Compact, DropFirstDay, Push, Restart};
+    for pod in [0, 1] {
+        let before = [Push((0, 0, 0)), Push((0, N_STEPS - 1, 0)), DropFirstDay];
+        let store = MemoryStore::new();
+        let mut db = open(&store, NOW);
+        for operation in &before {
+            apply(operation, &mut db, &store);
+        }
+        db.set_retention(Retention::default());
+        for operation in &[Push((pod, 1, 1)), Compact, Restart] {
+            apply(operation, &mut db, &store);
+        }
+        let slices = select(&db, &[], TimeRange::at(time(1)));
+        let found = slices.iter().flat_map(|slice| &slice.series);
+        let labels: Vec<_> = found.map(|series| series.labels.clone()).collect();
+        assert_eq!(labels, [series("a", &pod.to_string())]);
+    }
+}
+
+#[test]
 fn a_duplicate_of_a_sample_whose_page_has_left_memory_is_in_no_digest() {
     let db = empty();
     // They fill the first page, so that the newest sample keeps only the second one in memory.
