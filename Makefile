@@ -100,7 +100,7 @@ attack: setup
 	"$$(scripts/target-dir)/release/loadtest" attack $(ATTACK)
 
 differential: setup
-	PLEIADES_DIFFERENTIAL_CASES=$(CASES) cargo test -p tsdb --locked --release -- differential an_import_merges
+	PLEIADES_DIFFERENTIAL_CASES=$(CASES) cargo test -p tsdb --locked --release -- differential an_import_merges a_running_digest
 
 sim: setup
 	PLEIADES_SIM_SEEDS=$(SEEDS) cargo test -p sim --locked --release --test seeds
