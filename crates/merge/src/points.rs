@@ -39,22 +39,40 @@ pub(super) fn expand<'s>(
         let rules = row.stamp.timestamps;
         push(full, rules.allows_out_of_order);
         let can_end = has_markers && (rules.tracks_staleness || full.sample.at == row.at);
-        // One replica may have ended the group while another one still scraped it.
-        let is_void = |other: &RowHeader| other.stamp.outcome == Outcome::End && other.at <= row.at;
-        let mut later = rows[index as usize + 1..].iter().zip(index + 1..);
-        if can_end
-            && let Some((next, next_index)) = later.find(|(next, _)| !is_void(next))
-            && (points.peek()).is_none_or(|point| {
-                point.index != next_index || steps_back(point, next, full.sample.at)
-            })
-        {
-            push(FullSample::of(next.at, STALE_NAN), false);
+        let Some((next_index, next)) = row_after(rows, index).filter(|_| can_end) else {
+            continue;
+        };
+        if (points.peek()).is_none_or(|point| {
+            point.index != next_index || steps_back(point, next, full.sample.at)
+        }) {
+            let at = if is_overtaken(next, row) {
+                next.slot
+            } else {
+                next.at
+            };
+            push(FullSample::of(at, STALE_NAN), false);
         }
     }
     if !out_of_order.is_empty() {
         let all = FullSample::all(series).chain(out_of_order).collect();
         *series = in_order(series.labels.clone(), all);
     }
+}
+
+/// Returns the row that continues or ends the series of the row `index`, with its index.
+///
+/// One replica may have ended the group while another one still scraped it. That one writes a later end, unless it was only finishing a
+/// move: its last row then has the time of the overtaken end, which takes effect at its slot.
+fn row_after(rows: &[RowHeader], index: u32) -> Option<(u32, &RowHeader)> {
+    let row = &rows[index as usize];
+    let later = || (index + 1..).zip(&rows[index as usize + 1..]);
+    let next = later().find(|(_, other)| !is_overtaken(other, row));
+    next.or_else(|| later().find(|(_, end)| end.at == row.slot))
+}
+
+/// Returns true if `other` ends the group at a time that is not after that of `row`.
+fn is_overtaken(other: &RowHeader, row: &RowHeader) -> bool {
+    other.stamp.outcome == Outcome::End && other.at <= row.at
 }
 
 /// Returns true if `point` of `row` has a timestamp of its own before `previous`, so that it does not continue its series.

@@ -47,16 +47,24 @@ fn ends(replicas: &[GroupSlice]) -> Vec<TimeRange> {
 
 /// Returns the samples of all `contributions`, without the ends of groups that another one continues.
 fn unite(contributions: &[Contribution]) -> Series {
-    let is_continued = |end: &TimeRange| {
-        let mut samples = contributions
-            .iter()
-            .flat_map(|c| FullSample::all(&c.series));
-        samples.any(|full| end.contains(full.sample.at) && !is_stale_nan(full.sample.value))
+    let has_sample = |series: &Series, time: &TimeRange| {
+        FullSample::all(series)
+            .any(|full| time.contains(full.sample.at) && !is_stale_nan(full.sample.value))
     };
     let mut samples = Vec::new();
-    for Contribution { series, ends } in contributions {
-        let void = ends.iter().filter(|end| is_continued(end));
-        let void: Vec<Timestamp> = void.map(|end| end.start()).collect();
+    for (own, Contribution { series, ends }) in contributions.iter().enumerate() {
+        let others = contributions.iter().enumerate().filter(|(i, _)| *i != own);
+        let mut void: Vec<Timestamp> = Vec::new();
+        for end in ends {
+            if others
+                .clone()
+                .any(|(_, other)| has_sample(&other.series, end))
+            {
+                void.extend([end.start(), end.end()]);
+            } else if has_sample(series, end) {
+                void.push(end.start());
+            }
+        }
         let is_void = |full: &FullSample<'_>| {
             is_stale_nan(full.sample.value) && void.contains(&full.sample.at)
         };
