@@ -322,9 +322,11 @@ impl<'a, S: Source> Attempt<'a, S> {
         self.output.failed_query = expansion.failed_query;
         self.output.samples = state.alerts.samples(self.query_time());
         self.output.ended = state.written.update(&self.output.samples, |_| false);
-        // While the rule waited, another ruler may have reported a later start. The next evaluation shows whether an end is still true.
-        let is_behind =
-            state.progress.waiting.is_some() && self.source.now() >= self.at + group.interval;
+        // While the rule waited or its query hung, another ruler may have reported a later start. The next evaluation shows whether an end
+        // is still true. A rule that is always slow cannot wait for that.
+        let progress = &state.progress;
+        let is_behind = self.source.now() >= self.at + group.interval
+            && (progress.waiting.is_some() || progress.took < group.interval);
         self.output.notifications = if is_behind {
             state.alerts.notify_firing(self.at, group)
         } else {

@@ -60,9 +60,10 @@ impl Restorer<'_> {
         episodes.retain(|labels, episode| {
             let known = state.alerts.get(labels);
             let second = |at: Timestamp| at.as_millis().div_euclid(1000);
+            // The samples that show an alert firing may be missing or late.
             let is_known = known.is_some_and(|known| {
                 second(known.active_at) == second(episode.active_at)
-                    && known.fired_at.is_some() == episode.is_firing
+                    && (known.fired_at.is_some() || !episode.is_firing)
             });
             let alert = found.get(labels).or(known);
             restored.extend(
