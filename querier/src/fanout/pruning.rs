@@ -2,7 +2,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use cluster::{CatalogLease, Cluster, IngesterError, LEASE};
-use coverage::Coverage;
+use coverage::{Coverage, ShardSet};
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use model::{Matcher, Millis, NodeId, Timestamp};
 use tokio::time::{Instant, sleep};
@@ -12,6 +12,8 @@ use super::{Ingesters, ingesters_of};
 
 /// The pause after a request for a lease has failed.
 const RETRY: Duration = Duration::from_secs(1);
+/// How long before the recorded end of its lease writers may have skipped an ingester: the clocks, with a reserve.
+const SKIP_MARGIN: Millis = Millis::from_seconds(2);
 
 /// What is known about the catalog of an ingester.
 #[derive(Clone, Default)]
@@ -39,7 +41,10 @@ impl Ingesters {
             let away = cluster
                 .away(node)
                 .filter(|away| away.end() == Timestamp::MAX)?;
-            let lease = last.lease.filter(|_| last.is_unreachable)?;
+            let mut lease = last.lease.filter(|_| last.is_unreachable)?;
+            // Its coverage was open towards the future, but others have the samples of the time in which writers skip it.
+            let skipped = away.start() - SKIP_MARGIN..Timestamp::MAX;
+            Arc::make_mut(&mut lease.coverage).remove(&ShardSet::ALL, skipped);
             // The leader notices after one lease, or after an election and a lease.
             let noticed_by = now - Millis::from(lease.expires.elapsed()) + Millis::from(2 * LEASE);
             (away.start() <= noticed_by).then_some((node, lease))
