@@ -156,15 +156,22 @@ async fn write_by(
         on_stored,
         deadline: Instant::now() + TIMEOUT,
     };
-    let mut verdicts = Vec::new();
+    let (mut verdicts, mut outcome) = (Vec::new(), WriteOutcome::default());
     while !push.backfill
-        && let routes = writer.plan.ask_arbiters()?
+        && let mut routes = writer.plan.ask_arbiters()?
         && !routes.is_empty()
     {
-        verdicts.extend(writer.deliver(push, false, routes).await?);
+        // A replica that declines still refuses what conflicts with its samples.
+        let rest =
+            (outcome.n_refused > 0).then(|| refused::without(push, &verdicts, &mut routes).0);
+        for verdict in writer
+            .deliver(rest.as_ref().unwrap_or(push), false, routes)
+            .await?
+        {
+            outcome.add(&verdict);
+            verdicts.push(verdict);
+        }
     }
-    let mut outcome = WriteOutcome::default();
-    verdicts.iter().for_each(|verdict| outcome.add(verdict));
     let mut routes = writer.plan.to_others();
     if routes.is_empty() {
         return Ok(outcome);

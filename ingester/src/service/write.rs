@@ -3,6 +3,7 @@ mod turn;
 
 use std::{
     collections::{BTreeSet, HashSet},
+    mem::take,
     sync::Arc,
 };
 
@@ -12,7 +13,7 @@ use model::{
 };
 use proto::{SKIP_KEY, v1};
 use tonic::Status;
-use tsdb::{PushOutcome, PushedSamples, RejectReason, SeriesName, TsdbError};
+use tsdb::{PushedSamples, RejectReason, RejectedSample, TsdbError};
 
 pub(crate) use self::turn::Declined;
 use super::exemplars;
@@ -20,6 +21,7 @@ use crate::{
     disk::is_disk_error,
     error::status,
     metadata_store::{MetricMetadata, from_message},
+    metrics::Metrics,
     shared::Shared,
 };
 
@@ -69,10 +71,10 @@ pub(crate) async fn write(
     let may_decline = request.may_decline;
     let mut push = Push::try_from(request)?;
     let n_stored_by_id = push.by_id.iter().len() as u64;
-    let declined = if may_decline {
+    let (declined, conflicts) = if may_decline {
         push.decline(shared).await
     } else {
-        BTreeSet::new()
+        (BTreeSet::new(), Rejected::default())
     };
     // The limits must not count new series twice, as they would if the request were repeated with labels.
     let is_limited = shared.limiter.is_enabled() && !push.series.is_empty();
@@ -101,17 +103,20 @@ pub(crate) async fn write(
             status(&error)
         }
     })?;
-    let refused: v1::SamplesById = by_limits
-        .samples
+    let rejected = [conflicts, by_limits, by_database];
+    let refused: v1::SamplesById = rejected
         .iter()
-        .chain(by_database.samples.iter())
+        .flat_map(|part| part.samples.iter())
         .collect();
     Ok(v1::WriteResponse {
         n_stored_by_id,
         n_refused: refused.values.len() as u64,
         refused: Some(refused).filter(|refused| !refused.values.is_empty()),
         declined: declined.into_iter().map(|group| group.0).collect(),
-        reason: by_limits.reason.or(by_database.reason).unwrap_or_default(),
+        reason: rejected
+            .into_iter()
+            .find_map(|part| part.reason)
+            .unwrap_or_default(),
     })
 }
 
@@ -154,53 +159,62 @@ fn reject_new_series(shared: &Shared, push: &mut Push) -> Rejected {
 }
 
 impl Push {
+    fn samples(&self) -> impl Iterator<Item = PushedSamples<'_>> {
+        let by_id = self.by_id.iter();
+        let by_id = by_id.map(|(id, samples)| PushedSamples::floats(id, samples));
+        by_id.chain(self.series.iter().map(Into::into))
+    }
+
     /// Stores everything and returns the samples that the database rejected.
-    fn store(self, shared: &Shared) -> Result<Rejected, TsdbError> {
-        let by_id = self
-            .by_id
-            .iter()
-            .map(|(id, samples)| PushedSamples::floats(id, samples));
-        let series: Vec<_> = by_id.chain(self.series.iter().map(Into::into)).collect();
+    fn store(mut self, shared: &Shared) -> Result<Rejected, TsdbError> {
+        let (exemplars, metadata) = (take(&mut self.exemplars), take(&mut self.metadata));
+        let series: Vec<_> = self.samples().collect();
         let stamp = |group| shared.stamp(Outcome::Success, shared.rank(group));
         let outcome = if self.backfill {
             shared.db.backfill(&series, &stamp)?
         } else {
             shared.db.append_pushed(&series, &stamp)?
         };
-        shared.store_exemplars(self.exemplars);
-        let has_metadata = !self.metadata.is_empty();
-        shared.targets.metadata_store().push(self.metadata)?;
+        shared.store_exemplars(exemplars);
+        let has_metadata = !metadata.is_empty();
+        shared.targets.metadata_store().push(metadata)?;
         if !series.is_empty() || has_metadata {
             shared.db.sync()?;
         }
-        count(shared, &outcome);
-        let reason = outcome.rejected.first().map(|first| {
-            let (labels, at) = (
-                shared
-                    .db
-                    .pushed_labels(series[first.series].series)
-                    .unwrap_or_default(),
-                first.sample.at,
-            );
-            format!("{}: {labels} at {at}", first.reason)
-        });
-        let mut samples = SamplesById::default();
-        for rejected in outcome.rejected.chunk_by(|a, b| a.series == b.series) {
-            let id = match series[rejected[0].series].series {
-                SeriesName::Labels(labels) => SeriesId::of(labels),
-                SeriesName::Id(id) => id,
-            };
-            samples.push(id, rejected.iter().map(|rejected| rejected.sample));
-        }
-        Ok(Rejected { samples, reason })
+        shared.metrics.pushed_samples.inc_by(outcome.n_stored);
+        shared.metrics.prometheus.add_samples(outcome.n_stored);
+        Ok(Rejected::by_database(shared, &series, &outcome.rejected))
     }
 }
 
-fn count(shared: &Shared, outcome: &PushOutcome) {
-    let metrics = &shared.metrics;
-    metrics.pushed_samples.inc_by(outcome.n_stored);
-    metrics.prometheus.add_samples(outcome.n_stored);
-    for rejected in &outcome.rejected {
+impl Rejected {
+    /// Counts and names the samples of `series` that the database has `rejected`.
+    fn by_database(
+        shared: &Shared,
+        series: &[PushedSamples<'_>],
+        rejected: &[RejectedSample],
+    ) -> Self {
+        count(&shared.metrics, rejected);
+        let reason = rejected.first().map(|first| {
+            let labels = shared.db.pushed_labels(series[first.series].series);
+            format!(
+                "{}: {} at {}",
+                first.reason,
+                labels.unwrap_or_default(),
+                first.sample.at
+            )
+        });
+        let mut samples = SamplesById::default();
+        for of_series in rejected.chunk_by(|a, b| a.series == b.series) {
+            let id = series[of_series[0].series].series.id();
+            samples.push(id, of_series.iter().map(|rejected| rejected.sample));
+        }
+        Self { samples, reason }
+    }
+}
+
+fn count(metrics: &Metrics, rejected: &[RejectedSample]) {
+    for rejected in rejected {
         metrics.count_rejected_sample(match rejected.reason {
             RejectReason::OutOfBounds => "out of bounds",
             RejectReason::OutOfOrder => "out of order",

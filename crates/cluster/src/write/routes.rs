@@ -17,7 +17,7 @@ pub(super) struct Route {
     pub(super) metadata: Vec<usize>,
 }
 
-/// An ingester, and whether it may leave the decision to another one.
+/// The number of an ingester, and whether it may decline to check the samples for conflicts, because another replica follows.
 type Receiver = (NodeId, bool);
 pub(super) type Routes = BTreeMap<Receiver, Route>;
 

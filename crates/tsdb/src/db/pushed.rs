@@ -121,6 +121,16 @@ impl RejectReason {
     ];
 }
 
+impl SeriesName<'_> {
+    /// Returns the ID of the series.
+    pub fn id(self) -> SeriesId {
+        match self {
+            Self::Labels(labels) => SeriesId::of(labels),
+            Self::Id(id) => id,
+        }
+    }
+}
+
 impl<'a> PushedSamples<'a> {
     /// Returns float samples without start timestamps.
     pub fn floats(series: impl Into<SeriesName<'a>>, samples: &'a [Sample]) -> Self {
@@ -187,6 +197,30 @@ impl Tsdb {
         stamp: &dyn Fn(GroupKey) -> Stamp,
     ) -> Result<PushOutcome, TsdbError> {
         self.inner.push(series, stamp, true)
+    }
+
+    /// Returns the samples for whose time the memory has another value. Stores nothing, and does not read the store.
+    pub fn find_conflicts(&self, series: &[PushedSamples<'_>]) -> Vec<RejectedSample> {
+        let mut conflicts = Vec::new();
+        for (index, pushed) in series.iter().enumerate() {
+            let id = pushed.series.id();
+            let Some(group) = self.inner.pushed_group(id.group) else {
+                continue;
+            };
+            let group = group.lock();
+            let Some(location) = group.find(id.fingerprint) else {
+                continue;
+            };
+            let page = &group.pages[location.page as usize];
+            let points = pushed.points(location.ordinal);
+            let conflicting = points.filter(|point| check::conflicts(page, point));
+            conflicts.extend(conflicting.map(|Point { at, value, .. }| RejectedSample {
+                series: index,
+                sample: Sample { at, value },
+                reason: RejectReason::Duplicate,
+            }));
+        }
+        conflicts
     }
 
     /// Returns true if a pushed series is in memory.

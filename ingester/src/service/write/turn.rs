@@ -7,8 +7,9 @@ use std::{
 use model::{GroupKey, Millis, SamplesById, Shard};
 use parking_lot::Mutex;
 use tokio::time::Instant;
+use tsdb::PushedSamples;
 
-use super::Push;
+use super::{Push, Rejected};
 use crate::shared::Shared;
 
 /// How long before its timestamp a sample is expected to arrive at the earliest.
@@ -21,8 +22,9 @@ const FORWARDING: Duration = Duration::from_millis(500);
 pub(crate) struct Declined(Mutex<HashMap<Shard, Instant>>);
 
 impl Push {
-    /// Removes the groups of which this ingester may lack samples as new as the pushed ones, and returns them.
-    pub(super) async fn decline(&mut self, shared: &Shared) -> BTreeSet<GroupKey> {
+    /// Removes the groups of which this ingester may lack samples as new as the pushed ones, and returns them with their samples
+    /// that conflict with what it has. The replica that decides may lack that.
+    pub(super) async fn decline(&mut self, shared: &Shared) -> (BTreeSet<GroupKey>, Rejected) {
         let floats = self.by_id.iter().flat_map(|(_, samples)| samples);
         let floats = floats.chain(self.series.iter().flat_map(|series| &series.samples));
         let histograms = self.series.iter().flat_map(|series| &series.histograms);
@@ -50,10 +52,14 @@ impl Push {
         if let Some(until) = forwarded_by {
             tokio::time::sleep_until(until).await;
         }
-        if !declined.is_empty() {
-            self.remove(&declined);
+        if declined.is_empty() {
+            return Default::default();
         }
-        declined
+        let is_declined = |pushed: &PushedSamples<'_>| declined.contains(&pushed.series.id().group);
+        let series: Vec<_> = self.samples().filter(is_declined).collect();
+        let conflicts = Rejected::by_database(shared, &series, &shared.db.find_conflicts(&series));
+        self.remove(&declined);
+        (declined, conflicts)
     }
 
     fn remove(&mut self, groups: &BTreeSet<GroupKey>) {

@@ -1,7 +1,7 @@
-//! Reads the stored samples that decide about pushed ones, where memory does not suffice.
+//! Reads stored samples in order to check pushed ones for conflicts.
 //!
-//! A page knows the newest sample that was pushed to each series since the start, and those that are not flushed. That decides about
-//! nearly all samples. The others are older than that one, or than what was imported or stored before the start.
+//! Memory suffices for nearly all checks: a page has the newest sample of each series since the start, and all unflushed samples.
+//! The store is read for a pushed sample that is older than those, or not newer than what was imported or stored before the start.
 use std::collections::HashMap;
 
 use model::{Fingerprint, GroupKey, Millis, Sample, TimeRange, Timestamp};
