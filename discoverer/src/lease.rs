@@ -27,7 +27,7 @@ struct Lease {
 }
 
 /// The load that a member reports in a heartbeat.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Load {
     /// Number of active series.
     pub n_series: u64,
@@ -39,6 +39,8 @@ pub struct Load {
     pub shards: Vec<(Shard, u64)>,
     /// How long it keeps samples; `None` if there is no limit, or if that is unknown.
     pub retention: Option<Millis>,
+    /// Its version and resources; `None` if its release does not report them.
+    pub usage: Option<proto::v1::Usage>,
 }
 
 /// The health of a member, as far as its lease shows.

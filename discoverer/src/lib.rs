@@ -231,8 +231,7 @@ pub fn run(
             Past::default(),
             Load::default,
         );
-        let pages =
-            base_router(components.exposed.clone(), readiness).merge(status::router(status_page));
+        let pages = base_router(&components, readiness).merge(status::router(status_page));
         tasks.spawn("http", |stop| listeners.http.serve(pages, stop));
         Ok(tasks.run(SHUTDOWN_TIMEOUT).await?)
     })

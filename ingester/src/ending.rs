@@ -61,10 +61,16 @@ async fn resign(shared: &Shared, membership: &Membership) {
     }
 }
 
+/// Returns when the store has to be opened again. Until then, health shows whether the disk is broken.
 async fn until_stuck(shared: &Shared) {
     let mut ticks = ticks(PROBE_PERIOD);
     loop {
         ticks.tick().await;
+        let failure = shared
+            .disk
+            .is_broken()
+            .then_some("writes to the disk keep failing; see the log for the cause");
+        shared.components.health.set_failure(failure);
         let store = Arc::clone(&shared.snapshots.store);
         if shared.disk.keeps_failing() && shared.offload().run(move || store.can_reopen()).await {
             return;

@@ -81,6 +81,7 @@ fn series_load(stats: &Stats) -> Load {
     Load {
         n_series: stats.n_active_series,
         shards: shards.collect(),
+        disk_bytes: Some(stats.store.file_bytes),
         ..Load::default()
     }
 }

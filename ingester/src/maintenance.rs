@@ -45,6 +45,8 @@ async fn maintain(shared: Arc<Shared>) {
         let (db, now, started) = (shared.db.clone(), shared.now(), Instant::now());
         let result = shared.offload().run(move || db.maintain(now)).await;
         shared.metrics.maintain_duration.observe(started.elapsed());
+        // Retention may have dropped a day.
+        shared.coverage.begin_with(&shared.db, shared.now());
         if let Ok(stats) = &result
             && let Some(jump) = stats.jump
             && reported.is_none_or(|at| now < at || at + REPORT_INTERVAL < now)

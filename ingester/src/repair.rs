@@ -94,7 +94,7 @@ impl Repairer {
         let mut ticks = ticks(PERIOD);
         loop {
             if self.missed.is_empty() || self.started.elapsed() > MAX_UNREADY {
-                self.readiness.set(!self.shared.disk.is_broken());
+                self.readiness.set(true);
             }
             ticks.tick().await;
             while let Some((import, address)) = self.next_import().await {

@@ -23,8 +23,7 @@ impl StatusPages {
     /// Starts the server.
     pub(crate) fn serve(tasks: &mut Tasks, components: &Components, server: web::Server) -> Self {
         let (shared, readiness) = (SharedCell::default(), Readiness::default());
-        let router = base_router(components.exposed.clone(), readiness.clone())
-            .merge(router(Arc::clone(&shared)));
+        let router = base_router(components, readiness.clone()).merge(router(Arc::clone(&shared)));
         tasks.spawn("http", |stop| server.serve(router, stop));
         Self { shared, readiness }
     }

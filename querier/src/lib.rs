@@ -91,14 +91,14 @@ pub fn run(
             WriteMetrics::new(&mut registry),
             components.memory.capacity(),
         );
-        let exposed = components.exposed.clone();
-        let _exposed = exposed.add(registry);
+        let _exposed = components.exposed.add(registry);
+        let readiness = Readiness::default();
+        let probes = base_router(&components, readiness.clone());
         let started = components.clock.now();
         let view = view(&mut tasks, &components, membership.cluster());
         let engine = Engine::new(components, view, settings.query, metrics);
         tasks.spawn_until_stopped("catalogs", engine.ingesters.clone().keep_leases());
 
-        let readiness = Readiness::default();
         let (ready, mut cluster) = (readiness.clone(), membership.cluster());
         tasks.spawn("readiness", |stop| async move {
             tokio::select! {
@@ -120,7 +120,7 @@ pub fn run(
             settings,
             started,
         });
-        let router = api::router(api).merge(base_router(exposed, readiness));
+        let router = api::router(api).merge(probes);
         tasks.spawn("http", |stop| listeners.http.serve(router, stop));
         let routes = tonic::service::Routes::new(service);
         tasks.spawn("grpc", |stop| serve_grpc(listeners.grpc, routes, stop));

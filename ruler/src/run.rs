@@ -43,9 +43,9 @@ pub fn run(
         let mut tasks = Tasks::new(shutdown.clone());
         let mut registry = Registry::default();
         let metrics = Metrics::new(&mut registry);
-        let exposed = components.exposed.clone();
-        let _exposed = exposed.add(registry);
+        let _exposed = components.exposed.add(registry);
         let readiness = Readiness::default();
+        let probes = base_router(&components, readiness.clone());
 
         let membership = Membership::start(
             &mut tasks,
@@ -120,8 +120,7 @@ pub fn run(
         let service = RulerServer::new(service).max_encoding_message_size(MAX_MESSAGE_BYTES);
         let routes = tonic::service::Routes::new(service);
         tasks.spawn("grpc", move |stop| serve_grpc(listeners.grpc, routes, stop));
-        let router = base_router(exposed, readiness);
-        tasks.spawn("http", move |stop| listeners.http.serve(router, stop));
+        tasks.spawn("http", move |stop| listeners.http.serve(probes, stop));
         Ok(tasks.run(SHUTDOWN_TIMEOUT).await?)
     })
 }

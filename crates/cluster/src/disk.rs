@@ -74,7 +74,7 @@ impl Past {
         }
     }
 
-    /// Returns what the member, which knows `cluster`, offers to discoverers that are behind it.
+    /// Returns the newest state of this member, for discoverers that have lost theirs: `cluster`, or else the saved state.
     pub(crate) fn offer(&self, cluster: &Cluster) -> v1::RestoreRequest {
         let saved = self.state.as_deref();
         let state = match cluster.epoch {

@@ -1,5 +1,6 @@
 //! Membership in the cluster: a member joins, renews its lease, and follows the cluster's state.
 mod lease;
+mod usage;
 
 use std::{sync::Arc, time::Duration};
 
@@ -29,6 +30,8 @@ pub struct Load {
     pub is_disk_failing: bool,
     /// How long samples are kept; `None` if there is no limit.
     pub retention: Option<Millis>,
+    /// The size of the stored samples; `None` for roles without any.
+    pub disk_bytes: Option<u64>,
 }
 
 /// This process as a member of the cluster. Clones share their state.
@@ -85,7 +88,7 @@ impl Membership {
             is_stopping: is_stopping.subscribe(),
             is_foreign: is_foreign_to,
         };
-        tasks.spawn_until_stopped("membership lease", holder.run(load));
+        tasks.spawn_until_stopped("membership lease", holder.run(load, components.usage));
         Self {
             discoverers,
             node,

@@ -1,4 +1,5 @@
 //! The identity of a cluster, and how far a member has followed its state.
+use model::{NodeId, Timestamp};
 use proto::v1;
 
 use crate::Cluster;
@@ -17,7 +18,13 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// Returns true if both name a cluster, and not the same.
+    /// Returns the identity of a cluster from the numbers of its present and former ingesters, and the times at which they joined.
+    pub fn identity(epoch: u64, ingesters: impl Iterator<Item = (NodeId, Timestamp)>) -> i64 {
+        let first = ingesters.min().filter(|_| epoch > 0);
+        first.map_or(0, |(_, joined)| joined.as_millis().max(1))
+    }
+
+    /// Returns true if the two members belong to different clusters. A member without a cluster is foreign to none.
     pub fn is_foreign_to(self, other: Self) -> bool {
         self.cluster != 0 && other.cluster != 0 && self.cluster != other.cluster
     }
@@ -49,10 +56,9 @@ impl Seen {
 impl Cluster {
     /// Returns what a member has seen that knows this state.
     pub fn seen(&self) -> Seen {
-        let first = self.lifetimes.iter().min_by_key(|lifetime| lifetime.node);
-        let first = first.filter(|_| self.epoch > 0);
+        let ingesters = self.lifetimes.iter().map(|l| (l.node, l.joined));
         Seen {
-            cluster: first.map_or(0, |first| first.joined.as_millis().max(1)),
+            cluster: Seen::identity(self.epoch, ingesters),
             version: self.version,
             epoch: self.epoch,
             last_deletion: self.last_deletion,

@@ -2,8 +2,8 @@
 use std::sync::Arc;
 
 use crate::{
-    Channels, Clock, Exposed, Listener, LocalServices, Network, Offload, ProcessMemory,
-    SystemClock, Tcp,
+    Channels, Clock, Exposed, Health, Listener, LocalServices, Network, Offload, ProcessMemory,
+    ProcessUsage, SystemClock, Tcp,
 };
 
 /// The clock, network and threads of one process, which a simulation replaces.
@@ -23,8 +23,12 @@ pub struct Components {
     pub local: LocalServices,
     /// The metrics of this process.
     pub exposed: Exposed,
+    /// Whether all roles of this process work.
+    pub health: Health,
     /// The memory of this process.
     pub memory: Arc<ProcessMemory>,
+    /// Measures the CPU time and memory of this process, for heartbeats.
+    pub usage: fn() -> Option<ProcessUsage>,
 }
 
 /// Listening on an address failed.
@@ -76,7 +80,9 @@ impl Components {
             channels: Channels::new(Arc::clone(&network)),
             local: LocalServices::default(),
             exposed: Exposed::default(),
+            health: Health::default(),
             memory: Arc::default(),
+            usage: ProcessUsage::read,
             cluster_network: Arc::clone(&network),
             network,
             offload,

@@ -33,6 +33,26 @@ pub(crate) fn registry() -> Registry {
     registry
 }
 
+/// What this process has used so far, and uses now.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ProcessUsage {
+    /// User and system time since the start.
+    pub cpu_seconds: f64,
+    /// Resident memory.
+    pub memory_bytes: u64,
+}
+
+impl ProcessUsage {
+    /// Returns `None` on systems without `/proc`.
+    pub(crate) fn read() -> Option<Self> {
+        let stat = Stat::parse(&fs::read_to_string("/proc/self/stat").ok()?, 0.0)?;
+        Some(Self {
+            cpu_seconds: stat.cpu_seconds,
+            memory_bytes: stat.resident_bytes as u64,
+        })
+    }
+}
+
 /// `process_cpu_seconds_total`, `process_resident_memory_bytes`, `process_virtual_memory_bytes`,
 /// `process_start_time_seconds`, `process_open_fds`, `process_max_fds` and `process_threads`.
 #[derive(Debug)]

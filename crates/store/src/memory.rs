@@ -23,14 +23,20 @@ struct State {
     durable: BTreeMap<String, Family>,
     pending: Vec<(String, Change)>,
     is_full: bool,
+    is_failing: bool,
+    /// A write has met a failing disk. As in RocksDB, all later ones fail until the store is opened again.
+    is_stuck: bool,
 }
 
 impl State {
-    fn check_space(&self) -> Result<(), StoreError> {
-        if self.is_full {
-            return Err(StoreError::new(StoreErrorKind::Full, "write to the store"));
-        }
-        Ok(())
+    fn check_disk(&mut self) -> Result<(), StoreError> {
+        self.is_stuck |= self.is_failing;
+        let kind = match self {
+            Self { is_stuck: true, .. } => StoreErrorKind::Unavailable,
+            Self { is_full: true, .. } => StoreErrorKind::Full,
+            _ => return Ok(()),
+        };
+        Err(StoreError::new(kind, "write to the store"))
     }
 }
 
@@ -44,12 +50,23 @@ impl MemoryStore {
     pub fn crash(&self) {
         let mut state = self.0.lock();
         state.pending.clear();
+        state.is_stuck = false;
         state.live = state.durable.clone();
     }
 
     /// Sets whether writes fail as they do on a full disk.
     pub fn set_full(&self, is_full: bool) {
         self.0.lock().is_full = is_full;
+    }
+
+    /// Sets whether the disk answers with I/O errors. After such an error, writes fail until [`MemoryStore::crash`].
+    pub fn set_failing(&self, is_failing: bool) {
+        self.0.lock().is_failing = is_failing;
+    }
+
+    /// Returns true if writes fail because of an earlier I/O error.
+    pub fn is_stuck(&self) -> bool {
+        self.0.lock().is_stuck
     }
 }
 
@@ -60,7 +77,7 @@ impl Store for MemoryStore {
 
     fn create_family(&self, name: &str) -> Result<(), StoreError> {
         let mut state = self.0.lock();
-        state.check_space()?;
+        state.check_disk()?;
         state.live.entry(name.to_owned()).or_default();
         state.durable.entry(name.to_owned()).or_default();
         Ok(())
@@ -76,7 +93,7 @@ impl Store for MemoryStore {
 
     fn write(&self, batch: Batch) -> Result<(), StoreError> {
         let mut state = self.0.lock();
-        state.check_space()?;
+        state.check_disk()?;
         if let Some((family, _)) = batch
             .changes()
             .find(|(family, _)| !state.live.contains_key(*family))
@@ -92,7 +109,7 @@ impl Store for MemoryStore {
 
     fn sync(&self) -> Result<(), StoreError> {
         let mut state = self.0.lock();
-        state.check_space()?;
+        state.check_disk()?;
         for (family, change) in std::mem::take(&mut state.pending) {
             apply(&mut state.durable, &family, &change);
         }
@@ -137,7 +154,7 @@ impl Store for MemoryStore {
             return Err(StoreError::new(StoreErrorKind::Invalid, attempt));
         }
         let mut state = self.0.lock();
-        state.check_space()?;
+        state.check_disk()?;
         if !state.live.contains_key(family) {
             return Err(StoreError::no_family(family));
         }
@@ -166,6 +183,11 @@ impl Store for MemoryStore {
         let state = self.0.lock();
         let entries = state.live.get(family).into_iter().flatten();
         Ok(entries.map(|(k, v)| (k.len() + v.len()) as u64).sum())
+    }
+
+    fn can_reopen(&self) -> bool {
+        let state = self.0.lock();
+        state.is_stuck && !state.is_failing && !state.is_full
     }
 }
 

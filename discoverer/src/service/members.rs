@@ -97,6 +97,7 @@ impl Service {
             n_lacking_shards: request.n_lacking_shards,
             shards: request.shards.iter().filter_map(shard).collect(),
             retention: request.retention_millis.map(Millis::new),
+            usage: request.usage.clone(),
         };
         let is_committing = self.leases.with(|leases, now| {
             leases.renew(node, now, load);

@@ -113,6 +113,7 @@ impl Service {
             n_series: load.n_series,
             n_targets: load.n_targets,
             n_lacking_shards: load.n_lacking_shards,
+            usage: load.usage.clone(),
         };
         self.leases.with(|leases, _| {
             let loads = leases

@@ -15,12 +15,9 @@ impl State {
     /// Returns what a member has seen that knows this state.
     pub fn seen(&self) -> Seen {
         let members = self.ingesters().map(|(node, member)| (node, member.joined));
-        let first = members
-            .chain(self.ended.iter().map(|m| (m.node, m.joined)))
-            .min();
-        let first = first.filter(|_| self.epoch() > 0);
+        let ended = self.ended.iter().map(|member| (member.node, member.joined));
         Seen {
-            cluster: first.map_or(0, |(_, joined)| joined.as_millis().max(1)),
+            cluster: Seen::identity(self.epoch(), members.chain(ended)),
             version: self.version,
             epoch: self.epoch(),
             last_deletion: self.last_deletion,

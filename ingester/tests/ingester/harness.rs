@@ -139,6 +139,13 @@ impl Harness {
 
     /// Returns the body of the ingester's HTTP page at `path`.
     pub(crate) async fn page(&self, path: &str) -> String {
+        let (head, body) = self.get(path).await;
+        assert!(head.starts_with("HTTP/1.1 200"), "{head}");
+        body
+    }
+
+    /// Returns the head and the body of the response.
+    pub(crate) async fn get(&self, path: &str) -> (String, String) {
         use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
         let connection = self
             .components
@@ -150,8 +157,7 @@ impl Harness {
         let mut response = String::new();
         connection.read_to_string(&mut response).await.unwrap();
         let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        assert!(head.starts_with("HTTP/1.1 200"), "{head}");
-        body.to_owned()
+        (head.to_owned(), body.to_owned())
     }
 
     pub(crate) async fn start_discoverer(&self) {
@@ -203,6 +209,12 @@ impl Harness {
         let (stop, task) = self.ingester.take().expect("the ingester is running");
         stop.cancel();
         task.await.unwrap().unwrap();
+    }
+
+    /// Waits until the ingester ends by itself.
+    pub(crate) async fn ended(&mut self) -> Result<(), ingester::Error> {
+        let (_, task) = self.ingester.take().expect("the ingester is running");
+        task.await.unwrap()
     }
 
     /// Starts an ingester, and a discoverer with `config` and `targets`.

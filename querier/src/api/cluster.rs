@@ -93,6 +93,28 @@ fn write_member(
         .integer("shards", shards.n_owned as i64)
         .integer("aloneShards", shards.n_alone as i64)
         .integer("lackingShards", load.n_lacking_shards as i64);
+    if let Some(usage) = load
+        .usage
+        .as_ref()
+        .filter(|_| member.state() != v1::MemberState::Unhealthy)
+    {
+        write_usage(fields, usage);
+    }
+}
+
+fn write_usage(fields: &mut Fields<'_>, usage: &v1::Usage) {
+    fields.string("version", &usage.version);
+    if let Some(cores) = usage.cpu_cores.filter(|cores| cores.is_finite()) {
+        fields.number("cpuCores", cores);
+    }
+    for (name, bytes) in [
+        ("memoryBytes", usage.memory_bytes),
+        ("diskBytes", usage.disk_bytes),
+    ] {
+        if let Some(bytes) = bytes {
+            fields.integer(name, bytes as i64);
+        }
+    }
 }
 
 fn n_underreplicated(state: &v1::ClusterState) -> usize {

@@ -27,6 +27,11 @@ export interface Member {
   aloneShards: number;
   /** Those of which it lacks samples, which it imports. */
   lackingShards: number;
+  /** What an active member reports with its heartbeats. */
+  version?: string;
+  cpuCores?: number;
+  memoryBytes?: number;
+  diskBytes?: number;
 }
 
 export const N_SHARDS = 65_536;

@@ -3,14 +3,8 @@ import type { Labels } from "./api";
 import type { Member } from "./cluster";
 import { numbers } from "./promql";
 
-const OWN = " and on (job, instance) pleiades_build_info";
-
 const QUERIES = {
-  version: "pleiades_build_info",
   samples: "sum by (instance, pod) (rate(prometheus_tsdb_head_samples_appended_total[2m]))",
-  memory: `process_resident_memory_bytes${OWN}`,
-  cpu: `rate(process_cpu_seconds_total[2m])${OWN}`,
-  disk: "pleiades_ingester_file_bytes",
   retentionTime: "prometheus_tsdb_retention_limit_seconds",
   retentionSize: "prometheus_tsdb_retention_limit_bytes",
   queries: "sum by (instance, pod) (rate(pleiades_querier_queries_total[2m]))",
@@ -20,13 +14,13 @@ const QUERIES = {
 export type Figure = keyof typeof QUERIES;
 
 /** Formats a figure of a member; a dash if it is unknown. */
-export type Figures = (name: Figure, member: Member, format: (value: number, labels: Labels) => string) => string;
+export type Figures = (name: Figure, member: Member, format: (value: number) => string) => string;
 
 export async function loadFigures(names: Figure[], time: number, signal: AbortSignal): Promise<Figures> {
   const results = await Promise.all(names.map((name) => numbers(QUERIES[name], time, signal)));
   return (name, member, format) => {
     const found = results[names.indexOf(name)]?.find(({ labels }) => isOf(member, labels));
-    return found && member.state !== "unhealthy" ? format(found.value, found.labels) : "–";
+    return found && member.state !== "unhealthy" ? format(found.value) : "–";
   };
 }
 
@@ -36,4 +30,5 @@ function isOf({ id, address }: Member, { instance = "", pod }: Labels): boolean 
   return pod === id || instance === id || local(instance) === local(address);
 }
 
-export const versionOf = (figures: Figures, member: Member) => figures("version", member, (_, labels) => labels["version"] ?? "");
+/** Formats a figure from the heartbeats of a member; a dash if it is unknown. */
+export const reported = (value: number | undefined, format: (value: number) => string): string => (value === undefined ? "–" : format(value));

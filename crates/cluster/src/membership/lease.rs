@@ -3,6 +3,7 @@ use std::{sync::Arc, time::Duration};
 
 use model::{Millis, NodeId};
 use proto::v1;
+use runtime::ProcessUsage;
 use tokio::{
     sync::watch,
     time::{Instant, MissedTickBehavior},
@@ -10,7 +11,7 @@ use tokio::{
 use tonic::{Code, Status};
 use tracing::{debug, info, warn};
 
-use super::{Load, Renewal};
+use super::{Load, Renewal, usage::UsageMeter};
 use crate::{Cluster, Discoverers, Disk, Identity, Past};
 
 /// How often the lease is renewed.
@@ -32,12 +33,17 @@ pub(super) struct Holder {
 
 impl Holder {
     /// Joins and renews the lease until the member has left; joins again when the leader does not know the node.
-    pub(super) async fn run(mut self, load: impl Fn() -> Load) {
+    pub(super) async fn run(
+        mut self,
+        load: impl Fn() -> Load,
+        process: fn() -> Option<ProcessUsage>,
+    ) {
         if !self.past.delay.is_zero() {
             tokio::time::sleep(self.past.delay).await;
         }
         let mut tick = tokio::time::interval(HEARTBEAT);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut meter = UsageMeter::default();
         let mut node = self.past.disk.borrow().node;
         loop {
             let mut disk = Disk {
@@ -65,7 +71,8 @@ impl Holder {
                 }
                 // The lease starts when the heartbeat is sent, not when its answer arrives.
                 let sent_at = Instant::now();
-                match self.heartbeat(disk, load).await {
+                let usage = meter.report(process(), load.disk_bytes);
+                match self.heartbeat(disk, load, usage).await {
                     Ok(answer) if answer.has_left => {
                         info!(id = %self.identity.id, node = node.0, "left the cluster");
                         self.node.send_replace(None);
@@ -139,7 +146,12 @@ impl Holder {
         }
     }
 
-    async fn heartbeat(&self, disk: Disk, load: Load) -> Result<v1::HeartbeatResponse, Status> {
+    async fn heartbeat(
+        &self,
+        disk: Disk,
+        load: Load,
+        usage: v1::Usage,
+    ) -> Result<v1::HeartbeatResponse, Status> {
         let request = v1::HeartbeatRequest {
             node: disk.node.0,
             n_series: load.n_series,
@@ -151,6 +163,7 @@ impl Holder {
             disk_version: disk.version,
             seen: Some(self.seen()),
             is_stopping: *self.is_stopping.borrow(),
+            usage: Some(usage),
         };
         let renewed = self.discoverers.on_leader(|mut client| {
             let request = request.clone();

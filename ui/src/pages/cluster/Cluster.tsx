@@ -15,7 +15,7 @@ export function Cluster() {
   const { data, error } = useLoad(String(now.value), async (signal) => {
     const [state, figures] = await Promise.all([
       get<ClusterState>("status/cluster", {}, signal),
-      loadFigures(["version", "samples", "memory", "cpu", "disk", "queries", "groups"], now.peek(), signal),
+      loadFigures(["samples", "queries", "groups"], now.peek(), signal),
     ]);
     return { state: state.data, figures };
   });

@@ -1,7 +1,7 @@
 // Ingesters by zone, with their shards as cells.
 import { when } from "../../core/clock";
 import { N_SHARDS, type Member } from "../../core/cluster";
-import { versionOf, type Figures } from "../../core/figures";
+import { reported, type Figures } from "../../core/figures";
 import { bytes, short, whole } from "../../core/format";
 import { Badge, Panel, Wide } from "../../parts/basics";
 
@@ -96,10 +96,10 @@ function Row({ member, copies, perCell, figures }: { member: Member; copies: num
       </td>
       <td class="num">{isAway ? "–" : whole(member.targets)}</td>
       <td class="num wide-only">{figures("samples", member, short)}</td>
-      <td class="num wide-only">{figures("cpu", member, (cores) => `${(cores * 100).toFixed(1)}\u202f%`)}</td>
-      <td class="num wide-only">{figures("memory", member, bytes)}</td>
-      <td class="num wide-only">{figures("disk", member, bytes)}</td>
-      <td class="num second wide-only">{versionOf(figures, member)}</td>
+      <td class="num wide-only">{reported(member.cpuCores, (cores) => `${(cores * 100).toFixed(1)}\u202f%`)}</td>
+      <td class="num wide-only">{reported(member.memoryBytes, bytes)}</td>
+      <td class="num wide-only">{reported(member.diskBytes, bytes)}</td>
+      <td class="num second wide-only">{member.version ?? "–"}</td>
     </tr>
   );
 }

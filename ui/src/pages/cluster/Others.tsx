@@ -1,6 +1,6 @@
 // The members of the other roles.
 import type { Member } from "../../core/cluster";
-import { versionOf, type Figures } from "../../core/figures";
+import { reported, type Figures } from "../../core/figures";
 import { bytes } from "../../core/format";
 import { Badge, Panel, Wide } from "../../parts/basics";
 
@@ -33,9 +33,9 @@ export function Others(props: { title: string; about: string; members: Member[];
                     {member.state === "unhealthy" ? "unhealthy" : value(member)}
                   </td>
                 ))}
-                <td class="num">{figures("memory", member, bytes)}</td>
+                <td class="num">{reported(member.memoryBytes, bytes)}</td>
                 {hasZones && <td class="num">{member.zone}</td>}
-                <td class="num second">{versionOf(figures, member)}</td>
+                <td class="num second">{member.version ?? "–"}</td>
               </tr>
             ))}
           </tbody>

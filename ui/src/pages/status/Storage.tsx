@@ -1,7 +1,7 @@
 // What each ingester stores, and how long it keeps it.
 import { get } from "../../core/api";
 import type { ClusterState } from "../../core/cluster";
-import { loadFigures } from "../../core/figures";
+import { loadFigures, reported } from "../../core/figures";
 import { bytes, duration, short } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { now } from "../../core/range";
@@ -9,7 +9,7 @@ import { Panel, Wide } from "../../parts/basics";
 
 export function Storage() {
   const { data, error } = useLoad(String(now.value), async (signal) => {
-    const [state, figures] = await Promise.all([get<ClusterState>("status/cluster", {}, signal), loadFigures(["disk", "retentionTime", "retentionSize"], now.peek(), signal)]);
+    const [state, figures] = await Promise.all([get<ClusterState>("status/cluster", {}, signal), loadFigures(["retentionTime", "retentionSize"], now.peek(), signal)]);
     const ingesters = state.data.members.filter(({ role }) => role === "ingester");
     return { ingesters: ingesters.sort((a, b) => a.id.localeCompare(b.id, undefined, { numeric: true })), figures };
   });
@@ -33,7 +33,7 @@ export function Storage() {
               <tr key={member.id}>
                 <td>{member.id}</td>
                 <td class="num">{short(member.series)}</td>
-                <td class="num">{data.figures("disk", member, bytes)}</td>
+                <td class="num">{reported(member.diskBytes, bytes)}</td>
                 <td class="num">{data.figures("retentionTime", member, limit(duration))}</td>
                 <td class="num">{data.figures("retentionSize", member, limit(bytes))}</td>
               </tr>
