@@ -67,9 +67,13 @@ pub fn topology_to_place(
     });
     let topology = state.topology(at)?;
     let copies = state.replication.map_or(1, ReplicationFactor::get);
-    let waits_for_replicas =
-        state.epoch() == 0 && topology.members().len() < copies && now < FIRST_MAP_WAIT;
-    (!is_unknown && !waits_for_replicas && !topology.members().is_empty()).then_some(topology)
+    let lacks_replicas = topology.members().len() < copies && now < FIRST_MAP_WAIT;
+    // A first map would begin another cluster, which refuses the ingesters that offer their state.
+    let is_restoring = leases
+        .offers
+        .is_some_and(|(first, _)| now < first + FIRST_MAP_WAIT);
+    let waits = state.epoch() == 0 && (lacks_replicas || is_restoring);
+    (!is_unknown && !waits && !topology.members().is_empty()).then_some(topology)
 }
 
 /// Returns the command that sets the shard map of `topology`. `None` if the current map is right.
@@ -122,6 +126,21 @@ mod tests {
         let at = Timestamp::from_millis(at_seconds * 1000);
         let commands = member_state_commands(state, leases, at, Duration::from_secs(now));
         expected.assert_eq(&format!("{commands:?}"));
+    }
+
+    #[test]
+    fn the_first_map_waits_while_ingesters_offer_their_state() {
+        let (mut state, mut leases) = (state(), Leases::default());
+        state.maps.clear();
+        let mut is_placed = |second: u64, offered: Option<u64>| {
+            let now = Duration::from_secs(second);
+            leases.renew(NodeId(1), now, Load::default());
+            leases.offers = offered.map(|first| (Duration::from_secs(first), 7));
+            topology_to_place(&state, &leases, Timestamp::from_millis(0), now).is_some()
+        };
+        assert!(is_placed(20, None));
+        assert!(!is_placed(22, Some(20)));
+        assert!(is_placed(31, Some(20)));
     }
 
     #[test]

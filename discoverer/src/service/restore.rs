@@ -4,11 +4,11 @@ use std::time::Duration;
 use cluster::Seen;
 use proto::v1;
 use runtime::Chain;
-use tonic::{Code, Status};
+use tonic::Status;
 use tracing::warn;
 
-use super::Service;
-use crate::state::{Command, State};
+use super::{Service, write_failed};
+use crate::state::{Command, Outcome, State};
 
 /// How long offers are collected.
 const COLLECTION: Duration = Duration::from_secs(2);
@@ -52,8 +52,17 @@ impl Service {
         let known = request.state.map(State::offered).transpose();
         let known = known.map_err(|error| Status::invalid_argument(Chain(&error).to_string()))?;
         let (known, at) = (known.map(Box::new), self.clock.now());
-        self.execute(Command::Restore { seen, known, at }, Code::InvalidArgument)
-            .await?;
+        match self
+            .group
+            .write(&Command::Restore { seen, known, at })
+            .await
+        {
+            Ok(Outcome::Rejected(reason)) => return Err(Status::invalid_argument(reason)),
+            // Another offer was committed meanwhile.
+            Ok(Outcome::Unchanged) => return Ok(()),
+            Ok(_) => {}
+            Err(error) => return Err(write_failed(&error)),
+        }
         // The numbers of the members have changed.
         self.leases.clear();
         warn!(
