@@ -103,6 +103,12 @@ spec:
               value: /etc/pleiades-tls/tls.key
             - name: PLEIADES_CLUSTER_TLS_CA_FILE
               value: /etc/pleiades-tls/ca.crt
+          # When everything is deleted, ingesters learn from the leader that they may stop. If they had to wait for it, Kubernetes
+          # would see their long grace period, and look at the namespace again only after five minutes.
+          lifecycle:
+            preStop:
+              sleep:
+                seconds: 5
           ports:
             - name: http
               containerPort: 9090

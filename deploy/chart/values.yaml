@@ -8,8 +8,7 @@ memory: 384Mi
 memoryLimit: 1536Mi
 storage: 50Gi
 retention: 15d
-# Copies of each sample in a new cluster. There must be at least as many ingesters. To change it later, first run
-# `pleiades scale --replication-factor`.
+# Copies of each sample. There must be at least as many ingesters.
 replicationFactor: 2
 # Whether pods name their user and group. OpenShift needs false.
 fixedUsers: true

@@ -4298,6 +4298,10 @@ spec:
         - name: PLEIADES_CLUSTER_TLS_CA_FILE
           value: /etc/pleiades-tls/ca.crt
         image: {{ .Values.image }}
+        lifecycle:
+          preStop:
+            sleep:
+              seconds: 5
         livenessProbe:
           failureThreshold: 6
           httpGet:
@@ -4378,6 +4382,8 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
+  annotations:
+    pleiades.io/ingesters: "{{ .Values.ingesters }}"
   labels:
     app.kubernetes.io/component: ingester
     app.kubernetes.io/name: pleiades
@@ -4389,7 +4395,7 @@ spec:
     whenDeleted: Retain
     whenScaled: Retain
   podManagementPolicy: Parallel
-  replicas: {{ .Values.ingesters }}
+  replicas: {{ include "pleiades.replicas" . }}
   selector:
     matchLabels:
       app.kubernetes.io/component: ingester

@@ -148,9 +148,15 @@ async fn a_failing_api_server_does_not_let_an_ingester_exit() {
     assert_eq!(cluster.drain(true).await, Err(Code::Unavailable));
     cluster.drain(false).await.unwrap();
     assert_eq!(cluster.drain(true).await, Ok(true));
-    // The StatefulSet was deleted.
-    *cluster.api.lock() = Err(StatusCode::NOT_FOUND);
-    assert_eq!(cluster.drain(true).await, Ok(false));
+    // The service account, the role or the StatefulSet was deleted.
+    for status in [
+        StatusCode::UNAUTHORIZED,
+        StatusCode::FORBIDDEN,
+        StatusCode::NOT_FOUND,
+    ] {
+        *cluster.api.lock() = Err(status);
+        assert_eq!(cluster.drain(true).await, Ok(false), "{status}");
+    }
 }
 
 #[tokio::test]

@@ -43,9 +43,16 @@ const VARIABLES: [(&str, &str); 8] = [
     ),
 ];
 
-/// Texts in the StatefulSet of the ingesters.
-const OF_INGESTERS: [(&str, &str); 6] = [
-    ("  replicas: 3\n", "  replicas: {{ .Values.ingesters }}\n"),
+/// Texts in the StatefulSet of the ingesters. `templates/_scale.tpl` explains the first two.
+const OF_INGESTERS: [(&str, &str); 7] = [
+    (
+        "  replicas: 3\n",
+        "  replicas: {{ include \"pleiades.replicas\" . }}\n",
+    ),
+    (
+        "\nmetadata:\n",
+        "\nmetadata:\n  annotations:\n    pleiades.io/ingesters: \"{{ .Values.ingesters }}\"\n",
+    ),
     (
         "retention.time=15d\n",
         "retention.time={{ .Values.retention }}\n",
@@ -199,8 +206,7 @@ memory: 384Mi
 memoryLimit: 1536Mi
 storage: 50Gi
 retention: 15d
-# Copies of each sample in a new cluster. There must be at least as many ingesters. To change it later, first run
-# `pleiades scale --replication-factor`.
+# Copies of each sample. There must be at least as many ingesters.
 replicationFactor: 2
 # Whether pods name their user and group. OpenShift needs false.
 fixedUsers: true
@@ -294,8 +300,9 @@ fn the_chart_with_its_defaults_renders_the_same_objects() {
     };
     let mut rendered = String::new();
     for (name, text) in &files {
-        // Only Helm has this function.
+        // Only Helm has these functions.
         let text = text.replace("{{ .Values.alertmanagerConfig | sha256sum }}", "checksum");
+        let text = text.replace(r#"include "pleiades.replicas" ."#, ".Values.ingesters");
         let template = Template::parse(name, &text).unwrap();
         rendered.push_str(&template.execute(&data, &context).unwrap());
     }
@@ -311,6 +318,9 @@ fn the_chart_with_its_defaults_renders_the_same_objects() {
             !is_namespace && !is_special
         });
     }
+    let ingesters = ["StatefulSet", "pleiades", "ingester"].map(str::to_owned);
+    let annotations = serde_json::json!({"pleiades.io/ingesters": "3"});
+    expected.get_mut(&ingesters).unwrap()["metadata"]["annotations"] = annotations;
     assert!(rendered.keys().eq(expected.keys()));
     for (key, object) in expected {
         assert_eq!(rendered[&key], object, "{key:?}");

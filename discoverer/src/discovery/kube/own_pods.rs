@@ -53,7 +53,8 @@ fn failed<E: Into<Box<dyn Error + Send + Sync>>>(
     }
 }
 
-/// Waits for `request`. Returns `None` if repeating it would not help: the object does not exist, or access is denied.
+/// Waits for `request`. Returns `None` if repeating it would not help: the object does not exist, or access is denied. An
+/// uninstallation deletes the service account and the roles first.
 async fn look_up<T>(
     verb: &'static str,
     name: &str,
@@ -61,7 +62,7 @@ async fn look_up<T>(
 ) -> Result<Option<T>, PodsError> {
     let response = tokio::time::timeout(TIMEOUT, request).await;
     match response.map_err(failed(verb, name))? {
-        Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => {
+        Err(kube::Error::Api(status)) if matches!(status.code, 401 | 403 | 404) => {
             warn!(error = status.message, "kubernetes object not available");
             Ok(None)
         }
