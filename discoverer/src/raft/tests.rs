@@ -1,4 +1,5 @@
 //! Groups of up to three members over an in-memory network with paused time, and openraft's storage tests.
+mod slow_network;
 mod suite;
 
 use std::{sync::Arc, time::Duration};
@@ -19,7 +20,7 @@ struct Node {
 }
 
 struct Cluster {
-    network: InProcess,
+    network: Arc<dyn Network>,
     peers: Vec<Peer>,
     stores: Vec<MemoryStore>,
     nodes: Vec<Option<Node>>,
@@ -27,12 +28,16 @@ struct Cluster {
 
 impl Cluster {
     async fn with_nodes(n_nodes: usize) -> Self {
+        Self::on(Arc::new(InProcess::default()), n_nodes).await
+    }
+
+    async fn on(network: Arc<dyn Network>, n_nodes: usize) -> Self {
         let peer = |i| Peer {
             id: format!("discoverer-{i}"),
             grpc: format!("d{i}.inside:1"),
         };
         let mut cluster = Self {
-            network: InProcess::default(),
+            network,
             peers: (0..n_nodes).map(peer).collect(),
             stores: (0..n_nodes).map(|_| MemoryStore::new()).collect(),
             nodes: (0..n_nodes).map(|_| None).collect(),
@@ -45,11 +50,8 @@ impl Cluster {
 
     async fn start(&mut self, i: usize) {
         let clock = TokioClock::starting_at(Timestamp::from_millis(0));
-        let components = Components::new(
-            Arc::new(clock),
-            Arc::new(self.network.clone()),
-            Offload::Inline,
-        );
+        let components =
+            Components::new(Arc::new(clock), Arc::clone(&self.network), Offload::Inline);
         let stop = CancellationToken::new();
         let mut tasks = Tasks::new(stop.clone());
         let peer = &self.peers[i];
