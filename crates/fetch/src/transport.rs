@@ -126,7 +126,8 @@ fn new_pool(connector: &Connector) -> Arc<Pool> {
         .pool_idle_timeout(IDLE_TIMEOUT)
         .http1_max_buf_size(READ_BUFFER_BYTES)
         .http1_max_headers(MAX_HEADERS)
-        // Hand-written servers expect what Go sends, and send what Go accepts.
+        // Some exporters have their own HTTP code, which was only tested with Go's client: it expects
+        // capitalized header names, and may send headers that only a lenient parser accepts.
         .http1_title_case_headers(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_allow_obsolete_multiline_headers_in_responses(true)

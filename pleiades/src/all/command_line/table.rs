@@ -6,7 +6,7 @@ use self::Meaning::{Given, Ignored, IgnoredValue, Implies, Refused};
 pub(super) enum Meaning {
     /// Pleiades always behaves so.
     Given,
-    /// It stands for this flag.
+    /// An alias of the named flag.
     Implies(&'static str),
     /// A switch without effect, for this reason.
     Ignored(&'static str),
