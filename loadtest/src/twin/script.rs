@@ -24,6 +24,8 @@ impl Script {
     pub(super) fn draw(seed: u64, n_steps: usize, is_cluster: bool) -> Self {
         let (mut dice, mut installation) = (Dice::new(seed), Installation::default());
         let (mut events, mut has_killed_ingester) = (Vec::new(), false);
+        // The last step in which a rule with `keep_firing_for` got another expression.
+        let mut rewritten_in = None;
         for step in 0..n_steps {
             let mut drawn: Vec<_> = (0..N_LANES)
                 .map(|lane| of_lane(&mut dice, &installation, lane, step))
@@ -52,8 +54,20 @@ impl Script {
             let stations = (0..N_STATIONS).filter(|station| !is_edited(*station));
             drawn.extend(stations.map(|station| of_station(&mut dice, &installation, station)));
             drawn.extend(of_exporters(&mut dice));
+            if drawn
+                .iter()
+                .any(|event| rewrites_kept_rule(&installation, event))
+            {
+                rewritten_in = Some(step);
+            }
             if is_cluster && step > 0 {
-                drawn.extend(kill(&mut dice, &mut has_killed_ingester));
+                // Only a running ruler knows the alerts that an earlier expression keeps firing.
+                let n_rulers = if rewritten_in.is_some_and(|last| step <= last + 1) {
+                    1
+                } else {
+                    2
+                };
+                drawn.extend(kill(&mut dice, n_rulers, &mut has_killed_ingester));
             }
             for event in drawn {
                 installation.apply(&event);
@@ -213,13 +227,26 @@ fn of_exporters(dice: &mut Dice) -> [Event; 2] {
     [Event::Site(site), Event::Push { group, value }]
 }
 
-/// Draws which members end. Only one ingester does, since the next one would have to wait for the repair.
-fn kill(dice: &mut Dice, has_killed_ingester: &mut bool) -> Option<Event> {
+fn rewrites_kept_rule(installation: &Installation, event: &Event) -> bool {
+    let Event::Alert {
+        lane,
+        index,
+        rule: Some(new),
+    } = event
+    else {
+        return false;
+    };
+    let old = installation.lanes[*lane].alerts[*index];
+    old.is_some_and(|old| old.threshold != new.threshold && new.keep_firing_for > 0)
+}
+
+/// Draws which members end, among them up to `n_rulers` rulers. Only one ingester does, since the next one would have to wait for the repair.
+fn kill(dice: &mut Dice, n_rulers: usize, has_killed_ingester: &mut bool) -> Option<Event> {
     let one = |dice: &mut Dice, role: &str, n| vec![format!("{role}-{}", dice.below(n))];
     let (members, is_graceful) = match dice.below(9) {
         0 | 1 => (one(dice, "ruler", 2), false),
         2 => (one(dice, "ruler", 2), true),
-        3 | 4 => (vec!["ruler-0".to_owned(), "ruler-1".to_owned()], false),
+        3 | 4 => ((0..n_rulers).map(|i| format!("ruler-{i}")).collect(), false),
         5 => (one(dice, "querier", 2), false),
         6 => (one(dice, "discoverer", 3), false),
         7 if !std::mem::replace(has_killed_ingester, true) => (one(dice, "ingester", 3), false),

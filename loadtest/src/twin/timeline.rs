@@ -71,6 +71,17 @@ impl Timelines {
         }
     }
 
+    /// Removes each gap of less than `seconds` that follows an absence.
+    pub(super) fn drop_remnants(&mut self, seconds: f64) {
+        let is_remnant = |three: &[(f64, State)]| matches!(three, [(_, State::Absent), (from, State::Gap), (to, _)] if to - from < seconds);
+        for changes in self.0.values_mut() {
+            while let Some(first) = changes.windows(3).position(is_remnant) {
+                changes.remove(first + 1);
+            }
+            changes.dedup_by(|later, earlier| later.1 == earlier.1);
+        }
+    }
+
     pub(super) fn extend(&mut self, other: Self) {
         self.0.extend(other.0);
     }
