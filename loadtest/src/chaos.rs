@@ -125,7 +125,10 @@ async fn test_all(
     workload: &Workload,
     report: &mut Report,
 ) -> anyhow::Result<()> {
-    let (pushed, _) = watch::channel(Timestamp::MIN);
+    let (pushed, _) = watch::channel(pusher::Progress {
+        confirmed: Timestamp::MIN,
+        longest: Duration::ZERO,
+    });
     let testing = async {
         let expectations = wait_for_targets(cluster, workload).await?;
         let trial = Trial {

@@ -116,6 +116,11 @@ impl LocalCluster {
     /// Starts the member `id` and waits until it is ready.
     pub(super) async fn start_member(&self, id: &str, limit: Duration) -> anyhow::Result<()> {
         self.control(&["start", id]).await?;
+        self.wait_until_ready(id, limit).await
+    }
+
+    /// Waits until the member `id`, which was started, is ready.
+    pub(super) async fn wait_until_ready(&self, id: &str, limit: Duration) -> anyhow::Result<()> {
         let started = Instant::now();
         loop {
             let members = self.members()?;

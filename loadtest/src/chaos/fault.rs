@@ -22,6 +22,8 @@ pub(super) enum Fault {
     Partition,
     /// Kill an ingester and delete its data directory.
     LostDisk,
+    /// Kill all discoverers and delete their data directories.
+    LostDiscoverers,
     /// Scale from 3 to 5 ingesters and back.
     Scale,
     /// Restart all members one after the other.
@@ -36,7 +38,7 @@ pub(super) struct FaultArgs {
     /// How long an ingester stays frozen or cut off.
     #[arg(long, default_value = "1m", value_parser = duration)]
     duration: Millis,
-    /// How long a killed ingester stays down, and how long the cluster stays scaled out.
+    /// How long a killed member stays down, and how long the cluster stays scaled out.
     #[arg(long, default_value = "15s", value_parser = duration)]
     downtime: Millis,
     /// The pleiades binary to which `upgrade` changes.
@@ -87,11 +89,24 @@ impl Fault {
                 cluster.relays.reconnect();
             }
             Self::LostDisk => {
-                cluster.control(&["kill", &first.id]).await?;
-                let data = cluster.data_dir(&first.id);
-                fs::remove_dir_all(&data).with_context(|| format!("delete {}", data.display()))?;
+                lose(cluster, &first.id).await?;
                 sleep(downtime).await;
                 cluster.start_member(&first.id, limit).await?;
+            }
+            Self::LostDiscoverers => {
+                let mut discoverers = cluster.members()?;
+                discoverers.retain(|member| member.role == "discoverer");
+                for member in &discoverers {
+                    lose(cluster, &member.id).await?;
+                }
+                sleep(downtime).await;
+                // None is ready before a majority runs.
+                for member in &discoverers {
+                    cluster.control(&["start", &member.id]).await?;
+                }
+                for member in &discoverers {
+                    cluster.wait_until_ready(&member.id, limit).await?;
+                }
             }
             Self::Scale => {
                 let scale = async |ingesters: usize| {
@@ -111,6 +126,13 @@ impl Fault {
         }
         Ok(())
     }
+}
+
+/// Kills the member `id` and deletes its data directory.
+async fn lose(cluster: &LocalCluster, id: &str) -> anyhow::Result<()> {
+    cluster.control(&["kill", id]).await?;
+    let data = cluster.data_dir(id);
+    fs::remove_dir_all(&data).with_context(|| format!("delete {}", data.display()))
 }
 
 /// Restarts all members one after the other.

@@ -2,7 +2,7 @@
 use std::{convert::Infallible, time::Duration};
 
 use model::{Millis, Timestamp};
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 
 use super::{cluster::LocalCluster, expectation::Expectation};
 use crate::{now, remote_write};
@@ -27,11 +27,17 @@ pub(super) fn expectation() -> Expectation {
     }
 }
 
-/// Pushes samples forever. Sets `confirmed` to the time of the last samples that a querier has confirmed.
-pub(super) async fn push(
-    cluster: &LocalCluster,
-    confirmed: &watch::Sender<Timestamp>,
-) -> Infallible {
+/// What the queriers have confirmed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Progress {
+    /// The time of the last samples.
+    pub(super) confirmed: Timestamp,
+    /// The longest time from the first attempt of a request to its confirmation, since this field was reset.
+    pub(super) longest: Duration,
+}
+
+/// Pushes samples forever.
+pub(super) async fn push(cluster: &LocalCluster, progress: &watch::Sender<Progress>) -> Infallible {
     let labels = |series| {
         [
             ("__name__", NAME.to_owned()),
@@ -47,9 +53,13 @@ pub(super) async fn push(
         let sample = (slot.as_millis(), slot.as_seconds());
         let series = all_series.iter().map(|l| (&l[..], [sample].into_iter()));
         let request = remote_write::request(series);
+        let started = Instant::now();
         while cluster.write(&request).await.is_err() {
             tokio::time::sleep(RETRY).await;
         }
-        confirmed.send_replace(slot);
+        progress.send_modify(|progress| {
+            progress.confirmed = slot;
+            progress.longest = progress.longest.max(started.elapsed());
+        });
     }
 }

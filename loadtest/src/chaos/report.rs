@@ -13,6 +13,8 @@ pub(super) struct Measurement {
     pub(super) injected: anyhow::Result<()>,
     /// How long the repair took after that, if this release reports it.
     pub(super) repaired: anyhow::Result<Option<Duration>>,
+    /// The longest time that a push took during the fault and its repair, with all attempts.
+    pub(super) longest_push: Duration,
     /// The samples from some seconds before the fault until its repair.
     pub(super) samples: anyhow::Result<SampleErrors>,
     /// The same samples while one ingester was stopped, by its ID.
@@ -104,6 +106,7 @@ impl fmt::Display for Report {
             "result",
             "seconds",
             "repaired after",
+            "longest push",
             "series with gaps",
             "missing samples",
             "counters with resets",
@@ -122,7 +125,7 @@ impl fmt::Display for Report {
     }
 }
 
-fn row(fault: Fault, measurement: &Measurement) -> [String; 12] {
+fn row(fault: Fault, measurement: &Measurement) -> [String; 13] {
     let unknown = || "unknown".to_owned();
     let seconds = |span: Duration| format_number(span.as_secs_f64());
     let samples = measurement.samples.as_ref().ok();
@@ -144,6 +147,7 @@ fn row(fault: Fault, measurement: &Measurement) -> [String; 12] {
             Ok(Some(took)) => seconds(took),
             Ok(None) | Err(_) => unknown(),
         },
+        seconds(measurement.longest_push),
         of_samples(|errors| errors.total().n_series),
         of_samples(|errors| errors.total().n_samples),
         of_samples(|errors| errors.n_resets),
@@ -171,6 +175,7 @@ mod tests {
             took: Duration::from_secs(61),
             injected: Ok(()),
             repaired: Ok(Some(Duration::from_millis(2500))),
+            longest_push: Duration::from_millis(1500),
             samples: Ok(SampleErrors::default()),
             without: vec![("ingester-0".to_owned(), Ok(SampleErrors::default()))],
             answers: Answers {
@@ -242,10 +247,10 @@ mod tests {
         report.faults.push((Fault::Kill, complete()));
         report.whole_test = Some(Ok(SampleErrors::new([("pushed", gaps)], 0)));
         expect![[r#"
-            | fault | result | seconds | repaired after | series with gaps | missing samples | counters with resets | gaps without one ingester | queries | with a warning | wrong | failed |
-            | ----- | -----: | ------: | -------------: | ---------------: | --------------: | -------------------: | ------------------------: | ------: | -------------: | ----: | -----: |
-            | pause | FAILED |    61.0 |           2.50 |                2 |               4 |                    1 |                         0 |     305 |              5 |     0 |      0 |
-            | kill  |     ok |    61.0 |           2.50 |                0 |               0 |                    0 |                         0 |     305 |              5 |     0 |      0 |
+            | fault | result | seconds | repaired after | longest push | series with gaps | missing samples | counters with resets | gaps without one ingester | queries | with a warning | wrong | failed |
+            | ----- | -----: | ------: | -------------: | -----------: | ---------------: | --------------: | -------------------: | ------------------------: | ------: | -------------: | ----: | -----: |
+            | pause | FAILED |    61.0 |           2.50 |         1.50 |                2 |               4 |                    1 |                         0 |     305 |              5 |     0 |      0 |
+            | kill  |     ok |    61.0 |           2.50 |         1.50 |                0 |               0 |                    0 |                         0 |     305 |              5 |     0 |      0 |
 
             pause: all ingesters: scraped: 2 series lack 4 samples, up to 2 each
             pause: all ingesters: 1 counters decrease

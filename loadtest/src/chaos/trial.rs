@@ -12,6 +12,7 @@ use super::{
     expectation::Window,
     fault::{Fault, FaultArgs},
     prober::{Answers, ask_every_second},
+    pusher::Progress,
     repair::wait_until_repaired,
     report::Measurement,
     samples::SampleErrors,
@@ -31,8 +32,7 @@ const PUSH_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct Trial<'t> {
     pub(super) cluster: &'t LocalCluster,
     pub(super) expectations: &'t Expectations,
-    /// The time up to which pushed samples are confirmed.
-    pub(super) pushed: &'t watch::Sender<Timestamp>,
+    pub(super) pushed: &'t watch::Sender<Progress>,
     /// How long a member may take to become ready, and the cluster to repair its data.
     pub(super) limit: Duration,
     /// The time from a slot until its sample must be in all answers.
@@ -64,11 +64,14 @@ impl Trial<'_> {
     ) -> anyhow::Result<Measurement> {
         sleep(LEAD).await;
         let started = Instant::now();
+        self.pushed
+            .send_modify(|progress| progress.longest = Duration::ZERO);
         let injected = fault.inject(self.cluster, args, self.limit).await;
         let injected = injected.and(self.cluster.recover(self.limit).await);
         let took = started.elapsed();
         let repaired = wait_until_repaired(self.cluster, self.limit).await;
         let window = self.stored_since(start).await;
+        let longest_push = self.pushed.borrow().longest;
         let samples = self.count(window).await;
         let mut without = Vec::new();
         // Without a repair, samples are known to be missing.
@@ -82,6 +85,7 @@ impl Trial<'_> {
             took,
             injected,
             repaired,
+            longest_push,
             samples,
             without,
             answers: Answers::default(),
@@ -94,7 +98,11 @@ impl Trial<'_> {
         sleep(self.delay.to_std()).await;
         // Samples that are still not confirmed show as gaps.
         let mut pushed = self.pushed.subscribe();
-        let _ = timeout(PUSH_TIMEOUT, pushed.wait_for(|at| *at >= window.end)).await;
+        let _ = timeout(
+            PUSH_TIMEOUT,
+            pushed.wait_for(|progress| progress.confirmed >= window.end),
+        )
+        .await;
         window
     }
 
