@@ -111,7 +111,22 @@ MUTATIONS = {
     "owe-first-slots": ("discovery-during-crash", never(TRACKER, "now - first <= MAX_DISCOVERY_DELAY")),
     "stop-covered": ("stop-and-crash", skip("ingester/src/ending.rs", "shared.coverage.end(shared.now())")),
     "anyone-decides": ("rival-pushes", never("ingester/src/service/write/turn.rs", "lacking.contains(group.shard())")),
+    "decline-unchecked": (
+        "rivals-without-coverage",
+        instead("ingester/src/service/write/turn.rs", "shared.db.find_conflicts(&series)", "Vec::new()"),
+    ),
     "forget-the-past": ("lost-discoverers", instead("discoverer/src/state/restore.rs", "!self.is_behind(seen)", "true")),
+    "removal-is-move": (
+        "removal-during-restart",
+        never("discoverer/src/assignment.rs", "targets.get(key).is_none()"),
+    ),
+    "drop-silently": ("size-limit", never("querier/src/completeness.rs", "!dropped.is_empty()")),
+    "forget-dropped": (
+        "import-after-size-limit",
+        instead("crates/coverage/src/held.rs", "theirs.beginning.dropped_until.max(*dropped)", "*dropped"),
+    ),
+    "keep-zones": ("zone-change", skip("crates/hashring/src/place.rs", "placement.vacate_crowded_zones()")),
+    "never-reopen": ("failing-disk", instead("ingester/src/ending.rs", "shared.disk.keeps_failing()", "false")),
     "wait-covers": ("unnoticed-pause", skip(SCRAPE_LOOP, "shared.coverage.miss(state.key, slot..slot + Millis::new(1))")),
 }
 

@@ -16,7 +16,8 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
         and targets come and go meanwhile
     P5  when all is well, a target that answers gets one request for each slot; with one failure, every slot has a request that
         reaches the target, and takeovers do not wait until the end of the slot
-    P6  a sample that conflicts with an acknowledged one is not stored, if a replica covers the time since that one
+    P6  a sample that conflicts with an acknowledged one is not stored, if a replica has that one or covers the time since
+    P7  after healing, every member has a lease, copies are in different zones, and the series of removed targets have ended
 """
 import argparse
 import collections
@@ -64,7 +65,13 @@ MUTATIONS = {
     "owe-first-slots": "queries warn of the first slots of a target, which only a silent replica may have",
     "stop-covered": "an ingester that stops gives up its lease, but keeps its coverage",
     "anyone-decides": "a replica decides about a pushed sample although it may lack the one before",
+    "decline-unchecked": "a replica that lets the next one decide does not compare a pushed sample with its own",
     "forget-the-past": "discoverers that have lost their state do not take it from the ingesters",
+    "removal-is-move": "a restarted ingester takes a target that its first assignment lacks for one that has moved",
+    "drop-silently": "a query ignores that an ingester has dropped its oldest samples",
+    "forget-dropped": "an importer does not record that its source has dropped samples",
+    "keep-zones": "shards stay where they are when an ingester changes its zone",
+    "never-reopen": "a store that has met an I/O error is not opened again",
     "wait-covers": "a slot whose row did not arrive in time is no hole",
 }
 MUTATION = ""
@@ -120,6 +127,7 @@ class Member:
     status: str = "active"  # leaving, left, lost
     is_healthy: bool = True  # it has a lease
     since: int = 0  # the last change of its health
+    zone: int = None  # each member has a zone of its own until it moves to that of another
 
 
 @dataclass(frozen=True)
@@ -150,6 +158,10 @@ class State:
         relays = [n for n in self.active() if n not in replicas and self.members[n].is_healthy and target % 3 == 1]
         return relays[:1] + replicas
 
+    def zone(self, number):
+        zone = self.members[number].zone
+        return number if zone is None else zone
+
     def current(self):
         return {n for n, m in self.members.items() if m.status in ("active", "leaving")}
 
@@ -173,6 +185,7 @@ class Disk:
     since: int = 0  # the last change of its own health that this member knows
     epoch: int = 0  # the last shard map that this member knows
     included: int = 0  # the tick until which writers may have skipped its full disk
+    dropped: int = 0  # a size limit has removed earlier samples, here or at the source of an import
     deletions: tuple = ()
 
     def copy(self):
@@ -220,6 +233,7 @@ class Ingester:
         self.relayed, self.progress = set(), {}  # targets; peer -> when it was heard, its clock, what it was scraping
         self.is_stored = {}  # target -> whether it was a replica at the last slot
         self.heard = {}  # peer -> the ticks for which everything that it had is here
+        self.is_assigned = False  # whether this process has heard of its targets
         self.began, self.is_ready, self.last_tick = now, MUTATION == "ready-at-once", now + self.skew
 
     def settled(self, disk=None):
@@ -277,6 +291,8 @@ class Cluster:
         self.members = {i: Ingester(i, self.noise.randint(0, SKEW), self.state, 0) for i in range(n)}
         self.targets, self.born = {target: 0 for target in range(N_SHARDS)}, {}  # -> the first slot, as the leader says
         self.removed = {}  # target -> when; later rows are not needed
+        self.ends = {}  # target -> the last row that ends its series
+        self.dropped = 0  # the greatest `dropped` of any disk
         for member in self.members.values():
             member.shards = {s: 0 for s in range(N_SHARDS) if member.number in owners[s]}
             member.targets = {t: 0 for t in self.targets if shard_of(t) in member.shards}
@@ -314,7 +330,7 @@ class Cluster:
         return next((old for replaced, old in self.old_states if replaced > then), self.state)
 
     def place(self):
-        """Owners that can stay stay; vacancies go to the least loaded; a newcomer takes its share."""
+        """Owners that can stay stay; vacancies go to the least loaded; a newcomer takes its share; copies avoid sharing a zone."""
         members, newcomer, self.newcomer = self.state.members, self.newcomer, None
         active = self.state.active()
         present = [n for n in active if members[n].is_healthy or self.now < members[n].since + LONG]
@@ -325,6 +341,10 @@ class Cluster:
                 shard.append(min((n for n in active if n not in shard), key=lambda n: (sum(n in o for o in owners), n)))
             if newcomer in active and newcomer not in shard and self.noise.random() < 0.6:
                 shard[self.noise.randrange(len(shard))] = newcomer
+            for i, owner in enumerate(shard) if MUTATION != "keep-zones" else ():
+                zones = [self.state.zone(n) for n in shard]
+                if zones[i] in zones[:i]:
+                    shard[i] = next((n for n in active if self.state.zone(n) not in zones), owner)
         return [tuple(sorted(o)) for o in owners]
 
     def lead(self):
@@ -342,7 +362,7 @@ class Cluster:
         """A heartbeat, and what the discoverers say: the state and the targets."""
         if max(self.leaderless_until, member.cut_until) > self.now:
             return
-        if member.full_until <= self.now or MUTATION == "full-heartbeat":
+        if has_heartbeat := member.full_until <= self.now or MUTATION == "full-heartbeat":
             self.heartbeats[member.number] = self.now
         if self.now - max(member.cut_until, member.began) < self.noise.randint(0, 3):
             return  # It does not know the state again yet.
@@ -379,6 +399,9 @@ class Cluster:
         for target, slot in [key for key in member.waiting if key[0] not in targets and MUTATION == "remove-at-once"]:
             del member.waiting[target, slot]
             disk.miss_slots(shard_of(target), span(slot, slot + 1))
+        if member.is_assigned or MUTATION != "removal-is-move":
+            self.ends |= {t: max(clock, self.ends.get(t, 0)) for t in member.targets if t not in targets}
+        member.is_assigned = True
         member.targets = {t: first for t, first in member.targets.items() if shard_of(t) in shards and t in targets}
         member.relayed = {t for t in targets if shard_of(t) not in shards and member.number in state.scrapers(t)}
         for shard in member.shards.keys() - shards if MUTATION != "end-late" else ():
@@ -388,7 +411,7 @@ class Cluster:
         member.shards = {s: kept.get(s, NEVER) for s in shards}
         member.handovers = {s: member.handovers[s] if s in kept else clock for s in shards if member.shards[s] == NEVER}
         member.idle_since = None if shards else member.idle_since or clock + SKEW  # Shipped rows may be ahead of its clock.
-        disk.confirmed = max(disk.confirmed, then)
+        disk.confirmed = max(disk.confirmed, then if has_heartbeat else 0)
 
     # Ingesters.
     def step(self, member):
@@ -519,10 +542,10 @@ class Cluster:
             peer = self.members[number]
             rows = {k: row for k, row in peer.disk.rows.items() if ticks.get(shard_of(k[0]), 0) >> k[1] & 1}
             pushed = {k: at for k, at in peer.disk.pushed.items() if around(ticks.get(k[0], 0)) & at}
-            export = rows, pushed, peer.coverage(), peer.settled()
+            export = rows, pushed, peer.coverage(), peer.settled(), peer.disk.dropped
             self.later.setdefault(arrives, []).append(lambda: self.take(member, number, ticks, *export))
 
-    def take(self, member, number, ticks, rows, pushed, has, settled):
+    def take(self, member, number, ticks, rows, pushed, has, settled, dropped):
         """Stores what was imported, and then that it is here."""
         if not self.is_running(member) or not self.is_linked(member.number, number) or member.full_until > self.now:
             return
@@ -531,6 +554,8 @@ class Cluster:
             member.store(key, row)
         for key, arrivals in pushed.items():
             disk.pushed[key] = disk.pushed.get(key, 0) | arrivals
+        if MUTATION != "forget-dropped":
+            disk.dropped = max(disk.dropped, dropped)
         if MUTATION != "import-undeletes":
             disk.delete(disk.deletions)
         for shard, asked in ticks.items():
@@ -559,7 +584,7 @@ class Cluster:
         others = [m.synced for m in self.members.values() if m is not member]
         for key in {*member.synced.rows, *member.synced.pushed} & (self.durable | self.acked.keys()):
             n_copies = sum(key in disk.rows or key in disk.pushed for disk in others)
-            if n_copies < min(state.rf, len(state.active())) and key[1] > self.state.lost_at:
+            if n_copies < min(state.rf, len(state.active())) and key[1] > self.state.lost_at and key[1] >= self.dropped:
                 raise Violation(f"P3: {member.number} left, and too few others have {key}")
         self.commit(members=self.with_member(member.number, status="left"))
         self.old_disks.append(member.synced.copy())
@@ -633,14 +658,16 @@ class Cluster:
                 ticks.append(until(self.now) & ~(complete | (~state.lost() if is_everyone else 0)))
             self.stats["warnings"] += bool(missing[shard])
         is_cut_off = self.leaderless_until <= self.now and all(m.disk.confirmed < self.now - LEASE for m in answering)
+        # Before this time, the answer warns if it has any samples.
+        dropped = 0 if MUTATION == "drop-silently" else max((m.disk.dropped for m in answering), default=0)
         for target, slot in self.durable - found if not is_cut_off else ():
             # A member that is cut off notices after a lease that there may be new targets.
             is_new = slot <= self.born.get(target, -END) + NEW + WIDEN and self.now < END
-            if slot < self.now - RECENT and not is_new and not missing[shard_of(target)] >> slot & 1:
+            if dropped <= slot < self.now - RECENT and not is_new and not missing[shard_of(target)] >> slot & 1:
                 raise Violation(f"P1: no warning, but there was a row of target {target}, slot {slot}, {where}")
         for key in self.acked.keys() - found if not is_cut_off else ():
             ticks = span(key[1] - SKEW, key[1] + 1 if MUTATION == "range-only" else END)
-            if self.acked[key] < self.now - 2 * SKEW and not missing_pushes[key[0]] & ticks:
+            if key[1] >= dropped and self.acked[key] < self.now - 2 * SKEW and not missing_pushes[key[0]] & ticks:
                 raise Violation(f"P1: no warning, but {key} was acknowledged at {self.acked[key]}, {where}")
         if back := {k for k in found if self.gone.get(k, END) <= len(state.deletions)}:
             raise Violation(f"P1: {min(back)} is back, though deleted, {where}")
@@ -671,6 +698,11 @@ class Cluster:
         elif what == "full":
             self.sync(member)
             member.full_until = max(end, member.full_until)
+        elif what == "broken":  # After an I/O error, writes fail until a new process opens the store.
+            self.disturb("full", who, NEVER if MUTATION == "never-reopen" else length)
+            self.later.setdefault(end, []).append(lambda: setattr(member, "down_until", max(member.down_until, end + 1)))
+        elif what == "shrink" and self.is_running(member) and member.full_until <= self.now:
+            self.drop_oldest(member)
         elif what == "lose":
             self.replace_disk(member, end)
         elif what == "restore":  # The disk becomes what it is now.
@@ -703,6 +735,9 @@ class Cluster:
             return
         elif what == "amnesia":
             self.restore()
+        elif what == "move" and self.is_running(member):
+            self.stop(member, end)
+            self.commit(members=self.with_member(number, zone=self.state.zone(alive[(who + 1) % len(alive)])))
         elif what == "remove":  # Each member that keeps its lease has heard of these targets.
             for target in [t for t, born in self.born.items() if born + WIDEN < self.now]:
                 self.removed.setdefault(target, self.now)
@@ -735,6 +770,15 @@ class Cluster:
             self.heartbeats[member.number] = self.now - LEASE
         member.down_until = until_tick
 
+    def drop_oldest(self, member):
+        """Applies a size limit. The coverage stays, so that the samples are not imported again."""
+        disk = member.disk
+        disk.dropped = max(disk.dropped, self.now - AGE)
+        disk.rows = {k: row for k, row in disk.rows.items() if k[1] >= disk.dropped}
+        disk.pushed = {k: at for k, at in disk.pushed.items() if k[1] >= disk.dropped}
+        self.dropped = max(self.dropped, disk.dropped)
+        self.sync(member)
+
     def restore(self):
         """The discoverers lose their state, and continue after the newest that an ingester offers."""
         known = max((m.state for m in self.members.values() if self.is_running(m)), key=lambda s: s.version, default=None)
@@ -744,12 +788,16 @@ class Cluster:
             self.elect()
 
     def push_rival(self):
-        """Pushes another value for a recent sample. The first replica that covers the time since then decides, or else the last."""
-        key = max((k for k, at in self.acked.items() if at < self.now - SPREAD), key=lambda k: k[1], default=None)
+        """Pushes another value for a recent sample. The first replica that covers the time since then decides, or else the last.
+        Those before it refuse what conflicts with their samples."""
+        key = max((k for k, at in self.acked.items() if at < self.now - SPREAD and k[1] >= self.dropped), key=lambda k: k[1], default=None)
         numbers = sorted(self.state.receivers(key[0]), reverse=True) if key else []
         replicas = [self.members[n] for n in numbers if n in self.members and self.is_running(self.members[n])]
         informed = [m for m in replicas if not span(key[1] - SKEW, self.now) & ~m.open_coverage(True)[key[0]]]
-        if informed and key not in (replicas if MUTATION == "anyone-decides" else informed)[0].disk.pushed:
+        arbiter = replicas[0] if replicas and MUTATION == "anyone-decides" else next(iter(informed or replicas[-1:]), None)
+        checking = replicas[: replicas.index(arbiter) + 1] if arbiter and MUTATION != "decline-unchecked" else [arbiter]
+        is_known = informed or any(key in m.disk.pushed for m in replicas)
+        if is_known and not any(key in m.disk.pushed for m in checking):
             raise Violation(f"P6: another value for {key} was accepted")
 
     def elect(self):
@@ -819,6 +867,7 @@ class Cluster:
                 raise Violation("P4: one thing went wrong, and a push has not been acknowledged for long")
             if is_alone and self.short_at > failures[0][0] + 3 * LEASE and failures[0][1] == "full":
                 raise Violation("P4: one disk has been full for long, and pushes still have too few copies")
+        self.check_settled()
         self.check_healed()
         if is_alone and len(events) == 1 or not events:
             self.check_requests()
@@ -841,6 +890,19 @@ class Cluster:
                     if min(sum(delays, [])) >= deadline(0) - 1:
                         raise Violation(f"P5: slot {slot} of target {target} and the one before were scraped at their ends")
 
+    def check_settled(self):
+        state = self.state
+        if away := [n for n in state.active() if not state.members[n].is_healthy]:
+            raise Violation(f"P7: all is well, and yet {away} have no lease")
+        n_zones = min(state.rf, len({state.zone(n) for n in state.active()}))
+        if crowded := [owners for owners in state.owners if len(set(map(state.zone, owners))) < n_zones]:
+            raise Violation(f"P7: the copies on {crowded} share a zone")
+        # A target has no end if it moves to members that never hear of it.
+        if state.epoch == 0 and all(what in ("target", "remove", "kill", "stop") for _, what, *_ in self.schedule["events"]):
+            for target, slot in [key for member in self.members.values() for key in member.disk.rows]:
+                if target in self.removed and slot > self.ends.get(target, 0):
+                    raise Violation(f"P7: target {target} was removed, but no end follows its slot {slot}")
+
     def check_healed(self):
         everyone = list(self.members.values())
         found, missing = self.query(everyone)
@@ -853,18 +915,21 @@ class Cluster:
         for member in everyone if self.state.rf > 1 else ():
             less, more = self.query([m for m in everyone if m is not member])
             lost = {k for k in found - less if k in self.acked or (k in self.durable and k[1] < self.now - RECENT)}
-            if lost := {k for k in lost if not missing[k[0] % N_SHARDS] >> max(k[1], 0) & 1}:
+            if lost := {k for k in lost if k[1] >= self.dropped and not missing[k[0] % N_SHARDS] >> max(k[1], 0) & 1}:
                 raise Violation(f"P2: without {member.number}, {min(lost)} is missing")
-            if any(m & ~before for m, before in zip(more, missing)):
+            # The first rows of a late target need no warning, but the others cannot tell that from what a lost disk had.
+            excused = [before | late & self.state.lost() for before, late in zip(missing, member.disk.late_targets)]
+            if any(m & ~ticks for m, ticks in zip(more, excused)):
                 raise Violation(f"P2: without {member.number}, there are warnings: {list(map(bin, more))}")
 
 
 KINDS = """kill kill pause cut cut lose restore full lonely lonely blind leaderless join scale_in scale_in roll delete
-    target target remove blocked stale stop rivals amnesia""".split()
+    target target remove blocked stale stop rivals amnesia broken shrink move""".split()
 THEMES = (
     *("lonely blind", "blind join scale_in", "cut lonely", "lonely leaderless target", "kill cut join delete", "roll"),
     *("scale_in join kill", "scale_in join lonely lose", "full", "kill restore lose", "blocked", "stale lonely kill join"),
     *("stop stop cut", "rivals join kill", "amnesia delete kill"),
+    *("shrink join scale_in", "move kill", "broken cut"),
 )
 # Schedules that random ones rarely hit. Every tenth seed runs one of them with three members and two replicas.
 SCENARIOS = (
@@ -873,6 +938,7 @@ SCENARIOS = (
     [event for at in range(20, 140, 24) for event in ((at, "stop", 0, 1), (at, "lonely", 0, 8))],
     [(20, "lonely", 2, 6), (20, "scale_in", 2, 0), (25, "join", 0, 0)],
     [*((20, "target", 0, 0),) * 6, (60, "kill", 0, 60), (62, "remove", 0, 0)],
+    [*((20, "target", 0, 0),) * 6, (60, "kill", 0, 10), (62, "remove", 0, 0)],
     [(40, "kill", 0, 60), (40, "leaderless", 0, 1), *((40, "target", 0, 0),) * 6],
     [(20, "lonely", 0, 20), (35, "stale", 0, 80), *((60, what, n, t) for n in (1, 2) for what, t in (("kill", 2), ("lonely", 50)))],
 )

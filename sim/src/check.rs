@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, time::Duration};
 use self::scrapes::TargetHistory;
 use crate::{
     exporter::Scrape,
-    faults::Fault,
+    faults::{Fault, Kind},
     host::Host,
     notification::Notification,
     user::{Observations, Query},
@@ -39,6 +39,8 @@ pub(crate) struct Evidence<'a> {
     pub(crate) skews: &'a BTreeMap<Host, i64>,
     pub(crate) notifications: &'a [Notification],
     pub(crate) faults: &'a [Fault],
+    /// The stops of which the rolling restarts consisted.
+    pub(crate) restarts: &'a [Fault],
     /// The end of the run.
     pub(crate) end: Duration,
     /// See [`crate::faults::single`]. It must not cause warnings.
@@ -46,10 +48,16 @@ pub(crate) struct Evidence<'a> {
     /// The start of the first fault.
     pub(crate) quiet_until: Duration,
     pub(crate) has_zones: bool,
-    pub(crate) has_lost_disk: bool,
+    /// The ingesters that have changed their zones.
+    pub(crate) moved: &'a [Host],
 }
 
 impl Evidence<'_> {
+    /// Returns true if the run has a fault of this kind.
+    fn has(&self, kind: Kind) -> bool {
+        self.faults.iter().any(|fault| fault.kind == kind)
+    }
+
     /// Returns a description of each violated guarantee.
     pub(crate) fn violations(&self) -> Vec<String> {
         let mut violations = Vec::new();
@@ -85,14 +93,13 @@ impl Evidence<'_> {
         );
         violations.extend(alerts::check(self));
         violations.extend(pushes::check_writes(self));
+        violations.extend(pushes::check_rivals(self));
         violations.extend(pushes::check_copies(self));
         violations.extend(pushes::check_stand_ins(self));
         if let Some(last) = seen.queries.last().filter(|query| !query.is_healed) {
             let warnings = last.answer.as_ref().map(|answer| &answer.warnings);
-            let leaving = &seen.leaving;
-            violations.push(format!(
-                "not repaired in time: {warnings:?}, leaving: {leaving:?}"
-            ));
+            let unsettled = seen.unsettled.as_deref().unwrap_or_default();
+            violations.push(format!("not repaired in time: {warnings:?} {unsettled}"));
         }
         violations.truncate(MAX_VIOLATIONS);
         violations

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     exporter::{self, Fleet},
-    host::Host,
+    host::{Host, N_ZONES},
     network::{Network, Partition, Scope},
     process::Process,
     rng::{Rng, hash},
@@ -38,6 +38,9 @@ const CONFIG: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/prometheus.yml");
 const WEB: &str = "0.0.0.0:9090";
 const GRPC: &str = "0.0.0.0:9095";
 
+/// The error with which an ingester ends in order to open its store again.
+const RESTART: &str = "restart";
+
 /// The task of a process.
 type Main = Pin<Box<dyn Future<Output = Result<(), String>> + Send>>;
 
@@ -50,6 +53,20 @@ struct Machine {
     /// The difference of its clock to the true time.
     skew: Millis,
     has_power: bool,
+    flags: Flags,
+}
+
+/// The flags of an ingester that may change with a restart.
+#[derive(Clone, Copy)]
+pub(crate) struct Flags {
+    zone: Option<usize>,
+    pub(crate) retention_bytes: Option<u64>,
+}
+
+impl Flags {
+    pub(crate) fn change_zone(&mut self) {
+        self.zone = self.zone.map(|zone| (zone + 1) % N_ZONES);
+    }
 }
 
 /// All hosts of a run.
@@ -67,7 +84,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Starts all hosts.
-    pub(crate) fn start(seed: u64, trace: &Trace, user: User) -> Self {
+    pub(crate) fn start(seed: u64, has_zones: bool, trace: &Trace, user: User) -> Self {
         // The faults use the seed itself.
         let mut rng = Rng::new(hash(seed ^ 1));
         let mut cluster = Self {
@@ -77,7 +94,7 @@ impl Cluster {
             user,
             fleet: Arc::default(),
             now: Duration::ZERO,
-            has_zones: seed % 3 == 1,
+            has_zones,
             machines: BTreeMap::new(),
         };
         let discoverers = (0..N_DISCOVERERS).map(Host::Discoverer);
@@ -120,17 +137,23 @@ impl Cluster {
     /// If a process ended, which none should do.
     pub(crate) fn run(&mut self, time: Duration) -> Result<(), String> {
         self.network.deliver(self.now);
+        let mut restarting = Vec::new();
         for (host, machine) in &mut self.machines {
             if let Some(process) = &mut machine.process {
                 self.trace.enter(self.now, Some(*host));
                 let ran = process.run(time);
                 match ran {
                     Err(_) if machine.stop.is_cancelled() => machine.process = None,
+                    Err(error) if error == RESTART => {
+                        machine.process = None;
+                        restarting.push(*host);
+                    }
                     ran => ran.map_err(|error| format!("{host} ended: {error}"))?,
                 }
             }
         }
         self.now += time;
+        restarting.into_iter().for_each(|host| self.restart(host));
         self.trace.enter(self.now, None);
         Ok(())
     }
@@ -146,6 +169,10 @@ impl Cluster {
             store: MemoryStore::new(),
             skew: Millis::new(skew),
             has_power: true,
+            flags: Flags {
+                zone: host.zone().filter(|_| self.has_zones),
+                retention_bytes: None,
+            },
         };
         self.machines.insert(host, machine);
         self.restart(host);
@@ -164,20 +191,26 @@ impl Cluster {
             machine.has_power = true;
             self.network.heal(without_power(host));
         }
-        // A process does not start on a full disk.
+        // A process does not start on a disk that is full or fails.
         machine.store.set_full(false);
+        machine.store.set_failing(false);
+        if machine.store.is_stuck() {
+            machine.store.crash();
+        }
         let store: Arc<dyn Store> = Arc::new(machine.store.clone());
         let now = EPOCH + Millis::from(self.now) + machine.skew;
         let network = self.network.of(host);
-        let zone = host.zone().filter(|_| self.has_zones);
+        let flags = machine.flags;
         let main: Main = match host {
             Host::Exporter => Box::pin(exporter::run(network, seed, Arc::clone(&self.fleet))),
             Host::User => Box::pin(self.user.clone().run(self.network.clone(), seed)),
             _ => Box::pin(async move {
                 let clock = TokioClock::starting_at(now);
-                let components =
-                    Components::new(Arc::new(clock), Arc::new(network), Offload::Inline);
-                run_role(host, zone, is_restart, components, store, stop).await
+                let components = Components {
+                    usage: || None,
+                    ..Components::new(Arc::new(clock), Arc::new(network), Offload::Inline)
+                };
+                run_role(host, flags, is_restart, components, store, stop).await
             }),
         };
         self.trace.enter(self.now, Some(host));
@@ -216,10 +249,15 @@ impl Cluster {
         }
     }
 
-    /// Sets whether the disk of `host` is full.
-    pub(crate) fn set_full(&self, host: Host, is_full: bool) {
-        if let Some(machine) = self.machines.get(&host) {
-            machine.store.set_full(is_full);
+    /// Returns the disk of `host`, unless that was removed.
+    pub(crate) fn disk(&self, host: Host) -> Option<&MemoryStore> {
+        Some(&self.machines.get(&host)?.store)
+    }
+
+    /// Changes the flags of the next process on `host`.
+    pub(crate) fn reconfigure(&mut self, host: Host, change: impl FnOnce(&mut Flags)) {
+        if let Some(machine) = self.machines.get_mut(&host) {
+            change(&mut machine.flags);
         }
     }
 
@@ -260,7 +298,7 @@ fn without_power(host: Host) -> Partition {
 /// Runs the member of the cluster on `host`.
 async fn run_role(
     host: Host,
-    zone: Option<usize>,
+    flags: Flags,
     is_restart: bool,
     components: Components,
     store: Arc<dyn Store>,
@@ -273,9 +311,14 @@ async fn run_role(
         }
         Host::Ingester(_) => {
             let mut settings = ingester_settings(host);
-            settings.member.identity.zone = zone.map_or_else(String::new, |n| format!("zone-{n}"));
+            settings.member.identity.zone =
+                flags.zone.map_or_else(String::new, |n| format!("zone-{n}"));
+            settings.retention_bytes = flags.retention_bytes;
             let ended = ingester::run(settings, components, store, stop);
-            ended.await.map_err(|error| Chain(&error).to_string())
+            ended.await.map_err(|error| match error {
+                ingester::Error::Restart(_) => RESTART.to_owned(),
+                error => Chain(&error).to_string(),
+            })
         }
         Host::Ruler(_) => {
             let settings = ruler::Settings {

@@ -15,6 +15,8 @@ const MAX_FAULTS_OF_RULERS: u64 = 2;
 const SINGLE: u64 = 4;
 /// The ranges of the duration of a fault, in milliseconds: not noticed, shorter than a lease, and longer.
 const DURATIONS: [(u64, u64); 3] = [(500, 4_000), (4_000, 10_000), (11_000, 20_000)];
+/// How long samples are pushed late after an ingester got a size limit.
+const AFTER_SIZE_LIMIT: Duration = Duration::from_secs(10);
 
 /// The member that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +42,10 @@ pub(crate) enum Kind {
     Kill,
     /// The process is told to stop, and starts again.
     Stop,
+    /// The process is told to stop, and starts again in the next zone.
+    ZoneChange,
+    /// The process is told to stop, and starts again with a `retention.size` that leaves only the newest day.
+    SizeLimit,
     /// All discoverers lose their disks, and return with empty ones.
     LostDiscoverers,
     /// Other values are pushed for samples that were acknowledged.
@@ -54,10 +60,12 @@ pub(crate) enum Kind {
     Partition(Scope),
     /// The disk accepts no writes.
     FullDisk,
+    /// The disk answers with I/O errors, after which the store has to be opened again.
+    FailingDisk,
     /// Some targets answer this ingester just before or after the timeout.
     SlowTargets,
     /// Each ingester is down for the duration of the fault, as soon as all are ready.
-    RollingRestart,
+    RollingRestart(Signal),
     /// Samples are pushed hours after their timestamps.
     LatePushes,
     /// Service discovery finds more targets.
@@ -74,14 +82,32 @@ pub(crate) enum Kind {
     Stay,
 }
 
+/// How a process is ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Signal {
+    Kill,
+    Terminate,
+}
+
 impl Kind {
     /// Returns true if the victim may request a page without storing it.
     pub(crate) fn disturbs_scrapes(self) -> bool {
-        use Kind::{FullDisk, Kill, LostDisk, Partition, Pause, PowerFailure, Stop};
-        matches!(
-            self,
-            Kill | Stop | PowerFailure | LostDisk | FullDisk | Pause | Partition(Scope::Everybody)
-        )
+        use Kind::{FailingDisk, FullDisk, Kill, LostDisk, Partition, Pause, PowerFailure};
+        self.is_graceful()
+            || matches!(
+                self,
+                Kill | PowerFailure
+                    | LostDisk
+                    | FullDisk
+                    | FailingDisk
+                    | Pause
+                    | Partition(Scope::Everybody)
+            )
+    }
+
+    /// Returns true if the victim is told to stop, and starts again.
+    pub(crate) fn is_graceful(self) -> bool {
+        matches!(self, Self::Stop | Self::ZoneChange | Self::SizeLimit)
     }
 }
 
@@ -124,10 +150,33 @@ pub(crate) fn faults(seed: u64) -> Vec<Fault> {
         let delay = SETTLED.saturating_sub(only.from);
         (only.from, only.to) = (only.from + delay, only.to + delay);
     }
+    let companions = companions(&mut rng, &faults);
+    faults.extend(companions);
     let n_of_rulers = rng.between(0, MAX_FAULTS_OF_RULERS);
     faults.extend((0..n_of_rulers).map(|_| fault_of_ruler(&mut rng)));
     faults.sort_by_key(|fault| fault.from);
     faults
+}
+
+/// Returns what has to happen besides `faults`, so that they have an effect.
+fn companions(rng: &mut Rng, faults: &[Fault]) -> Vec<Fault> {
+    let of_kind = |kind| faults.iter().filter(move |fault| fault.kind == kind);
+    let by_user = |kind, from, to| Fault {
+        from,
+        to,
+        victim: Victim::Cluster,
+        kind,
+    };
+    // A run starts at midnight, so late pushes make the day that a size limit drops.
+    let mut added: Vec<Fault> = of_kind(Kind::SizeLimit)
+        .map(|limit| by_user(Kind::LatePushes, FIRST, limit.to + AFTER_SIZE_LIMIT))
+        .collect();
+    let discovery = of_kind(Kind::NewTargets).map(|fault| fault.from).max();
+    if let Some(discovery) = discovery.filter(|_| rng.below(3) > 0) {
+        let at = discovery + duration(rng);
+        added.push(by_user(Kind::RemovedTargets, at, at));
+    }
+    added
 }
 
 /// Returns the only fault that matters to the stored data, if there is one. While an ingester is killed, targets may come and go, and the leader
@@ -166,10 +215,14 @@ fn fault(rng: &mut Rng) -> Fault {
     use Scope::{Discoverers, Everybody, Ingesters, Members};
     const OF_INGESTERS: &[Kind] = &[
         Kill,
+        Stop,
+        ZoneChange,
+        SizeLimit,
         PowerFailure,
         PowerFailure,
         LostDisk,
         FullDisk,
+        FailingDisk,
         Pause,
         Pause,
         SlowTargets,
@@ -192,13 +245,19 @@ fn fault(rng: &mut Rng) -> Fault {
         Leave,
         Leave,
         Stay,
-        RollingRestart,
+        RollingRestart(Signal::Kill),
+        RollingRestart(Signal::Terminate),
         LatePushes,
+        RivalPushes,
+        RivalPushes,
+        LostDiscoverers,
+        LostDiscoverers,
+        NewTargets,
         NewTargets,
         NewTargets,
         Delete,
     ];
-    let (victim, kinds): (Victim, &[Kind]) = match rng.below(16) {
+    let (victim, kinds): (Victim, &[Kind]) = match rng.below(18) {
         0..8 => (Victim::Ingester(rng.below(12)), OF_INGESTERS),
         8 => (Victim::Discoverer(rng.below(3)), OF_DISCOVERERS),
         9..11 => (Victim::Leader, OF_DISCOVERERS),
@@ -212,12 +271,10 @@ fn fault(rng: &mut Rng) -> Fault {
 fn one_of(rng: &mut Rng, victim: Victim, kinds: &[Kind]) -> Fault {
     use Kind::{Delete, Join, Leave, NewTargets, Stay};
     let kind = kinds[rng.below(kinds.len())];
-    let (shortest, longest) = DURATIONS[rng.below(DURATIONS.len())];
     let from = FIRST + Duration::from_millis(rng.between(0, SPREAD));
-    let duration = Duration::from_millis(rng.between(shortest, longest));
     let to = match kind {
         Join | Leave | Stay | NewTargets | Delete => from,
-        _ => from + duration,
+        _ => from + duration(rng),
     };
     Fault {
         from,
@@ -225,6 +282,11 @@ fn one_of(rng: &mut Rng, victim: Victim, kinds: &[Kind]) -> Fault {
         victim,
         kind,
     }
+}
+
+fn duration(rng: &mut Rng) -> Duration {
+    let (shortest, longest) = DURATIONS[rng.below(DURATIONS.len())];
+    Duration::from_millis(rng.between(shortest, longest))
 }
 
 #[cfg(test)]
@@ -235,7 +297,10 @@ mod tests {
     fn every_kind_of_fault_occurs_and_faults_overlap() {
         let runs: Vec<Vec<Fault>> = (0..100).map(faults).collect();
         let all = || runs.iter().flatten();
-        for kind in [Kind::LostDisk, Kind::Pause, Kind::Join, Kind::Leave] {
+        use Kind::*;
+        let of_hosts = [LostDisk, FailingDisk, Pause, Stop, ZoneChange, SizeLimit];
+        let of_cluster = [Join, Leave, RemovedTargets, RivalPushes, LostDiscoverers];
+        for kind in of_hosts.into_iter().chain(of_cluster) {
             assert!(all().any(|fault| fault.kind == kind), "{kind:?}");
         }
         let overlap = |faults: &Vec<Fault>| faults.windows(2).any(|two| two[1].from < two[0].to);

@@ -1,14 +1,15 @@
 //! Runs one simulation: starts a cluster, injects faults while it is used, and checks the answers.
 use std::{collections::BTreeMap, time::Duration};
 
+use store::MemoryStore;
 use tracing::info;
 use tracing_subscriber::layer::SubscriberExt as _;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
     check::{Disturbance, Evidence},
-    cluster::{Cluster, N_DISCOVERERS, REPLICATION_FACTOR},
-    faults::{Fault, Kind, Victim, faults, single},
+    cluster::{Cluster, Flags, N_DISCOVERERS, REPLICATION_FACTOR},
+    faults::{Fault, Kind, Signal, Victim, faults, single},
     host::Host,
     network::Partition,
     scenarios::Scenario,
@@ -24,6 +25,8 @@ const REPAIR_TIMEOUT: Duration = Duration::from_secs(90);
 const NOTICE_TIME: Duration = Duration::from_secs(8);
 /// The time within which all faults must be over. A rolling restart waits for readiness.
 const FAULT_TIMEOUT: Duration = Duration::from_secs(400);
+/// The time in which a new target is scraped. If it is removed earlier and moves at that moment, it may have no end: a known limit.
+const FIRST_SCRAPE: Duration = Duration::from_secs(10);
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -51,16 +54,20 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
     let trace = Trace::default();
     let subscriber = tracing_subscriber::registry().with(trace.clone());
     let faults = scenario.map_or_else(|| faults(seed), |scenario| scenario.faults.to_vec());
+    let has_zones = seed % 3 == 1 || faults.iter().any(|fault| fault.kind == Kind::ZoneChange);
     let user = User::default();
     let violations = tracing::subscriber::with_default(subscriber, || {
         let mut run = Run {
-            cluster: Cluster::start(seed, &trace, user.clone()),
+            cluster: Cluster::start(seed, has_zones, &trace, user.clone()),
             user: user.clone(),
             waiting: faults.clone(),
             active: Vec::new(),
             rollout: None,
+            restarts: Vec::new(),
+            discovered: Duration::ZERO,
             disturbances: Vec::new(),
             skews: BTreeMap::new(),
+            moved: Vec::new(),
         };
         match run.run() {
             Ok(()) => run.violations(&faults),
@@ -98,13 +105,20 @@ struct Run {
     /// The faults that have started and not ended, with the hosts of their victims.
     active: Vec<(Fault, Host)>,
     rollout: Option<Rollout>,
+    /// The stops of all rolling restarts so far.
+    restarts: Vec<Fault>,
+    /// When service discovery last began to return targets.
+    discovered: Duration,
     disturbances: Vec<Disturbance>,
     /// The differences of the clocks to the true time, of all ingesters that ever ran.
     skews: BTreeMap<Host, i64>,
+    /// The ingesters that have changed their zones.
+    moved: Vec<Host>,
 }
 
 /// A rolling restart in progress.
 struct Rollout {
+    signal: Signal,
     n_remaining: usize,
     downtime: Duration,
     /// When the last ingester started again.
@@ -149,7 +163,22 @@ impl Run {
 
     fn tick(&mut self) -> Result<(), String> {
         self.remove_former_members()?;
-        self.cluster.run(TICK)
+        self.cluster.run(TICK)?;
+        // A failing disk disturbs until the store is opened again.
+        for disturbance in &mut self.disturbances {
+            let is_stuck = || {
+                self.cluster
+                    .disk(disturbance.host)
+                    .is_some_and(MemoryStore::is_stuck)
+            };
+            if disturbance.to < self.cluster.now()
+                && self.cluster.now() - disturbance.to <= TICK
+                && is_stuck()
+            {
+                disturbance.to = self.cluster.now();
+            }
+        }
+        Ok(())
     }
 
     fn record_skews(&mut self) {
@@ -168,6 +197,7 @@ impl Run {
                 skews: &self.skews,
                 notifications: &fleet.notifications,
                 faults,
+                restarts: &self.restarts,
                 end: self.cluster.now(),
                 single: single(faults),
                 quiet_until: faults
@@ -176,7 +206,7 @@ impl Run {
                     .min()
                     .unwrap_or_default(),
                 has_zones: self.cluster.has_zones,
-                has_lost_disk: faults.iter().any(|fault| fault.kind == Kind::LostDisk),
+                moved: &self.moved,
             };
             evidence.violations()
         })
@@ -210,22 +240,39 @@ impl Run {
         match kind {
             Kind::Kill => cluster.kill(host),
             Kind::Stop => cluster.stop(host),
+            Kind::ZoneChange => {
+                cluster.stop(host);
+                cluster.reconfigure(host, Flags::change_zone);
+                self.moved.push(host);
+            }
+            Kind::SizeLimit => {
+                cluster.stop(host);
+                cluster.reconfigure(host, |flags| flags.retention_bytes = Some(1));
+            }
             Kind::LostDiscoverers => {
                 (0..N_DISCOVERERS).for_each(|i| cluster.lose_disk(Host::Discoverer(i)))
             }
             Kind::RivalPushes => self.user.with(|seen| seen.orders.push_rivals = true),
             Kind::PowerFailure => cluster.cut_power(host),
             Kind::LostDisk => cluster.lose_disk(host),
-            Kind::FullDisk => cluster.set_full(host, true),
+            Kind::FullDisk | Kind::FailingDisk => self.set_disk(host, kind, true),
             Kind::Pause => cluster.pause(host),
             Kind::Partition(scope) => cluster.network().partition(Partition { host, scope }),
             Kind::SlowTargets => cluster.fleet().slow_for = Some(host),
-            Kind::NewTargets => cluster.fleet().has_new_targets = true,
-            Kind::RemovedTargets => cluster.fleet().has_new_targets = false,
+            Kind::NewTargets => {
+                cluster.fleet().has_new_targets = true;
+                self.discovered = from;
+            }
+            Kind::RemovedTargets => {
+                cluster.fleet().has_new_targets = false;
+                self.user
+                    .with(|seen| seen.orders.expects_ends = from >= self.discovered + FIRST_SCRAPE);
+            }
             Kind::LatePushes => self.user.with(|seen| seen.orders.push_late = true),
             Kind::Delete => self.user.with(|seen| seen.orders.delete = true),
-            Kind::RollingRestart => {
+            Kind::RollingRestart(signal) => {
                 self.rollout = Some(Rollout {
+                    signal,
                     n_remaining: cluster.ingesters().len(),
                     downtime: to - from,
                     restarted: from,
@@ -259,14 +306,17 @@ impl Run {
     /// Ends a fault.
     fn end(&mut self, kind: Kind, host: Host) {
         match kind {
-            Kind::Kill | Kind::Stop | Kind::PowerFailure | Kind::LostDisk => {
-                self.cluster.restart(host)
-            }
+            Kind::Kill
+            | Kind::Stop
+            | Kind::ZoneChange
+            | Kind::SizeLimit
+            | Kind::PowerFailure
+            | Kind::LostDisk => self.cluster.restart(host),
             Kind::LostDiscoverers => {
                 (0..N_DISCOVERERS).for_each(|i| self.cluster.restart(Host::Discoverer(i)))
             }
             Kind::RivalPushes => self.user.with(|seen| seen.orders.push_rivals = false),
-            Kind::FullDisk => self.cluster.set_full(host, false),
+            Kind::FullDisk | Kind::FailingDisk => self.set_disk(host, kind, false),
             Kind::Pause => self.cluster.resume(host),
             Kind::Partition(scope) => self.cluster.network().heal(Partition { host, scope }),
             Kind::SlowTargets => self.cluster.fleet().slow_for = None,
@@ -274,6 +324,15 @@ impl Run {
             _ => return,
         }
         info!(%host, ?kind, "fault ends");
+    }
+
+    /// Starts or ends a fault of the disk of `host`.
+    fn set_disk(&self, host: Host, kind: Kind, is_active: bool) {
+        match self.cluster.disk(host) {
+            Some(disk) if kind == Kind::FullDisk => disk.set_full(is_active),
+            Some(disk) => disk.set_failing(is_active),
+            None => {}
+        }
     }
 
     /// Stops the next ingester of a rolling restart if all are ready.
@@ -287,12 +346,16 @@ impl Run {
         };
         rollout.n_remaining -= 1;
         rollout.restarted = now + rollout.downtime;
-        self.waiting.push(Fault {
+        self.restarts.push(Fault {
             from: now,
             to: rollout.restarted,
             victim: Victim::Ingester(rollout.n_remaining),
-            kind: Kind::Kill,
+            kind: match rollout.signal {
+                Signal::Kill => Kind::Kill,
+                Signal::Terminate => Kind::Stop,
+            },
         });
+        self.waiting.extend(self.restarts.last());
         self.rollout.take_if(|rollout| rollout.n_remaining == 0);
     }
 

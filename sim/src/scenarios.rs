@@ -5,6 +5,7 @@ use crate::{
     faults::{
         Fault,
         Kind::{self, *},
+        Signal,
         Victim::{self, *},
     },
     network::Scope,
@@ -29,7 +30,26 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario("short-pause", &[during(18, 25, Ingester(0), Pause)]),
     scenario("full-disk", &[during(18, 55, Ingester(0), FullDisk)]),
     scenario("slow-targets", &[during(14, 60, Ingester(0), SlowTargets)]),
-    scenario("rolling-restart", &[during(25, 38, Cluster, RollingRestart)]),
+    scenario("rolling-restart", &[during(25, 38, Cluster, RollingRestart(Signal::Kill))]),
+    scenario("graceful-rollout", &[during(25, 27, Cluster, RollingRestart(Signal::Terminate))]),
+    scenario("failing-disk", &[during(18, 21, Ingester(0), FailingDisk)]),
+    scenario("zone-change", &[during(20, 23, Ingester(0), ZoneChange)]),
+    scenario("size-limit", &[
+        during(14, 45, Cluster, LatePushes),
+        during(24, 25, Ingester(0), SizeLimit),
+        during(24, 25, Ingester(1), SizeLimit),
+    ]),
+    scenario("import-after-size-limit", &[
+        during(14, 22, Cluster, LatePushes),
+        during(23, 24, Ingester(1), SizeLimit),
+        during(23, 24, Ingester(2), SizeLimit),
+        during(32, 33, Ingester(0), LostDisk),
+    ]),
+    scenario("removal-during-restart", &[
+        at(10, NewTargets),
+        during(24, 30, Ingester(0), Kill),
+        at(25, RemovedTargets),
+    ]),
     scenario("graceful-stop", &[during(25, 29, Ingester(0), Stop)]),
     scenario("stop-and-crash", &[
         during(25, 27, Ingester(0), Stop),
@@ -40,6 +60,11 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario("rival-pushes", &[
         during(22, 55, Cluster, RivalPushes),
         at(26, Join),
+    ]),
+    scenario("rivals-without-coverage", &[
+        during(18, 40, Ingester(2), Kill),
+        at(32, Join),
+        during(32, 50, Cluster, RivalPushes),
     ]),
     scenario("lost-discoverers", &[
         at(18, Delete),
@@ -76,6 +101,10 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario("stale-catalogs", &[
         during(18, 24, Querier(1), Partition(Scope::Ingesters)),
         during(31, 37, Querier(0), Partition(Scope::Ingesters)),
+    ]),
+    scenario("last-catalogs", &[
+        during(20, 60, Ingester(1), Kill),
+        during(20, 60, Ingester(2), Kill),
     ]),
     scenario("stale-writer", &[
         during(18, 34, Ingester(0), CUT_OFF),

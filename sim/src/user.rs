@@ -5,6 +5,7 @@ mod dashboard;
 mod new_metrics;
 mod push;
 mod query;
+mod settled;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -42,8 +43,12 @@ pub(crate) struct Observations {
     pub(crate) pushes: Vec<Push>,
     pub(crate) deletions: Vec<Deletion>,
     pub(crate) audits: Vec<Audit>,
-    /// How answers differed from the evaluation over all replicas, and the rival samples that were accepted.
+    /// How answers differed from the evaluation over all replicas.
     pub(crate) differences: Vec<String>,
+    /// The samples for which another value was accepted later.
+    pub(crate) accepted_rivals: Vec<Push>,
+    /// What was not yet as it should be at the last look after the faults.
+    pub(crate) unsettled: Option<String>,
     /// The keys of all targets that an ingester has stored.
     pub(crate) keys: BTreeMap<Target, GroupKey>,
     /// The ingesters that were told to leave, and have neither left nor been told to stay.
@@ -80,6 +85,8 @@ pub(crate) struct Orders {
     pub(crate) push_late: bool,
     pub(crate) push_rivals: bool,
     pub(crate) delete: bool,
+    /// Whether the series of the discovered targets must end.
+    pub(crate) expects_ends: bool,
     pub(crate) probe_readiness: bool,
     /// Whether to wait for the repair of all data, since no more faults follow.
     pub(crate) finish: bool,

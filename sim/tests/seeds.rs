@@ -50,8 +50,14 @@ fn alerts_go_on_without_discoverers_and_through_a_crash_during_discovery() {
 }
 
 #[test]
-fn stops_rivals_and_lost_discoverers_change_no_answer() {
-    for scenario in ["graceful-stop", "rival-pushes", "lost-discoverers"] {
+fn the_cluster_heals_itself() {
+    let of_cluster = [
+        "rivals-without-coverage",
+        "lost-discoverers",
+        "removal-during-restart",
+    ];
+    let of_ingesters = ["graceful-stop", "failing-disk", "zone-change", "size-limit"];
+    for scenario in of_cluster.into_iter().chain(of_ingesters) {
         let (is_success, output) = simulate(&format!("0 {scenario}"));
         assert!(is_success, "{output}");
     }

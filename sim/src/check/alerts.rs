@@ -23,13 +23,15 @@ const TAKEOVER: i64 = 2_500;
 const HANG: i64 = 5_000;
 /// The time in which an ingester gets the rows that it has missed, or those of new shards.
 const REPAIR: i64 = 15_000;
+/// The time in which a store is opened again after its disk has failed.
+const REOPEN: i64 = 12_000;
 /// The time in which a ruler starts, if no discoverer answers.
 const START: i64 = 4_000;
 
 /// Returns what is wrong with the notifications and the recorded series.
 pub(super) fn check(evidence: &Evidence<'_>) -> Vec<String> {
     // Rules are evaluated without what lost disks had.
-    let is_exact = !evidence.has_lost_disk || evidence.single.is_some();
+    let is_exact = !evidence.has(Kind::LostDisk) || evidence.single.is_some();
     if !is_exact {
         return Vec::new();
     }
@@ -149,7 +151,12 @@ fn recorded(evidence: &Evidence<'_>) -> Vec<String> {
 }
 
 fn overlaps(fault: &Fault, time: &Range<i64>, aftermath: i64) -> bool {
-    millis(fault.from) <= time.end && time.start <= millis(fault.to) + aftermath
+    let reopening = if fault.kind == Kind::FailingDisk {
+        REOPEN
+    } else {
+        0
+    };
+    millis(fault.from) <= time.end && time.start <= millis(fault.to) + reopening + aftermath
 }
 
 /// Returns how long the faults that begin around `time` may delay an evaluation until they are noticed.
@@ -163,8 +170,10 @@ fn delay(evidence: &Evidence<'_>, time: Range<i64>) -> i64 {
             ) => HANG,
             _ => 0,
         };
+        // A querier that is cut off is delayed by each change of the cluster's state.
+        let is_querier = matches!(fault.victim, Victim::Querier(_));
         let begins = Fault {
-            to: fault.from,
+            to: if is_querier { fault.to } else { fault.from },
             ..*fault
         };
         if overlaps(&begins, &time, delay + INTERVAL) {
@@ -213,9 +222,13 @@ fn is_interrupted(evidence: &Evidence<'_>, time: Range<i64>) -> bool {
         faults.filter(|fault| is_counted(fault)).count()
     };
     let is_ingester = |fault: &Fault| matches!(fault.victim, Victim::Ingester(_));
-    let is_move = |fault: &Fault| matches!(fault.kind, Kind::Join | Kind::Leave);
+    let is_move =
+        |fault: &Fault| matches!(fault.kind, Kind::Join | Kind::Leave | Kind::LostDiscoverers);
     let is_discoverer = |f: &Fault| matches!(f.victim, Victim::Leader | Victim::Discoverer(_));
-    let has_second =
-        count(REPAIR, is_ingester) + count(REPAIR, is_move) > 1 || count(0, is_discoverer) > 1;
-    lacks_data || (count(0, is_ingester) > 0 && has_second) || (0..N_RULERS).all(is_down)
+    let n_failures = count(REPAIR, is_ingester) + count(REPAIR, is_move);
+    let lacks_leader = count(0, is_discoverer) > 1;
+    let is_restarting = evidence.restarts.iter().any(|f| overlaps(f, &time, 0));
+    let meets_second = (count(0, is_ingester) > 0 && (n_failures > 1 || lacks_leader))
+        || (is_restarting && (n_failures > 0 || lacks_leader));
+    lacks_data || meets_second || (0..N_RULERS).all(is_down)
 }

@@ -8,7 +8,7 @@ use super::Evidence;
 use crate::{
     client::Answer,
     cluster::{EPOCH, MAX_SKEW, REPLICATION_FACTOR},
-    faults::Kind,
+    faults::{Kind, Victim},
     user::{Audit, Inventory, Push, Query},
 };
 
@@ -16,6 +16,10 @@ use crate::{
 const MAX_DELAY: Duration = Duration::from_secs(25);
 /// How long a write may take that no fault delays.
 const USUAL_DELAY: Duration = Duration::from_secs(1);
+/// The time from the start of an ingester that had stopped gracefully until it takes pushes again.
+const REJOIN_TIME: Duration = Duration::from_secs(5);
+/// How long after the first sample of a day an ingester reports that it has that day.
+const NOTICE_TIME: Duration = Duration::from_millis(1_500);
 
 /// Checks that every write is accepted in time.
 pub(super) fn check_writes(evidence: &Evidence<'_>) -> impl Iterator<Item = String> {
@@ -25,13 +29,31 @@ pub(super) fn check_writes(evidence: &Evidence<'_>) -> impl Iterator<Item = Stri
         }
         let delay = push.acknowledged - push.first_attempt;
         let fault = evidence.single?;
-        let max_delay = match fault.kind {
-            Kind::FullDisk => USUAL_DELAY,
-            Kind::Stop if push.first_attempt >= fault.from => USUAL_DELAY,
-            _ => MAX_DELAY,
+        let stops = evidence.restarts.iter().chain([&fault]);
+        let mut stops = stops.filter(|stop| stop.kind == Kind::Stop);
+        let meets_stop =
+            stops.any(|stop| (stop.from..stop.to + REJOIN_TIME).contains(&push.first_attempt));
+        let max_delay = if meets_stop || fault.kind == Kind::FullDisk {
+            USUAL_DELAY
+        } else {
+            MAX_DELAY
         };
         (delay > max_delay).then(|| format!("{push} waited for {delay:?}"))
     })
+}
+
+/// Checks that another value for an acknowledged sample is refused. After two faults, no reachable replica may have the sample.
+pub(super) fn check_rivals(evidence: &Evidence<'_>) -> impl Iterator<Item = String> {
+    let others = evidence.faults.iter().filter(|fault| {
+        fault.kind != Kind::RivalPushes && !matches!(fault.victim, Victim::Ruler(_))
+    });
+    let is_strict = others.count() <= 1;
+    let accepted = evidence
+        .seen
+        .accepted_rivals
+        .iter()
+        .filter(move |_| is_strict);
+    accepted.map(|push| format!("another value for {push} was accepted"))
 }
 
 /// Checks that a complete answer has every acknowledged sample, and that no answer has a deleted one.
@@ -41,8 +63,14 @@ pub(super) fn check_answer(evidence: &Evidence<'_>, query: &Query, answer: &Answ
         samples.is_some_and(|samples| samples.contains(&(push.time, push.time as f64)))
     };
     let mut errors = Vec::new();
-    if query.is_complete() {
-        let due = kept(evidence)
+    // A day that all ingesters have dropped lies before the beginning of the data.
+    let is_dropped = query.is_late && evidence.has(Kind::SizeLimit) && {
+        let pushes = evidence.seen.pushes.iter();
+        let mut noticed = pushes.filter(|push| push.acknowledged + NOTICE_TIME < query.at);
+        !noticed.any(|push| is_found(&push))
+    };
+    if query.is_complete() && !is_dropped {
+        let due = undeleted(evidence)
             .filter(|push| push.acknowledged < query.at && push.series.is_late() == query.is_late);
         let missing = due.filter(|push| !is_found(push));
         errors.extend(missing.map(|push| format!("no warning, but {push} is missing")));
@@ -83,7 +111,7 @@ pub(super) fn lacking(evidence: &Evidence<'_>, inventory: &Inventory) -> Vec<Str
 
 /// Checks that a sample that once had enough copies keeps them, unless a disk is lost.
 pub(super) fn check_copies(evidence: &Evidence<'_>) -> impl Iterator<Item = String> {
-    let pushes = kept(evidence).filter(|_| !evidence.has_lost_disk);
+    let pushes = kept(evidence).filter(|_| !evidence.has(Kind::LostDisk));
     pushes.filter_map(|push| {
         let audits = evidence
             .seen
@@ -116,8 +144,14 @@ fn lacks_copies(audit: &Audit, push: &Push) -> bool {
     inventories.filter(|i| i.slots.contains(&sample)).count() < REPLICATION_FACTOR.get()
 }
 
-/// Returns the pushes that no deletion selects.
+/// Returns the pushes that neither a deletion nor a size limit removes.
 fn kept<'a>(evidence: &Evidence<'a>) -> impl Iterator<Item = &'a Push> {
+    let drops_late = evidence.has(Kind::SizeLimit);
+    undeleted(evidence).filter(move |push| !(drops_late && push.series.is_late()))
+}
+
+/// Returns the pushes that no deletion selects.
+fn undeleted<'a>(evidence: &Evidence<'a>) -> impl Iterator<Item = &'a Push> {
     let seen = evidence.seen;
     let pushes = seen.pushes.iter();
     pushes.filter(|push| !seen.deletions.iter().any(|deletion| deletion.selects(push)))

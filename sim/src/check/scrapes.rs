@@ -189,7 +189,9 @@ impl<'a> TargetHistory<'a> {
 
     /// Returns true if the ingester of `scrape` may have made the row only for others.
     fn may_be_relayed(&self, scrape: &Scrape) -> bool {
-        let is_near = self.evidence.has_zones && scrape.by.zone() == self.target.zone();
+        let has_moved = self.evidence.moved.contains(&scrape.by);
+        let is_near = |zone| has_moved || scrape.by.zone() == Some(zone);
+        let is_near = self.evidence.has_zones && self.target.zone().is_some_and(is_near);
         is_near && self.holders(scrape).all(|host| host != scrape.by)
     }
 

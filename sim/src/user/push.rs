@@ -139,7 +139,6 @@ async fn push_rival(session: &Session, series: PushedSeries) {
     )
     .await;
     if answer.is_ok_and(|(status, _)| status.is_success()) {
-        let text = format!("another value for {earlier} was accepted");
-        session.user.with(|seen| seen.differences.push(text));
+        session.user.with(|seen| seen.accepted_rivals.push(earlier));
     }
 }

@@ -6,6 +6,7 @@ use tokio::time::sleep;
 use super::{
     START, Session, millis,
     push::{DELETED, LATE, LATE_AGE, PUSHED},
+    settled,
 };
 use crate::{
     client::{self, Answer},
@@ -71,18 +72,22 @@ pub(super) async fn run(session: Session, network: Network, seed: u64) {
 
 /// Asks without each of the `ingesters` until an answer is incomplete.
 async fn is_healed(session: &Session, network: &Network, ingesters: Vec<Host>) -> bool {
-    let first = session.user.with(|seen| seen.queries.len());
+    let unsettled = settled::check(session).await.err();
+    let is_settled = unsettled.is_none();
+    let first = session.user.with(|seen| {
+        seen.unsettled = unsettled;
+        seen.queries.len()
+    });
     for without in [None].into_iter().chain(ingesters.into_iter().map(Some)) {
         if !ask(session, network, without, false).await {
             return false;
         }
     }
     session.user.with(|seen| {
-        let has_left = seen.leaving.is_empty() && seen.orders.unwanted.is_empty();
         let last = seen.queries[first..].iter_mut();
-        last.for_each(|query| query.is_healed = has_left);
-        has_left
-    })
+        last.for_each(|query| query.is_healed = is_settled);
+    });
+    is_settled
 }
 
 /// Asks for all samples so far. Returns true if there is an answer that claims to have all that exist.
