@@ -143,8 +143,8 @@ impl Leader {
                 .as_ref()
                 .is_some_and(|(placed, epoch)| *placed == topology && *epoch == state.epoch());
             if !is_placed {
-                self.place(state, topology.clone()).await?;
-                placed = Some((topology, self.state().epoch()));
+                let epoch = self.place(state, topology.clone()).await?;
+                placed = epoch.map(|epoch| (topology, epoch));
             } else if last_balance_check.elapsed() >= BALANCE_INTERVAL {
                 last_balance_check = Instant::now();
                 n_unbalanced = self.rebalance(&state, topology, n_unbalanced).await?;
@@ -152,14 +152,22 @@ impl Leader {
         }
     }
 
-    /// Commits the shard map for `topology` if it differs from the current one.
-    async fn place(&self, state: Arc<State>, topology: Topology) -> Result<(), WriteError> {
-        let at = self.components.clock.now();
+    /// Commits the shard map for `topology` if it differs from the current one. Returns the epoch of that map, or `None` if another one
+    /// was committed meanwhile.
+    async fn place(
+        &self,
+        state: Arc<State>,
+        topology: Topology,
+    ) -> Result<Option<u64>, WriteError> {
+        let (at, epoch) = (self.components.clock.now(), state.epoch());
         let command = move || shard_map_command(&state, &topology, at);
-        match self.components.offload.run(command).await {
-            Some(command) => self.write(command).await,
-            None => Ok(()),
-        }
+        let command = self.components.offload.run(command).await;
+        let Some(command @ Command::SetMap { map, .. }) = &command else {
+            return Ok(Some(epoch));
+        };
+        self.write(command.clone()).await?;
+        let state = self.state();
+        Ok((state.map() == *map).then(|| state.epoch()))
     }
 
     /// Moves a few shards to balance the load once it has been unbalanced for [`UNBALANCED_CHECKS`] checks. Returns the
