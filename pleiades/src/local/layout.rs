@@ -36,13 +36,15 @@ impl Counts {
 ///
 /// The first querier listens on `web`. If that is a loopback address, new members use the same host, and otherwise 127.0.0.1.
 pub(super) fn roster(counts: Counts, web: &str, previous: &Roster) -> io::Result<Roster> {
-    let host = web.parse().ok().map(|web: SocketAddrV4| *web.ip());
-    let host = host
+    let address: Option<SocketAddrV4> = web.parse().ok();
+    let web_port = address.map_or(0, |address| address.port());
+    let host = address
+        .map(|address| *address.ip())
         .filter(Ipv4Addr::is_loopback)
         .unwrap_or(Ipv4Addr::LOCALHOST);
     let mut members = Vec::new();
     // The listeners stay open until all ports are assigned, so that no port is assigned twice.
-    let mut listeners = Vec::new();
+    let mut listeners = Vec::from_iter(TcpListener::bind((host, web_port)));
     for (role, count) in counts.roles() {
         for number in 0..count {
             let id = format!("{role}-{number}");
