@@ -71,9 +71,12 @@ impl Timelines {
         }
     }
 
-    /// Removes each gap of less than `seconds` that follows an absence.
+    /// Removes what follows an absence for less than `seconds`, if it is a gap or ends in another absence.
     pub(super) fn drop_remnants(&mut self, seconds: f64) {
-        let is_remnant = |three: &[(f64, State)]| matches!(three, [(_, State::Absent), (from, State::Gap), (to, _)] if to - from < seconds);
+        let is_remnant = |three: &[(f64, State)]| {
+            matches!(three, [(_, State::Absent), (from, state), (to, next)]
+                if to - from < seconds && (*state == State::Gap || *next == State::Absent))
+        };
         for changes in self.0.values_mut() {
             while let Some(first) = changes.windows(3).position(is_remnant) {
                 changes.remove(first + 1);

@@ -135,7 +135,7 @@ async fn compare(
         let (edits, selection) = (Vec::from_iter(edits), Selection::of_station(&name));
         let course = |system| observe::series(system, &selection, start, end + MARGIN, &edits);
         let (mut left, right) = tokio::try_join!(course(&systems[0]), course(&systems[1]))?;
-        // A series that a rejected page has not ended shows until the next scrape of its own target, which may share `up` with another.
+        // A series that a rejected page has not ended shows for a moment if two targets share `up`, or if a reload cancels a scrape.
         left.drop_remnants(MAX_FLICKER);
         left.bridge(MAX_FLICKER);
         let tolerance = Tolerance {
