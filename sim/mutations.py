@@ -119,6 +119,8 @@ MUTATIONS = {
     "removal-is-move": (
         "removal-during-restart",
         never("discoverer/src/assignment.rs", "targets.get(key).is_none()"),
+        # The ingester may also tell by the state of the cluster, if that arrives first.
+        never("ingester/src/assignment.rs", "is_own(*key)"),
     ),
     "drop-silently": ("size-limit", never("querier/src/completeness.rs", "!dropped.is_empty()")),
     "forget-dropped": (

@@ -48,6 +48,8 @@ pub(crate) struct Evidence<'a> {
     /// The start of the first fault.
     pub(crate) quiet_until: Duration,
     pub(crate) has_zones: bool,
+    /// Whether there may be moments in which no replica has the last sample of a series.
+    pub(crate) may_accept_rivals: bool,
     /// The ingesters that have changed their zones.
     pub(crate) moved: &'a [Host],
 }

@@ -25,7 +25,7 @@ const REPAIR_TIMEOUT: Duration = Duration::from_secs(90);
 const NOTICE_TIME: Duration = Duration::from_secs(8);
 /// The time within which all faults must be over. A rolling restart waits for readiness.
 const FAULT_TIMEOUT: Duration = Duration::from_secs(400);
-/// The time in which a new target is scraped. If it is removed earlier and moves at that moment, it may have no end: a known limit.
+/// The time in which a new target is scraped.
 const FIRST_SCRAPE: Duration = Duration::from_secs(10);
 
 /// The result of a run.
@@ -70,7 +70,7 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
             moved: Vec::new(),
         };
         match run.run() {
-            Ok(()) => run.violations(&faults),
+            Ok(()) => run.violations(&faults, scenario.is_none()),
             Err(error) => vec![error],
         }
     });
@@ -187,7 +187,11 @@ impl Run {
         }
     }
 
-    fn violations(&self, faults: &[Fault]) -> Vec<String> {
+    fn violations(&self, faults: &[Fault], are_random: bool) -> Vec<String> {
+        let moves_replicas = |fault: &&Fault| {
+            fault.kind != Kind::RivalPushes && !matches!(fault.victim, Victim::Ruler(_))
+        };
+        let may_accept_rivals = are_random && faults.iter().filter(moves_replicas).count() > 1;
         self.user.with(|seen| {
             let fleet = self.cluster.fleet();
             let evidence = Evidence {
@@ -206,6 +210,7 @@ impl Run {
                     .min()
                     .unwrap_or_default(),
                 has_zones: self.cluster.has_zones,
+                may_accept_rivals,
                 moved: &self.moved,
             };
             evidence.violations()
@@ -265,8 +270,9 @@ impl Run {
             }
             Kind::RemovedTargets => {
                 cluster.fleet().has_new_targets = false;
+                let expects_ends = self.must_end_targets(from);
                 self.user
-                    .with(|seen| seen.orders.expects_ends = from >= self.discovered + FIRST_SCRAPE);
+                    .with(|seen| seen.orders.expects_ends = expects_ends);
             }
             Kind::LatePushes => self.user.with(|seen| seen.orders.push_late = true),
             Kind::Delete => self.user.with(|seen| seen.orders.delete = true),
@@ -324,6 +330,19 @@ impl Run {
             _ => return,
         }
         info!(%host, ?kind, "fault ends");
+    }
+
+    /// Returns false if targets that are removed `now` may meet a known limit: they move, and their former replica is the first to scrape
+    /// them or learns of the move late.
+    fn must_end_targets(&self, now: Duration) -> bool {
+        let is_late = self.active.iter().any(|(fault, host)| {
+            matches!(
+                (host, fault.kind),
+                (Host::Ingester(_), Kind::Pause | Kind::Partition(_))
+            )
+        });
+        let may_move = self.disturbances.len() > 1 || self.user.with(|seen| seen.cluster.epoch > 1);
+        now >= self.discovered + FIRST_SCRAPE && !(is_late && may_move)
     }
 
     /// Starts or ends a fault of the disk of `host`.

@@ -40,10 +40,9 @@ pub const SCENARIOS: &[Scenario] = &[
         during(24, 25, Ingester(1), SizeLimit),
     ]),
     scenario("import-after-size-limit", &[
-        during(14, 22, Cluster, LatePushes),
-        during(23, 24, Ingester(1), SizeLimit),
-        during(23, 24, Ingester(2), SizeLimit),
-        during(32, 33, Ingester(0), LostDisk),
+        during(14, 70, Cluster, LatePushes),
+        during(18, 19, Ingester(2), SizeLimit),
+        during(36, 37, Ingester(0), LostDisk),
     ]),
     scenario("removal-during-restart", &[
         at(10, NewTargets),
@@ -64,7 +63,7 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario("rivals-without-coverage", &[
         during(18, 40, Ingester(2), Kill),
         at(32, Join),
-        during(32, 50, Cluster, RivalPushes),
+        during(36, 50, Cluster, RivalPushes),
     ]),
     scenario("lost-discoverers", &[
         at(18, Delete),

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::{
     admin::Deletion,
     audit::{Audit, Inventory},
-    push::{Push, PushedSeries},
+    push::{Push, PushedSeries, Rival},
     query::{Query, RECORDED},
 };
 use crate::{
@@ -45,8 +45,7 @@ pub(crate) struct Observations {
     pub(crate) audits: Vec<Audit>,
     /// How answers differed from the evaluation over all replicas.
     pub(crate) differences: Vec<String>,
-    /// The samples for which another value was accepted later.
-    pub(crate) accepted_rivals: Vec<Push>,
+    pub(crate) rivals: Vec<Rival>,
     /// What was not yet as it should be at the last look after the faults.
     pub(crate) unsettled: Option<String>,
     /// The keys of all targets that an ingester has stored.

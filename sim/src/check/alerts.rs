@@ -201,9 +201,17 @@ fn is_interrupted(evidence: &Evidence<'_>, time: Range<i64>) -> bool {
         })
     };
     // The user hides ingesters from the second querier, which rules need only if the first one fails.
-    let mut faults = evidence.faults.iter();
-    let needs_second =
-        faults.any(|fault| fault.victim == Victim::Querier(0) && overlaps(fault, &time, START));
+    let needs_second = evidence
+        .faults
+        .iter()
+        .any(|fault| match (fault.victim, fault.kind) {
+            (Victim::Querier(0), _) => overlaps(fault, &time, START),
+            // A ruler stays with the querier that answered last.
+            (Victim::Ruler(_), Kind::Partition(Scope::Members | Scope::Everybody)) => {
+                millis(fault.from) <= time.end
+            }
+            _ => false,
+        });
     let queries = evidence.seen.queries.iter();
     let mut queries = queries.filter(|query| query.without.is_none() || needs_second);
     let lacks_data = queries.any(|query| {

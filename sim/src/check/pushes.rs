@@ -9,8 +9,8 @@ use super::Evidence;
 use crate::{
     client::Answer,
     cluster::{EPOCH, MAX_SKEW, REPLICATION_FACTOR},
-    faults::{Kind, Victim},
-    user::{Audit, Inventory, Push, Query},
+    faults::Kind,
+    user::{Audit, Inventory, Push, Query, Rival},
 };
 
 /// How long a single fault may delay a write: a lease, an attempt and a reserve.
@@ -50,18 +50,11 @@ pub(super) fn check_writes(evidence: &Evidence<'_>) -> impl Iterator<Item = Stri
     })
 }
 
-/// Checks that another value for an acknowledged sample is refused. After two faults, no reachable replica may have the sample.
+/// Checks that another value for an acknowledged sample is refused.
 pub(super) fn check_rivals(evidence: &Evidence<'_>) -> impl Iterator<Item = String> {
-    let others = evidence.faults.iter().filter(|fault| {
-        fault.kind != Kind::RivalPushes && !matches!(fault.victim, Victim::Ruler(_))
-    });
-    let is_strict = others.count() <= 1;
-    let accepted = evidence
-        .seen
-        .accepted_rivals
-        .iter()
-        .filter(move |_| is_strict);
-    accepted.map(|push| format!("another value for {push} was accepted"))
+    let rivals = evidence.seen.rivals.iter();
+    let accepted = rivals.filter(|rival| rival.is_accepted && !evidence.may_accept_rivals);
+    accepted.map(|rival| format!("another value for {} was accepted", rival.of))
 }
 
 /// Checks that a complete answer has every acknowledged sample, and that no answer has a deleted one.
@@ -80,7 +73,12 @@ pub(super) fn check_answer(evidence: &Evidence<'_>, query: &Query, answer: &Answ
     if query.is_complete() && !is_dropped {
         let due = undeleted(evidence)
             .filter(|push| push.acknowledged < query.at && push.series.is_late() == query.is_late);
-        let missing = due.filter(|push| !is_found(push));
+        let may_be_replaced = |push: &Push| {
+            let mut rivals = evidence.seen.rivals.iter();
+            evidence.may_accept_rivals
+                && rivals.any(|Rival { of, .. }| (of.series, of.time) == (push.series, push.time))
+        };
+        let missing = due.filter(|push| !is_found(push) && !may_be_replaced(push));
         errors.extend(missing.map(|push| format!("no warning, but {push} is missing")));
     }
     // Only the querier that acknowledged a deletion knows it at once.

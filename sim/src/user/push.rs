@@ -67,6 +67,14 @@ pub(crate) struct Push {
     pub(crate) rejection: Option<String>,
 }
 
+/// Another value for an acknowledged sample, which was not refused.
+#[derive(Clone, Debug)]
+pub(crate) struct Rival {
+    pub(crate) of: Push,
+    /// False if the write failed.
+    pub(crate) is_accepted: bool,
+}
+
 impl fmt::Display for Push {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (series, time, acknowledged) = (self.series, self.time, self.acknowledged);
@@ -86,6 +94,9 @@ pub(super) async fn run(session: Session, series: PushedSeries) {
         sleep(PAUSE).await;
         if series.is_late() && !session.user.with(|seen| seen.orders.push_late) {
             continue;
+        }
+        if series.metric == PUSHED && session.user.with(|seen| seen.orders.push_rivals) {
+            push_rival(&session, series).await;
         }
         let first_attempt = session.now();
         let time = millis(first_attempt) - age;
@@ -114,31 +125,25 @@ pub(super) async fn run(session: Session, series: PushedSeries) {
             rejection,
         };
         session.user.with(|seen| seen.pushes.push(push));
-        if series.metric == PUSHED && session.user.with(|seen| seen.orders.push_rivals) {
-            push_rival(&session, series).await;
-        }
     }
 }
 
-/// Pushes another value for an earlier sample of `series`, as the other server of an HA pair would.
+/// Pushes another value for the last sample of `series`, as the other server of an HA pair would.
 async fn push_rival(session: &Session, series: PushedSeries) {
-    let earlier = session.user.with(|seen| {
-        let mut own = seen.pushes.iter().filter(|push| push.series == series);
-        own.nth_back(2).cloned()
+    let last = session.user.with(|seen| {
+        let mut pushes = seen.pushes.iter();
+        pushes.rfind(|push| push.series == series).cloned()
     });
-    let Some(earlier) = earlier else {
+    let Some(of) = last else {
         return;
     };
-    let labels = series.labels();
-    let answer = client::push(
-        &session.network,
-        Host::Querier(0),
-        &labels,
-        earlier.time,
-        -1.0,
-    )
-    .await;
-    if answer.is_ok_and(|(status, _)| status.is_success()) {
-        session.user.with(|seen| seen.accepted_rivals.push(earlier));
+    let (network, labels) = (&session.network, series.labels());
+    let answer = client::push(network, Host::Querier(0), &labels, of.time, -1.0).await;
+    let status = answer.ok().map(|(status, _)| status);
+    if !status.is_some_and(|status| status.is_client_error()) {
+        let is_accepted = status.is_some_and(|status| status.is_success());
+        session
+            .user
+            .with(|seen| seen.rivals.push(Rival { of, is_accepted }));
     }
 }
