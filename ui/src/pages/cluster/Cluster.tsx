@@ -28,9 +28,9 @@ export function Cluster() {
       <div class="evidence">
         <Ingesters members={of("ingester")} copies={state.replicationFactor} figures={figures} />
         <div class="roles">
-          <Others title="Discoverers" about="agree on members and shards" members={of("discoverer")} figures={figures} columns={[["Role", (member) => (member.id === state.leader ? "leads" : "follows")]]} />
-          <Others title="Queriers" about="answer queries" members={of("querier")} figures={figures} columns={[["Queries/s", (member) => figures("queries", member, short)]]} />
-          <Others title="Rulers" about="evaluate rules" members={of("ruler")} figures={figures} columns={[["Groups", (member) => figures("groups", member, whole)]]} />
+          <Others title="Discoverers" about="agree on members and shards" members={of("discoverer")} columns={[["Role", (member) => (member.id === state.leader ? "leads" : "follows")]]} />
+          <Others title="Queriers" about="answer queries" members={of("querier")} columns={[["Queries/s", (member) => figures("queries", member, short)]]} />
+          <Others title="Rulers" about="evaluate rules" members={of("ruler")} columns={[["Groups", (member) => figures("groups", member, whole)]]} />
         </div>
       </div>
       <div class="context">

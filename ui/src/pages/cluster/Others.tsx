@@ -1,11 +1,11 @@
 // The members of the other roles.
 import type { Member } from "../../core/cluster";
-import { reported, type Figures } from "../../core/figures";
+import { reported } from "../../core/figures";
 import { bytes } from "../../core/format";
 import { Badge, Panel, Wide } from "../../parts/basics";
 
-export function Others(props: { title: string; about: string; members: Member[]; figures: Figures; columns: [string, (member: Member) => string][] }) {
-  const { members, figures, columns } = props;
+export function Others(props: { title: string; about: string; members: Member[]; columns: [string, (member: Member) => string][] }) {
+  const { members, columns } = props;
   const hasZones = members.some(({ zone }) => zone !== "");
   return (
     <Panel title={props.title} actions={<span class="push quiet">{props.about}</span>}>
