@@ -764,7 +764,7 @@ class Cluster:
         if member.full_until <= self.now and max(self.leaderless_until, member.cut_until) <= self.now:
             if MUTATION != "stop-covered":
                 for shard in range(N_SHARDS):
-                    member.disk.remove(shard, ~until(self.now - SKEW))
+                    member.disk.remove(shard, ~until(min(member.disk.confirmed + 1, self.now - SKEW)))
                 member.shards = {}
             self.sync(member)
             self.heartbeats[member.number] = self.now - LEASE

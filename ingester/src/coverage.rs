@@ -108,8 +108,12 @@ impl CoverageTracker {
     ) -> Self {
         let resumed = now + START_DELAY;
         let mut own = saved.restarted(resumed);
+        let open = own.rows.at(Timestamp::MAX - Millis::new(1));
+        // The assignment is saved before the coverage, which may thus not know that shards have moved away.
+        let moved = open.difference(&scraped);
+        own.remove(&moved, checkpoint.confirmed.min(resumed)..Timestamp::MAX);
         // An unfinished handover starts again when the first state of the cluster arrives.
-        let owned = scraped.intersection(&own.rows.at(Timestamp::MAX - Millis::new(1)));
+        let owned = scraped.intersection(&open);
         own.remove(&ShardSet::ALL.difference(&owned), resumed..Timestamp::MAX);
         let mut state = State {
             own,
@@ -185,7 +189,8 @@ impl CoverageTracker {
     pub(crate) fn end(&self, now: Timestamp) {
         let mut state = self.state.lock();
         state.has_ended = true;
-        let future = now - Millis::from(TICK)..Timestamp::MAX;
+        // The next process could not tell which shards have moved away since the last confirmation.
+        let future = state.confirmed.min(now - Millis::from(TICK))..Timestamp::MAX;
         state.update(now, |own| own.remove(&ShardSet::ALL, future));
     }
 

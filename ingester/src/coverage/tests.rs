@@ -65,6 +65,22 @@ fn shards_are_covered_until_they_move_away() {
 }
 
 #[test]
+fn a_shard_that_has_moved_away_before_a_restart_is_covered_until_the_last_confirmation() {
+    for is_graceful in [false, true] {
+        let tracker = tracker(&[1]);
+        pass(&tracker, 2..6);
+        tracker.tick(at(6), at(7));
+        if is_graceful {
+            tracker.end(at(9));
+        }
+        let (checkpoint, _) = tracker.tick(at(8), at(9));
+        let saved = tracker.state.lock().own.clone();
+        let tracker = CoverageTracker::new(saved, checkpoint, ShardSet::EMPTY, at(10));
+        assert_eq!(covered(&tracker, 1, 10), "2..5");
+    }
+}
+
+#[test]
 fn a_restart_does_not_finish_a_handover() {
     let tracker = tracker(&[1]);
     tracker.set_scraped(shards(&[1, 2]), at(1));
