@@ -20,6 +20,9 @@
 //! build, and only if each run has its own process, as with the program `sim`: tokio numbers tasks per process and drops the
 //! tasks of a crashed host in the order of their numbers.
 //!
+//! `h2` forgets a cancelled stream after a second of real time, which tonic cannot configure. Where many calls are cancelled, as those to a
+//! paused process, the run may thus depend on the speed of the machine.
+//!
 //! The iteration order of the standard library's hash maps is not seeded, so network traffic must not depend on it.
 //! Configuration files are read from the real disk.
 
