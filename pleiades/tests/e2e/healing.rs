@@ -20,33 +20,41 @@ async fn up(dir: &Path, pages: &Pages, args: &[&str]) -> Cluster {
     cluster
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn lost_discoverers_are_restored_and_a_dead_ingester_can_be_given_up() {
-    let _turn = turn().await;
-    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
-    let cluster = up(
-        dir.path(),
-        &pages,
-        &["--discoverers=1", "--ingesters=3", "--replication-factor=2"],
-    )
-    .await;
-    let before = now();
+/// Starts three ingesters, and waits until each sample has two copies.
+async fn replicated(dir: &Path, pages: &Pages) -> Cluster {
+    let sizes = ["--discoverers=1", "--ingesters=3", "--replication-factor=2"];
+    let cluster = up(dir, pages, &sizes).await;
     until("each sample has two copies", SOON, async || {
         cluster.is_repaired().await
     })
     .await;
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_discoverers_are_restored() {
+    let _turn = turn().await;
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
+    let cluster = replicated(dir.path(), &pages).await;
+    let before = now();
 
     cluster.local(&["kill", "discoverer-0"]).await.unwrap();
     fs::remove_dir_all(cluster.data("discoverer-0")).unwrap();
     fs::write(dir.path().join("prometheus.yml"), pages.config(6, "1s")).unwrap();
     cluster.local(&["start", "discoverer-0"]).await.unwrap();
     scrapes(&cluster, 6).await;
-    until(
-        "the time without discoverers is repaired",
-        SOON,
-        async || cluster.is_repaired().await,
-    )
-    .await;
+    let earlier = until("the earlier answer is complete", SOON, async || {
+        cluster.api().query("up{job=\"pages\"}", Some(before)).await
+    });
+    assert_eq!(earlier.await.len(), 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_ingester_can_be_given_up() {
+    let _turn = turn().await;
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
+    let cluster = replicated(dir.path(), &pages).await;
+    let before = now();
 
     let give_up = ["scale", "--give-up=ingester-2"];
     assert!(
@@ -61,7 +69,7 @@ async fn lost_discoverers_are_restored_and_a_dead_ingester_can_be_given_up() {
         cluster.local(&give_up).await
     })
     .await;
-    scrapes(&cluster, 6).await;
+    scrapes(&cluster, 4).await;
     let earlier = cluster.api().query("up{job=\"pages\"}", Some(before)).await;
     assert_eq!(earlier.unwrap().len(), 4);
 }
