@@ -60,13 +60,13 @@ impl Timelines {
         }
     }
 
-    /// Removes each absence of less than `seconds`.
-    pub(super) fn bridge(&mut self, seconds: f64) {
+    /// Removes each absence whose time `is_bridged`.
+    pub(super) fn bridge(&mut self, is_bridged: impl Fn(Range<f64>) -> bool) {
         for changes in self.0.values_mut() {
             let mut ends = Vec::from_iter(changes.iter().skip(1).map(|(at, _)| *at)).into_iter();
             changes.retain(|(at, state)| {
                 ends.next()
-                    .is_none_or(|end| *state != State::Absent || end - at >= seconds)
+                    .is_none_or(|end| *state != State::Absent || !is_bridged(*at..end))
             });
         }
     }

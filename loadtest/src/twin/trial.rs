@@ -137,7 +137,12 @@ async fn compare(
         let (mut left, right) = tokio::try_join!(course(&systems[0]), course(&systems[1]))?;
         // A series that a rejected page has not ended shows for a moment if two targets share `up`, or if a reload cancels a scrape.
         left.drop_remnants(MAX_FLICKER);
-        left.bridge(MAX_FLICKER);
+        // Prometheus may also end the series of an edited job some seconds before it scrapes the new target.
+        left.bridge(|absence| {
+            let is_during =
+                |edit: &Range<f64>| edit.start <= absence.start && absence.end < edit.start + STEP;
+            absence.end - absence.start < MAX_FLICKER || edits.iter().any(is_during)
+        });
         let tolerance = Tolerance {
             of_phases: |_| STATION_PHASES,
             outages: &edits,
