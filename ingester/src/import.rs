@@ -61,8 +61,6 @@ pub(crate) async fn run(
     }
     let theirs = theirs.ok_or_else(|| Status::data_loss("the export ended early"))?;
     let theirs = Coverage::try_from(theirs).map_err(WireError::from)?;
-    // The source may leave the cluster as soon as this ingester covers its rows.
-    shared.catalog_leases.wait_for_holders().await;
     shared.coverage.update(shared.now(), |own| {
         own.add_import(import.from, &theirs, &import.shards, import.range.clone());
     });

@@ -12,7 +12,6 @@
 mod args;
 mod assignment;
 mod buffers;
-mod catalog_leases;
 mod configuration;
 mod coverage;
 mod damage;

@@ -1,8 +1,7 @@
 //! What the disk remembers of the cluster. Discoverers that have lost their state restore it from this.
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use cluster::{CATALOG_LEASE, Disk, Past, Seen};
-use model::{Millis, NodeId, Timestamp};
+use cluster::{Disk, Past, Seen};
 use proto::v1;
 use runtime::Chain;
 use tokio::sync::watch;
@@ -28,24 +27,11 @@ pub(crate) fn recall(
         last_deletion: db.last_deletion(),
     };
     let config = saved.config.clone();
-    // Pushes would wait here until the catalogs of the previous process have expired. Meanwhile others stand in.
-    let has_resigned = is_bound
-        && saved.disk.node != NodeId::default()
-        && saved
-            .coverage
-            .rows
-            .at(Timestamp::MAX - Millis::new(1))
-            .is_empty();
     Past {
         disk,
         seen: Some(seen),
         state: state.map(|state| Arc::new(v1::ClusterState { config, ..state })),
         is_bound,
-        delay: if has_resigned {
-            CATALOG_LEASE
-        } else {
-            Duration::ZERO
-        },
     }
 }
 

@@ -211,7 +211,6 @@ impl Ingester for Service {
     ) -> Result<Response<v1::WriteResponse>, Status> {
         self.wait_for_deletion(request.metadata()).await?;
         let response = write(&self.0, request.into_inner()).await?;
-        self.0.catalog_leases.wait_for_holders().await;
         Ok(Response::new(response))
     }
 

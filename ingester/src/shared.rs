@@ -14,7 +14,6 @@ use tsdb::{ErrorKind, Exemplars, Tsdb, TsdbError};
 
 use crate::{
     buffers::PageBuffers,
-    catalog_leases::CatalogLeases,
     coverage::CoverageTracker,
     disk::DiskState,
     limits::SeriesLimiter,
@@ -37,7 +36,6 @@ pub(crate) struct Shared {
     pub(crate) state_store: StateStore,
     pub(crate) targets: Targets,
     pub(crate) coverage: CoverageTracker,
-    pub(crate) catalog_leases: CatalogLeases,
     pub(crate) declined: Declined,
     pub(crate) inbox: Inbox,
     pub(crate) outbox: Outbox,
@@ -84,9 +82,6 @@ impl Shared {
             components.clock.now(),
         );
         coverage.begin_with(&storage.db, components.clock.now());
-        let is_restart = saved.disk.node != NodeId::default();
-        let catalog_leases = CatalogLeases::new(components.clock.now(), is_restart);
-        storage.db.observe_catalog(catalog_leases.observer());
         let n_cores = std::thread::available_parallelism().map_or(1, usize::from);
         let scrape_memory = settings.limits.max_scrape_memory;
         let scrape_memory = scrape_memory.unwrap_or_else(|| components.memory.capacity() / 3);
@@ -99,7 +94,6 @@ impl Shared {
             state_store: storage.state_store,
             targets: storage.targets,
             coverage,
-            catalog_leases,
             declined: Declined::default(),
             inbox: Inbox::default(),
             outbox: Outbox::default(),

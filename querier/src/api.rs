@@ -71,7 +71,7 @@ impl Api {
     /// Calls `ask` with a client of every ingester.
     async fn ask<T, F>(
         &self,
-        scope: &Scope<'_>,
+        scope: Scope,
         hedge: Option<Duration>,
         ask: impl Fn(IngesterClient) -> F,
     ) -> Result<Answers<T>, ApiError>
@@ -96,7 +96,7 @@ impl Api {
     async fn ask_each<T, F>(
         &self,
         cluster: &Cluster,
-        scope: &Scope<'_>,
+        scope: Scope,
         hedge: Option<Duration>,
         ask: impl Fn(NodeId, IngesterClient) -> F,
     ) -> Result<Answers<T>, Stop>

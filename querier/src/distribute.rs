@@ -51,7 +51,7 @@ const MAX_PATTERN_BYTES: usize = 4 << 20;
 pub(crate) struct Distribution<'a> {
     pub(crate) ingesters: &'a Ingesters,
     pub(crate) needed: Needed<'a>,
-    pub(crate) scope: Scope<'a>,
+    pub(crate) scope: Scope,
     /// Receives the samples.
     pub(crate) fetch: &'a Arc<Fetch>,
     pub(crate) text: &'a str,
@@ -214,7 +214,7 @@ impl Distribution<'_> {
             .ingesters
             .ask(
                 cluster,
-                &self.scope,
+                self.scope,
                 self.fetch.deadline,
                 || reports.hedge(),
                 ask,

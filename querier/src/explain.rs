@@ -25,8 +25,6 @@ pub(crate) struct Explanation {
     pub(crate) groups: BTreeMap<Handling, usize>,
     /// The ingesters that were asked, sorted by name.
     pub(crate) ingesters: Vec<AskedIngester>,
-    /// The number of ingesters that were not asked, because they have none of the selected metrics or jobs.
-    pub(crate) n_pruned: usize,
     /// The times for which data is missing.
     pub(crate) gaps: Vec<Gap>,
 }
@@ -95,7 +93,6 @@ impl Explanation {
         ingesters.sort_by(|a, b| a.id.cmp(&b.id));
         Self {
             ingesters,
-            n_pruned: answers.pruned.len(),
             gaps: answers.gaps.clone(),
             ..Self::default()
         }

@@ -1,6 +1,6 @@
 //! Calls all ingesters at once, and finds out which data the answers lack.
 //!
-//! A query needs all ingesters whose catalog has its names, even those without shards today, since history stays where it was written.
+//! A query needs all ingesters, even those without shards today, since history stays where it was written.
 //! Once the answers are complete, the query waits only a short time for the rest, so that a dead or stuck ingester with a healthy replica does not
 //! delay it. An ingester that has just failed is called only if the others cannot have all data. If data is missing in the
 //! end, the result has a warning.
@@ -8,8 +8,8 @@
 //! Answers name the version of the cluster's state that the ingester knows. If the querier knows an older one, there may be
 //! ingesters that it did not ask, and deletions that it did not name.
 mod answers;
+mod catalogs;
 mod patience;
-mod pruning;
 mod round;
 
 use std::{
@@ -24,7 +24,7 @@ use std::{
 
 use cluster::{Cluster, CoverageCache, IngesterClient, IngesterError};
 use coverage::{Coverage, Lifetime};
-use model::{Matcher, NodeId, TimeRange, Timestamp};
+use model::{NodeId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use proto::v1;
 use runtime::Components;
@@ -32,7 +32,7 @@ use tokio::{sync::watch, time::Instant};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
-use self::{answers::is_complete, patience::Standing, pruning::LastCatalog, round::Round};
+use self::{answers::is_complete, catalogs::Contact, patience::Standing, round::Round};
 pub(crate) use self::{
     answers::{Answers, Failure},
     patience::GRACE,
@@ -59,7 +59,7 @@ pub(crate) struct Ingesters {
     /// When another replica last finished the work of each ingester before it.
     overtaken: Arc<Mutex<HashMap<NodeId, Instant>>>,
     coverages: CoverageCache,
-    leases: Arc<Mutex<BTreeMap<NodeId, LastCatalog>>>,
+    contacts: Arc<Mutex<BTreeMap<NodeId, Contact>>>,
     cluster: watch::Receiver<Arc<Cluster>>,
     /// The version of the cluster's state for which a query has waited in vain.
     late_state: Arc<AtomicU64>,
@@ -67,20 +67,18 @@ pub(crate) struct Ingesters {
 }
 
 /// The data that a call is about.
-pub(crate) struct Scope<'a> {
+#[derive(Clone, Copy)]
+pub(crate) struct Scope {
     pub(crate) range: TimeRange,
-    /// An ingester is not asked if its catalog excludes all of them. Without selectors, all ingesters are asked.
-    pub(crate) selectors: Vec<&'a [Matcher]>,
-    /// Whether the call waits for an ingester that renews no lease on its catalog, if data is missing without it.
+    /// Whether the call waits for an ingester that is known to be unreachable, if data is missing without it.
     pub(crate) waits_for_unreachable: bool,
 }
 
-impl Scope<'_> {
+impl Scope {
     /// Returns the scope of all series in `range`.
     pub(crate) fn all(range: TimeRange) -> Self {
         Self {
             range,
-            selectors: Vec::new(),
             waits_for_unreachable: true,
         }
     }
@@ -128,14 +126,14 @@ impl Ingesters {
             failures: Arc::default(),
             overtaken: Arc::default(),
             coverages: CoverageCache::default(),
-            leases: Arc::default(),
+            contacts: Arc::default(),
             cluster,
             late_state: Arc::default(),
             metrics,
         }
     }
 
-    /// Calls `ask` with a client of every ingester that may have data in `scope` at once, and collects the answers until `deadline`.
+    /// Calls `ask` with a client of every ingester at once, and collects the answers until `deadline`.
     /// `ask` also returns the coverage of the ingester, as its client does. While `hedge` returns a delay, complete answers wait only
     /// briefly for the rest.
     ///
@@ -144,7 +142,7 @@ impl Ingesters {
     pub(crate) async fn ask<T, F>(
         &self,
         cluster: &Cluster,
-        scope: &Scope<'_>,
+        scope: Scope,
         deadline: Instant,
         hedge: impl Fn() -> Option<Duration>,
         ask: impl Fn(NodeId, IngesterClient) -> F,
@@ -160,9 +158,6 @@ impl Ingesters {
         };
         let round = Round::new(self, needed, scope);
         let mut answers = round.run(deadline, hedge, ask).await?;
-        self.metrics
-            .pruned_calls
-            .inc_by(answers.pruned.len() as u64);
         answers.answers.sort_by_key(|(node, _)| *node);
         answers.failures.sort_by(|a, b| a.member.cmp(&b.member));
         answers.missing = match self.missing_version(cluster, deadline).await? {

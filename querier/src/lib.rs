@@ -97,7 +97,7 @@ pub fn run(
         let started = components.clock.now();
         let view = view(&mut tasks, &components, membership.cluster());
         let engine = Engine::new(components, view, settings.query, metrics);
-        tasks.spawn_until_stopped("catalogs", engine.ingesters.clone().keep_leases());
+        tasks.spawn_until_stopped("catalogs", engine.ingesters.clone().follow_catalogs());
 
         let (ready, mut cluster) = (readiness.clone(), membership.cluster());
         tasks.spawn("readiness", |stop| async move {

@@ -104,8 +104,6 @@ pub(crate) struct Metrics {
     pub(crate) ingester_failures: Counter,
     /// Reads that another replica finished before the ingester that was asked first.
     pub(crate) hedged_reads: Counter,
-    /// Calls that the catalog of an ingester made unnecessary.
-    pub(crate) pruned_calls: Counter,
     /// Queries that were repeated with the next strategy.
     pub(crate) fallbacks: Counter,
     /// Steps of range queries that came from the cache.
@@ -130,7 +128,6 @@ impl Metrics {
             fetched_samples: Counter::default(),
             ingester_failures: Counter::default(),
             hedged_reads: Counter::default(),
-            pruned_calls: Counter::default(),
             fallbacks: Counter::default(),
             cached_steps: Counter::default(),
         };
@@ -139,7 +136,11 @@ impl Metrics {
             "Reads that another replica finished before the ingester that was asked first",
             metrics.hedged_reads.clone(),
         );
-        registry.register("pleiades_querier_pruned_calls", "Calls that were not made because the ingester has none of the selected metrics or jobs", metrics.pruned_calls.clone());
+        registry.register(
+            "pleiades_querier_pruned_calls",
+            "Always 0: every ingester is asked",
+            Counter::<u64>::default(),
+        );
         registry.register(
             "pleiades_querier_strategy_fallbacks",
             "Queries that were repeated with the next strategy",

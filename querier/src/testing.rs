@@ -35,7 +35,6 @@ pub(crate) fn answers_of<T>(answers: impl Iterator<Item = (u32, ShardSet, T)>) -
     let mut all = Answers {
         answers: Vec::new(),
         coverages: Vec::new(),
-        pruned: Vec::new(),
         failures: Vec::new(),
         times: Vec::new(),
         missing: None,

@@ -97,10 +97,6 @@ pub const SCENARIOS: &[Scenario] = &[
         during(26, 48, Ingester(3), Partition(Scope::Ingesters)),
         during(27, 32, Ingester(0), Kill),
     ]),
-    scenario("stale-catalogs", &[
-        during(18, 24, Querier(1), Partition(Scope::Ingesters)),
-        during(31, 37, Querier(0), Partition(Scope::Ingesters)),
-    ]),
     scenario("last-catalogs", &[
         during(20, 60, Ingester(1), Kill),
         during(20, 60, Ingester(2), Kill),

@@ -2,7 +2,6 @@
 mod admin;
 mod audit;
 mod dashboard;
-mod new_metrics;
 mod push;
 mod query;
 mod settled;
@@ -126,7 +125,6 @@ impl User {
         }
         tasks.spawn_until_stopped("audit", audit::run(session.clone(), channels));
         tasks.spawn_until_stopped("dashboard", dashboard::run(session.clone()));
-        tasks.spawn_until_stopped("new metrics", new_metrics::run(session.clone()));
         tasks.spawn_until_stopped("query", query::run(session, network, seed));
         let ended = tasks.run(Duration::ZERO).await;
         ended.map_err(|error| runtime::Chain(&error).to_string())

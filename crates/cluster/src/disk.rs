@@ -1,5 +1,5 @@
 //! The identity of the disk of a member, and what the disk remembers of the cluster.
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use model::NodeId;
 use proto::v1;
@@ -32,8 +32,6 @@ pub struct Past {
     pub state: Option<Arc<v1::ClusterState>>,
     /// Whether it belongs to one cluster, which it helps to restore. Otherwise it follows any.
     pub is_bound: bool,
-    /// How long it waits before it joins.
-    pub delay: Duration,
 }
 
 impl Default for Past {
@@ -43,7 +41,6 @@ impl Default for Past {
             seen: None,
             state: None,
             is_bound: false,
-            delay: Duration::ZERO,
         }
     }
 }

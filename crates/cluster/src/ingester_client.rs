@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-pub use self::pushdown::{CATALOG_LEASE, CatalogLease, Pin, ReadBatch, SummaryBatch};
+pub use self::pushdown::{Pin, ReadBatch, SummaryBatch};
 use crate::{CoverageCache, LocalIngester};
 
 /// The generated gRPC client.

@@ -39,8 +39,7 @@ pub use disk::{Disk, Past};
 pub use features::{Feature, FeatureArgs};
 pub use identity::{Identity, Listeners, MemberSettings};
 pub use ingester_client::{
-    CATALOG_LEASE, CatalogLease, IngesterClient, IngesterError, IngesterRpc, Pin, ReadBatch,
-    SummaryBatch, request_for,
+    IngesterClient, IngesterError, IngesterRpc, Pin, ReadBatch, SummaryBatch, request_for,
 };
 pub use local_ingester::{LocalIngester, TakeGroup};
 pub use membership::{LEASE, Load, Membership};

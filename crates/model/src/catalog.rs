@@ -30,13 +30,16 @@ impl Catalog {
         &self.0
     }
 
-    /// Inserts a label if it is one of [`Self::LABELS`]. Returns true if the catalog has changed.
-    pub fn insert(&mut self, name: &str, value: &str) -> bool {
-        position(name, value).is_some_and(|(byte, bit)| {
-            let is_new = self.0[byte] & bit == 0;
+    /// Returns a hash of the bits.
+    pub fn hash(&self) -> u64 {
+        xxh3_64_with_seed(&self.0, 0)
+    }
+
+    /// Inserts a label if it is one of [`Self::LABELS`].
+    pub fn insert(&mut self, name: &str, value: &str) {
+        if let Some((byte, bit)) = position(name, value) {
             self.0[byte] |= bit;
-            is_new
-        })
+        }
     }
 
     /// Returns true if it is certain that no series matches all of `matchers`.
@@ -76,8 +79,7 @@ mod tests {
     #[test]
     fn only_selectors_that_cannot_match_are_excluded() {
         let mut catalog = Catalog::default();
-        assert!(catalog.insert("job", "api"));
-        assert!(!catalog.insert("job", "api"));
+        catalog.insert("job", "api");
         for (op, name, value, is_excluded) in [
             (Equal, "job", "db", true),
             (Equal, "__name__", "api", true),

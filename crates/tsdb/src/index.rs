@@ -1,7 +1,6 @@
 //! Inverted indexes: postings by label, and the selection of series by matchers.
 mod active_index;
 mod cardinality;
-mod catalog;
 mod day_cache;
 mod day_index;
 
@@ -12,7 +11,6 @@ use crate::error::TsdbError;
 
 pub(crate) use active_index::{ActiveIndex, SeriesRef};
 pub use cardinality::{CardinalityStats, LabelCardinality, LabelUsage};
-pub use catalog::CatalogObserver;
 pub(crate) use day_cache::DayCache;
 pub(crate) use day_index::{DayIndex, SeriesSet};
 

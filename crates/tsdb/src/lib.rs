@@ -41,5 +41,5 @@ pub use db::{
 };
 pub use error::{ErrorKind, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};
-pub use index::{CardinalityStats, CatalogObserver, LabelCardinality, LabelUsage};
+pub use index::{CardinalityStats, LabelCardinality, LabelUsage};
 pub use row::{DictionaryId, Ordinal, RowValues};

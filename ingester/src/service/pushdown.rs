@@ -1,5 +1,4 @@
 //! The service with which queriers divide a query among the ingesters; see `docs/queries.md`.
-mod catalog;
 mod pins;
 mod read;
 mod summarize;
@@ -21,7 +20,7 @@ use tonic::{Request, Response, Status};
 
 use self::pins::Pins;
 use super::{Service, batches::Messages};
-use crate::shared::Shared;
+use crate::{error::status, shared::Shared};
 
 /// Queries may take one of this many parts of the memory.
 const MEMORY_PARTS: u64 = 4;
@@ -109,14 +108,29 @@ impl Pushdown for PushdownService {
         Ok(self.service.with_version(changes.into(), version))
     }
 
+    async fn catalog(
+        &self,
+        request: Request<v1::CatalogRequest>,
+    ) -> Result<Response<v1::CatalogResponse>, Status> {
+        let shared = self.shared();
+        shared.metrics.count_call("Catalog");
+        let (version, _) = shared.coverage.current(shared.now());
+        let db = shared.db.clone();
+        let catalog = shared.offload().run(move || db.catalog()).await;
+        let catalog = catalog.map_err(|error| status(&error))?;
+        let catalog = catalog.ok_or_else(|| decline("data is damaged"))?;
+        let is_new = catalog.hash() != request.get_ref().hash;
+        let catalog = is_new.then(|| catalog.as_bytes().to_vec());
+        Ok(self
+            .service
+            .with_version(v1::CatalogResponse { catalog }, version))
+    }
+
     async fn lease_catalog(
         &self,
-        request: Request<v1::LeaseCatalogRequest>,
+        _: Request<v1::LeaseCatalogRequest>,
     ) -> Result<Response<v1::LeaseCatalogResponse>, Status> {
-        let shared = self.shared();
-        shared.metrics.count_call("LeaseCatalog");
-        let response = catalog::lease(shared, request.into_inner()).await?;
-        Ok(self.service.with_current_version(response))
+        Err(decline("catalogs are not leased"))
     }
 }
 

@@ -24,11 +24,6 @@ pub(super) fn text(expr: &str, explanation: &Value) -> String {
             .iter()
             .map(|groups| format!("{} groups {}", groups["count"], string(&groups["handling"]))),
     );
-    if let Some(n @ 1..) = explanation["pruned"].as_u64() {
-        lines.push(format!(
-            "ingesters that were not asked, since they have no such metric or job: {n}"
-        ));
-    }
     [
         parts(expr, list("parts")),
         ingesters(list("ingesters")),

@@ -94,7 +94,6 @@ async fn no_sample_is_lost_when_members_crash_freeze_and_restart() {
     an_ingester_crashes_and_restarts(&scene, begun).await;
     the_leader_crashes(&scene).await;
     all_discoverers_crash(&scene).await;
-    ingesters_without_a_job_are_not_asked(&scene).await;
     an_ingester_freezes(&scene).await;
 }
 
@@ -241,20 +240,6 @@ async fn all_discoverers_crash(scene: &Scene) {
     })
     .await;
     scene.assert_no_gaps(back, led).await;
-}
-
-async fn ingesters_without_a_job_are_not_asked(scene: &Scene) {
-    let n_pruned = async |query| {
-        let name = "pleiades_querier_pruned_calls_total";
-        let before = scene.counter(name).await;
-        scene.cluster.api().query(query, None).await?;
-        Ok::<_, String>(scene.counter(name).await - before)
-    };
-    until("all ingesters are pruned", SOON, async || {
-        equal(n_pruned("up{job=\"other\"}").await?, 3)
-    })
-    .await;
-    assert_eq!(n_pruned("up{job=\"other\"} or up").await, Ok(0));
 }
 
 async fn an_ingester_freezes(scene: &Scene) {

@@ -35,7 +35,7 @@ pub(super) async fn query(State(api): State<Arc<Api>>, params: Params) -> Answer
         let call = |mut rpc: IngesterRpc| async move { rpc.exemplars(request).await };
         async move { Ok(ingester.call(call).await?) }
     };
-    let asked = api.ask(&Scope::all(range), None, ask).await?;
+    let asked = api.ask(Scope::all(range), None, ask).await?;
     let warning = asked.warning();
     let found = merged(
         asked

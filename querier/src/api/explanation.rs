@@ -42,7 +42,8 @@ pub(super) fn write(fields: &mut Fields<'_>, explanation: &Explanation, text: &s
             fields.key("hedged").boolean(work.is_hedged);
         });
     });
-    fields.integer("pruned", explanation.n_pruned as i64);
+    // Programs that were written for a3da403 read this field.
+    fields.integer("pruned", 0);
     fields.string("strategy", explanation.strategy.as_str());
     fields.key("fallbacks").strings(&explanation.fallbacks);
     fields

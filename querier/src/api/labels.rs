@@ -77,12 +77,10 @@ where
         async move { Ok((answer.await?, ())) }
     };
     let _permit = api.engine.permit().await?;
-    let scope = Scope {
-        waits_for_unreachable: true,
-        range: one_more.range,
-        selectors: one_more.selectors.iter().map(Vec::as_slice).collect(),
-    };
-    let asked = api.ask(&scope, api.engine.hedge(scope.range), ask).await?;
+    let range = one_more.range;
+    let asked = api
+        .ask(Scope::all(range), api.engine.hedge(range), ask)
+        .await?;
     let (items, is_truncated) = union.take().map_err(QueryError::from)?;
     let truncated = is_truncated.then(|| TRUNCATED.to_owned());
     let warnings = asked.warning().into_iter().chain(truncated);

@@ -133,7 +133,7 @@ async fn entries(
     };
     let _permit = api.engine.permit().await?;
     let now = api.engine.components.clock.now();
-    let asked = api.ask(&Scope::all(TimeRange::at(now)), None, ask).await?;
+    let asked = api.ask(Scope::all(TimeRange::at(now)), None, ask).await?;
     let (entries, _) = union.take().map_err(QueryError::from)?;
     Ok((entries, asked.warning()))
 }

@@ -186,7 +186,7 @@ async fn discovered(api: &Api) -> Result<Discovered, String> {
 pub(super) async fn scrapes(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
     let ask = |ingester: IngesterClient| async move { Ok(ingester.targets().await?) };
     let now = api.engine.components.clock.now();
-    let asked = api.ask(&Scope::all(TimeRange::at(now)), None, ask).await?;
+    let asked = api.ask(Scope::all(TimeRange::at(now)), None, ask).await?;
     let warnings = asked.warning().into_iter().collect();
     let mut scrapes = Scrapes::new();
     let statuses = asked.answers.into_iter();

@@ -103,7 +103,7 @@ pub(super) async fn ask(
             let call = |mut rpc: IngesterRpc| async move { rpc.stats(request).await };
             async move { Ok(ingester.call(call).await?) }
         };
-        let asked = match api.ask_each(&cluster, &Scope::all(now), None, ask).await {
+        let asked = match api.ask_each(&cluster, Scope::all(now), None, ask).await {
             Err(Stop::Outdated) => {
                 cluster = api.engine.cluster()?;
                 continue;

@@ -29,7 +29,7 @@ pub(super) trait Replicas: Sync {
     ) -> impl Future<Output = Result<(Self::Output, BTreeSet<GroupKey>), AskError>> + Send;
 
     /// Returns true if the other ingesters cover all data.
-    fn are_complete_without(&self, job: &Job, nodes: &[NodeId]) -> bool;
+    fn are_complete_without(&self, nodes: &[NodeId]) -> bool;
 
     fn is_slow(&self, node: NodeId) -> bool;
 
@@ -107,7 +107,7 @@ async fn replace<R: Replicas>(
     excluded: &[NodeId],
 ) -> Option<Vec<R::Output>> {
     let excluded = [excluded, &[job.node]].concat();
-    if !job.is_replaceable && !replicas.are_complete_without(job, &excluded) {
+    if !job.is_replaceable && !replicas.are_complete_without(&excluded) {
         return None;
     }
     let groups = job

@@ -135,10 +135,9 @@ impl Replicas for RemoteReplicas<'_> {
         Ok((output, empty))
     }
 
-    fn are_complete_without(&self, job: &Job, nodes: &[NodeId]) -> bool {
-        let shards = job.groups.iter().map(|group| group.key.shard()).collect();
+    fn are_complete_without(&self, nodes: &[NodeId]) -> bool {
         self.answers
-            .are_complete_without(nodes, &shards, self.distribution.needed)
+            .are_complete_without(nodes, self.distribution.needed)
     }
 
     fn is_slow(&self, node: NodeId) -> bool {

@@ -2,7 +2,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use cluster::IngesterError;
-use coverage::{Beginning, Coverage, ShardSet};
+use coverage::{Beginning, Coverage};
 use model::NodeId;
 
 use crate::completeness::{Gap, Missing, Needed};
@@ -14,8 +14,6 @@ pub(crate) struct Answers<T> {
     pub(crate) answers: Vec<(NodeId, T)>,
     /// What each ingester that answered has.
     pub(crate) coverages: Vec<(NodeId, Arc<Coverage>)>,
-    /// The ingesters that were not asked because they have no selected series, sorted by node, with their recent coverage.
-    pub(crate) pruned: Vec<(NodeId, Arc<Coverage>)>,
     /// The ingesters that did not answer.
     pub(crate) failures: Vec<Failure>,
     /// How long each ingester that answered took.
@@ -57,32 +55,16 @@ impl<T> Answers<T> {
         }
     }
 
-    /// Returns true if the answers are complete, and lack no more data without those of `nodes`, which were to read `shards`.
-    pub(crate) fn are_complete_without(
-        &self,
-        nodes: &[NodeId],
-        shards: &ShardSet,
-        needed: Needed<'_>,
-    ) -> bool {
+    /// Returns true if the answers are complete, and lack no more data without those of `nodes`.
+    pub(crate) fn are_complete_without(&self, nodes: &[NodeId], needed: Needed<'_>) -> bool {
         let mut others = self.all_coverages();
         others.retain(|(node, _)| !nodes.contains(node));
-        if !is_complete(self.missing) || needed.missing_from(&others) != self.missing {
-            return false;
-        }
-        // The coverage of a pruned ingester may be too old to stand in for another ingester.
-        others.retain(|(node, _)| !self.is_pruned(*node));
-        self.pruned.is_empty() || needed.is_complete_for(shards, &others)
+        is_complete(self.missing) && needed.missing_from(&others) == self.missing
     }
 
-    pub(super) fn is_pruned(&self, node: NodeId) -> bool {
-        self.pruned
-            .binary_search_by_key(&node, |(node, _)| *node)
-            .is_ok()
-    }
-
-    /// Returns the coverages of the ingesters that answered or were pruned.
+    /// Returns the coverages of the ingesters that answered.
     pub(crate) fn all_coverages(&self) -> Vec<(NodeId, &Coverage)> {
-        let all = self.coverages.iter().chain(&self.pruned);
+        let all = self.coverages.iter();
         all.map(|(node, coverage)| (*node, &**coverage)).collect()
     }
 

@@ -41,12 +41,10 @@ struct Pending {
 }
 
 impl<'a, T: Send + 'static> Round<'a, T> {
-    pub(super) fn new(ingesters: &'a Ingesters, needed: Needed<'a>, scope: &Scope<'_>) -> Self {
-        let pruned = ingesters.prune(needed.cluster, &scope.selectors);
+    pub(super) fn new(ingesters: &'a Ingesters, needed: Needed<'a>, scope: Scope) -> Self {
         let answers = Answers {
             answers: Vec::new(),
             coverages: Vec::new(),
-            pruned,
             failures: Vec::new(),
             times: Vec::new(),
             missing: None,
@@ -54,9 +52,7 @@ impl<'a, T: Send + 'static> Round<'a, T> {
             gaps: Vec::new(),
         };
         let members = needed.cluster.members_of(v1::Role::Ingester);
-        let (skipped, next) = members
-            .filter(|member| !answers.is_pruned(NodeId(member.node)))
-            .partition(|member| ingesters.has_just_failed(member));
+        let (skipped, next) = members.partition(|member| ingesters.has_just_failed(member));
         Self {
             ingesters,
             needed,
@@ -107,7 +103,6 @@ impl<'a, T: Send + 'static> Round<'a, T> {
             let until = patience.map_or(deadline, |time| deadline.min(Instant::now() + time));
             match timeout_at(until, calls.next()).await {
                 Ok(Some((node, outcome))) => self.end_call(node, outcome)?,
-                _ if self.needs_pruned() => self.ask_pruned(),
                 _ => return Ok(self.finish(hedge().is_some())),
             }
         }
@@ -185,23 +180,6 @@ impl<'a, T: Send + 'static> Round<'a, T> {
                 .map(|(node, call)| (*node, &*call.coverage)),
         );
         is_complete(self.needed.missing_from(&all))
-    }
-
-    /// Returns true if an answer is missing. Only the current coverage of the pruned ingesters shows whether data is missing, too.
-    fn needs_pruned(&self) -> bool {
-        let have_all_answered =
-            self.pending.is_empty() && self.skipped.is_empty() && self.answers.failures.is_empty();
-        !self.answers.pruned.is_empty()
-            && (!have_all_answered || !is_complete(self.answers.missing_of(self.needed)))
-    }
-
-    fn ask_pruned(&mut self) {
-        let (pruned, cluster) = (self.answers.pruned.drain(..), self.needed.cluster);
-        self.next
-            .extend(pruned.filter_map(|(node, _)| cluster.member(node)));
-        self.has_all = false;
-        // The time that was spent waiting must not extend the next hedge delay.
-        self.begun = Instant::now();
     }
 
     /// Gives up on the pending ingesters.

@@ -96,7 +96,7 @@ impl Execution<'_> {
             .ingesters
             .ask(
                 &cluster,
-                &self.scope(plan, range),
+                self.scope(range),
                 self.deadline,
                 || self.hedge(range),
                 ask,

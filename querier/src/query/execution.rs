@@ -109,27 +109,11 @@ impl Execution<'_> {
             .filter(|_| self.query.completeness == Completeness::Warn)
     }
 
-    /// Returns the scope of `plan`. Rules ask all ingesters: a catalog may lack the names of the newest rows.
-    pub(super) fn scope<'p>(&self, plan: &'p Plan, range: TimeRange) -> Scope<'p> {
-        let strategy = self.query.strategy.max(self.engine.settings.strategy);
-        if self.query.completeness != Completeness::Warn || strategy == Strategy::AllReplicas {
-            return self.full_scope(range);
-        }
-        let selectors = plan
-            .selections
-            .iter()
-            .map(|selection| &selection.matchers[..]);
+    /// Returns the scope of a call for `range`. Rules run one after the other, so that each would wait for an unreachable ingester again.
+    pub(super) fn scope(&self, range: TimeRange) -> Scope {
         Scope {
-            selectors: selectors.collect(),
-            ..Scope::all(range)
-        }
-    }
-
-    /// Returns the scope that asks all ingesters. Rules run one after the other, so that each would wait for an unreachable one again.
-    fn full_scope(&self, range: TimeRange) -> Scope<'static> {
-        Scope {
+            range,
             waits_for_unreachable: self.query.completeness == Completeness::Warn,
-            ..Scope::all(range)
         }
     }
 
@@ -213,13 +197,7 @@ impl Execution<'_> {
             let ask = |node, ingester| Arc::clone(fetch).add_from(node, ingester);
             let answers = engine
                 .ingesters
-                .ask(
-                    cluster,
-                    &self.full_scope(range),
-                    self.deadline,
-                    || None,
-                    ask,
-                )
+                .ask(cluster, self.scope(range), self.deadline, || None, ask)
                 .await;
             answers.map_err(Interruption::Stop).map(|answers| {
                 let damage = damage::warning(cluster, range, &answers);
@@ -239,7 +217,7 @@ impl Execution<'_> {
                 plan,
                 strategy,
                 with_running_digests,
-                scope: self.scope(plan, range),
+                scope: self.scope(range),
                 hedge: self.hedge(range),
                 max_memory: engine.max_memory,
             };

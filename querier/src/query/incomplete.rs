@@ -100,7 +100,8 @@ impl Execution<'_> {
 
     /// Returns what is missing of `selections`, and in which shards.
     ///
-    /// An ingester that is gone counts as having answered a selection that its last catalog excludes.
+    /// For a rule, an ingester that is gone counts as having answered a selection that its last catalog excludes. Other queries warn,
+    /// since the catalog lacks the names of the last second.
     fn missing<T>(
         &self,
         cluster: &Cluster,
@@ -108,16 +109,17 @@ impl Execution<'_> {
         range: TimeRange,
         answers: &Answers<T>,
     ) -> Option<(Missing, ShardSet)> {
-        let (gone, now) = (
-            self.engine.ingesters.last_catalogs(cluster),
-            self.engine.components.clock.now(),
-        );
+        let now = self.engine.components.clock.now();
+        let gone = match self.query.completeness {
+            Completeness::Warn => Vec::new(),
+            _ => self.engine.ingesters.last_catalogs(cluster),
+        };
         let (mut silent, mut lost) = (ShardTimes::new(), ShardTimes::new());
         for Selection { matchers, range } in selections {
             let mut coverages = answers.all_coverages();
             let excluded = gone
                 .iter()
-                .filter(|(_, last)| last.catalog.excludes(matchers));
+                .filter(|(_, last)| last.names.excludes(matchers));
             coverages.extend(excluded.map(|(node, last)| (*node, &*last.coverage)));
             let needed = Needed {
                 cluster,

@@ -1,7 +1,6 @@
 //! The guarantees for pushed samples.
 use std::time::Duration;
 
-use cluster::CATALOG_LEASE;
 use coverage::ShardTimes;
 use model::{GroupKey, Millis};
 
@@ -34,15 +33,8 @@ pub(super) fn check_writes(evidence: &Evidence<'_>) -> impl Iterator<Item = Stri
         let mut stops = stops.filter(|stop| stop.kind == Kind::Stop);
         let meets_stop =
             stops.any(|stop| (stop.from..stop.to + REJOIN_TIME).contains(&push.first_attempt));
-        let is_hiding = |query: &Query| {
-            query.without.is_some()
-                && (query.at..query.at + CATALOG_LEASE).contains(&push.first_attempt)
-        };
         let max_delay = if !meets_stop && fault.kind != Kind::FullDisk {
             MAX_DELAY
-        } else if evidence.seen.queries.iter().any(is_hiding) {
-            // The user has cut a querier off from an ingester, which waits for the lease on its catalog if a name is new.
-            USUAL_DELAY + CATALOG_LEASE
         } else {
             USUAL_DELAY
         };

@@ -34,7 +34,6 @@ export interface Explanation {
   parts: Part[];
   ingesters: { id: string; seconds?: number; error?: string; shards: number; series: number; samples: number; bytes: number; hedged: boolean }[];
   /** The number of ingesters that have none of the selected metrics or jobs, and were not asked. */
-  pruned: number;
   /** The number of targets by how their samples were read. */
   groups: { handling: string; count: number }[];
   /** Why the query was repeated with less work in the ingesters. */

@@ -1,7 +1,7 @@
 //! The calls with which a query is divided among ingesters.
 //!
 //! [`IngesterError::Rejected`] means that the ingester declines or does not know the call. `select` may still succeed.
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use coverage::Coverage;
 use model::{Catalog, Changes, DataVersion, GroupKey, GroupSlice, GroupSummary};
@@ -12,26 +12,10 @@ use proto::{
     v1::{self, pushdown_client::PushdownClient},
 };
 use runtime::TracedChannel;
-use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Status, Streaming};
 
 use super::{IngesterClient, IngesterError};
 use crate::partial;
-
-/// How long after its request a catalog may be used. All releases must agree on it.
-pub const CATALOG_LEASE: Duration = Duration::from_secs(3);
-
-/// The catalog of an ingester, which acknowledges no sample with another name until this lease is replaced or has expired.
-#[derive(Clone, Debug)]
-pub struct CatalogLease {
-    /// The metric names and jobs.
-    pub catalog: Arc<Catalog>,
-    /// The coverage of the ingester when it granted the lease.
-    pub coverage: Arc<Coverage>,
-    /// When the lease expires.
-    pub expires: Instant,
-    renewal: v1::LeaseCatalogRequest,
-}
 
 /// Some groups of a selection.
 #[derive(Debug)]
@@ -128,43 +112,24 @@ impl IngesterClient {
         Ok((self.coverage_of(&answer).await?, answer.into_inner().into()))
     }
 
-    /// Returns a lease that replaces `last`, when the catalog changes or after a second. Leases before `last` must not be used any more.
+    /// Replaces `catalog` by that of the ingester, and returns its coverage.
     ///
     /// # Errors
     /// [`IngesterError`]
-    pub async fn lease_catalog(
+    pub async fn catalog(
         mut self,
-        last: Option<&CatalogLease>,
-    ) -> Result<CatalogLease, IngesterError> {
-        let expires = Instant::now() + CATALOG_LEASE;
-        let request = self.request(last.map(|last| last.renewal).unwrap_or_default());
-        let call = async {
-            let answer = self.pushdown().lease_catalog(request).await?;
-            Ok((self.coverage_of(&answer).await?, answer.into_inner()))
-        };
-        let answer = timeout_at(expires, call).await.map_err(invalid)?;
-        let (
-            coverage,
-            v1::LeaseCatalogResponse {
-                lease,
-                version,
-                catalog,
-            },
-        ) = answer.map_err(error)?;
-        let renewal = v1::LeaseCatalogRequest { lease, version };
-        let catalog = match last {
-            Some(last) if last.renewal == renewal => Arc::clone(&last.catalog),
-            _ => Arc::new(
-                Catalog::from_bytes(catalog)
-                    .ok_or_else(|| invalid("the catalog has the wrong size"))?,
-            ),
-        };
-        Ok(CatalogLease {
-            catalog,
-            coverage,
-            expires,
-            renewal,
-        })
+        catalog: &mut Arc<Catalog>,
+    ) -> Result<Arc<Coverage>, IngesterError> {
+        let request = self.request(v1::CatalogRequest {
+            hash: catalog.hash(),
+        });
+        let answer = self.pushdown().catalog(request).await.map_err(error)?;
+        let coverage = self.coverage_of(&answer).await?;
+        if let Some(bytes) = answer.into_inner().catalog {
+            let new = Catalog::from_bytes(bytes);
+            *catalog = Arc::new(new.ok_or_else(|| invalid("the catalog has the wrong size"))?);
+        }
+        Ok(coverage)
     }
 
     fn pushdown(&self) -> PushdownClient<TracedChannel> {

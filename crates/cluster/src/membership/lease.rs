@@ -38,9 +38,6 @@ impl Holder {
         load: impl Fn() -> Load,
         process: fn() -> Option<ProcessUsage>,
     ) {
-        if !self.past.delay.is_zero() {
-            tokio::time::sleep(self.past.delay).await;
-        }
         let mut tick = tokio::time::interval(HEARTBEAT);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut meter = UsageMeter::default();

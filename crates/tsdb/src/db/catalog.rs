@@ -1,34 +1,27 @@
-//! The metric names and jobs of all stored series, with which callers avoid selections that find nothing.
+//! The metric names and jobs of all stored series.
 use std::collections::BTreeSet;
 
 use model::{Catalog, TimeRange};
 
 use super::{Inner, Tsdb};
-use crate::{error::TsdbError, index::CatalogObserver, keys::FamilyKind};
+use crate::{error::TsdbError, keys::FamilyKind};
 
 impl Tsdb {
-    /// Returns the version of the catalog, which increases while the database is open, and the catalog. Returns `None` if damage may
-    /// hide names. The first call reads the indexes of all days.
+    /// Returns the catalog, or `None` if damage may hide names. The first call reads the indexes of all days.
     ///
     /// # Errors
     /// An error of the store, or a damaged index.
-    pub fn catalog(&self) -> Result<Option<(u64, Catalog)>, TsdbError> {
+    pub fn catalog(&self) -> Result<Option<Catalog>, TsdbError> {
         let inner = &self.inner;
         if !inner.damaged_indexes().is_empty()
             || !inner.losses(TimeRange::ALL, |_| false).is_empty()
         {
             return Ok(None);
         }
-        if !inner.index.read().catalog.is_loaded {
+        if !inner.index.read().is_catalog_loaded {
             inner.load_catalog()?;
         }
-        let catalog = &inner.index.read().catalog;
-        Ok(Some((catalog.version, catalog.names.clone())))
-    }
-
-    /// Sets the function that is called when the catalog changes.
-    pub fn observe_catalog(&self, observer: CatalogObserver) {
-        self.inner.index.write().catalog.observer = Some(observer);
+        Ok(Some(inner.index.read().catalog.clone()))
     }
 }
 
@@ -43,7 +36,7 @@ impl Inner {
         for day in self.spans(FamilyKind::Index) {
             self.load_catalog_of(day)?;
         }
-        self.index.write().catalog.is_loaded = true;
+        self.index.write().is_catalog_loaded = true;
         Ok(())
     }
 
@@ -63,8 +56,6 @@ impl Inner {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
-
     use model::Matcher;
     use store::MemoryStore;
 
@@ -73,7 +64,7 @@ mod tests {
 
     /// Returns which of the metrics `a` and `b` the catalog has.
     fn names(db: &Tsdb) -> String {
-        let (_, catalog) = db.catalog().unwrap().unwrap();
+        let catalog = db.catalog().unwrap().unwrap();
         let has = |name: &&str| !catalog.excludes(&[Matcher::equal("__name__", name)]);
         ["a", "b"].into_iter().filter(has).collect()
     }
@@ -84,8 +75,6 @@ mod tests {
         append(&source, head(10), &[(series("a", "1"), 1.0)]).unwrap();
         let store = MemoryStore::new();
         let db = open(&store, 0);
-        let (observer, versions) = mpsc::channel();
-        db.observe_catalog(Box::new(move |version| observer.send(version).unwrap()));
         assert_eq!(names(&db), "");
         db.import(select(&source, &[], TimeRange::ALL), &[], 0)
             .unwrap();
@@ -97,7 +86,6 @@ mod tests {
         )
         .unwrap();
         assert_eq!(names(&db), "ab");
-        assert_eq!(Vec::from_iter(versions.try_iter()), [1, 2]);
     }
 
     #[test]

@@ -5,10 +5,10 @@ use std::{
 };
 
 use foldhash::fast::FixedState;
-use model::{GroupKey, Matcher};
+use model::{Catalog, GroupKey, Matcher};
 use roaring::RoaringBitmap;
 
-use super::{Postings, catalog::VersionedCatalog};
+use super::Postings;
 use crate::{
     dictionary::Dictionary,
     error::TsdbError,
@@ -36,7 +36,9 @@ pub(crate) struct ActiveIndex {
     /// Increases whenever series are added.
     pub(crate) version: u64,
     /// The names of all series of the database, not only of the active ones.
-    pub(crate) catalog: VersionedCatalog,
+    pub(crate) catalog: Catalog,
+    /// Whether the catalog has the names in the indexes of all days.
+    pub(crate) is_catalog_loaded: bool,
 }
 
 /// The values of one label.

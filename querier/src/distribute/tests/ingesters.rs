@@ -149,7 +149,7 @@ impl Replicas for Selection<'_> {
         ))
     }
 
-    fn are_complete_without(&self, _: &Job, nodes: &[NodeId]) -> bool {
+    fn are_complete_without(&self, nodes: &[NodeId]) -> bool {
         nodes.len() <= self.trial.n_dispensable
     }
 

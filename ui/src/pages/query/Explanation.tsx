@@ -3,7 +3,7 @@ import type { Explanation as Data, Part } from "../../core/promql";
 import { bytes, count, duration, short } from "../../core/format";
 
 export function Explanation({ label, explanation, expression }: { label: string; explanation: Data; expression: string }) {
-  const { parts, ingesters, pruned, groups, fallbacks, totalSeconds, fetchSeconds } = explanation;
+  const { parts, ingesters, groups, fallbacks, totalSeconds, fetchSeconds } = explanation;
   const most = parts.reduce((a, { seconds }) => Math.max(a, seconds), 0);
   const answered = ingesters.filter(({ error }) => !error);
   return (
@@ -34,7 +34,7 @@ export function Explanation({ label, explanation, expression }: { label: string;
           );
         })}
       </ol>
-      {(ingesters.length > 0 || pruned > 0) && (
+      {ingesters.length > 0 && (
         <div class="asked">
           <b>
             {answered.length} of {ingesters.length} ingesters answered
@@ -51,7 +51,6 @@ export function Explanation({ label, explanation, expression }: { label: string;
               </li>
             ))}
           </ol>
-          {pruned > 0 && <p class="quiet">{count(pruned, "ingester")} not asked: no such metric or job</p>}
           {groups.map((group) => (
             <p key={group.handling} class="quiet">
               {count(group.count, "group")} {group.handling}
