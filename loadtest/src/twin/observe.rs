@@ -164,9 +164,11 @@ pub(super) async fn series(
                     .iter()
                     .rfind(|sampled| **sampled <= at + 0.001)
                     .unwrap_or(&f64::MIN);
-            let is_excused = outages
-                .iter()
-                .any(|outage| (outage.start..outage.end + MAX_AGE).contains(&at));
+            // A gap that began before an outage goes on.
+            let is_excused = outages.iter().any(|outage| {
+                (outage.start..outage.end + MAX_AGE).contains(&at)
+                    && at - age + MAX_AGE >= outage.start
+            });
             let state = match metric {
                 _ if age > MAX_AGE && !is_excused => State::Gap,
                 "ALERTS_FOR_STATE" => State::Time(value.parse::<f64>()? + 0.5 - start.0),

@@ -71,11 +71,11 @@ impl Timelines {
         }
     }
 
-    /// Removes what follows an absence for less than `seconds`, if it is a gap or ends in another absence.
-    pub(super) fn drop_remnants(&mut self, seconds: f64) {
+    /// Removes each state that follows an absence for less than `seconds`, if `is_dropped` accepts it and the next one.
+    pub(super) fn drop_remnants(&mut self, seconds: f64, is_dropped: fn(&State, &State) -> bool) {
         let is_remnant = |three: &[(f64, State)]| {
             matches!(three, [(_, State::Absent), (from, state), (to, next)]
-                if to - from < seconds && (*state == State::Gap || *next == State::Absent))
+                if to - from < seconds && is_dropped(state, next))
         };
         for changes in self.0.values_mut() {
             while let Some(first) = changes.windows(3).position(is_remnant) {

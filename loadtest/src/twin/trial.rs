@@ -11,7 +11,7 @@ use super::{
     script::{STEP, Script},
     station::N_STATIONS,
     system::{Kind, System},
-    timeline::{Difference, Timelines, Tolerance, differences},
+    timeline::{Difference, State, Timelines, Tolerance, differences},
 };
 
 /// The seconds into a step at which members are killed: its changes have just taken effect.
@@ -134,9 +134,13 @@ async fn compare(
             .map(|at| at..at + EDIT_DELAYS[usize::from(is_old)]);
         let (edits, selection) = (Vec::from_iter(edits), Selection::of_station(&name));
         let course = |system| observe::series(system, &selection, start, end + MARGIN, &edits);
-        let (mut left, right) = tokio::try_join!(course(&systems[0]), course(&systems[1]))?;
+        let (mut left, mut right) = tokio::try_join!(course(&systems[0]), course(&systems[1]))?;
         // A series that a rejected page has not ended shows for a moment if two targets share `up`, or if a reload cancels a scrape.
-        left.drop_remnants(MAX_FLICKER);
+        left.drop_remnants(MAX_FLICKER, |state, next| {
+            *state == State::Gap || *next == State::Absent
+        });
+        // In both systems, an old sample with a timestamp shows between the next `up` and the next timestamp.
+        right.drop_remnants(MAX_FLICKER, |state, _| *state == State::Gap);
         // Prometheus may also end the series of an edited job some seconds before it scrapes the new target.
         left.bridge(|absence| {
             let is_during =
