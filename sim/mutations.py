@@ -32,11 +32,11 @@ def never(file, condition):
     return instead(file, condition, "false", "if {}")
 
 
-TRACKER = "ingester/src/coverage.rs"
+TRACKER = "crates/coverage/src/tracker.rs"
 HANDOVERS = "crates/coverage/src/handover.rs"
-WRITE = "ingester/src/service/write.rs"
+WRITE = "ingester/src/serve/write.rs"
 MEMBERSHIP = "discoverer/src/state/membership.rs"
-INBOX = "ingester/src/ship/inbox.rs"
+INBOX = "ingester/src/replication/ship/inbox.rs"
 SCRAPE_LOOP = "ingester/src/scrape/target.rs"
 
 # For each mutation, the scenario that finds it and the changes to the code.
@@ -45,46 +45,46 @@ MUTATIONS = {
         "short-pause",
         never(TRACKER, "now - self.last_tick > MAX_SILENCE"),
         never(TRACKER, "now - self.last_tick > MAX_STALL"),
-        skip(SCRAPE_LOOP, "shared.coverage.miss(key, skipped)"),
+        skip(SCRAPE_LOOP, "scraping.storage.coverage().miss(key, skipped)"),
     ),
-    "ignore-away": ("lost-lease", never(TRACKER, "expired != state.expired")),
+    "ignore-away": ("lost-lease", never(TRACKER, "expired != self.known.expired")),
     "away-exact": (
         "unnoticed-return",
-        instead(TRACKER, "state.handovers.begin(&assigned, now)", "state.own.rows.insert(&assigned, now..Timestamp::MAX)"),
+        instead(TRACKER, "self.handovers.begin(&assigned, now)", "self.own.rows.insert(&assigned, now..Timestamp::MAX)"),
     ),
     "gain-at-once": (
         "unnoticed-join",
         instead(TRACKER, "self.handovers.begin(&added, now)", "self.own.rows.insert(&added, now..Timestamp::MAX)"),
     ),
     "timed-handover": ("stale-replicas", instead(HANDOVERS, "watermarks.fold(asked_at, Timestamp::min)", "asked_at - Millis::new(6000)")),
-    "forget-version": ("stale-restart", instead(WRITE, "shared.coverage.cluster_version()", "0")),
-    "end-late": ("unnoticed-move", instead(TRACKER, "self.confirmed.min(now)", "now")),
-    "skip-maps": ("move-and-return", never(TRACKER, "epoch > state.epoch + 1")),
-    "any-version": ("stale-writer", never(WRITE, "request.version < shared.cluster.borrow().version.max(saved_version)")),
+    "forget-version": ("stale-restart", instead(WRITE, "serving.storage.coverage().known().cluster_version", "0")),
+    "end-late": ("unnoticed-move", instead(TRACKER, "self.known.confirmed.min(now)", "now")),
+    "skip-maps": ("move-and-return", never(TRACKER, "epoch > self.known.epoch + 1")),
+    "any-version": ("stale-writer", never(WRITE, "request.version < serving.node.cluster.borrow().version.max(saved_version)")),
     # Arrivals are recorded by the quarter hour, which is longer than a run. Here, a push counts as arrived at its timestamp.
     "first-arrival": ("late-pushes", instead("crates/tsdb/src/db/arrivals.rs", "now", "sampled.start()", "Arrival::of_push({}")),
     "exact-arrival": ("lost-lease", instead("crates/tsdb/src/db/export.rs", "sampled_range(arrived, &arrivals)", "range")),
     "range-only": ("unreachable-late-pushes", instead("querier/src/completeness.rs", "end.max(self.now)", "end")),
     "trust-the-lonely": (
         "stale-writer",
-        never(TRACKER, "self.is_overdue(now)"),
-        instead(TRACKER, "report.watermark.min(self.confirmed)", "report.watermark"),
+        instead(TRACKER, "now > self.known.confirmed + CERTAIN_LEASE", "false"),
+        instead(TRACKER, "report.watermark.min(self.known.confirmed)", "report.watermark"),
     ),
-    "late-targets": ("unnoticed-targets", skip("ingester/src/assignment/follower.rs", "coverage.miss_first_slots(shards.into_iter().collect(), first, now)")),
+    "late-targets": ("unnoticed-targets", skip("ingester/src/scrape/assignment/follower.rs", "coverage.miss_first_slots(shards.into_iter().collect(), first, now)")),
     "new-leader": ("inherited-targets", never("discoverer/src/targets/update.rs", "self.inherited_jobs.contains(&target.job)")),
     "full-heartbeat": ("full-disk", never("crates/cluster/src/membership/lease.rs", "load.is_disk_failing")),
     "skip-unrecorded": (
         "full-disk",
-        skip(WRITE, "shared.coverage.lose_push(shared.now())"),
+        skip(WRITE, "serving.storage.coverage().lose_push(serving.node.now())"),
         # Scrapes fail at the same time, and their hole would hide the missing one.
-        instead("ingester/src/shared.rs", "self.coverage.lose_rows()", "self.coverage.miss(group, Timestamp::MIN..self.now())"),
+        instead("ingester/src/storage.rs", "self.coverage().lose_rows()", "self.coverage().miss(group, Timestamp::MIN..self.components.clock.now())"),
     ),
     "import-undeletes": (
         "unnoticed-deletion",
         skip("crates/tsdb/src/db/import.rs", "self.delete_imported(group, &rows, &mut columns, deletion)"),
     ),
     "stale-querier": ("stale-querier", instead("querier/src/fanout.rs", "newest <= asked.version", "true")),
-    "delete-late": ("unnoticed-deletion", instead("ingester/src/deletions.rs", "shared.db.last_deletion() >= last", "true")),
+    "delete-late": ("unnoticed-deletion", instead("ingester/src/replication/deletions.rs", "db.last_deletion() >= last", "true")),
     "past-watermark": (
         "import-during-scrapes",
         instead("crates/coverage/src/repair.rs", "peer.coverage.watermark + Millis::new(1)", "Timestamp::MAX"),
@@ -94,8 +94,8 @@ MUTATIONS = {
     "forget-the-lost": ("two-lost-disks", instead(MEMBERSHIP, "member.role == Role::Ingester", "!is_lost")),
     "leave-unchecked": ("unnoticed-stay", instead(MEMBERSHIP, "self.has_left(node)", "return self.end(node, at, false)")),
     "leave-early": ("leave-during-partition", instead("crates/coverage/src/leave.rs", "self.n_copies", "1")),
-    "ready-at-once": ("rolling-restart", instead("ingester/src/repair.rs", "self.started.elapsed() > MAX_UNREADY", "true")),
-    "no-margin": ("slow-targets", instead("ingester/src/scrape/slot.rs", "MAX_CLOCK_DIFFERENCE", "Millis::ZERO", "interval - {}")),
+    "ready-at-once": ("rolling-restart", instead("ingester/src/replication/repair.rs", "self.started.elapsed() > MAX_UNREADY", "true")),
+    "no-margin": ("slow-targets", instead("ingester/src/scrape/slot.rs", "CLOCK_MARGIN", "Millis::ZERO", "interval - {}")),
     "never-wait": ("late-crash", instead("ingester/src/scrape/turn.rs", "ahead.is_empty()", "true")),
     "no-takeover": (
         "late-crash",
@@ -106,21 +106,21 @@ MUTATIONS = {
     "always-wait": ("slow-targets", instead("ingester/src/targets/slots.rs", "self.failed <= self.delivered", "true")),
     "remove-at-once": (
         "removal-during-crash",
-        instead("ingester/src/scrape/pool.rs", "scrape_loop.plan.send_modify(end)", "self.shared.coverage.miss(key, now - model::Millis::new(1)..now)"),
+        instead("ingester/src/scrape/pool.rs", "scrape_loop.plan.send_modify(end)", "self.scraping.storage.coverage().miss(key, now - model::Millis::new(1)..now)"),
     ),
     "owe-first-slots": ("discovery-during-crash", never(TRACKER, "now - first <= MAX_DISCOVERY_DELAY")),
-    "stop-covered": ("stop-and-crash", skip("ingester/src/ending.rs", "shared.coverage.end(shared.now())")),
-    "anyone-decides": ("rival-pushes", never("ingester/src/service/write/turn.rs", "lacking.contains(group.shard())")),
+    "stop-covered": ("stop-and-crash", skip("ingester/src/ending.rs", "storage.coverage().end(node.now())")),
+    "anyone-decides": ("rival-pushes", never("ingester/src/serve/write/turn.rs", "lacking.contains(group.shard())")),
     "decline-unchecked": (
         "rivals-without-coverage",
-        instead("ingester/src/service/write/turn.rs", "shared.db.find_conflicts(&series)", "Vec::new()"),
+        instead("ingester/src/serve/write/turn.rs", "serving.storage.db.find_conflicts(&series)", "Vec::new()"),
     ),
     "forget-the-past": ("lost-discoverers", instead("discoverer/src/state/restore.rs", "!self.is_behind(seen)", "true")),
     "removal-is-move": (
         "removal-during-restart",
         never("discoverer/src/assignment.rs", "targets.get(key).is_none()"),
         # The ingester may also tell by the state of the cluster, if that arrives first.
-        never("ingester/src/assignment.rs", "is_own(*key)"),
+        never("ingester/src/scrape/assignment.rs", "is_own(*key)"),
     ),
     "drop-silently": ("size-limit", never("querier/src/completeness.rs", "!dropped.is_empty()")),
     "forget-dropped": (
@@ -128,8 +128,8 @@ MUTATIONS = {
         instead("crates/coverage/src/held.rs", "theirs.beginning.dropped_until.max(*dropped)", "*dropped"),
     ),
     "keep-zones": ("zone-change", skip("crates/hashring/src/place.rs", "placement.vacate_crowded_zones()")),
-    "never-reopen": ("failing-disk", instead("ingester/src/ending.rs", "shared.disk.keeps_failing()", "false")),
-    "wait-covers": ("unnoticed-pause", skip(SCRAPE_LOOP, "shared.coverage.miss(state.key, slot..slot + Millis::new(1))")),
+    "never-reopen": ("failing-disk", instead("ingester/src/ending.rs", "storage.disk.keeps_failing()", "false")),
+    "wait-covers": ("unnoticed-pause", skip(SCRAPE_LOOP, "scraping.storage.coverage().miss(state.key, hole)")),
 }
 
 

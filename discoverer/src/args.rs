@@ -48,22 +48,33 @@ pub struct Args {
     /// Topology zone of this discoverer.
     #[arg(long, env = "PLEIADES_ZONE", default_value = "")]
     pub zone: String,
-    /// Prometheus configuration file path.
-    #[arg(
-        long = "config.file",
-        env = "PLEIADES_CONFIG_FILE",
-        default_value = "prometheus.yml"
-    )]
-    pub config_file: PathBuf,
-    /// When the files are read again.
+    /// The configuration files.
     #[command(flatten)]
-    pub reload: ReloadArgs,
+    pub config: ConfigArgs,
     /// Number of replicas of each shard in a new cluster. Change it later with `pleiades scale --replication-factor`.
     #[arg(long = "replication-factor", env = "PLEIADES_REPLICATION_FACTOR", default_value = "2", value_parser = factor)]
     pub replication_factor: ReplicationFactor,
     /// Experimental features that rules may use. Queriers evaluate the rules and need the same flags.
     #[command(flatten)]
     pub features: FeatureArgs,
+    /// Directory for the Raft log and its snapshots.
+    #[arg(long, env = "PLEIADES_DATA_DIR", default_value = "data")]
+    pub data_dir: PathBuf,
+    /// Certificates for gRPC.
+    #[command(flatten)]
+    pub tls: ClusterTlsArgs,
+}
+
+/// The flags that say where the configuration is, and when it is read again.
+#[derive(Clone, Debug, ClapArgs)]
+pub struct ConfigArgs {
+    /// The prometheus.yml to use.
+    #[arg(
+        long = "config.file",
+        env = "PLEIADES_CONFIG_FILE",
+        default_value = "prometheus.yml"
+    )]
+    pub config_file: PathBuf,
     /// Accept a configuration with unsupported service discovery mechanisms and skip those mechanisms.
     #[arg(
         long = "config.skip-unsupported-sd",
@@ -77,17 +88,6 @@ pub struct Args {
         env = "PLEIADES_OPERATOR_PROMETHEUS_FILE"
     )]
     pub operator_file: Option<PathBuf>,
-    /// Directory for the Raft log and its snapshots.
-    #[arg(long, env = "PLEIADES_DATA_DIR", default_value = "data")]
-    pub data_dir: PathBuf,
-    /// Certificates for gRPC.
-    #[command(flatten)]
-    pub tls: ClusterTlsArgs,
-}
-
-/// The flags that say when the configuration files are read again.
-#[derive(Clone, Copy, Debug, ClapArgs)]
-pub struct ReloadArgs {
     /// Apply changes of the configuration files without being asked to.
     #[arg(long = "config.auto-reload", env = "PLEIADES_CONFIG_AUTO_RELOAD", action = clap::ArgAction::Set)]
     #[arg(default_value = "true", default_missing_value = "true", num_args = 0..=1, require_equals = true)]
@@ -101,9 +101,9 @@ pub struct ReloadArgs {
     auto_reload_interval: model::Millis,
 }
 
-impl ReloadArgs {
+impl ConfigArgs {
     /// Returns how often the files are checked, if at all.
-    pub fn interval(self) -> Option<std::time::Duration> {
+    pub fn reload_interval(&self) -> Option<std::time::Duration> {
         let interval = self
             .auto_reload_interval
             .max(model::Millis::from_seconds(1));
@@ -163,13 +163,13 @@ impl From<Args> for Settings {
         Self {
             member,
             peers,
-            config_file: args.config_file,
-            auto_reload: args.reload.interval(),
+            auto_reload: args.config.reload_interval(),
+            config_file: args.config.config_file,
             needs_valid_files: false,
             language: args.features.language(),
-            skip_unsupported_sd: args.skip_unsupported_sd,
+            skip_unsupported_sd: args.config.skip_unsupported_sd,
             replication: args.replication_factor,
-            operator_file: args.operator_file,
+            operator_file: args.config.operator_file,
         }
     }
 }

@@ -4,10 +4,7 @@
 //! heard from anybody, and treats no member as unhealthy before a full lease has passed.
 use std::{collections::BTreeMap, time::Duration};
 
-use model::{Millis, N_SHARDS, NodeId, Shard};
-
-/// How long a member counts as healthy after its last heartbeat.
-pub const LEASE: Duration = Duration::from_secs(10);
+use model::{Millis, N_SHARDS, NodeId, Shard, protocol::LEASE};
 
 /// All leases since the start of a leadership.
 #[derive(Clone, Debug, Default)]

@@ -38,7 +38,7 @@ pub mod targets;
 pub mod watcher;
 pub mod zones;
 
-pub use args::{Args, ReloadArgs};
+pub use args::{Args, ConfigArgs};
 pub use configuration::ConfigurationError;
 pub use discovery::{
     kube::{Pods, PodsError, TlsSecretError, TlsSecrets},

@@ -7,7 +7,12 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
-use crate::{coverage, error::Error, maintenance::ticks, shared::Shared};
+use crate::{
+    error::Error,
+    node::Node,
+    storage::{Storage, ticks},
+    targets::Targets,
+};
 
 /// How long an ingester that stops waits for the discoverers.
 const MAX_RESIGNATION: Duration = Duration::from_millis(1500);
@@ -28,7 +33,9 @@ pub(crate) enum Ending {
 
 /// Returns when the tasks of the ingester have to end.
 pub(crate) async fn wait(
-    shared: &Shared,
+    node: &Node,
+    storage: &Storage,
+    targets: &Targets,
     membership: &Membership,
     shutdown: &CancellationToken,
 ) -> Ending {
@@ -36,12 +43,12 @@ pub(crate) async fn wait(
         biased;
         () = shutdown.cancelled() => {}
         () = membership.refused() => return Ending::ForeignDisk,
-        () = until_stuck(shared) => return Ending::StuckStore,
+        () = until_stuck(node, storage) => return Ending::StuckStore,
     }
-    let n_ingesters = shared.cluster.borrow().members_of(Role::Ingester).count();
+    let n_ingesters = node.cluster.borrow().members_of(Role::Ingester).count();
     if n_ingesters > 1
         && membership.is_leased()
-        && timeout(MAX_RESIGNATION, resign(shared, membership))
+        && timeout(MAX_RESIGNATION, resign(node, storage, targets, membership))
             .await
             .is_err()
     {
@@ -51,28 +58,28 @@ pub(crate) async fn wait(
 }
 
 /// Lets others stand in while this ingester still works, so that no push waits for its lease to expire.
-async fn resign(shared: &Shared, membership: &Membership) {
-    shared.coverage.end(shared.now());
-    let db = shared.db.clone();
+async fn resign(node: &Node, storage: &Storage, targets: &Targets, membership: &Membership) {
+    storage.coverage().end(node.now());
     // Otherwise the next process would claim the time in which writers skip it.
-    if coverage::save(shared).await && shared.offload().run(move || db.sync()).await.is_ok() {
+    let is_saved = storage.save_coverage(|now| targets.watermark(now)).await;
+    if is_saved && storage.with_db(tsdb::Tsdb::sync).await.is_ok() {
         membership.resign().await;
         sleep(LINGER).await;
     }
 }
 
 /// Returns when the store has to be opened again. Until then, health shows whether the disk is broken.
-async fn until_stuck(shared: &Shared) {
+async fn until_stuck(node: &Node, storage: &Storage) {
     let mut ticks = ticks(PROBE_PERIOD);
     loop {
         ticks.tick().await;
-        let failure = shared
+        let failure = storage
             .disk
             .is_broken()
             .then_some("writes to the disk keep failing; see the log for the cause");
-        shared.components.health.set_failure(failure);
-        let store = Arc::clone(&shared.snapshots.store);
-        if shared.disk.keeps_failing() && shared.offload().run(move || store.can_reopen()).await {
+        node.components.health.set_failure(failure);
+        let store = Arc::clone(&storage.snapshots.store);
+        if storage.disk.keeps_failing() && node.offload().run(move || store.can_reopen()).await {
             return;
         }
     }
@@ -80,8 +87,13 @@ async fn until_stuck(shared: &Shared) {
 
 impl Ending {
     /// Closes the storage after all tasks have ended. `may_adopt` allows a disk of another cluster to join this one.
-    pub(crate) fn finish(self, shared: &Shared, may_adopt: bool) -> Result<(), Error> {
-        let closed = shared.db.close().map_err(Error::Sync);
+    pub(crate) fn finish(
+        self,
+        node: &Node,
+        storage: &Storage,
+        may_adopt: bool,
+    ) -> Result<(), Error> {
+        let closed = storage.db.close().map_err(Error::Sync);
         match self {
             Self::Shutdown => closed,
             Self::StuckStore => Err(Error::Restart(
@@ -90,14 +102,11 @@ impl Ending {
             Self::ForeignDisk if !may_adopt => Err(Error::ForeignDisk),
             Self::ForeignDisk => {
                 warn!("adopting the disk of another cluster; its samples get no further copies");
-                shared
+                storage
                     .db
-                    .record_unreplicated(shared.now())
+                    .record_unreplicated(node.now())
                     .map_err(Error::Sync)?;
-                shared
-                    .state_store
-                    .forget_cluster()
-                    .map_err(Error::SavedState)?;
+                storage.state.forget_cluster().map_err(Error::SavedState)?;
                 Err(Error::Restart("the disk joins another cluster"))
             }
         }

@@ -4,10 +4,12 @@ use std::collections::HashMap;
 use model::{GroupKey, Labels, Millis, Timestamp};
 use parking_lot::Mutex;
 
+use crate::metrics::{ByReason, Reason, Registrar};
+
 /// The period of `--limits.max-new-series-per-minute`.
 const RATE_PERIOD: Millis = Millis::from_seconds(60);
 
-/// Limits for new series, which 0 disables, and for the memory of scrapes.
+/// Limits for new series, which 0 disables.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::Args)]
 pub struct Limits {
     /// Reject new series while this many are active; 0 sets no limit.
@@ -52,14 +54,6 @@ pub struct Limits {
         default_value = "0"
     )]
     pub max_length_label_value: usize,
-    /// Maximum memory of all pages that are being fetched and parsed, such as 1GB. If they need more, the scrapes of the largest ones
-    /// fail. Defaults to a third of --memory.limit.
-    #[arg(
-        long = "scrape.max-total-memory",
-        env = "PLEIADES_SCRAPE_MAX_TOTAL_MEMORY",
-        value_parser = config::parse_size
-    )]
-    pub max_scrape_memory: Option<u64>,
 }
 
 /// The limit for which a new series was rejected.
@@ -81,7 +75,7 @@ pub(crate) enum LimitError {
 
 impl LimitError {
     /// Returns the value of the label `reason` in metrics.
-    pub(crate) const fn reason(self) -> &'static str {
+    const fn reason(self) -> &'static str {
         match self {
             Self::ActiveSeries(_) => "max_active_series",
             Self::ActiveSeriesOfJob(_) => "max_active_series_per_job",
@@ -94,10 +88,11 @@ impl LimitError {
 }
 
 /// Decides whether new series are admitted.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct SeriesLimiter {
     limits: Limits,
     counts: Mutex<Counts>,
+    n_rejected: ByReason,
 }
 
 #[derive(Debug, Default)]
@@ -115,10 +110,14 @@ struct Counts {
 }
 
 impl SeriesLimiter {
-    pub(crate) fn new(limits: Limits) -> Self {
+    pub(crate) fn new(limits: Limits, metrics: &mut Registrar) -> Self {
         Self {
             limits,
             counts: Mutex::default(),
+            n_rejected: metrics.add(
+                "refused_series",
+                "Attempts to create a series that were rejected by a limit, by reason",
+            ),
         }
     }
 
@@ -134,7 +133,16 @@ impl SeriesLimiter {
         labels: &Labels,
         now: Timestamp,
     ) -> Result<(), LimitError> {
-        self.check_labels(labels)?;
+        let admitted = self
+            .check_labels(labels)
+            .and_then(|()| self.count(job, now));
+        admitted.inspect_err(|error| {
+            let reason = error.reason();
+            self.n_rejected.get_or_create(&Reason { reason }).inc();
+        })
+    }
+
+    fn count(&self, job: Option<&str>, now: Timestamp) -> Result<(), LimitError> {
         let counts = &mut *self.counts.lock();
         let in_period = |start: Timestamp| start <= now && now < start + RATE_PERIOD;
         if !counts.period_start.is_some_and(in_period) {
@@ -229,15 +237,17 @@ mod tests {
 
     #[test]
     fn new_series_are_rejected_at_each_limit() {
-        let limiter = SeriesLimiter::new(Limits {
-            max_active_series: 4,
-            max_active_series_per_job: 2,
-            max_new_series_per_minute: 3,
-            max_label_names_per_series: 2,
-            max_length_label_name: 8,
-            max_length_label_value: 3,
-            ..Limits::default()
-        });
+        let limiter = SeriesLimiter::new(
+            Limits {
+                max_active_series: 4,
+                max_active_series_per_job: 2,
+                max_new_series_per_minute: 3,
+                max_label_names_per_series: 2,
+                max_length_label_name: 8,
+                max_length_label_value: 3,
+            },
+            &mut Registrar::default(),
+        );
         let admit = |job, pod, now| limiter.admit(job, &series(pod), at(now));
         assert_eq!(admit(Some("a"), "1", 0), Ok(()));
         assert_eq!(admit(Some("a"), "2", 1), Ok(()));
@@ -263,7 +273,7 @@ mod tests {
 
     #[test]
     fn without_limits_all_series_are_admitted() {
-        let limiter = SeriesLimiter::new(Limits::default());
+        let limiter = SeriesLimiter::new(Limits::default(), &mut Registrar::default());
         assert_eq!(limiter.admit(Some("a"), &series("1"), at(0)), Ok(()));
     }
 }

@@ -1,72 +1,71 @@
 //! Periodic statistics: for heartbeats, for metrics, and for the limits of series.
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use cluster::Load;
 use parking_lot::Mutex;
-use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::{
+    encoding::EncodeLabelSet,
+    metrics::{family::Family, gauge::Gauge},
+};
 use proto::v1;
 use tracing::warn;
 use tsdb::{Stats, Tsdb};
 
 use crate::{
-    disk::DiskState, maintenance::ticks, metrics::Metrics, shared::Shared, storage::Storage,
-    targets::Targets,
+    limits::SeriesLimiter,
+    metrics::Registrar,
+    storage::{Storage, ticks},
+    targets::{TargetState, Targets},
 };
 
 /// How often statistics are collected, which visits every group of series.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// The load that heartbeats report. Clones share it.
-#[derive(Clone)]
+/// The load that heartbeats report.
 pub(crate) struct LoadStats {
-    collected: Arc<Mutex<Load>>,
-    targets: Targets,
-    db: Tsdb,
-    lacking_shards: Gauge,
-    disk: DiskState,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) targets: Targets,
+    pub(crate) lacking_shards: Gauge,
+    /// The part that is collected periodically.
+    pub(crate) collected: Mutex<Load>,
 }
 
 impl LoadStats {
-    pub(crate) fn new(storage: &Storage, metrics: &Metrics) -> Self {
-        Self {
-            collected: Arc::default(),
-            targets: storage.targets.clone(),
-            db: storage.db.clone(),
-            lacking_shards: metrics.lacking_shards.clone(),
-            disk: storage.disk.clone(),
-        }
-    }
-
     /// Returns the number of targets that are scraped now, including those that have moved to another ingester and are
     /// about to be dropped, with the series counts of the last refresh.
     pub(crate) fn current(&self) -> Load {
         Load {
-            is_disk_failing: self.disk.is_failing(),
+            is_disk_failing: self.storage.disk.is_failing(),
             n_targets: self.targets.n_scraped() as u64,
             n_lacking_shards: self.lacking_shards.get().unsigned_abs(),
-            retention: self.db.retention().time,
+            retention: self.storage.db.retention().time,
             ..self.collected.lock().clone()
         }
     }
 
     /// Collects statistics periodically.
-    pub(crate) async fn refresh(self, shared: Arc<Shared>) {
+    pub(crate) async fn refresh(
+        self: Arc<Self>,
+        limiter: Arc<SeriesLimiter>,
+        metrics: LoadMetrics,
+    ) {
         let mut ticks = ticks(PERIOD);
         loop {
             ticks.tick().await;
-            let db = shared.db.clone();
-            let stats = shared.offload().run(move || db.stats()).await;
-            shared.metrics.set_stats(&stats);
-            for damage in shared.db.take_damage() {
+            let stats = self.storage.with_db(Tsdb::stats).await;
+            for damage in self.storage.db.take_damage() {
                 warn!(damage, "damaged data skipped");
             }
-            let targets = shared.targets.all();
-            shared.metrics.prometheus.set_targets(&targets);
+            let targets = self.targets.all();
+            metrics.set(&stats, &targets);
             let keys: HashSet<_> = targets.iter().map(|state| state.key).collect();
-            let limiter = &shared.limiter;
             limiter.set_active_series(stats.n_active_series);
             limiter.recount_jobs(|key| keys.contains(&key));
-            shared.targets.prune_metadata();
+            self.targets.prune_metadata();
             *self.collected.lock() = series_load(&stats);
         }
     }
@@ -83,5 +82,71 @@ fn series_load(stats: &Stats) -> Load {
         shards: shards.collect(),
         disk_bytes: Some(stats.store.file_bytes),
         ..Load::default()
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct JobLabel {
+    scrape_job: String,
+}
+
+/// The gauges that describe the database and the targets.
+pub(crate) struct LoadMetrics {
+    series: Gauge,
+    active_series: Gauge,
+    groups: Gauge,
+    damaged: Gauge,
+    file_bytes: Gauge,
+    write_buffer_bytes: Gauge,
+    block_cache_bytes: Gauge,
+    metadata_entries: Family<JobLabel, Gauge>,
+}
+
+impl LoadMetrics {
+    pub(crate) fn new(r: &mut Registrar) -> Self {
+        Self {
+            series: r.add_both("series", "prometheus_tsdb_head_series", "Series in memory"),
+            active_series: r.add("active_series", "Series in the newest rows of their groups"),
+            groups: r.add("groups", "Groups of series in memory"),
+            damaged: r.add(
+                "damaged",
+                "Damaged entries in the database, which are skipped",
+            ),
+            file_bytes: r.add(
+                "file_bytes",
+                "Size of the store's files without its write-ahead log",
+            ),
+            write_buffer_bytes: r.add("write_buffer_bytes", "Memory of the store's write buffers"),
+            block_cache_bytes: r.add("block_cache_bytes", "Memory of the store's block cache"),
+            metadata_entries: r.add_as(
+                "prometheus_target_metadata_cache_entries",
+                "Metrics with a type, help or unit, summed over the targets of a job",
+                Family::default(),
+            ),
+        }
+    }
+
+    fn set(&self, stats: &Stats, targets: &[Arc<TargetState>]) {
+        self.series.set(stats.n_series as i64);
+        self.active_series.set(stats.n_active_series as i64);
+        self.groups.set(stats.n_groups as i64);
+        self.damaged.set(stats.damaged_total as i64);
+        let store = &stats.store;
+        self.file_bytes.set(store.file_bytes as i64);
+        self.write_buffer_bytes.set(store.write_buffer_bytes as i64);
+        self.block_cache_bytes.set(store.block_cache_bytes as i64);
+        let mut entries: BTreeMap<&str, usize> = BTreeMap::new();
+        for state in targets {
+            *entries.entry(&state.target.job).or_default() += state.metadata().len();
+        }
+        self.metadata_entries.clear();
+        for (job, n_entries) in entries {
+            let label = JobLabel {
+                scrape_job: job.to_owned(),
+            };
+            self.metadata_entries
+                .get_or_create(&label)
+                .set(n_entries as i64);
+        }
     }
 }

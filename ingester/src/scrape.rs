@@ -8,14 +8,18 @@
 //! [`cycle`] turns pages into rows without IO.
 
 mod admission;
+mod assignment;
 mod attempt;
 mod buckets;
+mod buffers;
+mod configuration;
 mod cycle;
 mod ends;
 mod error;
 mod failure_log;
 mod job;
 mod labels;
+mod metrics;
 mod overflow;
 mod page;
 mod plan;
@@ -27,6 +31,82 @@ mod target;
 mod timestamps;
 mod turn;
 
-pub(crate) use job::Job;
-pub(crate) use overflow::{OverflowQueue, write_overflow};
-pub(crate) use pool::{Jobs, Pool};
+use std::sync::Arc;
+
+use cluster::Membership;
+use runtime::{MemoryLimits, Tasks};
+use tokio::sync::{Semaphore, mpsc};
+
+pub(crate) use self::metrics::ScrapeMetrics;
+use self::{
+    assignment::AssignmentFollower, buffers::PageBuffers, configuration::ConfigFollower,
+    overflow::OverflowQueue, pool::Pool,
+};
+use crate::{
+    limits::SeriesLimiter,
+    node::Node,
+    replication::ship::Shipping,
+    settings::Settings,
+    storage::{Storage, state::SavedState},
+    targets::Targets,
+};
+
+/// Batches of target changes that may wait for the pool. The assignment stream waits when the channel is full.
+const MAX_PENDING_CHANGES: usize = 16;
+
+/// What all scrape loops use.
+pub(crate) struct Scraping {
+    node: Arc<Node>,
+    storage: Arc<Storage>,
+    targets: Targets,
+    limiter: Arc<SeriesLimiter>,
+    shipping: Arc<Shipping>,
+    metrics: ScrapeMetrics,
+    overflow: OverflowQueue,
+    buffers: PageBuffers,
+    /// Limits how many pages are parsed at once to the number of cores: more would only need more memory.
+    cores: Semaphore,
+    /// The same limit for huge pages, which take seconds. Other pages do not wait for them.
+    cores_for_huge_pages: Semaphore,
+    /// The memory of the pages that are being fetched and parsed.
+    memory: Arc<MemoryLimits>,
+    is_only_ingester: bool,
+}
+
+/// Starts the pool of scrape loops, and the tasks that follow the targets and the jobs for it. The pool begins with those that the
+/// previous process has `saved`.
+pub(crate) fn start(
+    tasks: &mut Tasks,
+    shipping: &Arc<Shipping>,
+    metrics: ScrapeMetrics,
+    settings: &Settings,
+    membership: &Membership,
+    saved: SavedState,
+) {
+    let n_cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let process = &shipping.node.components.memory;
+    let max_memory = settings.scrape.max_scrape_memory;
+    let scraping = Arc::new(Scraping {
+        node: Arc::clone(&shipping.node),
+        storage: Arc::clone(&shipping.storage),
+        targets: shipping.targets.clone(),
+        limiter: Arc::clone(&shipping.limiter),
+        shipping: Arc::clone(shipping),
+        metrics,
+        overflow: OverflowQueue::default(),
+        buffers: PageBuffers::default(),
+        cores: Semaphore::new(n_cores),
+        cores_for_huge_pages: Semaphore::new(n_cores.div_ceil(2)),
+        memory: MemoryLimits::within(process, None, max_memory.unwrap_or(process.capacity() / 3)),
+        is_only_ingester: settings.is_only_ingester,
+    });
+    let (changes_to, changes) = mpsc::channel(MAX_PENDING_CHANGES);
+    let configuration = ConfigFollower::new(Arc::clone(&scraping), settings, saved.config.as_ref());
+    let pool = Pool::new(Arc::clone(&scraping), configuration.jobs(), saved.ends);
+    let assignment =
+        AssignmentFollower::new(Arc::clone(&scraping), membership, saved.targets, changes_to);
+    tasks.spawn("scrapes", |stop| pool.run(changes, stop));
+    tasks.spawn_until_stopped("overflow", overflow::write_overflow(scraping));
+    tasks.spawn_until_stopped("assignment", assignment.run());
+    tasks.spawn_until_stopped("configuration", configuration.run());
+}

@@ -1,10 +1,12 @@
 //! The settings of an ingester.
 use std::{path::PathBuf, time::Duration};
 
-use cluster::MemberSettings;
-use model::Millis;
+use cluster::{Feature, FeatureArgs, MemberSettings};
+use config::parse_size;
+use model::{Millis, parse_duration};
+use tsdb::Retention;
 
-use crate::Limits;
+use crate::limits::Limits;
 
 /// The settings of an ingester.
 #[derive(Clone, Debug)]
@@ -15,42 +17,78 @@ pub struct Settings {
     pub is_only_ingester: bool,
     /// Whether a disk that belongs to another cluster joins this one. Otherwise the ingester ends with an error.
     pub adopt_disk: bool,
-    /// How long samples are kept; `None` keeps them forever.
-    pub retention: Option<Millis>,
-    /// The maximum size of stored samples in bytes; `None` sets no limit.
-    pub retention_bytes: Option<u64>,
-    /// How often scraped rows are made durable; zero syncs each row when it is appended.
-    pub sync_interval: Duration,
+    /// Retention and durability.
+    pub storage: StorageSettings,
     /// How often two hours of rows are compared with other replicas; `None` never compares them.
     pub scrub_interval: Option<Duration>,
-    /// Pages of this many bytes or more fail the scrape, whatever the job allows.
-    pub max_body_size: u64,
+    /// The limits for pages.
+    pub scrape: ScrapeLimits,
     /// The limits for new series.
     pub limits: Limits,
-    /// Whether exemplars are stored.
-    pub exemplar_storage: bool,
-    /// Whether the start timestamps of scraped samples are stored.
-    pub start_timestamps: bool,
-    /// Whether scraped series get the labels `__type__` and `__unit__`.
-    pub type_and_unit_labels: bool,
-    /// Whether all jobs have the series of `extra_scrape_metrics`.
-    pub extra_scrape_metrics: bool,
+    /// What is stored beside the samples.
+    pub features: ScrapeFeatures,
     /// The directory of snapshots. A snapshot is written to `<snapshot_dir>/<name>/<snapshot_subdir>`.
     pub snapshot_dir: PathBuf,
     /// The directory of this store within a snapshot; empty if the snapshot consists of this store alone.
     pub snapshot_subdir: &'static str,
-    /// How long tasks may take to end after shutdown.
-    pub grace: Duration,
+}
+
+/// How much is kept, and when it is durable.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct StorageSettings {
+    /// How long samples are kept; 0 keeps them forever. In `pleiades all`, the default applies only without a size limit.
+    #[arg(long = "storage.tsdb.retention.time", alias = "storage.tsdb.retention", env = "PLEIADES_STORAGE_TSDB_RETENTION_TIME", default_value = "15d", value_parser = parse_duration)]
+    pub retention_time: Millis,
+    /// The oldest days are dropped when the samples take more space than this, such as 512MB; 0 sets no limit.
+    #[arg(long = "storage.tsdb.retention.size", env = "PLEIADES_STORAGE_TSDB_RETENTION_SIZE", default_value = "0", value_parser = parse_size)]
+    pub retention_size: u64,
+    /// How often scraped samples are synced to disk, so that they survive a crash of the machine; 0s syncs after each
+    /// scrape. Pushed samples are always synced before they are acknowledged.
+    #[arg(long = "storage.sync-interval", env = "PLEIADES_STORAGE_SYNC_INTERVAL", default_value = "1s", value_parser = parse_duration)]
+    pub sync_interval: Millis,
+}
+
+impl StorageSettings {
+    pub(crate) fn retention(self) -> Retention {
+        Retention {
+            time: Some(self.retention_time).filter(|time| *time > Millis::ZERO),
+            bytes: Some(self.retention_size).filter(|size| *size > 0),
+        }
+    }
+}
+
+/// Limits for the pages of all jobs.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct ScrapeLimits {
+    /// Fail scrapes with a body of this size or more, even if the job's body_size_limit is higher or not set.
+    #[arg(long = "scrape.max-body-size", env = "PLEIADES_SCRAPE_MAX_BODY_SIZE", default_value = "256MB", value_parser = parse_size)]
+    pub max_body_size: u64,
+    /// Maximum memory of all pages that are being fetched and parsed, such as 1GB. If they need more, the scrapes of the largest ones
+    /// fail. Defaults to a third of --memory.limit.
+    #[arg(long = "scrape.max-total-memory", env = "PLEIADES_SCRAPE_MAX_TOTAL_MEMORY", value_parser = parse_size)]
+    pub max_scrape_memory: Option<u64>,
 }
 
 /// Features of scraping that are enabled by flags.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ScrapeFeatures {
+pub struct ScrapeFeatures {
     /// Store exemplars.
-    pub(crate) exemplars: bool,
+    pub exemplars: bool,
     /// Store the start timestamps of samples.
-    pub(crate) start_timestamps: bool,
+    pub start_timestamps: bool,
     /// Add the labels `__type__` and `__unit__` to series.
-    pub(crate) type_and_unit_labels: bool,
-    pub(crate) extra_scrape_metrics: bool,
+    pub type_and_unit_labels: bool,
+    /// Add the series of `extra_scrape_metrics` to all jobs.
+    pub extra_scrape_metrics: bool,
+}
+
+impl From<&FeatureArgs> for ScrapeFeatures {
+    fn from(features: &FeatureArgs) -> Self {
+        Self {
+            exemplars: features.has(Feature::ExemplarStorage),
+            start_timestamps: features.has(Feature::StStorage),
+            type_and_unit_labels: features.has(Feature::TypeAndUnitLabels),
+            extra_scrape_metrics: features.has(Feature::ExtraScrapeMetrics),
+        }
+    }
 }

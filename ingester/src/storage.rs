@@ -1,19 +1,41 @@
-//! The storage of an ingester: everything that it keeps in its store.
-use std::sync::Arc;
+//! Everything that an ingester keeps in its store.
+mod disk;
+mod maintenance;
+pub(crate) mod metadata;
+mod retention;
+mod snapshots;
+pub(crate) mod state;
+pub(crate) mod target_change;
 
-use runtime::Components;
-use store::Store;
-use tsdb::{Exemplars, Options, Tsdb};
-
-use crate::{
-    disk::DiskState,
-    error::Error,
-    metadata_store::MetadataStore,
-    settings::Settings,
-    snapshots::Snapshots,
-    state_store::{SavedState, StateStore},
-    targets::Targets,
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::Duration,
 };
+
+use coverage::{Tick, Tracker};
+use model::{Exemplar, GroupKey, Labels, Millis, Timestamp};
+use parking_lot::{Mutex, MutexGuard};
+use prometheus_client::metrics::{counter::Counter, gauge::Gauge, histogram::Histogram};
+use runtime::{Chain, Components};
+use store::{Store, StoreError};
+use tracing::{debug, error, info, warn};
+use tsdb::{ErrorKind, Exemplars, Options, Tsdb, TsdbError};
+
+use self::{
+    disk::DiskState,
+    metadata::MetadataStore,
+    snapshots::Snapshots,
+    state::{SavedState, StateStore},
+};
+pub(crate) use self::{
+    disk::is_disk_error,
+    maintenance::{start, ticks},
+    retention::{configure_retention, set_retention},
+};
+use crate::{error::Error, metrics::Registrar, settings::Settings};
 
 /// The number of exemplars to keep until a configuration sets it. The configuration's default is the same.
 const MAX_EXEMPLARS: usize = 100_000;
@@ -21,53 +43,253 @@ const MAX_EXEMPLARS: usize = 100_000;
 /// The open storage.
 pub(crate) struct Storage {
     pub(crate) db: Tsdb,
-    pub(crate) state_store: StateStore,
-    /// No targets yet, with the metadata that was saved for them.
-    pub(crate) targets: Targets,
+    pub(crate) state: StateStore,
     /// `None` if exemplars are not stored.
     pub(crate) exemplars: Option<Exemplars>,
     pub(crate) snapshots: Snapshots,
     pub(crate) disk: DiskState,
+    pub(crate) metrics: StorageMetrics,
+    sync_interval: Duration,
+    components: Components,
+    coverage: Mutex<Tracker>,
+    /// Keeps an older coverage from being written after a newer one.
+    saving_coverage: tokio::sync::Mutex<()>,
+    /// True while rows cannot be stored.
+    appends_fail: AtomicBool,
+}
+
+/// The metrics of writes to the storage.
+pub(crate) struct StorageMetrics {
+    scraped_samples: Counter,
+    pushed_samples: Counter,
+    all_samples: Counter,
+    exemplars: Counter,
+    out_of_order_exemplars: Counter,
+    append_failures: Counter,
+    rejected_rows: Counter,
+    sync_duration: Histogram,
+    maintain_duration: Histogram,
+    failures: Counter,
+    retention_seconds: Gauge<f64, AtomicU64>,
+    retention_bytes: Gauge,
+}
+
+impl StorageMetrics {
+    pub(crate) fn new(r: &mut Registrar) -> Self {
+        Self {
+            scraped_samples: r.add("samples", "Samples stored from scrapes"),
+            pushed_samples: r.add(
+                "pushed_samples",
+                "Samples stored from rules and remote write",
+            ),
+            all_samples: r.add_as(
+                "prometheus_tsdb_head_samples_appended",
+                "Samples stored from scrapes, rules and remote write",
+                Counter::default(),
+            ),
+            exemplars: r.add("exemplars", "Exemplars stored"),
+            out_of_order_exemplars: r.add_both(
+                "out_of_order_exemplars",
+                "prometheus_target_scrapes_exemplar_out_of_order",
+                "Exemplars ignored because their series already had a newer one",
+            ),
+            append_failures: r.add(
+                "append_failures",
+                "Rows that could not be stored because the disk failed",
+            ),
+            rejected_rows: r.add(
+                "rejected_rows",
+                "Rows that were not stored because they were out of order or out of bounds",
+            ),
+            sync_duration: r.durations("sync_duration", "Duration of syncs of the database"),
+            maintain_duration: r.durations(
+                "maintain_duration",
+                "Duration of maintenance runs: flushing, compacting and dropping",
+            ),
+            failures: r.add(
+                "storage_failures",
+                "Syncs, maintenance runs and writes of exemplars that failed",
+            ),
+            retention_seconds: r.add_as(
+                "prometheus_tsdb_retention_limit_seconds",
+                "Age at which samples are dropped, or 0",
+                Gauge::default(),
+            ),
+            retention_bytes: r.add_as(
+                "prometheus_tsdb_retention_limit_bytes",
+                "Size above which the oldest days are dropped, or 0",
+                Gauge::default(),
+            ),
+        }
+    }
+
+    pub(crate) fn count_scraped(&self, n_samples: u64) {
+        self.scraped_samples.inc_by(n_samples);
+        self.all_samples.inc_by(n_samples);
+    }
+
+    pub(crate) fn count_pushed(&self, n_samples: u64) {
+        self.pushed_samples.inc_by(n_samples);
+        self.all_samples.inc_by(n_samples);
+    }
 }
 
 impl Storage {
-    /// Opens the storage in `store`, and returns the state that the previous process saved there.
-    pub(crate) async fn open(
-        settings: &Settings,
-        components: &Components,
+    /// Opens the storage in `store`, which may block for minutes. Also returns what the previous process has saved there.
+    pub(crate) fn open(
+        settings: Settings,
+        components: Components,
         store: Arc<dyn Store>,
-    ) -> Result<(Self, SavedState), Error> {
-        let (settings, now) = (settings.clone(), components.clock.now());
-        let open = move || {
-            let (state_store, mut saved) =
-                StateStore::open(Arc::clone(&store)).map_err(Error::SavedState)?;
-            let disk = state_store.raise_version(saved.disk, now);
-            saved.disk = disk.map_err(Error::SavedState)?;
-            let metadata = MetadataStore::open(Arc::clone(&store)).map_err(Error::SavedState)?;
-            let options = Options {
-                retention: settings.retention,
-                retention_bytes: settings.retention_bytes,
-                ..Options::default()
-            };
-            let db = Tsdb::open(Arc::clone(&store), options, now).map_err(Error::Open)?;
-            let exemplars = settings
-                .exemplar_storage
-                .then(|| Exemplars::open(Arc::clone(&store), MAX_EXEMPLARS))
-                .transpose();
-            let storage = Self {
-                db,
-                state_store,
-                targets: Targets::new(metadata),
-                exemplars: exemplars.map_err(Error::Open)?,
-                snapshots: Snapshots {
-                    store,
-                    dir: settings.snapshot_dir,
-                    subdir: settings.snapshot_subdir,
-                },
-                disk: DiskState::default(),
-            };
-            Ok((storage, saved))
+        metrics: StorageMetrics,
+    ) -> Result<(Self, MetadataStore, SavedState), Error> {
+        let (now, retention) = (components.clock.now(), settings.storage.retention());
+        let (state, mut saved) = StateStore::open(Arc::clone(&store)).map_err(Error::SavedState)?;
+        saved.disk = state
+            .raise_version(saved.disk, now)
+            .map_err(Error::SavedState)?;
+        let metadata = MetadataStore::open(Arc::clone(&store)).map_err(Error::SavedState)?;
+        let options = Options {
+            retention: retention.time,
+            retention_bytes: retention.bytes,
+            ..Options::default()
         };
-        components.offload.run(open).await
+        let db = Tsdb::open(Arc::clone(&store), options, now).map_err(Error::Open)?;
+        let open_exemplars = || Exemplars::open(Arc::clone(&store), MAX_EXEMPLARS);
+        let exemplars = settings.features.exemplars.then(open_exemplars).transpose();
+        let (coverage, shards) = (saved.coverage.clone(), saved.shards.clone());
+        let tracker = Tracker::new(coverage, saved.checkpoint, shards, components.clock.now());
+        let storage = Self {
+            db,
+            state,
+            exemplars: exemplars.map_err(Error::Open)?,
+            snapshots: Snapshots {
+                store,
+                dir: settings.snapshot_dir,
+                subdir: settings.snapshot_subdir,
+            },
+            disk: DiskState::default(),
+            metrics,
+            sync_interval: settings.storage.sync_interval.to_std(),
+            components,
+            coverage: Mutex::new(tracker),
+            saving_coverage: tokio::sync::Mutex::default(),
+            appends_fail: AtomicBool::new(false),
+        };
+        storage.record_beginning();
+        Ok((storage, metadata, saved))
+    }
+
+    /// Returns true if each row has to be synced when it is appended.
+    pub(crate) fn syncs_each_row(&self) -> bool {
+        self.sync_interval.is_zero()
+    }
+
+    /// Runs `work` on the database, off the reactor.
+    pub(crate) async fn with_db<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Tsdb) -> T + Send + 'static,
+    ) -> T {
+        let db = self.db.clone();
+        self.components.offload.run(move || work(&db)).await
+    }
+
+    /// Saves a part of the state off the reactor. A failure is logged with `what` was to be saved.
+    pub(crate) async fn save<T: Send + 'static>(
+        &self,
+        what: &'static str,
+        save: impl FnOnce(&StateStore) -> Result<T, StoreError> + Send + 'static,
+    ) -> Option<T> {
+        let state = self.state.clone();
+        let saved = self.components.offload.run(move || save(&state)).await;
+        saved
+            .inspect_err(|error| warn!(what, error = %Chain(error), "saving state failed"))
+            .ok()
+    }
+
+    /// Locks the coverage. No other lock may be taken while it is held.
+    pub(crate) fn coverage(&self) -> MutexGuard<'_, Tracker> {
+        self.coverage.lock()
+    }
+
+    /// Saves the coverage with the `watermark` of the current time. Returns false if that fails.
+    pub(crate) async fn save_coverage(
+        &self,
+        watermark: impl FnOnce(Timestamp) -> Timestamp,
+    ) -> bool {
+        let _saving = self.saving_coverage.lock().await;
+        self.record_beginning();
+        let now = self.components.clock.now();
+        let watermark = watermark(now);
+        let Tick {
+            checkpoint,
+            changed,
+            pause,
+        } = self.coverage().tick(watermark, now);
+        if let Some(pause) = pause {
+            info!(pause = ?pause.to_std(), "process was paused");
+        }
+        let save = move |state: &StateStore| state.save_coverage(checkpoint, changed.as_ref());
+        let is_saved = self.save("coverage", save).await.is_some();
+        if !is_saved {
+            self.coverage().save_again();
+        }
+        is_saved
+    }
+
+    /// Records in the coverage where the samples begin.
+    fn record_beginning(&self) {
+        let (first_day, dropped_until) = (self.db.first_day(), self.db.dropped_until());
+        self.coverage().update(self.components.clock.now(), |own| {
+            own.beginning.first_day = first_day;
+            own.beginning.dropped_until = own.beginning.dropped_until.max(dropped_until);
+        });
+    }
+
+    /// Stores exemplars if exemplar storage is enabled. Failures are only counted: samples matter more.
+    pub(crate) fn store_exemplars(&self, new: impl IntoIterator<Item = (Labels, Exemplar)>) {
+        let Some(exemplars) = &self.exemplars else {
+            return;
+        };
+        let metrics = &self.metrics;
+        match exemplars.add(new) {
+            Ok(added) => {
+                metrics.exemplars.inc_by(added.n_stored);
+                metrics.out_of_order_exemplars.inc_by(added.n_out_of_order);
+            }
+            Err(error) => {
+                metrics.failures.inc();
+                debug!(error = %Chain(&error), "storing exemplars failed");
+            }
+        }
+    }
+
+    /// Records the hole of a row that was not stored. Logs when the store begins to fail, and when it recovers.
+    pub(crate) fn record_append<T>(
+        &self,
+        group: GroupKey,
+        slot: Timestamp,
+        result: &Result<T, TsdbError>,
+    ) {
+        self.disk.record(result);
+        let Err(cause) = result else {
+            // The load avoids a write to shared memory for each row.
+            if self.appends_fail.load(Ordering::Relaxed)
+                && self.appends_fail.swap(false, Ordering::Relaxed)
+            {
+                info!("storing rows works again");
+            }
+            return;
+        };
+        let error = Chain(cause);
+        if cause.kind() == ErrorKind::Invalid {
+            debug!(%group, %error, "row rejected");
+            self.metrics.rejected_rows.inc();
+            return self.coverage().miss(group, slot..slot + Millis::new(1));
+        }
+        self.metrics.append_failures.inc();
+        self.coverage().lose_rows();
+        if !self.appends_fail.swap(true, Ordering::Relaxed) {
+            error!(%group, %error, "storing rows failed");
+        }
     }
 }

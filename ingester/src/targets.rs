@@ -12,12 +12,10 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use proto::v1;
 use runtime::Chain;
 use tracing::warn;
+use tsdb::{ReceivedSeries, SentSeries};
 
 use self::slots::Slots;
-use crate::{
-    metadata_store::{MetadataStore, MetricMetadata},
-    ship::PeerCaches,
-};
+use crate::storage::metadata::{MetadataStore, MetricMetadata};
 
 /// The result of a target's last scrape.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,6 +36,23 @@ pub(crate) struct LastScrape {
     /// `None` if the target was not scraped yet.
     pub(crate) started_at: Option<Timestamp>,
     pub(crate) duration_seconds: f64,
+}
+
+/// A process that ships rows: its number and its start.
+pub(crate) type Sender = (NodeId, i64);
+
+/// What this ingester and its peers have sent each other about one target, and need not send again.
+#[derive(Debug, Default)]
+pub(crate) struct PeerCaches {
+    pub(crate) sent: Mutex<Vec<(NodeId, SentCache)>>,
+    pub(crate) received: Mutex<Vec<(Sender, ReceivedSeries)>>,
+}
+
+/// What one peer was sent about one target.
+#[derive(Debug, Default)]
+pub(crate) struct SentCache {
+    pub(crate) series: SentSeries,
+    pub(crate) metadata: Option<Arc<[Arc<MetricMetadata>]>>,
 }
 
 /// A target and the state of its scrapes.

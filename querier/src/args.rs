@@ -2,7 +2,7 @@
 use std::time::Duration;
 
 use clap::Args as ClapArgs;
-use cluster::{FallbackArgs, Feature, FeatureArgs, MemberArgs};
+use cluster::{FallbackArgs, Feature, FeatureArgs, MemberArgs, MemberSettings};
 use config::parse_size;
 use model::{Millis, parse_duration};
 use proto::v1::Role;
@@ -18,52 +18,61 @@ pub struct Args {
     /// Where to find the cluster without discoverers.
     #[command(flatten)]
     pub fallback: FallbackArgs,
-    /// The URL under which users reach the querier. Its path is the default of --web.route-prefix.
+    /// What the HTTP API offers.
+    #[command(flatten)]
+    pub api: ApiArgs,
+    /// Limits and options of queries.
+    #[command(flatten)]
+    pub query: QueryArgs,
+}
+
+/// The flags that say what the HTTP API offers, and to whom.
+#[derive(Clone, Debug, ClapArgs)]
+pub struct ApiArgs {
+    /// The URL under which users reach the API and the UI. Its path is the default of --web.route-prefix. In `pleiades all`, links in
+    /// alerts begin with it, or else with the name of this machine.
     #[arg(
         long = "web.external-url",
         env = "PLEIADES_WEB_EXTERNAL_URL",
         default_value = ""
     )]
     pub web_external_url: web::ExternalUrl,
-    /// Enable reload via HTTP request.
+    /// Reload the configuration on POST /-/reload.
     #[arg(long = "web.enable-lifecycle", env = "PLEIADES_WEB_ENABLE_LIFECYCLE")]
-    pub web_enable_lifecycle: bool,
-    /// Enable API endpoint accepting remote write requests.
+    web_enable_lifecycle: bool,
+    /// Accept samples by remote write at /api/v1/write.
     #[arg(
         long = "web.enable-remote-write-receiver",
         env = "PLEIADES_WEB_ENABLE_REMOTE_WRITE_RECEIVER"
     )]
-    pub web_enable_remote_write_receiver: bool,
-    /// Enable API endpoints for admin control actions: deleting series and taking snapshots.
+    web_enable_remote_write_receiver: bool,
+    /// Let clients delete series and take snapshots below /api/v1/admin.
     #[arg(long = "web.enable-admin-api", env = "PLEIADES_WEB_ENABLE_ADMIN_API")]
-    pub web_enable_admin_api: bool,
-    /// Which pages may read the API.
-    #[command(flatten)]
-    pub cors: CorsArgs,
-    /// Limits and options of queries.
-    #[command(flatten)]
-    pub query: QueryArgs,
-}
-
-/// The flag for requests from other origins.
-#[derive(Clone, Debug, ClapArgs)]
-pub struct CorsArgs {
+    web_enable_admin_api: bool,
     /// A regular expression for the origins whose pages may read the API. It must match the whole origin.
     #[arg(long = "web.cors.origin", env = "PLEIADES_WEB_CORS_ORIGIN", default_value = ".*", value_parser = model::regex::Regex::new)]
     cors_origin: model::regex::Regex,
 }
 
-impl CorsArgs {
-    /// Returns the origins, or `None` for all.
-    pub fn origins(self) -> Option<model::regex::Regex> {
-        Some(self.cors_origin).filter(|origins| origins.as_str() != ".*")
+impl ApiArgs {
+    /// Returns the settings of the querier `member`.
+    pub fn settings(self, member: MemberSettings, query: QueryArgs) -> Settings {
+        Settings {
+            member,
+            enable_lifecycle: self.web_enable_lifecycle,
+            enable_remote_write_receiver: self.web_enable_remote_write_receiver,
+            enable_admin_api: self.web_enable_admin_api,
+            cors_origin: Some(self.cors_origin).filter(|origins| origins.as_str() != ".*"),
+            query: query.into(),
+            flags: Vec::new(),
+        }
     }
 }
 
 /// The flags for queries, which are those of Prometheus.
 #[derive(Clone, Debug, ClapArgs)]
 pub struct QueryArgs {
-    /// Maximum time a query may take before being aborted.
+    /// A query fails when it has waited and run for this long.
     #[arg(
         long = "query.timeout",
         env = "PLEIADES_QUERY_TIMEOUT",
@@ -71,7 +80,7 @@ pub struct QueryArgs {
         value_parser = duration
     )]
     pub query_timeout: Millis,
-    /// Maximum number of samples a single query can load into memory. Queries fail if they try to load more.
+    /// A query fails when it holds more samples than this at once.
     #[arg(
         long = "query.max-samples",
         env = "PLEIADES_QUERY_MAX_SAMPLES",
@@ -93,7 +102,7 @@ pub struct QueryArgs {
         value_parser = parse_size
     )]
     pub query_max_total_memory: Option<u64>,
-    /// The maximum lookback duration for retrieving metrics during expression evaluations.
+    /// For how long a sample counts as the current value of its series.
     #[arg(
         long = "query.lookback-delta",
         env = "PLEIADES_QUERY_LOOKBACK_DELTA",
@@ -101,7 +110,7 @@ pub struct QueryArgs {
         value_parser = duration
     )]
     pub query_lookback_delta: Millis,
-    /// Maximum number of queries executed concurrently. Other queries wait.
+    /// How many queries run at once. Further ones wait.
     #[arg(
         long = "query.max-concurrency",
         env = "PLEIADES_QUERY_MAX_CONCURRENCY",
@@ -148,17 +157,9 @@ fn at_least_one(text: &str) -> Result<usize, String> {
 impl From<Args> for Settings {
     fn from(args: Args) -> Self {
         let mut member = args.member.settings(Role::Querier);
-        member.web = args.member.web.settings(&args.web_external_url);
+        member.web = args.member.web.settings(&args.api.web_external_url);
         member.ingesters = args.fallback.ingesters;
-        Self {
-            member,
-            enable_lifecycle: args.web_enable_lifecycle,
-            enable_remote_write_receiver: args.web_enable_remote_write_receiver,
-            enable_admin_api: args.web_enable_admin_api,
-            cors_origin: args.cors.origins(),
-            query: args.query.into(),
-            flags: Vec::new(),
-        }
+        args.api.settings(member, args.query)
     }
 }
 

@@ -31,7 +31,7 @@ mod testing;
 mod union;
 mod write;
 
-pub use args::{Args, CorsArgs, QueryArgs};
+pub use args::{ApiArgs, Args, QueryArgs};
 pub use embedded::{Answered, Embedded};
 pub use settings::{QuerySettings, Settings, Strategy};
 

@@ -313,7 +313,7 @@ async fn run_role(
             let mut settings = ingester_settings(host);
             settings.member.identity.zone =
                 flags.zone.map_or_else(String::new, |n| format!("zone-{n}"));
-            settings.retention_bytes = flags.retention_bytes;
+            settings.storage.retention_size = flags.retention_bytes.unwrap_or(0);
             let ended = ingester::run(settings, components, store, stop);
             ended.await.map_err(|error| match error {
                 ingester::Error::Restart(_) => RESTART.to_owned(),
@@ -394,21 +394,22 @@ fn discoverer_settings(host: Host) -> discoverer::Settings {
 fn ingester_settings(host: Host) -> ingester::Settings {
     ingester::Settings {
         member: member(host, Role::Ingester),
-        retention: None,
-        retention_bytes: None,
-        sync_interval: Duration::from_secs(1),
+        storage: ingester::StorageSettings {
+            retention_time: Millis::ZERO,
+            retention_size: 0,
+            sync_interval: Millis::from_seconds(1),
+        },
         scrub_interval: None,
-        max_body_size: 1 << 20,
+        scrape: ingester::ScrapeLimits {
+            max_body_size: 1 << 20,
+            max_scrape_memory: None,
+        },
+        features: ingester::ScrapeFeatures::default(),
         limits: ingester::Limits::default(),
-        exemplar_storage: false,
-        start_timestamps: false,
-        type_and_unit_labels: false,
-        extra_scrape_metrics: false,
         snapshot_dir: "snapshots".into(),
         snapshot_subdir: "",
         is_only_ingester: false,
         adopt_disk: false,
-        grace: Duration::from_secs(10),
     }
 }
 

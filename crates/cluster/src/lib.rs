@@ -42,7 +42,7 @@ pub use ingester_client::{
     IngesterClient, IngesterError, IngesterRpc, Pin, ReadBatch, SummaryBatch, request_for,
 };
 pub use local_ingester::{LocalIngester, TakeGroup};
-pub use membership::{LEASE, Load, Membership};
+pub use membership::{Load, Membership};
 pub use role::{check_role, role_name};
 pub use seen::Seen;
 pub use state::{Cluster, ring_members};

@@ -2,18 +2,15 @@
 mod lease;
 mod usage;
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use model::{Millis, NodeId};
+use model::{Millis, NodeId, protocol::LEASE};
 use proto::v1;
 use runtime::{Components, Tasks};
 use tokio::{sync::watch, time::Instant};
 
 use self::lease::Holder;
 use crate::{Cluster, Discoverers, MemberSettings, Past, watch::follow_after};
-
-/// How long a member counts as healthy after its last heartbeat.
-pub const LEASE: Duration = Duration::from_secs(10);
 
 /// What a member reports with each heartbeat.
 #[derive(Clone, Debug, Default)]

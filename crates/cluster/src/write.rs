@@ -11,10 +11,10 @@ mod refused;
 mod routes;
 mod send;
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use futures::{TryFutureExt as _, future::join_all};
-use model::{Exemplar, HistogramSample, Labels, Sample, StartTimestamp};
+use model::{Exemplar, HistogramSample, Labels, Sample, StartTimestamp, protocol::PUSH_ATTEMPT};
 use proto::v1;
 use runtime::Components;
 use tokio::{
@@ -30,10 +30,6 @@ use self::{
     send::{Delivery, send},
 };
 use crate::Cluster;
-
-/// How long all replicas together may take to store a message. Exports rely on it: they include the samples that arrived anywhere within
-/// this time.
-const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The samples of one series, in the order in which they are stored.
 #[derive(Clone, Debug, PartialEq)]
@@ -136,7 +132,7 @@ pub async fn write_observed(
                 ..
             })
         );
-        if !is_stale || !matches!(timeout(TIMEOUT, cluster.changed()).await, Ok(Ok(()))) {
+        if !is_stale || !matches!(timeout(PUSH_ATTEMPT, cluster.changed()).await, Ok(Ok(()))) {
             return result;
         }
     }
@@ -154,7 +150,7 @@ async fn write_by(
         cluster,
         components,
         on_stored,
-        deadline: Instant::now() + TIMEOUT,
+        deadline: Instant::now() + PUSH_ATTEMPT,
     };
     let (mut verdicts, mut outcome) = (Vec::new(), WriteOutcome::default());
     while !push.backfill

@@ -2,9 +2,12 @@
 //!
 //! Time alone proves nothing: a writer and the previous replicas may be cut off from the discoverers together, and keep using an
 //! old state. One replica that knows the new state ends that, since it rejects the pushes.
-use model::{Millis, Timestamp};
+use model::{Millis, Timestamp, protocol::CLOCK_MARGIN};
 
-use crate::{Peer, ShardSet, ShardTimes, held::CLOCK_SKEW};
+use crate::{Peer, ShardSet, ShardTimes};
+
+/// A handover that takes longer waits for an ingester that is down or cut off.
+pub const STALLED_AFTER: Millis = Millis::from_seconds(20);
 
 /// The shards that an ingester has gained, but for which writers may still skip it.
 #[derive(Clone, Debug, Default)]
@@ -14,7 +17,7 @@ impl Handovers {
     /// Adds `shards`, of which the ingester is a replica by the state that it knows at `now`.
     pub fn begin(&mut self, shards: &ShardSet, now: Timestamp) {
         self.cancel(shards);
-        self.0.insert(shards, now + CLOCK_SKEW..Timestamp::MAX);
+        self.0.insert(shards, now + CLOCK_MARGIN..Timestamp::MAX);
     }
 
     /// Removes `shards`.

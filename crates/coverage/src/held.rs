@@ -1,12 +1,9 @@
 //! The coverage of one ingester.
 use std::{collections::BTreeMap, ops::Range};
 
-use model::{Millis, NodeId, Timestamp};
+use model::{Millis, NodeId, Timestamp, protocol::CLOCK_MARGIN};
 
 use crate::{ShardSet, ShardTimes};
-
-/// The greatest difference between two clocks that the protocol allows.
-pub(crate) const CLOCK_SKEW: Millis = Millis::new(500);
 
 /// The time during which an ingester was a member of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,8 +21,8 @@ pub struct Lifetime {
 impl Lifetime {
     /// Returns all pairs for which the ingester may have rows that others lack.
     pub(crate) fn pairs(&self) -> ShardTimes {
-        let end = self.ended.map_or(Timestamp::MAX, |at| at + CLOCK_SKEW);
-        ShardTimes::of(ShardSet::ALL, self.joined - CLOCK_SKEW..end)
+        let end = self.ended.map_or(Timestamp::MAX, |at| at + CLOCK_MARGIN);
+        ShardTimes::of(ShardSet::ALL, self.joined - CLOCK_MARGIN..end)
     }
 }
 

@@ -1,7 +1,7 @@
 //! When an ingester may leave: once enough others have all that it has.
-use model::{Millis, NodeId, Timestamp};
+use model::{Millis, NodeId, Timestamp, protocol::CLOCK_MARGIN};
 
-use crate::{Coverage, Peer, ShardSet, ShardTimes, held::CLOCK_SKEW};
+use crate::{Coverage, Peer, ShardSet, ShardTimes};
 
 /// The view of an ingester that was told to leave.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ impl Leave<'_> {
     /// Returns the end of the lifetime of this ingester. With a later one, a hole after `until` could never be closed, since nobody
     /// can ask the ingester any more.
     pub fn ended(&self) -> Timestamp {
-        self.until - CLOCK_SKEW
+        self.until - CLOCK_MARGIN
     }
 
     /// Returns the pairs that keep this ingester from leaving: those of which fewer than the wanted number of staying

@@ -7,9 +7,11 @@
 //! shard 2                     ██████████████████ …      the shard moved to this ingester
 //! ```
 //!
-//! [`ShardTimes`] is a set of such pairs. All rules are operations on these sets: what is [`missing`] from an answer, when a
-//! gained shard is covered ([`Handovers`]), what an ingester should import ([`Repair`]), and when it may leave ([`Leave`]).
+//! [`ShardTimes`] is a set of such pairs. All rules are operations on these sets: what an ingester has ([`Tracker`]), what is
+//! [`missing`] from an answer, when a gained shard is covered ([`Handovers`]), what it should import and when ([`Repair`], [`CatchUp`]),
+//! and when it may leave ([`Leave`]).
 //! `docs/replication` describes the protocol.
+mod catch_up;
 mod codec;
 mod handover;
 mod held;
@@ -18,12 +20,15 @@ mod missing;
 mod repair;
 mod shard_set;
 mod shard_times;
+mod tracker;
 
+pub use catch_up::{CatchUp, Check, Holdings, Peers};
 pub use codec::DecodeError;
-pub use handover::Handovers;
+pub use handover::{Handovers, STALLED_AFTER};
 pub use held::{Beginning, Coverage, Lifetime};
 pub use leave::Leave;
 pub use missing::{Arrivals, Missing, missing};
 pub use repair::{Import, Peer, Repair};
 pub use shard_set::ShardSet;
 pub use shard_times::ShardTimes;
+pub use tracker::{Checkpoint, TICK, Tick, Tracker};

@@ -16,6 +16,7 @@ mod metadata;
 mod name;
 pub mod number;
 mod presence;
+pub mod protocol;
 mod query;
 pub mod quote;
 pub mod regex;

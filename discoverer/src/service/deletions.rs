@@ -7,8 +7,6 @@ use tracing::info;
 use super::Service;
 use crate::state::{Command, Role};
 
-/// The greatest difference between two clocks. A deletion covers all samples that any member had stored before.
-const MAX_CLOCK_DIFFERENCE: Millis = Millis::new(500);
 /// How much longer than their retention ingesters may keep samples: they drop whole days, and samples may be newer than the clock.
 const EXTRA_RETENTION: Millis = Millis::from_seconds(2 * 86_400);
 
@@ -21,7 +19,8 @@ impl Service {
             ));
         }
         let v1::DeleteRequest { selectors, range } = request;
-        let committed = self.clock.now() + MAX_CLOCK_DIFFERENCE;
+        // A deletion covers all samples that any member had stored before.
+        let committed = self.clock.now() + model::protocol::CLOCK_MARGIN;
         let deletion = Deletion::try_from(&v1::Deletion {
             number: 0,
             selectors,

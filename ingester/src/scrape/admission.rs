@@ -3,11 +3,11 @@ use model::{Labels, Timestamp};
 use tsdb::{RelayGroup, SeriesOrdinals};
 
 use super::synthetic::is_synthetic;
-use crate::{limits::LimitError, shared::Shared, targets::TargetState};
+use crate::{limits::LimitError, scrape::Scraping, targets::TargetState};
 
 /// Defines the new series of one scrape, as far as the limits allow.
 pub(super) struct Admission<'a> {
-    shared: &'a Shared,
+    scraping: &'a Scraping,
     state: &'a TargetState,
     now: Timestamp,
     n_rejected: u64,
@@ -15,9 +15,9 @@ pub(super) struct Admission<'a> {
 }
 
 impl<'a> Admission<'a> {
-    pub(super) fn new(shared: &'a Shared, state: &'a TargetState, now: Timestamp) -> Self {
+    pub(super) fn new(scraping: &'a Scraping, state: &'a TargetState, now: Timestamp) -> Self {
         Self {
-            shared,
+            scraping,
             state,
             now,
             n_rejected: 0,
@@ -32,8 +32,8 @@ impl<'a> Admission<'a> {
         series: &[Labels],
         relay: Option<&RelayGroup>,
     ) -> SeriesOrdinals {
-        let (db, key) = (&self.shared.db, self.state.key);
-        let has_limits = self.shared.limiter.is_enabled();
+        let (db, key) = (&self.scraping.storage.db, self.state.key);
+        let has_limits = self.scraping.limiter.is_enabled();
         if let Some(relay) = relay {
             relay.define_admitted(series, |labels| !has_limits || self.admit(labels))
         } else if has_limits {
@@ -49,11 +49,10 @@ impl<'a> Admission<'a> {
             return true;
         }
         let admitted = self
-            .shared
+            .scraping
             .limiter
             .admit(Some(&target.job), labels, self.now);
         if let Err(error) = admitted {
-            self.shared.metrics.count_rejected_series(error.reason());
             self.n_rejected += 1;
             self.first_error.get_or_insert(error);
         }

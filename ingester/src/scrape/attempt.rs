@@ -18,8 +18,8 @@ use super::{
     slot::{row_rank, row_time, time_left},
 };
 use crate::{
-    shared::Shared,
-    ship::Shipment,
+    replication::ship::Shipment,
+    scrape::Scraping,
     targets::{Health, LastScrape, TargetState},
 };
 
@@ -31,7 +31,7 @@ const HUGE_PAGE: usize = 8 << 20;
 
 /// One scrape of a target.
 pub(super) struct Attempt {
-    shared: Arc<Shared>,
+    scraping: Arc<Scraping>,
     state: Arc<TargetState>,
     /// Set if the row is not stored here.
     relay: Option<RelayGroup>,
@@ -62,34 +62,30 @@ pub(super) struct Outgoing {
 impl Attempt {
     /// Fetches the page of the target. `page_len` is its expected size in bytes.
     pub(super) async fn fetch(
-        shared: &Arc<Shared>,
+        scraping: &Arc<Scraping>,
         plan: &Plan,
         relay: Option<RelayGroup>,
         slot: Timestamp,
         page_len: usize,
     ) -> Self {
-        let (started_at, started) = (shared.now(), Instant::now());
+        let (started_at, started) = (scraping.node.now(), Instant::now());
         let interval = plan.state.target.settings.interval;
-        let time_left = time_left(interval, started_at - slot, shared.is_only_ingester);
+        let time_left = time_left(interval, started_at - slot, scraping.is_only_ingester);
         let request = plan.request(time_left);
-        let page = fetch_page(shared, plan, &request, page_len).await;
+        let page = fetch_page(scraping, plan, &request, page_len).await;
         let duration = started.elapsed();
         match &page {
             Ok(page) => {
                 let n_bytes = page.bytes.len() as u64;
-                shared.metrics.scraped_bytes.inc_by(n_bytes);
-                if shared.is_other_zone(&plan.state.zone) {
-                    shared
-                        .metrics
-                        .shipping
-                        .cross_zone_scraped_bytes
-                        .inc_by(n_bytes);
+                scraping.metrics.scraped_bytes.inc_by(n_bytes);
+                if scraping.node.is_other_zone(&plan.state.zone) {
+                    scraping.metrics.cross_zone_scraped_bytes.inc_by(n_bytes);
                 }
             }
-            Err(error) => log_failure(shared, plan, started_at, error).await,
+            Err(error) => log_failure(scraping, plan, started_at, error).await,
         }
         Self {
-            shared: Arc::clone(shared),
+            scraping: Arc::clone(scraping),
             state: Arc::clone(&plan.state),
             relay,
             slot,
@@ -104,7 +100,7 @@ impl Attempt {
     /// Returns true if observing and committing take no longer than waking another thread.
     pub(super) fn is_small(&self) -> bool {
         let page_len = self.page.as_ref().map_or(0, |page| page.bytes.len());
-        page_len <= SMALL_PAGE && !self.shared.sync_each_row
+        page_len <= SMALL_PAGE && !self.scraping.storage.syncs_each_row()
     }
 
     /// Returns true if observing may take seconds.
@@ -114,7 +110,7 @@ impl Attempt {
 
     /// Turns the page into the row of `cycle`.
     pub(super) fn observe(&self, cycle: &mut Cycle) -> Observed {
-        let mut admission = Admission::new(&self.shared, &self.state, self.started_at);
+        let mut admission = Admission::new(&self.scraping, &self.state, self.started_at);
         let define = |series: &[_]| admission.define(series, self.relay.as_ref());
         let observation = cycle.observe(self.page.as_ref(), self.slot, self.duration, define);
         Observed {
@@ -129,14 +125,14 @@ impl Attempt {
         cycle: &mut Cycle,
         observed: &mut Observed,
     ) -> Result<Option<Outgoing>, TsdbError> {
-        let (shared, observation) = (&self.shared, &mut observed.observation);
+        let (scraping, observation) = (&self.scraping, &mut observed.observation);
         let rank = row_rank(self.state.rank, self.started_at - self.slot);
         let header = RowHeader {
             slot: self.slot,
             at: self.row_time,
             stamp: Stamp {
                 timestamps: cycle.timestamp_rules(),
-                ..shared.stamp(observation.outcome, rank)
+                ..scraping.node.stamp(observation.outcome, rank)
             },
         };
         let peers = self.receivers(observation.outcome);
@@ -148,16 +144,16 @@ impl Attempt {
             appended = self.append(header, cycle.row(), &peers);
         }
         if let Ok(page) = &mut self.page {
-            shared.buffers.put(std::mem::take(&mut page.bytes));
+            scraping.buffers.put(std::mem::take(&mut page.bytes));
         }
         let row = appended?;
         let exemplars = std::mem::take(&mut observation.exemplars).into_iter();
         let exemplars: Vec<_> = exemplars.map(|e| e.into_stored(self.row_time)).collect();
         if !exemplars.is_empty() && self.relay.is_none() {
-            shared.store_exemplars(exemplars.iter().cloned());
+            scraping.storage.store_exemplars(exemplars.iter().cloned());
         }
-        if shared.sync_each_row {
-            shared.db.sync()?;
+        if scraping.storage.syncs_each_row() {
+            scraping.storage.db.sync()?;
         }
         Ok(row.map(|row| Outgoing {
             peers,
@@ -168,12 +164,14 @@ impl Attempt {
 
     /// Returns the replicas to which a row with `outcome` is shipped.
     fn receivers(&self, outcome: Outcome) -> Vec<NodeId> {
-        let (shared, state) = (&self.shared, &self.state);
+        let (scraping, state) = (&self.scraping, &self.state);
         // After a failure, the next replica tries the target itself.
         if outcome != Outcome::Success {
             return Vec::new();
         }
-        state.peers(&shared.replicas(), shared.node()).collect()
+        state
+            .peers(&scraping.node.replicas(), scraping.node.id())
+            .collect()
     }
 
     /// Appends a row unless it is relayed. Returns a copy if there are `peers`.
@@ -183,7 +181,7 @@ impl Attempt {
         values: &RowValues,
         peers: &[NodeId],
     ) -> Result<Option<OutgoingRow>, TsdbError> {
-        let (db, key, is_shipped) = (&self.shared.db, self.state.key, !peers.is_empty());
+        let (db, key, is_shipped) = (&self.scraping.storage.db, self.state.key, !peers.is_empty());
         if let Some(relay) = &self.relay {
             return is_shipped
                 .then(|| relay.outgoing(header, values))
@@ -212,41 +210,42 @@ impl Attempt {
             observation,
             rejected,
         } = observed;
-        let (shared, state, n_samples) = (&self.shared, &self.state, cycle.row().len() as u64);
-        let metrics = &shared.metrics;
+        let (scraping, state, n_samples) = (&self.scraping, &self.state, cycle.row().len() as u64);
+        let metrics = &scraping.metrics;
         let interval = state.target.settings.interval;
-        let previous = state.last_scrape().started_at;
         metrics.scrapes.inc();
-        metrics.scrape_duration.observe(self.duration);
-        metrics
-            .prometheus
-            .observe_interval(interval, previous, self.started_at);
+        metrics.scrape_duration.observe(self.duration.as_secs_f64());
+        if let Some(previous) = state.last_scrape().started_at {
+            metrics.observe_interval(interval, self.started_at - previous);
+        }
         if self.row_time != self.slot {
             metrics.late_scrapes.inc();
         }
         let counts = observation.counts;
-        metrics.duplicate_samples.inc_by(counts.duplicates);
-        metrics.out_of_order_samples.inc_by(counts.out_of_order);
-        metrics.out_of_bounds_samples.inc_by(counts.out_of_bounds);
+        metrics.count_dropped(counts);
         if self.relay.is_none() {
             if committed.is_ok() && state.slots().record_row(self.slot) {
-                metrics.count_samples(n_samples);
+                scraping.storage.metrics.count_scraped(n_samples);
             }
-            shared.record_append(state.key, self.slot, &committed);
+            scraping
+                .storage
+                .record_append(state.key, self.slot, &committed);
         }
         let job = &state.target.job;
-        shared.limiter.set_target_series(state.key, job, n_samples);
+        scraping
+            .limiter
+            .set_target_series(state.key, job, n_samples);
 
         let error = match self.page {
             Ok(page) if !observation.overflow.is_empty() => {
-                overflow::queue(shared, observation.overflow, page.memory);
+                overflow::queue(scraping, observation.overflow, page.memory);
                 None
             }
             Ok(_) => observation.error.map(ScrapeError::Page),
             Err(error) => Some(error),
         };
         if let Some(error) = &error {
-            metrics.count_scrape_failure(error.reason());
+            metrics.count_failure(error.reason());
             debug!(target = %state.target.url(), %error, "scrape failed");
         }
         let health = if error.is_some() {
@@ -266,9 +265,9 @@ impl Attempt {
         };
         state.set_last_scrape(scrape.clone());
         if let Some(metadata) = observation.metadata {
-            let (targets, state) = (shared.targets.clone(), Arc::clone(state));
+            let (targets, state) = (scraping.targets.clone(), Arc::clone(state));
             let save = move || targets.set_metadata(&state, metadata);
-            shared.offload().run(save).await;
+            scraping.node.offload().run(save).await;
         }
         if let Ok(Some(Outgoing {
             peers,
@@ -282,18 +281,17 @@ impl Attempt {
                 exemplars,
                 scrape,
             };
-            metrics
-                .shipping
-                .dropped_rows
-                .inc_by(shared.outbox.push(shipment, &peers));
+            scraping.shipping.queue(shipment, &peers);
         }
         let append_duration = self.started.elapsed().saturating_sub(self.duration);
-        metrics.append_duration.observe(append_duration);
+        metrics
+            .append_duration
+            .observe(append_duration.as_secs_f64());
     }
 }
 
 async fn fetch_page(
-    shared: &Shared,
+    scraping: &Scraping,
     plan: &Plan,
     request: &Request,
     page_len: usize,
@@ -303,8 +301,8 @@ async fn fetch_page(
     {
         return Err(ScrapeError::TargetLimit(overrides.forced_error.to_string()));
     }
-    let buffer = shared.buffers.take(page_len);
-    let memory = shared.scrape_memory.new_request();
+    let buffer = scraping.buffers.take(page_len);
+    let memory = scraping.memory.new_request();
     let response = match plan.client.get(request, buffer, &memory).await {
         Err(FetchError::Body(BodyError::TooMuchMemory)) => {
             return Err(PageError::TooMuchMemory.into());
@@ -325,10 +323,10 @@ async fn fetch_page(
 }
 
 /// Writes a failed fetch to the job's failure log. Pages that are rejected later are not logged, as in Prometheus.
-async fn log_failure(shared: &Shared, plan: &Plan, at: Timestamp, error: &ScrapeError) {
+async fn log_failure(scraping: &Scraping, plan: &Plan, at: Timestamp, error: &ScrapeError) {
     if let (Some(log), ScrapeError::Fetch(error)) = (&plan.job.failure_log, error) {
         let (log, url, error) = (log.clone(), plan.state.target.url(), error.to_string());
         let write = move || log.write(at, &url, &error);
-        shared.offload().run(write).await;
+        scraping.node.offload().run(write).await;
     }
 }

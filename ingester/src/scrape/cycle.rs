@@ -12,7 +12,7 @@ use super::{
     synthetic::{self, SyntheticValues},
     timestamps::{Bounds, TimestampHistory},
 };
-use crate::metadata_store::MetricMetadata;
+use crate::storage::metadata::MetricMetadata;
 
 /// The result of a scrape, apart from its row.
 #[derive(Debug)]

@@ -6,12 +6,10 @@ use std::{collections::HashMap, sync::Arc};
 
 use futures::StreamExt as _;
 use model::{GroupKey, Millis, Outcome, RowHeader, Timestamp, end_delay};
-use runtime::Chain;
 use tokio_util::time::{DelayQueue, delay_queue};
-use tracing::warn;
-use tsdb::{RowValues, TsdbError};
+use tsdb::{RowValues, Tsdb, TsdbError};
 
-use crate::{shared::Shared, state_store::PendingEnd, targets::TargetState};
+use crate::{scrape::Scraping, storage::state::PendingEnd, targets::TargetState};
 
 /// How long before its slot a row is written: importers rely on the watermark, which does not wait for it.
 const LEAD: Millis = Millis::from_seconds(1);
@@ -20,16 +18,16 @@ const MAX_WAIT: Millis = Millis::from_seconds(365 * 86_400);
 
 /// The ends that are not written yet.
 pub(super) struct Ends {
-    shared: Arc<Shared>,
+    scraping: Arc<Scraping>,
     pending: HashMap<GroupKey, (PendingEnd, delay_queue::Key)>,
     due: DelayQueue<GroupKey>,
 }
 
 impl Ends {
     /// Begins with the ends that the previous process saved.
-    pub(super) fn new(shared: Arc<Shared>, saved: Vec<(GroupKey, PendingEnd)>) -> Self {
+    pub(super) fn new(scraping: Arc<Scraping>, saved: Vec<(GroupKey, PendingEnd)>) -> Self {
         let mut ends = Self {
-            shared,
+            scraping,
             pending: HashMap::new(),
             due: DelayQueue::new(),
         };
@@ -71,29 +69,28 @@ impl Ends {
         let Some((PendingEnd { at, slot }, _)) = self.pending.remove(&key) else {
             return;
         };
-        let shared = &self.shared;
-        let stamp = shared.stamp(Outcome::End, shared.rank(key));
-        let db = shared.db.clone();
-        let append = move || db.append(key, RowHeader { slot, at, stamp }, &RowValues::default());
-        match shared.offload().run(append).await {
+        let scraping = &self.scraping;
+        let stamp = scraping.node.stamp(Outcome::End, scraping.node.rank(key));
+        let append =
+            move |db: &Tsdb| db.append(key, RowHeader { slot, at, stamp }, &RowValues::default());
+        match scraping.storage.with_db(append).await {
             // The previous process has written it.
             Err(TsdbError::OutOfOrder { .. }) => {}
-            appended => shared.record_append(key, slot, &appended),
+            appended => scraping.storage.record_append(key, slot, &appended),
         }
         self.save(key, None).await;
     }
 
     fn insert(&mut self, key: GroupKey, end: PendingEnd) {
-        let wait = (end.slot - LEAD - self.shared.now()).min(MAX_WAIT);
+        let wait = (end.slot - LEAD - self.scraping.node.now()).min(MAX_WAIT);
         let timer = self.due.insert(key, wait.to_std());
         self.pending.insert(key, (end, timer));
     }
 
     async fn save(&self, key: GroupKey, end: Option<PendingEnd>) {
-        let store = self.shared.state_store.clone();
-        let save = move || store.save_end(key, end);
-        if let Err(error) = self.shared.offload().run(save).await {
-            warn!(group = %key, error = %Chain(&error), "saving the end of a target failed");
-        }
+        let storage = &self.scraping.storage;
+        storage
+            .save("end of a target", move |state| state.save_end(key, end))
+            .await;
     }
 }

@@ -9,7 +9,7 @@ use tokio::{
 };
 use tracing::warn;
 
-use crate::shared::Shared;
+use crate::scrape::Scraping;
 
 /// The number of pages that may wait.
 const MAX_PAGES: usize = 4096;
@@ -39,20 +39,20 @@ impl Default for OverflowQueue {
 }
 
 /// Queues the overflow of a page that has reserved `memory`.
-pub(super) fn queue(shared: &Shared, series: Vec<PushedSeries>, memory: RequestMemory) {
+pub(super) fn queue(scraping: &Scraping, series: Vec<PushedSeries>, memory: RequestMemory) {
     let n_samples = n_samples(&series);
     let overflow = Overflow {
         series,
         _memory: memory,
     };
-    if shared.overflow.sender.try_send(overflow).is_err() {
-        record_loss(shared, n_samples, "too many pages wait");
+    if scraping.overflow.sender.try_send(overflow).is_err() {
+        record_loss(scraping, n_samples, "too many pages wait");
     }
 }
 
 /// Writes what is queued, in order.
-pub(crate) async fn write_overflow(shared: Arc<Shared>) {
-    let (mut receiver, mut pages) = (shared.overflow.receiver.lock().await, Vec::new());
+pub(crate) async fn write_overflow(scraping: Arc<Scraping>) {
+    let (mut receiver, mut pages) = (scraping.overflow.receiver.lock().await, Vec::new());
     while receiver.recv_many(&mut pages, MAX_PAGES).await > 0 {
         let series = pages.iter_mut().flat_map(|page| page.series.drain(..));
         let push = Push {
@@ -62,14 +62,14 @@ pub(crate) async fn write_overflow(shared: Arc<Shared>) {
         };
         let deadline = Instant::now() + MAX_WAIT;
         loop {
-            match cluster::write(&push, &shared.cluster, &shared.components).await {
+            match cluster::write(&push, &scraping.node.cluster, &scraping.node.components).await {
                 Ok(outcome) if outcome.n_refused == 0 => {}
-                Ok(outcome) => record_loss(&shared, outcome.n_refused, &outcome.reason),
+                Ok(outcome) => record_loss(&scraping, outcome.n_refused, &outcome.reason),
                 Err(_) if Instant::now() < deadline => {
                     sleep(RETRY).await;
                     continue;
                 }
-                Err(error) => record_loss(&shared, n_samples(&push.series), &error.to_string()),
+                Err(error) => record_loss(&scraping, n_samples(&push.series), &error.to_string()),
             }
             break;
         }
@@ -82,8 +82,8 @@ fn n_samples(series: &[PushedSeries]) -> u64 {
     series.iter().map(n_samples).sum::<usize>() as u64
 }
 
-fn record_loss(shared: &Shared, n_samples: u64, error: &str) {
-    shared.metrics.unwritten_samples.inc_by(n_samples);
+fn record_loss(scraping: &Scraping, n_samples: u64, error: &str) {
+    scraping.metrics.dropped.unwritten.inc_by(n_samples);
     warn!(
         n_samples,
         error, "storing scraped samples with timestamps failed"

@@ -20,7 +20,8 @@ use tracing::error;
 
 use super::{ends::Ends, job::Job, plan::Plan, target::scrape_target};
 use crate::{
-    shared::Shared, state_store::PendingEnd, target_change::TargetChange, targets::TargetState,
+    scrape::Scraping, storage::state::PendingEnd, storage::target_change::TargetChange,
+    targets::TargetState,
 };
 
 /// The scrape jobs by name.
@@ -47,7 +48,7 @@ impl Drop for ScrapeLoop {
 
 /// The scrape loops of all targets.
 pub(crate) struct Pool {
-    shared: Arc<Shared>,
+    scraping: Arc<Scraping>,
     jobs: watch::Receiver<Arc<Jobs>>,
     assigned: BTreeMap<GroupKey, AssignedTarget>,
     /// Targets that have moved to another ingester. They are scraped for one more interval, since the other ingester
@@ -62,13 +63,13 @@ pub(crate) struct Pool {
 impl Pool {
     /// Returns a pool without targets. It writes the `ends` that the previous process has left.
     pub(crate) fn new(
-        shared: Arc<Shared>,
+        scraping: Arc<Scraping>,
         jobs: watch::Receiver<Arc<Jobs>>,
         ends: Vec<(GroupKey, PendingEnd)>,
     ) -> Self {
         Self {
-            ends: Ends::new(Arc::clone(&shared), ends),
-            shared,
+            ends: Ends::new(Arc::clone(&scraping), ends),
+            scraping,
             jobs,
             assigned: BTreeMap::new(),
             moved: HashMap::new(),
@@ -92,11 +93,11 @@ impl Pool {
                     for change in changes {
                         self.apply(change).await;
                     }
-                    self.shared.metrics.targets.set(self.assigned.len() as i64);
+                    self.scraping.metrics.targets.set(self.assigned.len() as i64);
                 }
                 Some(expired) = self.moved_until.next() => {
                     let key = expired.into_inner();
-                    self.shared.targets.remove(key);
+                    self.scraping.targets.remove(key);
                     self.moved.remove(&key);
                 }
                 Some(key) = self.ends.next() => self.ends.write(key).await,
@@ -132,10 +133,10 @@ impl Pool {
         {
             return;
         }
-        let moved = self.shared.targets.moved(key);
+        let moved = self.scraping.targets.moved(key);
         let previous = current.or(moved.as_deref());
         let state = Arc::new(TargetState::new(key, target, rank, zone, previous));
-        self.shared.targets.insert(Arc::clone(&state));
+        self.scraping.targets.insert(Arc::clone(&state));
         let scrape_loop = match self.assigned.remove(&key) {
             Some(assigned) => assigned.scrape_loop,
             None => self.take_moved(key),
@@ -151,19 +152,19 @@ impl Pool {
             scrape_loop: Some(scrape_loop),
         }) = self.assigned.remove(&key)
         {
-            self.shared.targets.set_moved(key);
+            self.scraping.targets.set_moved(key);
             let interval = state.target.settings.interval.to_std();
             let expiry = self.moved_until.insert(key, interval);
             self.moved.insert(key, (scrape_loop, expiry));
         } else if !self.moved.contains_key(&key) {
-            self.shared.targets.remove(key);
+            self.scraping.targets.remove(key);
         }
     }
 
     /// Ends the series of a target. If a slot is due, its loop finishes that one: another replica may have a row for the slot, so
     /// that it would be a hole here.
     async fn remove(&mut self, key: GroupKey) {
-        let now = self.shared.now();
+        let now = self.scraping.node.now();
         let assigned = self.assigned.get(&key);
         let state = assigned.map(|assigned| Arc::clone(&assigned.state));
         if let Some(assigned) = assigned
@@ -175,7 +176,7 @@ impl Pool {
             self.set_moved(key);
         } else {
             drop(self.take_moved(key));
-            self.shared.targets.remove(key);
+            self.scraping.targets.remove(key);
             self.assigned.remove(&key);
         }
         if let Some(state) = state {
@@ -215,7 +216,7 @@ impl Pool {
         }
         let (plan_to, plan) = watch::channel(plan);
         let stop = CancellationToken::new();
-        let scrape_loop = catch_panics(Arc::clone(&self.shared), key, plan, stop.clone());
+        let scrape_loop = catch_panics(Arc::clone(&self.scraping), key, plan, stop.clone());
         self.tasks.spawn(scrape_loop);
         assigned.scrape_loop = Some(ScrapeLoop {
             plan: plan_to,
@@ -226,13 +227,13 @@ impl Pool {
 
 /// Runs a scrape loop and starts it again after a panic, which must not affect other targets.
 async fn catch_panics(
-    shared: Arc<Shared>,
+    scraping: Arc<Scraping>,
     key: GroupKey,
     plan: watch::Receiver<Plan>,
     stop: CancellationToken,
 ) {
     loop {
-        let scrape_loop = scrape_target(Arc::clone(&shared), plan.clone(), stop.clone());
+        let scrape_loop = scrape_target(Arc::clone(&scraping), plan.clone(), stop.clone());
         match AssertUnwindSafe(scrape_loop).catch_unwind().await {
             Ok(()) => return,
             Err(_) => error!(group = %key, "scrape loop panicked"),

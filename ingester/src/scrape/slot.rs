@@ -1,14 +1,12 @@
 //! The schedule of a target: when it is scraped, and which timestamp its row gets.
 use std::ops::Range;
 
-use model::{GroupKey, Millis, Timestamp};
+use model::{GroupKey, Millis, Timestamp, protocol::CLOCK_MARGIN};
 
 /// The tolerance of short intervals.
 const MIN_TOLERANCE: Millis = Millis::new(20);
 /// The tolerance of long intervals is the interval divided by this.
 const TOLERANCE_DIVISOR: i64 = 100;
-/// The greatest difference between the clocks of two ingesters.
-const MAX_CLOCK_DIFFERENCE: Millis = Millis::new(500);
 
 /// Returns how far from its slot a scrape may start and still get the slot's timestamp.
 fn tolerance(interval: Millis) -> Millis {
@@ -46,7 +44,7 @@ pub(crate) fn skipped_slots(
 /// Returns how long after its slot a scrape must have ended. Otherwise another replica could scrape the next slot first, and
 /// counters would fall between the two.
 pub(crate) fn limit(interval: Millis) -> Millis {
-    interval - MAX_CLOCK_DIFFERENCE.min(Millis::new(interval.as_millis() / 10))
+    interval - CLOCK_MARGIN.min(Millis::new(interval.as_millis() / 10))
 }
 
 /// Returns how long a scrape may take that starts `delay` after its slot. Without other ingesters, a punctual one has the whole interval.
@@ -63,7 +61,7 @@ pub(crate) fn time_left(interval: Millis, delay: Millis, is_only_ingester: bool)
 /// Returns how long after its slot a scrape may start if the slot before has no row, as after a pause. Unlike [`limit`], this allows for
 /// the whole difference of clocks from an interval of 1 s on.
 pub(crate) fn limit_after_gap(interval: Millis) -> Millis {
-    interval - Millis::new(interval.as_millis() / 2).min(MAX_CLOCK_DIFFERENCE)
+    interval - Millis::new(interval.as_millis() / 2).min(CLOCK_MARGIN)
 }
 
 /// Returns the timestamp of the row for `slot` when its scrape started at `started_at`.

@@ -15,24 +15,24 @@ use super::{
     turn,
 };
 use crate::{
-    shared::Shared,
+    scrape::Scraping,
     targets::{Health, TargetState},
 };
 
 /// Scrapes a target at each of its slots until `stop`, following the latest plan.
 pub(crate) async fn scrape_target(
-    shared: Arc<Shared>,
+    scraping: Arc<Scraping>,
     mut plans: watch::Receiver<Plan>,
     stop: CancellationToken,
 ) {
     let mut plan = plans.borrow_and_update().clone();
     let (mut scraper, mut last_slot) = (Scraper::new(&plan), None);
     loop {
-        let (key, now) = (plan.state.key, shared.now());
+        let (key, now) = (plan.state.key, scraping.node.now());
         let interval = plan.state.target.settings.interval;
         let slot = next_slot(key, interval, now, last_slot);
         if let Some(skipped) = skipped_slots(key, interval, last_slot, slot) {
-            shared.coverage.miss(key, skipped);
+            scraping.storage.coverage().miss(key, skipped);
         }
         if plan.removed_at.is_some() {
             plan.state.slots().next = None;
@@ -43,7 +43,7 @@ pub(crate) async fn scrape_target(
             (plan, last_slot) = (plans.borrow_and_update().clone(), None);
             continue;
         }
-        let wake_at = turn::schedule(&shared, &plan.state, slot);
+        let wake_at = turn::schedule(&scraping, &plan.state, slot);
         tokio::select! {
             biased;
             () = stop.cancelled() => return,
@@ -59,11 +59,11 @@ pub(crate) async fn scrape_target(
             () = tokio::time::sleep((wake_at - now).to_std()) => {}
         }
         // The clock may have been set back during the sleep.
-        if row_time(slot, shared.now(), interval) < slot {
+        if row_time(slot, scraping.node.now(), interval) < slot {
             continue;
         }
         // Boxed, so that the memory for a request is only allocated during a slot.
-        let pass = Box::pin(scraper.pass(&shared, &plan, slot));
+        let pass = Box::pin(scraper.pass(&scraping, &plan, slot));
         if stop.run_until_cancelled(pass).await.is_none() {
             return;
         }
@@ -92,10 +92,10 @@ impl Scraper {
     }
 
     /// Receives the row for `slot`, scrapes it, or records a hole.
-    async fn pass(&mut self, shared: &Arc<Shared>, plan: &Plan, slot: Timestamp) {
+    async fn pass(&mut self, scraping: &Arc<Scraping>, plan: &Plan, slot: Timestamp) {
         let state = &plan.state;
-        let ahead = state.scrapers_before(&shared.replicas(), shared.node());
-        turn::wait(shared, state, slot, &ahead).await;
+        let ahead = state.scrapers_before(&scraping.node.replicas(), scraping.node.id());
+        turn::wait(scraping, state, slot, &ahead).await;
         // The first scraper never skips a slot: replicas that have stopped waiting for it resume only when its rows arrive.
         if !ahead.is_empty() && state.slots().has_row(slot) {
             *self = Self::new(plan);
@@ -108,14 +108,15 @@ impl Scraper {
             limit_after_gap(interval)
         };
         // The process was paused. Others may have scraped later slots.
-        if shared.now() - slot >= latest {
-            shared.coverage.miss(state.key, slot..slot + Millis::new(1));
+        if scraping.node.now() - slot >= latest {
+            let hole = slot..slot + Millis::new(1);
+            scraping.storage.coverage().miss(state.key, hole);
             return;
         }
         let span = debug_span!("scrape", group = %state.key, job = state.target.job);
-        self.scrape(shared, plan, slot).instrument(span).await;
+        self.scrape(scraping, plan, slot).instrument(span).await;
         if !ahead.is_empty() {
-            shared.metrics.shipping.takeovers.inc();
+            scraping.metrics.takeovers.inc();
             if state.last_scrape().health == Health::Down {
                 state.slots().record_failure(slot);
             }
@@ -123,20 +124,20 @@ impl Scraper {
     }
 
     /// Scrapes the target once: fetches its page, observes the samples, commits them as a row, and reports the result.
-    async fn scrape(&mut self, shared: &Arc<Shared>, plan: &Plan, slot: Timestamp) {
+    async fn scrape(&mut self, scraping: &Arc<Scraping>, plan: &Plan, slot: Timestamp) {
         let new_cycle = || Box::new(Cycle::new(Arc::clone(&plan.rules)));
         let mut cycle = self.cycle.take().unwrap_or_else(new_cycle);
         cycle.set_rules(&plan.rules);
-        let relay = self.relay(shared, &plan.state);
-        let mut attempt = Attempt::fetch(shared, plan, relay, slot, cycle.page_len()).await;
+        let relay = self.relay(scraping, &plan.state);
+        let mut attempt = Attempt::fetch(scraping, plan, relay, slot, cycle.page_len()).await;
 
         let cores = if attempt.is_huge() {
-            &shared.cores_for_huge_pages
+            &scraping.cores_for_huge_pages
         } else {
-            &shared.cores
+            &scraping.cores
         };
         let permit = cores.acquire().await;
-        let offload = shared.offload().unless(attempt.is_small());
+        let offload = scraping.node.offload().unless(attempt.is_small());
         let work = move || {
             let mut observed = attempt.observe(&mut cycle);
             let committed = attempt.commit(&mut cycle, &mut observed);
@@ -150,10 +151,10 @@ impl Scraper {
     }
 
     /// Returns the group for the next row, if that row is not stored here.
-    fn relay(&mut self, shared: &Shared, state: &TargetState) -> Option<RelayGroup> {
+    fn relay(&mut self, scraping: &Scraping, state: &TargetState) -> Option<RelayGroup> {
         if std::mem::replace(&mut self.was_relayed, state.is_relayed()) && state.is_relayed() {
             self.relay
-                .get_or_insert_with(|| shared.db.relay_group(state.key));
+                .get_or_insert_with(|| scraping.storage.db.relay_group(state.key));
         } else {
             self.relay = None;
         }

@@ -6,8 +6,8 @@ use tokio::time::{sleep, timeout};
 
 use super::slot::limit;
 use crate::{
-    shared::Shared,
-    ship::{PERIOD, next_period},
+    replication::ship::{PERIOD, next_period},
+    scrape::Scraping,
     targets::TargetState,
 };
 
@@ -19,9 +19,11 @@ const RESERVE: Millis = Millis::from_seconds(1);
 /// Makes `slot` the next one of a target. Returns when its loop should wake up.
 ///
 /// Loops that expect a shipped row wake up together, once per period: waking a thread costs more than storing the row.
-pub(super) fn schedule(shared: &Shared, state: &TargetState, slot: Timestamp) -> Timestamp {
-    let ahead = state.scrapers_before(&shared.replicas(), shared.node());
-    let has_scraper = ahead.iter().any(|peer| shared.inbox.is_alive(*peer));
+pub(super) fn schedule(scraping: &Scraping, state: &TargetState, slot: Timestamp) -> Timestamp {
+    let ahead = state.scrapers_before(&scraping.node.replicas(), scraping.node.id());
+    let has_scraper = ahead
+        .iter()
+        .any(|peer| scraping.shipping.inbox.is_alive(*peer));
     let mut slots = state.slots();
     slots.next = Some(slot);
     slots.is_waiting = has_scraper && slots.expects_row();
@@ -33,35 +35,40 @@ pub(super) fn schedule(shared: &Shared, state: &TargetState, slot: Timestamp) ->
 }
 
 /// Waits until the row for `slot` has arrived, or is no longer expected from the ingesters `ahead`.
-pub(super) async fn wait(shared: &Shared, state: &TargetState, slot: Timestamp, ahead: &[NodeId]) {
+pub(super) async fn wait(
+    scraping: &Scraping,
+    state: &TargetState,
+    slot: Timestamp,
+    ahead: &[NodeId],
+) {
     if ahead.is_empty() || !state.slots().expects_row() {
         state.slots().is_waiting = false;
         return;
     }
     let limit = limit(state.target.settings.interval);
-    let time_left = (slot + (limit - RESERVE) - shared.now()).to_std();
+    let time_left = (slot + (limit - RESERVE) - scraping.node.now()).to_std();
     state.slots().is_waiting = true;
     let _ = timeout(time_left, async {
-        while_busy(shared, state, slot, ahead).await;
+        while_busy(scraping, state, slot, ahead).await;
         // Those that wait count as having passed, so that two ingesters never wait for each other.
         for peer in &ahead[1..] {
-            if !state.slots().has_row(slot) && shared.inbox.is_alive(*peer) {
+            if !state.slots().has_row(slot) && scraping.shipping.inbox.is_alive(*peer) {
                 sleep(HEAD_START).await;
-                while_busy(shared, state, slot, ahead).await;
+                while_busy(scraping, state, slot, ahead).await;
             }
         }
     })
     .await;
     let mut slots = state.slots();
     slots.is_waiting = false;
-    if !slots.has_row(slot) && shared.now() - slot > Millis::new(limit.as_millis() / 2) {
+    if !slots.has_row(slot) && scraping.node.now() - slot > Millis::new(limit.as_millis() / 2) {
         slots.record_failure(slot);
     }
 }
 
 /// Waits while there is no row for `slot`, and one of `peers` may send it.
-async fn while_busy(shared: &Shared, state: &TargetState, slot: Timestamp, peers: &[NodeId]) {
-    let next_report = |peer: &NodeId| shared.inbox.next_report(*peer, state.key, slot);
+async fn while_busy(scraping: &Scraping, state: &TargetState, slot: Timestamp, peers: &[NodeId]) {
+    let next_report = |peer: &NodeId| scraping.shipping.inbox.next_report(*peer, state.key, slot);
     while !state.slots().has_row(slot)
         && let Some(report) = peers.iter().find_map(next_report)
     {

@@ -53,6 +53,7 @@ pub(crate) struct Harness {
     pub(crate) discoverer: Discoverer,
     pub(crate) store: Arc<dyn Store>,
     pub(crate) limits: Limits,
+    max_scrape_memory: Option<u64>,
     ingester: Option<(
         CancellationToken,
         tokio::task::JoinHandle<Result<(), ingester::Error>>,
@@ -77,6 +78,7 @@ impl Harness {
             discoverer: Discoverer::new(),
             store: Arc::new(store::MemoryStore::default()),
             limits: Limits::default(),
+            max_scrape_memory: None,
             ingester: None,
             exporter_stop: CancellationToken::new(),
             discoverer_stop: CancellationToken::new(),
@@ -179,21 +181,25 @@ impl Harness {
     pub(crate) fn start_ingester(&mut self) {
         let settings = Settings {
             member: MemberSettings::in_process("ingester", v1::Role::Ingester, DISCOVERER),
-            retention: None,
-            retention_bytes: None,
-            sync_interval: Duration::from_secs(1),
+            storage: ingester::StorageSettings {
+                retention_time: Millis::ZERO,
+                retention_size: 0,
+                sync_interval: Millis::from_seconds(1),
+            },
             scrub_interval: None,
-            max_body_size: 1 << 20,
+            scrape: ingester::ScrapeLimits {
+                max_body_size: 1 << 20,
+                max_scrape_memory: self.max_scrape_memory,
+            },
+            features: ingester::ScrapeFeatures {
+                exemplars: true,
+                ..Default::default()
+            },
             limits: self.limits,
-            exemplar_storage: true,
-            start_timestamps: false,
-            type_and_unit_labels: false,
-            extra_scrape_metrics: false,
             snapshot_dir: "snapshots".into(),
             snapshot_subdir: "",
             is_only_ingester: false,
             adopt_disk: false,
-            grace: Duration::from_secs(10),
         };
         let stop = CancellationToken::new();
         let run = ingester::run(
@@ -219,17 +225,18 @@ impl Harness {
 
     /// Starts an ingester, and a discoverer with `config` and `targets`.
     pub(crate) async fn running(config: &str, targets: Vec<Target>) -> Self {
-        Self::running_with_limits(Limits::default(), config, targets).await
+        Self::running_with_limits(Limits::default(), None, config, targets).await
     }
 
     /// Starts an ingester with `limits`, and a discoverer with `config` and `targets`.
     pub(crate) async fn running_with_limits(
         limits: Limits,
+        max_scrape_memory: Option<u64>,
         config: &str,
         targets: Vec<Target>,
     ) -> Self {
         let mut harness = Self::new().await;
-        harness.limits = limits;
+        (harness.limits, harness.max_scrape_memory) = (limits, max_scrape_memory);
         harness.discoverer.set_config(config);
         harness.discoverer.assign(targets);
         harness.start_discoverer().await;

@@ -43,7 +43,8 @@ async fn new_series_are_rejected_while_too_many_are_active() {
         max_active_series: 5 + 4,
         ..Limits::default()
     };
-    let harness = Harness::running_with_limits(limits, CONFIG, vec![target("a", "/metrics")]).await;
+    let harness =
+        Harness::running_with_limits(limits, None, CONFIG, vec![target("a", "/metrics")]).await;
     harness.exporter.page("/metrics", page(0..3));
     seconds(25).await;
     assert_eq!(pods(&harness).await, [0, 1, 2]);
@@ -73,7 +74,7 @@ async fn the_limit_of_one_job_does_not_affect_other_jobs() {
         ..Limits::default()
     };
     let targets = vec![target("a", "/a"), target("b", "/b")];
-    let harness = Harness::running_with_limits(limits, CONFIG, targets).await;
+    let harness = Harness::running_with_limits(limits, None, CONFIG, targets).await;
     harness.exporter.page("/a", page(0..2));
     harness.exporter.page("/b", page(100..102));
     seconds(25).await;
@@ -90,7 +91,7 @@ async fn pushed_series_are_rejected_with_a_reason() {
         max_length_label_value: 5,
         ..Limits::default()
     };
-    let harness = Harness::running_with_limits(limits, CONFIG, vec![]).await;
+    let harness = Harness::running_with_limits(limits, None, CONFIG, vec![]).await;
     seconds(1).await;
     let series = |value: &str| v1::PushedSeries {
         labels: Some((&model::Labels::from_pairs([("__name__", "p"), ("x", value)])).into()),
@@ -118,11 +119,13 @@ const ONE_MEBIBYTE: Option<u64> = Some(1 << 20);
 
 #[tokio::test(start_paused = true)]
 async fn a_page_that_needs_too_much_memory_fails_and_releases_it() {
-    let limits = Limits {
-        max_scrape_memory: ONE_MEBIBYTE,
-        ..Limits::default()
-    };
-    let harness = Harness::running_with_limits(limits, CONFIG, vec![target("a", "/metrics")]).await;
+    let harness = Harness::running_with_limits(
+        Limits::default(),
+        ONE_MEBIBYTE,
+        CONFIG,
+        vec![target("a", "/metrics")],
+    )
+    .await;
     let metadata = (0..5000).map(|i| format!("# HELP m{i} h\n")).collect();
     for (what, hostile) in [
         ("bytes", format!("# {}\n", "x".repeat(600_000))),
@@ -143,12 +146,14 @@ async fn a_page_that_needs_too_much_memory_fails_and_releases_it() {
 
 #[tokio::test(start_paused = true)]
 async fn samples_above_the_sample_limit_are_counted_but_take_no_memory() {
-    let limits = Limits {
-        max_scrape_memory: ONE_MEBIBYTE,
-        ..Limits::default()
-    };
     let config = "scrape_configs: [{job_name: a, sample_limit: 10}]";
-    let harness = Harness::running_with_limits(limits, config, vec![target("a", "/metrics")]).await;
+    let harness = Harness::running_with_limits(
+        Limits::default(),
+        ONE_MEBIBYTE,
+        config,
+        vec![target("a", "/metrics")],
+    )
+    .await;
     harness.exporter.page("/metrics", page(0..20_000));
     assert_eq!(harness.error_after(20).await, "sample limit exceeded");
     let counts = harness

@@ -1,10 +1,13 @@
 //! Keeps the last catalog of each ingester, so that rules can run without an unreachable one that has none of their metrics or jobs.
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use cluster::{Cluster, IngesterError, LEASE};
+use cluster::{Cluster, IngesterError};
 use coverage::{Coverage, ShardSet};
 use futures::{StreamExt as _, stream::FuturesUnordered};
-use model::{Catalog, Millis, NodeId, Timestamp};
+use model::{
+    Catalog, Millis, NodeId, Timestamp,
+    protocol::{CERTAIN_LEASE, LEASE},
+};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
@@ -14,8 +17,6 @@ use super::{Ingesters, ingesters_of};
 const PERIOD: Duration = Duration::from_secs(1);
 /// An ingester that takes longer to send its catalog is unreachable.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// How long before the recorded end of its lease writers may have skipped an ingester: the clocks, with a reserve.
-const SKIP_MARGIN: Millis = Millis::from_seconds(2);
 
 /// The metric names and jobs of an ingester, and its coverage when it sent them.
 #[derive(Clone)]
@@ -51,7 +52,7 @@ impl Ingesters {
                 .filter(|away| away.end() == Timestamp::MAX)?;
             let mut last = contact.catalog.clone()?;
             // Its coverage was open towards the future, but others have the samples of the time in which writers skip it.
-            let skipped = away.start() - SKIP_MARGIN..Timestamp::MAX;
+            let skipped = away.start() - Millis::from(LEASE) + CERTAIN_LEASE..Timestamp::MAX;
             Arc::make_mut(&mut last.coverage).remove(&ShardSet::ALL, skipped);
             // The leader notices after one lease, or after an election and a lease.
             let noticed_by =

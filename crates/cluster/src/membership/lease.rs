@@ -1,7 +1,7 @@
 //! Joins the cluster and renews the lease.
 use std::{sync::Arc, time::Duration};
 
-use model::{Millis, NodeId};
+use model::{Millis, NodeId, protocol::HEARTBEAT};
 use proto::v1;
 use runtime::ProcessUsage;
 use tokio::{
@@ -14,8 +14,6 @@ use tracing::{debug, info, warn};
 use super::{Load, Renewal, usage::UsageMeter};
 use crate::{Cluster, Discoverers, Disk, Identity, Past};
 
-/// How often the lease is renewed.
-const HEARTBEAT: Duration = Duration::from_secs(2);
 /// The pause after a call that failed.
 const RETRY: Duration = Duration::from_millis(250);
 

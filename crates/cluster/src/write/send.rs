@@ -10,7 +10,7 @@ use runtime::Components;
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
-use super::{Messages, TIMEOUT, WriteError};
+use super::{Messages, WriteError};
 use crate::{Cluster, LocalIngester, request_for};
 
 /// What a replica did with its part of a push.
@@ -79,7 +79,10 @@ pub(super) async fn send(
             }
             Err(status) => return Err(failed(status)),
         }
-        delivery.deadline = std::mem::replace(&mut deadline, Instant::now() + TIMEOUT);
+        delivery.deadline = std::mem::replace(
+            &mut deadline,
+            Instant::now() + model::protocol::PUSH_ATTEMPT,
+        );
     }
     Ok(delivery)
 }

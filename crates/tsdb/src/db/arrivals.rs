@@ -3,7 +3,7 @@
 //! An ingester that received no pushes for some time lacks the samples that arrived then, whatever their timestamps.
 //! Most samples arrive within minutes of their timestamp, so that an export finds them by it. For all others, a record
 //! says which timestamps arrived when.
-use model::{Millis, TimeRange, Timestamp};
+use model::{Millis, TimeRange, Timestamp, protocol::PUSH_SPREAD};
 use parking_lot::Mutex;
 use store::{Batch, KeyRange, Store};
 
@@ -20,10 +20,6 @@ const PREFIX: &[u8] = b"arrival ";
 const MAX_BEFORE: Millis = Millis::from_seconds(45 * 60);
 /// … and less than this after it.
 const MAX_AFTER: Millis = Millis::from_seconds(30 * 60);
-
-/// The longest time between the arrivals of a push at two replicas. An importer that takes one part of a range from each
-/// of them must not miss the push.
-const MAX_SPREAD: Millis = Millis::from_seconds(6);
 
 /// Says that some pushed samples with timestamps in `sampled` arrived in `arrived`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,7 +137,7 @@ impl Arrivals {
 
 /// Returns when samples may have arrived here that arrived in `range` at another replica.
 pub(super) fn with_spread(range: TimeRange) -> TimeRange {
-    TimeRange::at(range.start() - MAX_SPREAD).union(TimeRange::at(range.end() + MAX_SPREAD))
+    TimeRange::at(range.start() - PUSH_SPREAD).union(TimeRange::at(range.end() + PUSH_SPREAD))
 }
 
 /// Returns a range with the timestamps of all samples that arrived in `range`, of which `arrivals` are the records.

@@ -6,7 +6,7 @@ use model::Metadata;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::Page;
-use crate::metadata_store::MetricMetadata;
+use crate::storage::metadata::MetricMetadata;
 
 /// A hash of all metadata on a page, to notice changes without parsing it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,0 +1,251 @@
+//! When an ingester asks others for the rows that it lacks, and when it has caught up with the time in which it was down.
+use std::ops::Range;
+
+use model::{Millis, NodeId, Timestamp};
+
+use crate::{
+    Coverage, Import, Lifetime, Peer, Repair, ShardSet, ShardTimes, handover::STALLED_AFTER,
+    missing, tracker::START_DELAY,
+};
+
+/// How long the ingester waits before it asks the others again, if there was nothing to import and its coverage stays the same.
+const IDLE_PERIOD: Millis = Millis::from_seconds(10);
+/// The time in which the ingesters of a new cluster join. What they scrape meanwhile keeps none of them from being ready.
+const JOIN_TIME: Millis = Millis::from_seconds(10);
+/// An empty time.
+const NOTHING: Range<Timestamp> = Timestamp::MAX..Timestamp::MAX;
+
+/// What an ingester has, and what it should have.
+#[derive(Clone, Debug)]
+pub struct Holdings<'a> {
+    /// The number of the ingester.
+    pub me: NodeId,
+    /// Its topology zone, or empty.
+    pub zone: &'a str,
+    /// What it has.
+    pub own: &'a Coverage,
+    /// The version of `own`.
+    pub version: u64,
+    /// The shards that the shard map assigns to it.
+    pub owned: &'a ShardSet,
+    /// Its unfinished handovers.
+    pub handovers: &'a ShardTimes,
+    /// The earliest time that is kept.
+    pub since: Timestamp,
+    /// The number of copies that there should be.
+    pub n_copies: usize,
+    /// All present and former ingesters.
+    pub lifetimes: &'a [Lifetime],
+}
+
+/// The other ingesters, as far as they answer.
+#[derive(Clone, Debug)]
+pub struct Peers {
+    /// Those that have answered.
+    pub answered: Vec<Peer>,
+    /// The number of other ingesters, including those that did not answer.
+    pub n_asked: usize,
+    /// Whether an ingester with a valid lease did not answer.
+    pub is_incomplete: bool,
+    /// The lowest watermark of those with a valid lease. They may soon have more to export for later times.
+    pub watermark: Timestamp,
+}
+
+/// The result of [`CatchUp::check`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Check {
+    /// The hole of the restart still grows, or the other ingesters were asked a moment ago.
+    Wait,
+    /// These pairs are lacking, and none of them can be imported yet.
+    Lacking(ShardTimes),
+    /// The coverage of the other ingesters is needed for [`CatchUp::choose`].
+    AskPeers,
+}
+
+/// The progress of the repair of one process.
+#[derive(Clone, Debug)]
+pub struct CatchUp {
+    /// The time during which the ingester was down before it started, and the handover after that.
+    missed: Range<Timestamp>,
+    /// Whether new rows of an owned shard were not covered at the last check.
+    is_growing: bool,
+    /// The version of the coverage when the others were last asked, and that time. An import that adds something changes the version.
+    idle: Option<(u64, Timestamp)>,
+}
+
+impl Holdings<'_> {
+    fn kept(&self) -> Range<Timestamp> {
+        self.since..self.own.watermark + Millis::new(1)
+    }
+
+    fn lacking(&self) -> ShardTimes {
+        ShardTimes::of(self.owned.clone(), self.kept()).difference(&self.own.rows)
+    }
+
+    /// Returns the shards whose holes can be imported. While new rows of a shard are missing, its hole grows, and is imported as a
+    /// whole afterwards. The time before a stalled handover is imported meanwhile, so that it gets its copies.
+    fn importable(&self) -> ShardSet {
+        let stalled = self.handovers.at(self.own.watermark - STALLED_AFTER);
+        let open = self.own.rows.at(self.own.watermark);
+        self.owned.intersection(&open.union(&stalled))
+    }
+}
+
+impl CatchUp {
+    /// Begins at `now`. The previous process stored rows up to `last_seen`, which is 0 for an empty disk.
+    pub fn new(last_seen: Timestamp, now: Timestamp) -> Self {
+        let missed = if last_seen == Timestamp::default() {
+            Timestamp::MIN..now - JOIN_TIME
+        } else {
+            last_seen..now + START_DELAY
+        };
+        Self {
+            missed,
+            is_growing: false,
+            idle: None,
+        }
+    }
+
+    /// Returns the time that the ingester has to import before it is ready. It is empty once it has caught up.
+    pub fn missed(&self) -> Range<Timestamp> {
+        self.missed.clone()
+    }
+
+    /// Extends that time back to `first`, for data that was found damaged.
+    pub fn include(&mut self, first: Timestamp) {
+        if !self.missed.is_empty() {
+            self.missed.start = self.missed.start.min(first);
+        }
+    }
+
+    /// Makes the next check ask the other ingesters, even if the coverage has not changed.
+    pub fn ask_again(&mut self) {
+        self.idle = None;
+    }
+
+    /// Compares what the ingester has with what it should have.
+    pub fn check(&mut self, holdings: &Holdings<'_>, now: Timestamp) -> Check {
+        let watermark = holdings.own.watermark;
+        // With one copy, nobody has rows of the first second, so it is not awaited.
+        let ignored = match holdings.n_copies {
+            1 => START_DELAY,
+            _ => Millis::ZERO,
+        };
+        if !self.missed.is_empty() && watermark + ignored < self.missed.end {
+            return Check::Wait;
+        }
+        if self.is_growing && !self.missed.is_empty() {
+            self.missed.end = self.missed.end.max(watermark);
+        }
+        let (lacking, importable) = (holdings.lacking(), holdings.importable());
+        if lacking.within(self.missed()).is_empty() {
+            self.missed = NOTHING;
+        }
+        self.is_growing = !lacking.shards().is_subset(&importable);
+        let is_recent = |(version, at): (u64, Timestamp)| {
+            version == holdings.version && (at..at + IDLE_PERIOD).contains(&now)
+        };
+        if lacking.shards().intersection(&importable).is_empty() {
+            Check::Lacking(lacking)
+        } else if self.idle.is_some_and(is_recent) {
+            Check::Wait
+        } else {
+            Check::AskPeers
+        }
+    }
+
+    /// Returns the next import, if a peer can add anything, and the pairs that are lacking and not lost for good.
+    pub fn choose(
+        &mut self,
+        holdings: &Holdings<'_>,
+        peers: &Peers,
+        now: Timestamp,
+    ) -> (Option<Import>, ShardTimes) {
+        let Holdings { me, own, .. } = *holdings;
+        let repair = Repair {
+            me,
+            zone: holdings.zone,
+            own,
+            shards: &holdings.importable(),
+            postponed: holdings.handovers,
+            since: holdings.since,
+            n_copies: holdings.n_copies,
+            peers: &peers.answered,
+        };
+        let (wanted, import) = (repair.wanted(), repair.next());
+        let is_early = !wanted.within(peers.watermark..Timestamp::MAX).is_empty();
+        // If nobody who answers has more, only ingesters without a lease can.
+        let is_hopeless = import.is_none() && !peers.is_incomplete && !is_early;
+        if !self.is_growing && (is_hopeless || wanted.within(self.missed()).is_empty()) {
+            self.missed = NOTHING;
+        }
+        self.idle = (import.is_some() || !is_early).then_some((holdings.version, now));
+
+        let lost = missing(holdings.kept(), &[(me, own)], holdings.lifetimes).lost;
+        let open = ShardTimes::of(own.rows.at(own.watermark), Timestamp::MIN..Timestamp::MAX);
+        let growing = holdings.lacking().difference(&open);
+        (import, wanted.difference(&lost).union(&growing))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(seconds: i64) -> Timestamp {
+        Timestamp::from_millis(seconds * 1000)
+    }
+
+    #[test]
+    fn an_ingester_has_caught_up_when_it_has_imported_its_downtime() {
+        let whole = Coverage {
+            rows: ShardTimes::of(ShardSet::ALL, Timestamp::MIN..Timestamp::MAX),
+            watermark: at(30),
+            ..Coverage::default()
+        };
+        let mut own = whole.clone();
+        own.remove(&ShardSet::ALL, at(10)..at(21));
+        let holdings = Holdings {
+            me: NodeId(1),
+            zone: "",
+            own: &own,
+            version: 1,
+            owned: &ShardSet::ALL,
+            handovers: &ShardTimes::new(),
+            since: at(0),
+            n_copies: 2,
+            lifetimes: &[],
+        };
+        let mut peers = Peers {
+            answered: Vec::new(),
+            n_asked: 1,
+            is_incomplete: true,
+            watermark: at(30),
+        };
+        let mut catch_up = CatchUp::new(at(10), at(20));
+        assert_eq!(catch_up.check(&holdings, at(30)), Check::AskPeers);
+        assert_eq!(catch_up.choose(&holdings, &peers, at(30)).0, None);
+        assert_eq!(catch_up.check(&holdings, at(31)), Check::Wait);
+        assert_eq!(catch_up.check(&holdings, at(40)), Check::AskPeers);
+
+        peers.answered.push(Peer {
+            node: NodeId(2),
+            coverage: whole.clone(),
+            is_staying: true,
+            zone: String::new(),
+        });
+        let (import, _) = catch_up.choose(&holdings, &peers, at(40));
+        assert_eq!(import.unwrap().range, at(10)..at(21));
+        assert_eq!(catch_up.missed(), at(10)..at(21));
+
+        let holdings = Holdings {
+            own: &whole,
+            ..holdings
+        };
+        assert_eq!(
+            catch_up.check(&holdings, at(41)),
+            Check::Lacking(ShardTimes::new())
+        );
+        assert!(catch_up.missed().is_empty());
+    }
+}

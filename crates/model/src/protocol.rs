@@ -1,0 +1,26 @@
+//! The times of the replication protocol. Members of different releases must agree on them; `docs/replication` has the rules.
+use std::time::Duration;
+
+use crate::Millis;
+
+/// The greatest difference between the clocks of two members.
+pub const CLOCK_MARGIN: Millis = Millis::new(500);
+/// How often a member renews its lease.
+pub const HEARTBEAT: Duration = Duration::from_secs(2);
+/// How long a member counts as healthy after its last heartbeat.
+pub const LEASE: Duration = Duration::from_secs(10);
+/// How long after its last confirmed heartbeat no writer skips an ingester.
+pub const CERTAIN_LEASE: Millis = Millis::from_seconds(8);
+/// How long all replicas together may take to store a push.
+pub const PUSH_ATTEMPT: Duration = Duration::from_secs(5);
+/// The longest time between the arrivals of a push at two replicas, by their clocks.
+pub const PUSH_SPREAD: Millis = Millis::from_seconds(6);
+
+const _: () = {
+    let clocks = 2 * CLOCK_MARGIN.as_millis() as u128;
+    let certain_lease = CERTAIN_LEASE.as_millis() as u128;
+    assert!(certain_lease + clocks <= LEASE.as_millis());
+    assert!(PUSH_ATTEMPT.as_millis() + clocks <= PUSH_SPREAD.as_millis() as u128);
+    // Two lost heartbeats in a row do not interrupt the coverage.
+    assert!(3 * HEARTBEAT.as_millis() < certain_lease);
+};

@@ -1,0 +1,93 @@
+//! The place of this ingester in the cluster.
+use std::sync::{
+    Arc,
+    atomic::{AtomicU32, Ordering},
+};
+
+use cluster::Cluster;
+use hashring::Replicas;
+use model::{GroupKey, NodeId, Outcome, Stamp, Timestamp};
+use runtime::{Components, Offload};
+use tokio::sync::watch;
+
+/// This ingester as a member of the cluster.
+pub(crate) struct Node {
+    pub(crate) components: Components,
+    /// The states of the cluster whose deletions are applied.
+    pub(crate) cluster: watch::Receiver<Arc<Cluster>>,
+    pub(crate) started_at: Timestamp,
+    /// The number of this ingester; 0 before it first joins the cluster.
+    id: AtomicU32,
+    /// The newest epoch that the previous process knew.
+    saved_epoch: u64,
+}
+
+impl Node {
+    pub(crate) fn new(
+        components: Components,
+        cluster: watch::Receiver<Arc<Cluster>>,
+        id: NodeId,
+        saved_epoch: u64,
+    ) -> Self {
+        Self {
+            started_at: components.clock.now(),
+            components,
+            cluster,
+            id: AtomicU32::new(id.0),
+            saved_epoch,
+        }
+    }
+
+    pub(crate) fn now(&self) -> Timestamp {
+        self.components.clock.now()
+    }
+
+    pub(crate) fn offload(&self) -> Offload {
+        self.components.offload
+    }
+
+    pub(crate) fn id(&self) -> NodeId {
+        NodeId(self.id.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn set_id(&self, node: NodeId) {
+        self.id.store(node.0, Ordering::Relaxed);
+    }
+
+    /// Returns the newest known epoch.
+    pub(crate) fn epoch(&self) -> u64 {
+        self.cluster.borrow().epoch.max(self.saved_epoch)
+    }
+
+    /// Returns the stamp of a row that this node makes now.
+    pub(crate) fn stamp(&self, outcome: Outcome, rank: u8) -> Stamp {
+        Stamp {
+            outcome,
+            epoch: self.epoch(),
+            rank,
+            node: self.id(),
+            timestamps: model::TimestampRules::NONE,
+        }
+    }
+
+    /// Returns this node's rank among the current replicas of a group; 0 if it has none.
+    pub(crate) fn rank(&self, key: GroupKey) -> u8 {
+        self.replicas().rank(key.shard(), self.id()).unwrap_or(0)
+    }
+
+    pub(crate) fn replicas(&self) -> Arc<Replicas> {
+        Arc::clone(&self.cluster.borrow().replicas)
+    }
+
+    /// Returns true if `zone` and the zone of this node are known and differ.
+    pub(crate) fn is_other_zone(&self, zone: &str) -> bool {
+        !zone.is_empty() && !["", zone].contains(&self.replicas().zone(self.id()))
+    }
+
+    /// Returns true if `epoch` is the current one and this node owns the group.
+    pub(crate) fn owns(&self, key: GroupKey, epoch: u64) -> bool {
+        let cluster = self.cluster.borrow();
+        let map = cluster.map().filter(|_| cluster.epoch == epoch);
+        map.is_some_and(|map| map.owners(key.shard()).any(|node| node == self.id()))
+    }
+}

@@ -1,0 +1,105 @@
+//! Keeps enough copies of all rows; `docs/replication` has the protocol, and the crate `coverage` its decisions.
+//!
+//! [`ship`] sends new rows to the other replicas. Whatever that misses is a hole in the coverage, which [`repair`] fills by an import.
+mod coverage;
+mod damage;
+pub(crate) mod deletions;
+mod handover;
+mod import;
+mod leave;
+pub(crate) mod past;
+mod peers;
+mod repair;
+pub(crate) mod scrub;
+pub(crate) mod ship;
+
+use std::sync::{Arc, atomic::AtomicU64};
+
+use ::coverage::ShardTimes;
+use cluster::Membership;
+use model::{NodeId, Timestamp};
+use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
+use runtime::{Readiness, Tasks};
+
+use self::repair::Repairer;
+use crate::{
+    metrics::Registrar, node::Node, settings::Settings, storage::Storage, targets::Targets,
+};
+
+/// This ingester as one of the replicas of its shards.
+pub(crate) struct Replica {
+    pub(crate) node: Arc<Node>,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) targets: Targets,
+    pub(crate) metrics: RepairMetrics,
+}
+
+/// The metrics of repair and scrubbing.
+pub(crate) struct RepairMetrics {
+    imported_samples: Counter,
+    import_failures: Counter,
+    digest_mismatches: Counter,
+    pub(crate) lacking_shards: Gauge,
+    lacking_since: Gauge<f64, AtomicU64>,
+}
+
+impl RepairMetrics {
+    pub(crate) fn new(r: &mut Registrar) -> Self {
+        Self {
+            imported_samples: r.add("imported_samples", "Samples imported from other ingesters"),
+            import_failures: r.add(
+                "import_failures",
+                "Imports from other ingesters that failed",
+            ),
+            digest_mismatches: r.add(
+                "digest_mismatches",
+                "Shards whose rows differed from those of another replica during scrubbing",
+            ),
+            lacking_shards: r.add(
+                "lacking_shards",
+                "Shards of which rows are missing that this ingester should have",
+            ),
+            lacking_since: r.add(
+                "lacking_since_timestamp_seconds",
+                "Time of the first missing row, or 0",
+            ),
+        }
+    }
+
+    fn set_lacking(&self, lacking: &ShardTimes) {
+        self.lacking_shards.set(lacking.shards().len() as i64);
+        let first = lacking.pieces().next();
+        let since = first.map_or(0.0, |(range, _)| range.start.as_seconds());
+        self.lacking_since.set(since);
+    }
+}
+
+/// Starts the tasks of the protocol. The previous process had the number `saved_id` and stored rows up to `last_seen`.
+/// `readiness` is set from the time at which this one has what it missed since, until it has left.
+pub(crate) fn start(
+    tasks: &mut Tasks,
+    replica: Replica,
+    settings: &Settings,
+    membership: &Membership,
+    readiness: Readiness,
+    (saved_id, last_seen): (NodeId, Timestamp),
+) {
+    let replica = Arc::new(replica);
+    let track = coverage::track(Arc::clone(&replica), membership.clone(), saved_id);
+    tasks.spawn_until_stopped("coverage", track);
+    tasks.spawn_until_stopped("handover", handover::run(Arc::clone(&replica)));
+    if !settings.is_only_ingester {
+        tasks.spawn_until_stopped("cluster state", past::remember(Arc::clone(&replica)));
+    }
+    if let Some(interval) = settings.scrub_interval {
+        tasks.spawn_until_stopped("scrub", scrub::run(Arc::clone(&replica), interval));
+    }
+    let left = leave::until_left(Arc::clone(&replica), membership.clone());
+    let repairer = Repairer::new(replica, readiness.clone(), last_seen);
+    tasks.spawn_until_stopped("repair", async move {
+        tokio::select! {
+            () = repairer.run() => {}
+            () = left => readiness.set(false),
+        }
+    });
+}

@@ -1,0 +1,70 @@
+//! Applies the deletions of the cluster to the database.
+//!
+//! The rest of the ingester sees a state of the cluster when its deletions are applied. So it confirms no coverage and imports no
+//! rows by a state of which it lacks deletions.
+use std::{sync::Arc, time::Duration};
+
+use cluster::Cluster;
+use runtime::{Chain, Offload, Tasks};
+use tokio::sync::watch;
+use tonic::Status;
+use tracing::{info, warn};
+use tsdb::Tsdb;
+
+use crate::node::Node;
+
+/// The pause after the store has failed.
+const RETRY: Duration = Duration::from_secs(1);
+/// How long a call waits for a deletion that only the caller knows.
+const MAX_WAIT: Duration = Duration::from_secs(5);
+
+/// Starts a task that applies the deletions of each state of `cluster`. Returns the states whose deletions are applied.
+pub(crate) fn apply(
+    tasks: &mut Tasks,
+    db: Tsdb,
+    offload: Offload,
+    mut cluster: watch::Receiver<Arc<Cluster>>,
+) -> watch::Receiver<Arc<Cluster>> {
+    let (to, applied) = watch::channel(Arc::<Cluster>::default());
+    tasks.spawn_until_stopped("deletions", async move {
+        loop {
+            let newest = Arc::clone(&cluster.borrow_and_update());
+            let is_new = newest.last_deletion != to.borrow().last_deletion;
+            if is_new {
+                let (db, deletions) = (db.clone(), Arc::clone(&newest.deletions));
+                let apply = move || db.apply_deletions(&deletions);
+                if let Err(error) = offload.run(apply).await {
+                    warn!(error = %Chain(&error), "applying deletions failed");
+                    tokio::time::sleep(RETRY).await;
+                    continue;
+                }
+                info!(last = newest.last_deletion, "deletions applied");
+            }
+            to.send_replace(newest);
+            if cluster.changed().await.is_err() {
+                // The process ends.
+                return to.closed().await;
+            }
+        }
+    });
+    applied
+}
+
+/// Waits until the deletion with the number `last` is applied.
+///
+/// # Errors
+/// UNAVAILABLE if the discoverers have not sent it in time.
+pub(crate) async fn wait_for(node: &Node, db: &Tsdb, last: u64) -> Result<(), Status> {
+    let is_applied = || db.last_deletion() >= last;
+    if is_applied() {
+        return Ok(());
+    }
+    let mut cluster = node.cluster.clone();
+    let applied = cluster.wait_for(|_| is_applied());
+    if matches!(tokio::time::timeout(MAX_WAIT, applied).await, Ok(Ok(_))) {
+        Ok(())
+    } else {
+        let message = format!("deletion {last} has not arrived from the discoverers");
+        Err(Status::unavailable(message))
+    }
+}

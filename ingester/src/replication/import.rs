@@ -1,0 +1,105 @@
+//! Imports rows and their coverage from another ingester, at a bounded rate.
+use std::time::Duration;
+
+use coverage::{Coverage, Import, ShardTimes};
+use model::{GroupSlice, Millis, TimeRange};
+use prost::Message as _;
+use proto::{DELETION_KEY, WireError, v1};
+use tokio::time::Instant;
+use tonic::Status;
+use tracing::info;
+
+use super::{Replica, peers::rpc};
+use crate::error::status;
+
+/// The approximate size of the groups that are stored at once. Each time takes a sync.
+const STORED_BYTES: usize = 8 << 20;
+/// The rate at which other ingesters are asked for rows, in encoded bytes per second.
+const MAX_RATE: f64 = 32.0 * 1024.0 * 1024.0;
+
+/// The result of an import.
+pub(crate) struct ImportResult {
+    /// The shards and times of which all rows were imported.
+    pub(crate) complete: ShardTimes,
+    /// The number of samples that were new.
+    pub(crate) n_samples: u64,
+}
+
+/// Imports rows from the ingester at `address`.
+pub(crate) async fn run(
+    replica: &Replica,
+    import: &Import,
+    address: &str,
+) -> Result<ImportResult, Status> {
+    let range = TimeRange::new(import.range.start, import.range.end - Millis::new(1));
+    let request = v1::ExportRequest {
+        shards: import.shards.encode(),
+        range: range.ok().map(Into::into),
+    };
+    let request = cluster::request_for(import.from, 0, request);
+    let answer = rpc(&replica.node, address)?.export(request).await?;
+    let deletion = answer.metadata().get(DELETION_KEY);
+    let deletion = deletion.and_then(|v| v.to_str().ok()?.parse().ok());
+    let deletion = deletion.unwrap_or(0);
+    let mut messages = answer.into_inner();
+    let (mut groups, mut n_bytes, mut n_samples) = (Vec::new(), 0, 0);
+    let (mut begun, mut theirs) = (Instant::now(), None);
+    while let Some(message) = messages.message().await? {
+        n_bytes += message.encoded_len();
+        for group in &message.groups {
+            groups.push(GroupSlice::try_from(group)?);
+        }
+        let is_last = message.coverage.is_some();
+        if n_bytes >= STORED_BYTES || is_last {
+            let arrivals = message.arrivals.into_iter().map(arrival);
+            let arrivals = arrivals.collect::<Result<Vec<_>, WireError>>()?;
+            n_samples += store(replica, std::mem::take(&mut groups), arrivals, deletion).await?;
+            let least = Duration::from_secs_f64(n_bytes as f64 / MAX_RATE);
+            tokio::time::sleep_until(begun + least).await;
+            (n_bytes, begun) = (0, Instant::now());
+        }
+        theirs = message.coverage;
+    }
+    let theirs = theirs.ok_or_else(|| Status::data_loss("the export ended early"))?;
+    let theirs = Coverage::try_from(theirs).map_err(WireError::from)?;
+    replica
+        .storage
+        .coverage()
+        .update(replica.node.now(), |own| {
+            own.add_import(import.from, &theirs, &import.shards, import.range.clone());
+        });
+    let (n_shards, from) = (import.shards.len(), import.from.0);
+    info!(from, n_shards, range = ?import.range, n_samples, "rows imported");
+    let until = import.range.end.min(theirs.watermark + Millis::new(1));
+    Ok(ImportResult {
+        complete: theirs.rows.within(import.range.start..until),
+        n_samples,
+    })
+}
+
+/// Stores imported groups durably. `deletion` is the last one that was applied to them. Returns the number of samples that were
+/// new.
+async fn store(
+    replica: &Replica,
+    groups: Vec<GroupSlice>,
+    arrivals: Vec<tsdb::Arrival>,
+    deletion: u64,
+) -> Result<u64, Status> {
+    let imported = replica
+        .storage
+        .with_db(move |db| db.import(groups, &arrivals, deletion))
+        .await;
+    let n_samples = imported.map_err(|error| status(&error))?.n_samples;
+    replica.metrics.imported_samples.inc_by(n_samples);
+    Ok(n_samples)
+}
+
+fn arrival(message: v1::Arrival) -> Result<tsdb::Arrival, WireError> {
+    let range = |range: Option<v1::TimeRange>| -> Result<TimeRange, WireError> {
+        range.ok_or(WireError::Missing("a time range"))?.try_into()
+    };
+    Ok(tsdb::Arrival {
+        arrived: range(message.arrived)?,
+        sampled: range(message.sampled)?,
+    })
+}

@@ -1,0 +1,115 @@
+//! Leaves the cluster when this ingester was told to.
+//!
+//! Its shards move to others, which import their rows. Meanwhile it answers queries and exports. It leaves when enough others have
+//! all that it has; see [`coverage::Leave`].
+use std::{sync::Arc, time::Duration};
+
+use cluster::{Cluster, Membership};
+use coverage::Leave;
+use model::{Millis, NodeId, Timestamp};
+use proto::v1::{LeaveRequest, MemberState, Role};
+use tracing::debug;
+
+use super::{Replica, peers};
+use crate::storage::ticks;
+
+/// How often others are asked for what they have. Within this time they save what they reported.
+const PERIOD: Duration = Duration::from_secs(2);
+/// How long pushes and shipped rows that are already under way may still be stored.
+const DRAIN_TIME: Millis = Millis::from_seconds(12);
+
+/// Returns when this ingester was told to leave and has left.
+pub(crate) async fn until_left(replica: Arc<Replica>, membership: Membership) {
+    let mut node = membership.node();
+    let leaver = Leaver {
+        replica,
+        membership,
+        idle_since: None,
+    };
+    let has_left = async {
+        node.wait_for(Option::is_some).await?;
+        node.wait_for(Option::is_none).await.map(drop)
+    };
+    tokio::select! {
+        // The sender is dropped when the process ends.
+        _ = has_left => {}
+        () = leaver.run() => {}
+    }
+}
+
+struct Leaver {
+    replica: Arc<Replica>,
+    membership: Membership,
+    /// When its last shard and its last target had moved to others; `None` if it has any, or was not told to leave.
+    idle_since: Option<Timestamp>,
+}
+
+impl Leaver {
+    /// Asks the leader to end the membership once others have reported twice that they have everything. What they reported the
+    /// first time is saved then, so that a crash does not lose it.
+    async fn run(mut self) {
+        let (mut ticks, mut was_copied) = (ticks(PERIOD), false);
+        loop {
+            ticks.tick().await;
+            let cluster = Arc::clone(&self.replica.node.cluster.borrow());
+            let ended = self.copied_until(&cluster).await;
+            if was_copied && let Some(ended) = ended {
+                self.leave(cluster.version, ended).await;
+            }
+            was_copied = ended.is_some();
+        }
+    }
+
+    /// Returns the end of its lifetime if this ingester stores no new rows, and enough others have all that it has.
+    async fn copied_until(&mut self, cluster: &Cluster) -> Option<Timestamp> {
+        let (me, now) = (self.replica.node.id(), self.replica.node.now());
+        if !self.is_idle(cluster, me) {
+            self.idle_since = None;
+            return None;
+        }
+        let until = *self.idle_since.get_or_insert(now) + DRAIN_TIME;
+        if now < until {
+            return None;
+        }
+        let members = cluster.members_of(Role::Ingester);
+        let n_staying = members.filter(|member| member.state() != MemberState::Leaving);
+        let (_, own) = self.replica.storage.coverage().current(now);
+        let leave = Leave {
+            me,
+            own: &own,
+            until,
+            n_copies: n_staying.count().min(cluster.replication_factor),
+            peers: &peers::ask(&self.replica.node, cluster).await.answered,
+        };
+        let uncopied = leave.uncopied();
+        if let Some((range, shards)) = uncopied.pieces().next_back() {
+            debug!(?range, ?shards, "others lack rows of this ingester");
+        }
+        uncopied.is_empty().then(|| leave.ended())
+    }
+
+    /// Returns true if this ingester was told to leave, and others store all new rows.
+    fn is_idle(&self, cluster: &Cluster, me: NodeId) -> bool {
+        let member = cluster.member(me);
+        member.is_some_and(|member| member.state() == MemberState::Leaving)
+            && !cluster.replicas.map().members().contains(&me)
+            && self.replica.targets.n_scraped() == 0
+    }
+
+    /// Asks the leader to end the membership. It refuses if the state has changed since `version`.
+    async fn leave(&self, version: u64, ended: Timestamp) {
+        let node = self.replica.node.id().0;
+        let discoverers = self.membership.discoverers();
+        let left = discoverers.on_leader(|mut client| async move {
+            let request = LeaveRequest {
+                node,
+                version,
+                ended_millis: Some(ended.as_millis()),
+            };
+            client.leave(request).await
+        });
+        if let Err(status) = left.await {
+            debug!(error = status.message(), "leaving failed");
+        }
+    }
+}

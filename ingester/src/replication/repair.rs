@@ -1,0 +1,200 @@
+//! Imports the rows that this ingester should have and lacks, from the ingesters that have them.
+//!
+//! What is lacking follows from the coverage alone, whatever the cause: a restart, a partition, a lost disk, or a shard that has
+//! moved here. See [`coverage::CatchUp`].
+use std::{sync::Arc, time::Duration};
+
+use cluster::Cluster;
+use coverage::{CatchUp, Check, Holdings, Import, ShardSet, ShardTimes};
+use hashring::ShardMap;
+use model::{NodeId, Shard, Timestamp};
+use runtime::{Chain, Readiness};
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+use super::{Replica, damage::DamageTracker, import, peers};
+use crate::storage::ticks;
+
+/// How often the coverage is compared with that of others.
+const PERIOD: Duration = Duration::from_secs(1);
+/// How long the ingester waits for what it missed before it reports that it is ready.
+const MAX_UNREADY: Duration = Duration::from_secs(300);
+
+/// Repairs the data of this ingester.
+pub(crate) struct Repairer {
+    replica: Arc<Replica>,
+    readiness: Readiness,
+    started: Instant,
+    catch_up: CatchUp,
+    owned: OwnedShards,
+    damage: DamageTracker,
+}
+
+/// The shards that a shard map assigns to an ingester.
+#[derive(Default)]
+struct OwnedShards {
+    node: NodeId,
+    map: Arc<ShardMap>,
+    shards: ShardSet,
+}
+
+impl OwnedShards {
+    /// Returns the shards that `map` assigns to `node`. They are computed again only if one of both has changed.
+    fn of(&mut self, node: NodeId, map: &Arc<ShardMap>) -> ShardSet {
+        if self.node != node || !Arc::ptr_eq(&self.map, map) {
+            let owns = |shard: &Shard| map.owners(*shard).any(|owner| owner == node);
+            let shards = Shard::all().filter(owns).collect();
+            let map = Arc::clone(map);
+            *self = Self { node, map, shards };
+        }
+        self.shards.clone()
+    }
+}
+
+impl Repairer {
+    /// Returns a repairer that sets `readiness` once the ingester has what it missed since `last_seen`, the last time for which
+    /// the previous process stored rows. With an empty disk, that is everything.
+    pub(crate) fn new(replica: Arc<Replica>, readiness: Readiness, last_seen: Timestamp) -> Self {
+        let catch_up = CatchUp::new(last_seen, replica.node.now());
+        // Until more is known, any shard may be lacking.
+        let lacking = ShardTimes::of(ShardSet::ALL, catch_up.missed());
+        replica.metrics.set_lacking(&lacking);
+        Self {
+            replica,
+            readiness,
+            started: Instant::now(),
+            catch_up,
+            owned: OwnedShards::default(),
+            damage: DamageTracker::default(),
+        }
+    }
+
+    /// Imports what is lacking, now and whenever something is.
+    pub(crate) async fn run(mut self) {
+        let mut ticks = ticks(PERIOD);
+        loop {
+            if self.catch_up.missed().is_empty() || self.started.elapsed() > MAX_UNREADY {
+                self.readiness.set(true);
+            }
+            ticks.tick().await;
+            while let Some((import, address)) = self.next_import().await {
+                match import::run(&self.replica, &import, &address).await {
+                    Ok(imported) => self.replace_damage(&imported.complete).await,
+                    Err(status) => {
+                        self.catch_up.ask_again();
+                        self.replica.metrics.import_failures.inc();
+                        let error = status.message();
+                        warn!(from = address, error, "import failed");
+                        break;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns what to import next, and the address of the ingester that has it.
+    async fn next_import(&mut self) -> Option<(Import, String)> {
+        // Read before the members: all that joined up to this time are among them.
+        let confirmed = self.replica.storage.coverage().known().confirmed;
+        let cluster = Arc::clone(&self.replica.node.cluster.borrow());
+        let me = self.replica.node.id();
+        if me == NodeId::default() || cluster.map().is_none() {
+            return None;
+        }
+        let owned = self.owned.of(me, cluster.replicas.map());
+        self.lose_damaged(&cluster, &owned);
+        let since = self.oldest_kept();
+        self.close(&cluster, me, since, confirmed);
+        let Replica {
+            node,
+            storage,
+            metrics,
+            ..
+        } = &*self.replica;
+        let (version, own) = storage.coverage().current(node.now());
+        let handovers = storage.coverage().handovers();
+        let holdings = Holdings {
+            me,
+            zone: cluster.replicas.zone(me),
+            own: &own,
+            version,
+            owned: &owned,
+            handovers: &handovers,
+            since,
+            n_copies: cluster.replication_factor,
+            lifetimes: &cluster.lifetimes,
+        };
+        let (import, lacking) = match self.catch_up.check(&holdings, node.now()) {
+            Check::Wait => return None,
+            Check::Lacking(lacking) => (None, lacking),
+            Check::AskPeers => {
+                let peers = peers::ask(node, &cluster).await;
+                self.catch_up.choose(&holdings, &peers, node.now())
+            }
+        };
+        metrics.set_lacking(&lacking);
+        let import = import?;
+        let address = cluster.member(import.from)?.grpc.clone();
+        Some((import, address))
+    }
+
+    /// Returns the earliest time within retention, to the hour: each change is a new version of the coverage.
+    fn oldest_kept(&self) -> Timestamp {
+        match self.replica.storage.db.retention().time {
+            Some(retention) => {
+                let oldest = (self.replica.node.now() - retention).as_millis();
+                Timestamp::from_millis(oldest - oldest.rem_euclid(3_600_000))
+            }
+            None => Timestamp::MIN,
+        }
+    }
+
+    /// Adds what needs no import: the times before `since`, and those up to `confirmed` for which every other member was heard.
+    fn close(&self, cluster: &Cluster, me: NodeId, since: Timestamp, confirmed: Timestamp) {
+        self.replica
+            .storage
+            .coverage()
+            .update(self.replica.node.now(), |own| {
+                own.rows.insert(&ShardSet::ALL, Timestamp::MIN..since);
+                own.close(me, &cluster.lifetimes, confirmed);
+            });
+    }
+
+    /// Removes the data from the coverage whose damage was found since the last call.
+    fn lose_damaged(&mut self, cluster: &Cluster, owned: &ShardSet) {
+        let found = self.replica.storage.db.take_damaged_ranges();
+        if found.is_empty() {
+            return;
+        }
+        let now = self.replica.node.now();
+        let joined = cluster.lifetimes.iter().map(|member| member.joined);
+        let first_join = joined.min().unwrap_or(now);
+        let lost = self.damage.add(found, owned, first_join, now);
+        self.replica
+            .storage
+            .coverage()
+            .update(now, |own| own.lose(&lost, &cluster.lifetimes));
+        if let Some((first, _)) = lost.pieces().next() {
+            info!(since = ?first.start, shards = ?lost.shards(), "damaged data is imported again");
+            self.catch_up.include(first.start);
+        }
+    }
+
+    /// Removes damaged data from the database that was replaced by the rows of `imported`.
+    async fn replace_damage(&mut self, imported: &ShardTimes) {
+        let expired = ShardTimes::of(ShardSet::ALL, Timestamp::MIN..self.oldest_kept());
+        for damaged in self.damage.replace(&imported.union(&expired)) {
+            match self
+                .replica
+                .storage
+                .with_db(move |db| db.finish_repair(&damaged))
+                .await
+            {
+                Ok(()) => {
+                    info!(group = ?damaged.group, range = ?damaged.range, "damaged data replaced");
+                }
+                Err(error) => warn!(error = %Chain(&error), "removing damaged data failed"),
+            }
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Stores the rows that another ingester has scraped.
+use std::sync::Arc;
+
+use model::{GroupKey, Labels, NodeId, Timestamp};
+use prost::Message as _;
+use proto::{MAX_MESSAGE_BYTES, v1};
+use runtime::Chain;
+use tonic::Status;
+use tracing::debug;
+use tsdb::{EncodedRow, TsdbError};
+
+use super::{SMALL_BATCH_BYTES, entry};
+use crate::{
+    replication::ship::Shipping,
+    storage::metadata::from_message,
+    targets::{Health, LastScrape, Sender, TargetState},
+};
+
+/// The number of senders whose ordinals are kept for a target. There are two during a takeover.
+const N_SENDERS: usize = 2;
+
+/// Stores the rows of `request`, and then records the progress of its sender.
+pub(crate) async fn receive(
+    shipping: &Arc<Shipping>,
+    request: v1::ShipRequest,
+) -> Result<v1::ShipResponse, Status> {
+    let (node, rows) = (NodeId(request.node), request.rows);
+    let (sender, mut unknown) = ((node, request.started_millis), Vec::new());
+    if !rows.is_empty() {
+        let is_small = decoded_size(&rows).is_some_and(|size| size <= SMALL_BATCH_BYTES);
+        let shipping = Arc::clone(shipping);
+        unknown = shipping
+            .node
+            .offload()
+            .unless(is_small && !shipping.storage.syncs_each_row())
+            .run(move || store_batch(&shipping, sender, &rows))
+            .await?;
+    }
+    shipping
+        .inbox
+        .record(node, request.progress.filter(|_| unknown.is_empty()));
+    Ok(v1::ShipResponse { unknown })
+}
+
+/// Stores a compressed batch. Returns the indexes of the rows whose labels are needed.
+fn store_batch(shipping: &Shipping, sender: Sender, compressed: &[u8]) -> Result<Vec<u32>, Status> {
+    let batch =
+        decode(compressed).ok_or_else(|| Status::data_loss("the rows are invalid or too large"))?;
+    let mut unknown = Vec::new();
+    for (row, index) in batch.rows.into_iter().zip(0..) {
+        let key = GroupKey(row.group);
+        let Some(state) = shipping
+            .targets
+            .get(key)
+            .or_else(|| shipping.targets.moved(key))
+        else {
+            continue;
+        };
+        match store(shipping, sender, &state, row) {
+            Ok(()) => {}
+            Err(TsdbError::ReplacedDictionary { .. }) => unknown.push(index),
+            // The scrape loop tries the slot itself, and reports a disk that fails.
+            Err(error) => {
+                debug!(group = %state.key, error = %Chain(&error), "shipped row rejected")
+            }
+        }
+    }
+    if shipping.storage.syncs_each_row() {
+        shipping.storage.disk.record(&shipping.storage.db.sync());
+    }
+    Ok(unknown)
+}
+
+fn decoded_size(compressed: &[u8]) -> Option<usize> {
+    let size = zstd::zstd_safe::get_frame_content_size(compressed).ok()??;
+    size.try_into().ok()
+}
+
+fn decode(compressed: &[u8]) -> Option<v1::ShippedRows> {
+    let size = decoded_size(compressed).filter(|size| *size <= MAX_MESSAGE_BYTES)?;
+    let bytes = zstd::bulk::decompress(compressed, size).ok()?;
+    v1::ShippedRows::decode(&*bytes).ok()
+}
+
+/// Stores a row as if it had been scraped here, unless its slot has passed.
+fn store(
+    shipping: &Shipping,
+    sender: Sender,
+    state: &TargetState,
+    row: v1::ShippedRow,
+) -> Result<(), TsdbError> {
+    if let Some(metadata) = row.metadata {
+        let metadata = metadata.metrics.into_iter().map(from_message);
+        shipping.targets.set_metadata(state, metadata.collect());
+    }
+    let slot = Timestamp::from_millis(row.slot_millis);
+    if !state.slots().accepts(slot) {
+        return Ok(());
+    }
+    let encoded = EncodedRow {
+        slot,
+        record: row.record,
+        new_ordinals: row.new_ordinals,
+        new_labels: row.new_labels,
+    };
+    let mut caches = state.caches.received.lock();
+    let series = entry(&mut caches, sender, N_SENDERS);
+    let n_samples = shipping
+        .storage
+        .db
+        .append_shipped(state.key, &encoded, series)? as u64;
+    if !row.exemplars.is_empty() {
+        shipping
+            .storage
+            .store_exemplars(row.exemplars.iter().flat_map(|series| {
+                let labels: Labels = series.labels.as_ref().map(Into::into).unwrap_or_default();
+                series
+                    .exemplars
+                    .iter()
+                    .map(move |exemplar| (labels.clone(), exemplar.into()))
+            }));
+    }
+    state.set_last_scrape(LastScrape {
+        health: Health::Up,
+        error: row.warning,
+        started_at: Some(Timestamp::from_millis(row.started_millis)),
+        duration_seconds: row.duration_seconds,
+    });
+    shipping.metrics.received_rows.inc();
+    shipping
+        .limiter
+        .set_target_series(state.key, &state.target.job, n_samples);
+    let is_ahead = state
+        .scrapers_before(&shipping.node.replicas(), shipping.node.id())
+        .contains(&sender.0);
+    let mut slots = state.slots();
+    if slots.record_row(slot) {
+        shipping.storage.metrics.count_scraped(n_samples);
+    }
+    if is_ahead {
+        slots.record_delivery(slot);
+    }
+    Ok(())
+}

@@ -1,0 +1,125 @@
+//! Applies the committed configuration: scrape jobs, retention, and the size of the exemplar storage.
+use std::sync::Arc;
+
+use cluster::{Committed, Configurations, bundle_of, read_config};
+use config::{Config, ScrapeJob};
+use model::Millis;
+use proto::v1;
+use runtime::Chain;
+use tokio::sync::watch;
+use tracing::{info, warn};
+use tsdb::Retention;
+
+use super::{Scraping, job::Job, pool::Jobs};
+use crate::{
+    settings::{ScrapeFeatures, Settings},
+    storage::{configure_retention, set_retention},
+};
+
+/// Follows the configurations that the cluster commits.
+pub(crate) struct ConfigFollower {
+    scraping: Arc<Scraping>,
+    /// Holds where a configuration sets no retention.
+    retention_flags: Retention,
+    max_body_size: u64,
+    features: ScrapeFeatures,
+    jobs: watch::Sender<Arc<Jobs>>,
+}
+
+impl ConfigFollower {
+    /// Applies the configuration that the previous process saved, if there is one.
+    pub(crate) fn new(
+        scraping: Arc<Scraping>,
+        settings: &Settings,
+        saved: Option<&v1::ConfigBundle>,
+    ) -> Self {
+        let this = Self {
+            scraping,
+            retention_flags: settings.storage.retention(),
+            max_body_size: settings.scrape.max_body_size,
+            features: settings.features,
+            jobs: watch::channel(Arc::default()).0,
+        };
+        match saved.map(|saved| read_config(&bundle_of(saved))) {
+            Some(Ok(config)) => this.apply(config),
+            Some(Err(error)) => {
+                warn!(error = %Chain(&error), "invalid saved configuration");
+                // It may have set a longer retention than the flags: nothing is dropped until a configuration is read.
+                set_retention(&this.scraping.storage, Retention::default());
+            }
+            None => set_retention(&this.scraping.storage, this.retention_flags),
+        }
+        this
+    }
+
+    /// Returns the scrape jobs of the current configuration.
+    pub(crate) fn jobs(&self) -> watch::Receiver<Arc<Jobs>> {
+        self.jobs.subscribe()
+    }
+
+    /// Applies and saves each configuration that the cluster commits.
+    pub(crate) async fn run(self) {
+        let (cluster, offload) = (
+            self.scraping.node.cluster.clone(),
+            self.scraping.node.offload(),
+        );
+        let mut configurations = Configurations::of(cluster, offload);
+        while let Some(Committed { message, config }) = configurations.next().await {
+            // This process keeps the current configuration if it cannot parse the new one.
+            let Some(config) = config else {
+                continue;
+            };
+            self.resize_exemplars(config.storage.max_exemplars).await;
+            self.apply(config);
+            let (version, n_jobs) = (message.version, self.jobs.borrow().len());
+            info!(version, n_jobs, "configuration applied");
+            let storage = &self.scraping.storage;
+            storage
+                .save("configuration", move |state| state.save_config(&message))
+                .await;
+        }
+    }
+
+    fn apply(&self, config: Config) {
+        configure_retention(
+            &self.scraping.storage,
+            self.retention_flags,
+            &config.storage,
+        );
+        let previous = Arc::clone(&self.jobs.borrow());
+        self.jobs
+            .send_replace(Arc::new(self.build_jobs(config, &previous)));
+    }
+
+    /// Returns the jobs of `config`. Jobs that did not change are those of `previous`, so that they keep their
+    /// connections.
+    fn build_jobs(&self, config: Config, previous: &Jobs) -> Jobs {
+        let window = config.storage.out_of_order_time_window;
+        let jobs = config.jobs.into_iter().map(|settings| {
+            let name = settings.name.clone();
+            let job = match previous.get(&name) {
+                Some(job) if job.has(&settings, window) => Arc::clone(job),
+                _ => Arc::new(self.build_job(settings, window)),
+            };
+            (name, job)
+        });
+        jobs.collect()
+    }
+
+    fn build_job(&self, settings: ScrapeJob, window: Millis) -> Job {
+        let (features, components) = (self.features, &self.scraping.node.components);
+        Job::new(settings, window, self.max_body_size, features, components)
+    }
+
+    async fn resize_exemplars(&self, max_exemplars: i64) {
+        let max = usize::try_from(max_exemplars).unwrap_or(0);
+        let scraping = Arc::clone(&self.scraping);
+        let resize = move || match &scraping.storage.exemplars {
+            Some(exemplars) => exemplars.resize(max),
+            None => Ok(()),
+        };
+        if let Err(error) = self.scraping.node.offload().run(resize).await {
+            warn!(error = %Chain(&error), "resizing the exemplar storage failed");
+        }
+    }
+}

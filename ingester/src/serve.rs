@@ -1,0 +1,158 @@
+//! Answers the calls of other members: reads, pushes, shipped rows and exports, and the pages of the HTTP server.
+mod batches;
+mod chunks;
+mod exemplars;
+mod export;
+mod metadata;
+mod pushdown;
+mod reader;
+mod scrapes;
+mod select;
+mod service;
+mod stats;
+mod status;
+mod write;
+
+use std::sync::Arc;
+
+use cluster::{ClusterCache, LocalIngester, Membership};
+use model::{NodeId, TimeRange};
+use prometheus_client::{
+    encoding::EncodeLabelSet,
+    metrics::{counter::Counter, family::Family, gauge::Gauge},
+};
+use proto::{
+    MAX_MESSAGE_BYTES, NODE_KEY, WireError,
+    v1::{self, ingester_server::IngesterServer, scrapes_server::ScrapesServer},
+};
+use runtime::{Listener, Tasks, serve_grpc};
+use tonic::{Request, Status, service::interceptor::InterceptedService};
+
+pub(crate) use self::status::StatusPages;
+use self::{reader::Reader, service::Service, write::Declined};
+use crate::{
+    limits::SeriesLimiter,
+    metrics::{ByReason, Registrar},
+    node::Node,
+    replication::{deletions, ship::Shipping},
+    storage::Storage,
+    targets::Targets,
+};
+
+/// What all calls use.
+pub(crate) struct Serving {
+    pub(crate) node: Arc<Node>,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) targets: Targets,
+    pub(crate) limiter: Arc<SeriesLimiter>,
+    pub(crate) shipping: Arc<Shipping>,
+    pub(crate) metrics: ServeMetrics,
+    pub(crate) declined: Declined,
+}
+
+impl Serving {
+    /// Returns the interface for callers in this process.
+    pub(crate) fn local(self: &Arc<Self>) -> Arc<dyn LocalIngester> {
+        Arc::new(Reader(Arc::clone(self)))
+    }
+
+    /// Returns the version of the coverage. Rows that are read afterwards include all that it claims.
+    fn coverage_version(&self) -> u64 {
+        self.storage.coverage().current(self.node.now()).0
+    }
+
+    async fn wait_for_deletion(&self, last: u64) -> Result<(), Status> {
+        deletions::wait_for(&self.node, &self.storage.db, last).await
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct Method {
+    method: &'static str,
+}
+
+/// The metrics of calls.
+pub(crate) struct ServeMetrics {
+    calls: Family<Method, Counter>,
+    rejected_samples: ByReason,
+    open_selects: Gauge,
+    sent_bytes: Counter,
+}
+
+impl ServeMetrics {
+    pub(crate) fn new(r: &mut Registrar) -> Self {
+        Self {
+            calls: r.add("calls", "Calls, by method"),
+            rejected_samples: r.add(
+                "refused_samples",
+                "Pushed samples that were rejected, by reason",
+            ),
+            open_selects: r.add("open_streams", "Selections that queries have open"),
+            sent_bytes: r.bytes(
+                "sent",
+                "Size of the samples, summaries and aggregates sent to queriers",
+            ),
+        }
+    }
+
+    /// Counts a gRPC call, or a local call of the same name.
+    fn count_call(&self, method: &'static str) {
+        self.calls.get_or_create(&Method { method }).inc();
+    }
+}
+
+/// Starts the gRPC server.
+pub(crate) fn start(
+    tasks: &mut Tasks,
+    serving: &Arc<Serving>,
+    membership: &Membership,
+    listener: Box<dyn Listener>,
+) {
+    let cache = ClusterCache {
+        cluster: membership.cluster(),
+        alertmanagers: cluster::follow_alertmanagers(tasks, membership),
+        offload: serving.node.offload(),
+    };
+    let service = IngesterServer::new(Service(Arc::clone(serving)))
+        .max_decoding_message_size(MAX_MESSAGE_BYTES)
+        .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    let pushdown = pushdown::server(serving);
+    let scrapes = ScrapesServer::new(Service(Arc::clone(serving)))
+        .max_decoding_message_size(MAX_MESSAGE_BYTES);
+    let serving = Arc::clone(serving);
+    let check_number = move |request| check_number(serving.node.id(), request);
+    let scrapes = InterceptedService::new(scrapes, check_number.clone());
+    let pushdown = InterceptedService::new(pushdown, check_number.clone());
+    let service = InterceptedService::new(service, check_number);
+    let routes = tonic::service::Routes::new(service)
+        .add_service(pushdown)
+        .add_service(scrapes)
+        .add_service(cache.server());
+    tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));
+}
+
+/// Rejects a request unless it is for the ingester `own`. Otherwise an answer from an empty disk would be taken for that of the lost one.
+fn check_number(own: NodeId, request: Request<()>) -> Result<Request<()>, Status> {
+    if own == NodeId::default() {
+        return Err(Status::unavailable("this ingester has not joined yet"));
+    }
+    let named = request.metadata().get(NODE_KEY);
+    let named = named.and_then(|node| node.to_str().ok()?.parse().ok());
+    if named.is_some_and(|node| NodeId(node) != own) {
+        return Err(Status::unavailable(
+            "this ingester has joined again with another disk",
+        ));
+    }
+    Ok(request)
+}
+
+/// Returns true if `selector` has no regular expression, which may take long to compile.
+fn is_plain(selector: &v1::Selector) -> bool {
+    let mut matchers = selector.matchers.iter();
+    matchers.all(|matcher| matcher.op() == v1::matcher::Op::Equal)
+}
+
+fn time_range(range: Option<v1::TimeRange>) -> Result<TimeRange, WireError> {
+    let range = range.ok_or(WireError::Missing("a time range"))?;
+    range.try_into()
+}

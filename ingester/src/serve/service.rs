@@ -1,0 +1,285 @@
+//! The gRPC service `Ingester`.
+use std::sync::Arc;
+
+use coverage::ShardSet;
+use model::{SeriesQuery, Timestamp};
+use proto::{
+    COVERAGE_KEY, DELETION_KEY, STATE_KEY, UNREPLICATED_KEY, WireError,
+    v1::{self, ingester_server::Ingester, target_status},
+};
+use tonic::{Request, Response, Status, metadata::MetadataMap};
+use tsdb::{Tsdb, TsdbError};
+
+use super::{
+    Serving,
+    batches::{self, Messages},
+    exemplars, export, is_plain, metadata,
+    reader::Reader,
+    select, stats, time_range,
+    write::write,
+};
+use crate::{
+    error::status,
+    replication::scrub,
+    targets::{Health, TargetState},
+};
+
+pub(super) struct Service(pub(super) Arc<Serving>);
+
+impl Service {
+    /// Returns a response about the present, with the current version of the coverage.
+    fn with_current_version<T>(&self, answer: T) -> Response<T> {
+        let version = self.0.coverage_version();
+        self.with_version(answer, version)
+    }
+
+    /// Returns a response that names `version` of the coverage, and the version of the cluster's state.
+    pub(super) fn with_version<T>(&self, answer: T, version: u64) -> Response<T> {
+        let mut response = Response::new(answer);
+        let state = self.0.node.cluster.borrow().version;
+        let metadata = response.metadata_mut();
+        metadata.insert(COVERAGE_KEY, version.into());
+        metadata.insert(STATE_KEY, state.into());
+        if let Some(until) = self.0.storage.db.unreplicated_until() {
+            metadata.insert(UNREPLICATED_KEY, until.as_millis().into());
+        }
+        response
+    }
+
+    /// Waits until the last deletion is applied that the caller knows.
+    pub(super) async fn wait_for_deletion(&self, request: &MetadataMap) -> Result<(), Status> {
+        let last = request.get(DELETION_KEY).and_then(|v| v.to_str().ok());
+        let last = last.and_then(|last| last.parse().ok()).unwrap_or(0);
+        self.0.wait_for_deletion(last).await
+    }
+
+    /// Runs `read` with the query of `request`, off the reactor unless it `is_small`. Returns `answer` of the result, with the version of the
+    /// coverage that was valid before.
+    async fn read<T: Send + 'static, A>(
+        &self,
+        request: v1::LabelsRequest,
+        is_small: impl FnOnce(&Tsdb, &SeriesQuery) -> bool,
+        read: impl FnOnce(&Reader, &SeriesQuery) -> Result<T, TsdbError> + Send + 'static,
+        answer: impl FnOnce(T) -> A,
+    ) -> Result<Response<A>, Status> {
+        let version = self.0.coverage_version();
+        let reader = Reader(Arc::clone(&self.0));
+        let is_small = request.selectors.iter().all(is_plain)
+            && SeriesQuery::try_from(request.clone())
+                .is_ok_and(|query| is_small(&self.0.storage.db, &query));
+        let read = move || {
+            let query = SeriesQuery::try_from(request)?;
+            read(&reader, &query).map_err(|error| status(&error))
+        };
+        let result = self.0.node.offload().unless(is_small).run(read).await?;
+        Ok(self.with_version(answer(result), version))
+    }
+}
+
+#[tonic::async_trait]
+impl Ingester for Service {
+    type SelectStream = select::Batches;
+    type LabelNamesStream = Messages<v1::StringsResponse>;
+    type LabelValuesStream = Messages<v1::StringsResponse>;
+    type TargetsStream = Messages<v1::TargetsResponse>;
+    type MetadataStream = Messages<v1::MetadataResponse>;
+    type SeriesStream = Messages<v1::SeriesResponse>;
+    type ExportStream = export::Messages;
+
+    async fn select(
+        &self,
+        request: Request<v1::SelectRequest>,
+    ) -> Result<Response<Self::SelectStream>, Status> {
+        self.0.metrics.count_call("Select");
+        self.wait_for_deletion(request.metadata()).await?;
+        let v1::SelectRequest { selector, range } = request.into_inner();
+        let (selector, range) = (selector.unwrap_or_default(), time_range(range)?);
+        let version = self.0.coverage_version();
+        let batches = select::batches(Arc::clone(&self.0), selector, range).await?;
+        Ok(self.with_version(batches, version))
+    }
+
+    async fn label_names(
+        &self,
+        request: Request<v1::LabelsRequest>,
+    ) -> Result<Response<Self::LabelNamesStream>, Status> {
+        self.wait_for_deletion(request.metadata()).await?;
+        self.read(
+            request.into_inner(),
+            |_, _| false,
+            Reader::label_names,
+            batches::strings,
+        )
+        .await
+    }
+
+    async fn label_values(
+        &self,
+        request: Request<v1::LabelValuesRequest>,
+    ) -> Result<Response<Self::LabelValuesStream>, Status> {
+        self.wait_for_deletion(request.metadata()).await?;
+        let v1::LabelValuesRequest { name, within } = request.into_inner();
+        let within = within.ok_or(WireError::Missing("a request's bounds"))?;
+        let is_small = |db: &Tsdb, query: &_| db.has_few_label_values(&name, query);
+        let owned = name.clone();
+        let read = move |reader: &Reader, query: &_| reader.label_values(&owned, query);
+        self.read(within, is_small, read, batches::strings).await
+    }
+
+    async fn series(
+        &self,
+        request: Request<v1::LabelsRequest>,
+    ) -> Result<Response<Self::SeriesStream>, Status> {
+        self.wait_for_deletion(request.metadata()).await?;
+        let accepts_encoded = request.get_ref().accepts_encoded;
+        let answer = |series| batches::series(series, accepts_encoded);
+        self.read(
+            request.into_inner(),
+            Tsdb::has_few_series,
+            Reader::series,
+            answer,
+        )
+        .await
+    }
+
+    async fn write(
+        &self,
+        request: Request<v1::WriteRequest>,
+    ) -> Result<Response<v1::WriteResponse>, Status> {
+        self.wait_for_deletion(request.metadata()).await?;
+        let response = write(&self.0, request.into_inner()).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn clean_tombstones(
+        &self,
+        request: Request<v1::CleanTombstonesRequest>,
+    ) -> Result<Response<v1::CleanTombstonesResponse>, Status> {
+        self.0.metrics.count_call("CleanTombstones");
+        self.wait_for_deletion(request.metadata()).await?;
+        let cleaned = self.0.storage.with_db(Tsdb::clean_tombstones);
+        cleaned.await.map_err(|e| status(&e))?;
+        Ok(Response::new(v1::CleanTombstonesResponse {}))
+    }
+
+    async fn exemplars(
+        &self,
+        request: Request<v1::ExemplarsRequest>,
+    ) -> Result<Response<v1::ExemplarsResponse>, Status> {
+        self.0.metrics.count_call("Exemplars");
+        let (serving, request) = (Arc::clone(&self.0), request.into_inner());
+        let select = move || exemplars::select(&serving, &request);
+        let version = self.0.coverage_version();
+        let response = self.0.node.offload().run(select).await?;
+        Ok(self.with_version(response, version))
+    }
+
+    async fn snapshot(
+        &self,
+        request: Request<v1::SnapshotRequest>,
+    ) -> Result<Response<v1::SnapshotResponse>, Status> {
+        self.0.metrics.count_call("Snapshot");
+        let (snapshots, name) = (self.0.storage.snapshots.clone(), request.into_inner().name);
+        let created = self
+            .0
+            .node
+            .offload()
+            .run(move || snapshots.create(&name))
+            .await;
+        created.map_err(|error| status(&error.into()))?;
+        Ok(Response::new(v1::SnapshotResponse {}))
+    }
+
+    async fn targets(
+        &self,
+        _: Request<v1::TargetsRequest>,
+    ) -> Result<Response<Self::TargetsStream>, Status> {
+        self.0.metrics.count_call("Targets");
+        let targets = self.0.targets.all();
+        let targets = targets.into_iter().map(|state| target_status(&state));
+        let messages = batches::messages(targets, |targets| v1::TargetsResponse { targets });
+        Ok(self.with_current_version(messages))
+    }
+
+    async fn metadata(
+        &self,
+        request: Request<v1::MetadataRequest>,
+    ) -> Result<Response<Self::MetadataStream>, Status> {
+        self.0.metrics.count_call("Metadata");
+        let (targets, request) = (self.0.targets.clone(), request.into_inner());
+        let collect = move || metadata::messages(&targets, &request);
+        let messages = self.0.node.offload().run(collect).await;
+        Ok(self.with_current_version(messages))
+    }
+
+    async fn stats(
+        &self,
+        request: Request<v1::StatsRequest>,
+    ) -> Result<Response<v1::StatsResponse>, Status> {
+        self.0.metrics.count_call("Stats");
+        let stats = stats::stats(&self.0, request.into_inner()).await?;
+        Ok(self.with_current_version(stats))
+    }
+
+    async fn export(
+        &self,
+        request: Request<v1::ExportRequest>,
+    ) -> Result<Response<Self::ExportStream>, Status> {
+        self.0.metrics.count_call("Export");
+        // Read before the rows: the importer applies all later deletions.
+        let deletion = self.0.storage.db.last_deletion();
+        let messages = export::export(&self.0, request.into_inner()).await?;
+        let mut response = Response::new(messages);
+        let metadata = response.metadata_mut();
+        metadata.insert(DELETION_KEY, deletion.into());
+        Ok(response)
+    }
+
+    async fn digests(
+        &self,
+        request: Request<v1::ExportRequest>,
+    ) -> Result<Response<v1::DigestsResponse>, Status> {
+        self.0.metrics.count_call("Digests");
+        let v1::ExportRequest { shards, range } = request.into_inner();
+        let shards = ShardSet::decode(&shards).map_err(WireError::from)?;
+        let digests = scrub::digests(&self.0.storage, shards, time_range(range)?).await?;
+        Ok(Response::new(digests))
+    }
+
+    async fn coverage(
+        &self,
+        request: Request<v1::CoverageRequest>,
+    ) -> Result<Response<v1::CoverageResponse>, Status> {
+        let mut tracker = self.0.storage.coverage();
+        let (version, coverage) = match request.into_inner().version {
+            0 => tracker.current(self.0.node.now()),
+            version => {
+                let coverage = tracker.version(version);
+                let unknown = || Status::not_found("the coverage has changed since");
+                (version, coverage.ok_or_else(unknown)?)
+            }
+        };
+        Ok(Response::new(v1::CoverageResponse {
+            version,
+            coverage: Some((&*coverage).into()),
+        }))
+    }
+}
+
+fn target_status(state: &TargetState) -> v1::TargetStatus {
+    let last = state.last_scrape();
+    let health = match last.health {
+        Health::Unknown => target_status::Health::Unknown,
+        Health::Up => target_status::Health::Up,
+        Health::Down => target_status::Health::Down,
+    };
+    v1::TargetStatus {
+        target: Some((&state.target).into()),
+        key: state.key.0,
+        rank: u32::from(state.rank),
+        health: health.into(),
+        last_error: last.error,
+        last_scrape_millis: last.started_at.map_or(0, Timestamp::as_millis),
+        last_duration_seconds: last.duration_seconds,
+    }
+}

@@ -1,0 +1,72 @@
+//! The statistics of the database.
+use std::{cmp::Reverse, sync::Arc};
+
+use coverage::ShardSet;
+use proto::{WireError, v1};
+use tonic::Status;
+use tsdb::{CardinalityStats, LabelCardinality, LabelUsage};
+
+use crate::serve::Serving;
+
+/// Returns the statistics of the database, with the cardinality of the shards in `request`.
+pub(super) async fn stats(
+    serving: &Arc<Serving>,
+    request: v1::StatsRequest,
+) -> Result<v1::StatsResponse, Status> {
+    let shards = if request.shards.is_empty() {
+        None
+    } else {
+        Some(ShardSet::decode(&request.shards).map_err(WireError::from)?)
+    };
+    let db = serving.storage.db.clone();
+    let collect = move || {
+        let limit = request.n_pairs as usize;
+        let (mut cardinality, mut usage) = (None, Vec::new());
+        if let Some(shards) = shards {
+            let wanted = |shard| shards.contains(shard);
+            match request.usage_by {
+                Some(label) => usage = largest(db.label_usage(wanted, &label), limit),
+                None => cardinality = Some(db.cardinality_stats(wanted, limit)),
+            }
+        }
+        (db.stats(), cardinality, usage)
+    };
+    let (stats, cardinality, usage) = serving.node.offload().run(collect).await;
+    let times = stats.time_range;
+    Ok(v1::StatsResponse {
+        n_series: stats.n_series,
+        n_groups: stats.n_groups,
+        n_targets: serving.targets.len() as u64,
+        n_appended_samples: stats.samples_total,
+        min_time_millis: times.map_or(0, |range| range.start().as_millis()),
+        max_time_millis: times.map_or(0, |range| range.end().as_millis()),
+        index: cardinality.map(index_stats),
+        usage,
+    })
+}
+
+/// Returns the `limit` entries with the most series.
+fn largest(mut usage: Vec<LabelUsage>, limit: usize) -> Vec<v1::LabelUsage> {
+    usage.sort_by_key(|entry| Reverse(entry.n_series));
+    let message = |entry: LabelUsage| v1::LabelUsage {
+        name: entry.name,
+        n_series: entry.n_series,
+        n_bytes: entry.n_bytes,
+    };
+    usage.into_iter().take(limit).map(message).collect()
+}
+
+fn index_stats(stats: CardinalityStats) -> v1::IndexStats {
+    let count = |(name, n_series)| v1::SeriesCount { name, n_series };
+    let label = |label: LabelCardinality| v1::LabelStats {
+        values: label.values.hashes().collect(),
+        n_bytes: label.n_bytes,
+        name: label.name,
+    };
+    v1::IndexStats {
+        n_series: stats.n_series,
+        metrics: stats.metrics.into_iter().map(count).collect(),
+        labels: stats.labels.into_iter().map(label).collect(),
+        pairs: stats.pairs.into_iter().map(count).collect(),
+    }
+}

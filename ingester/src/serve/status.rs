@@ -1,0 +1,98 @@
+//! The HTTP pages of an ingester: its status and its targets as JSON, next to the pages that every role serves.
+use std::sync::{Arc, OnceLock};
+
+use axum::{Json, Router, extract::State, http::StatusCode, routing::get};
+use model::{Labels, Timestamp};
+use runtime::{Components, Readiness, Tasks, base_router};
+use serde_json::{Map, Value, json};
+
+use crate::{
+    serve::Serving,
+    targets::{Health, TargetState},
+};
+
+type ServingCell = Arc<OnceLock<Arc<Serving>>>;
+
+/// The HTTP server of an ingester. `/status` and `/targets` answer 503 until the storage is open.
+pub(crate) struct StatusPages {
+    serving: ServingCell,
+    readiness: Readiness,
+}
+
+impl StatusPages {
+    /// Starts the server.
+    pub(crate) fn serve(tasks: &mut Tasks, components: &Components, server: web::Server) -> Self {
+        let (serving, readiness) = (ServingCell::default(), Readiness::default());
+        let router = base_router(components, readiness.clone()).merge(router(Arc::clone(&serving)));
+        tasks.spawn("http", |stop| server.serve(router, stop));
+        Self { serving, readiness }
+    }
+
+    /// Enables the pages of the ingester. Returns its readiness, which is not set yet.
+    pub(crate) fn enable(self, serving: &Arc<Serving>) -> Readiness {
+        self.serving.get_or_init(|| Arc::clone(serving));
+        self.readiness
+    }
+}
+
+fn router(serving: ServingCell) -> Router {
+    Router::new()
+        .route("/", get(status))
+        .route("/status", get(status))
+        .route("/targets", get(targets))
+        .with_state(serving)
+}
+
+async fn status(State(serving): State<ServingCell>) -> Result<Json<Value>, StatusCode> {
+    let serving = serving.get().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    let stats = serving.storage.with_db(tsdb::Tsdb::stats).await;
+    Ok(Json(json!({
+        "role": "ingester",
+        "node": serving.node.id().0,
+        "epoch": serving.node.epoch(),
+        "nTargets": serving.targets.len(),
+        "nGroups": stats.n_groups,
+        "nSeries": stats.n_series,
+        "nActiveSeries": stats.n_active_series,
+        "nHeldRows": stats.n_head_rows,
+        "rowsTotal": stats.rows_total,
+        "samplesTotal": stats.samples_total,
+        "rowsRefusedTotal": stats.rows_rejected_total,
+        "damagedTotal": stats.damaged_total,
+        "minTime": stats.time_range.map(|range| range.start().as_seconds()),
+        "maxTime": stats.time_range.map(|range| range.end().as_seconds()),
+    })))
+}
+
+async fn targets(State(serving): State<ServingCell>) -> Result<Json<Value>, StatusCode> {
+    let serving = serving.get().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    let targets = serving.targets.all();
+    Ok(Json(targets.iter().map(|state| target(state)).collect()))
+}
+
+fn target(state: &TargetState) -> Value {
+    let last = state.last_scrape();
+    json!({
+        "key": state.key.to_string(),
+        "rank": state.rank,
+        "job": state.target.job,
+        "labels": labels(&state.target.labels),
+        "discoveredLabels": labels(&state.target.discovered),
+        "scrapeUrl": state.target.url(),
+        "health": match last.health {
+            Health::Unknown => "unknown",
+            Health::Up => "up",
+            Health::Down => "down",
+        },
+        "lastError": last.error,
+        "lastScrape": last.started_at.map(Timestamp::as_seconds),
+        "lastScrapeDuration": last.duration_seconds,
+    })
+}
+
+fn labels(labels: &Labels) -> Value {
+    let pairs = labels
+        .iter()
+        .map(|(name, value)| (name.to_owned(), value.into()));
+    Value::Object(pairs.collect::<Map<_, _>>())
+}

@@ -1,0 +1,309 @@
+//! Stores pushed samples: checks the limits for new series, appends, and reports what was rejected.
+mod turn;
+
+use std::{
+    collections::{BTreeSet, HashSet},
+    mem::take,
+    sync::Arc,
+};
+
+use model::{
+    Exemplar, HistogramSample, Labels, Outcome, Sample, SamplesById, SeriesId, StartTimestamp,
+    Timestamp,
+};
+use proto::{SKIP_KEY, v1};
+use tonic::Status;
+use tsdb::{PushedSamples, RejectReason, RejectedSample, TsdbError};
+
+pub(crate) use self::turn::Declined;
+use super::exemplars;
+use crate::{
+    error::status,
+    metrics::Reason,
+    serve::{ServeMetrics, Serving},
+    storage::{
+        is_disk_error,
+        metadata::{MetricMetadata, from_message},
+    },
+};
+
+/// A decoded request.
+struct Push {
+    by_id: SamplesById,
+    series: Vec<PushedSeries>,
+    exemplars: Vec<(Labels, Exemplar)>,
+    metadata: Vec<MetricMetadata>,
+    /// Whether samples can be older than the newest of their series.
+    backfill: bool,
+}
+
+/// A pushed series.
+struct PushedSeries {
+    labels: Labels,
+    samples: Vec<Sample>,
+    histograms: Vec<HistogramSample>,
+    /// Sorted by time.
+    starts: Vec<StartTimestamp>,
+}
+
+/// Samples that were not stored.
+#[derive(Default)]
+struct Rejected {
+    samples: SamplesById,
+    /// Why the first of them was rejected.
+    reason: Option<String>,
+}
+
+/// Stores the samples, exemplars and metadata in `request`. They are durable when this returns.
+pub(crate) async fn write(
+    serving: &Arc<Serving>,
+    request: v1::WriteRequest,
+) -> Result<v1::WriteResponse, Status> {
+    serving.metrics.count_call("Write");
+    // After a restart, only the saved version is known until the discoverers answer.
+    let saved_version = serving.storage.coverage().known().cluster_version;
+    if request.version < serving.node.cluster.borrow().version.max(saved_version) {
+        let text = "the cluster has changed since the replicas were chosen";
+        return Err(Status::failed_precondition(text));
+    }
+    if serving.storage.disk.is_stalled() {
+        let status = Status::unavailable("the disk does not respond");
+        return Err(skip(serving, status));
+    }
+    let may_decline = request.may_decline;
+    let mut push = Push::try_from(request)?;
+    let n_stored_by_id = push.by_id.iter().len() as u64;
+    let (declined, conflicts) = if may_decline {
+        push.decline(serving).await
+    } else {
+        (BTreeSet::new(), Rejected::default())
+    };
+    // The limits must not count new series twice, as they would if the request were repeated with labels.
+    let is_limited = serving.limiter.is_enabled() && !push.series.is_empty();
+    if is_limited
+        && !push
+            .by_id
+            .iter()
+            .all(|(id, _)| serving.storage.db.has_pushed_series(id))
+    {
+        return Ok(v1::WriteResponse::default());
+    }
+    let by_limits = reject_new_series(serving, &mut push);
+    let store = {
+        let serving = Arc::clone(serving);
+        move || push.store(&serving)
+    };
+    let stored = serving.node.offload().run(store).await;
+    if matches!(stored, Err(TsdbError::UnknownSeries { .. })) {
+        return Ok(v1::WriteResponse::default());
+    }
+    serving.storage.disk.record(&stored);
+    let by_database = stored.map_err(|error| {
+        if is_disk_error(&error) {
+            skip(serving, status(&error))
+        } else {
+            status(&error)
+        }
+    })?;
+    let rejected = [conflicts, by_limits, by_database];
+    let refused: v1::SamplesById = rejected
+        .iter()
+        .flat_map(|part| part.samples.iter())
+        .collect();
+    Ok(v1::WriteResponse {
+        n_stored_by_id,
+        n_refused: refused.values.len() as u64,
+        refused: Some(refused).filter(|refused| !refused.values.is_empty()),
+        declined: declined.into_iter().map(|group| group.0).collect(),
+        reason: rejected
+            .into_iter()
+            .find_map(|part| part.reason)
+            .unwrap_or_default(),
+    })
+}
+
+/// Records a hole for a push that the disk did not accept, and allows the writer to go on without this replica.
+fn skip(serving: &Serving, mut status: Status) -> Status {
+    serving.storage.coverage().lose_push(serving.node.now());
+    status.metadata_mut().insert(SKIP_KEY, 1.into());
+    status
+}
+
+/// Removes the new series that the limits do not admit.
+fn reject_new_series(serving: &Serving, push: &mut Push) -> Rejected {
+    let mut rejected = Rejected::default();
+    if !serving.limiter.is_enabled() {
+        return rejected;
+    }
+    let now = serving.node.now();
+    push.series.retain(|series| {
+        let labels = &series.labels;
+        if serving.storage.db.has_pushed_series(SeriesId::of(labels)) {
+            return true;
+        }
+        let admitted = serving.limiter.admit(None, labels, now);
+        if let Err(error) = admitted {
+            rejected
+                .samples
+                .push(SeriesId::of(labels), PushedSamples::from(series).values());
+            let reason = || format!("{labels} was rejected: {error}");
+            rejected.reason.get_or_insert_with(reason);
+        }
+        admitted.is_ok()
+    });
+    if rejected.reason.is_some() {
+        let admitted: HashSet<&Labels> = push.series.iter().map(|s| &s.labels).collect();
+        push.exemplars
+            .retain(|(labels, _)| admitted.contains(labels));
+    }
+    rejected
+}
+
+impl Push {
+    fn samples(&self) -> impl Iterator<Item = PushedSamples<'_>> {
+        let by_id = self.by_id.iter();
+        let by_id = by_id.map(|(id, samples)| PushedSamples::floats(id, samples));
+        by_id.chain(self.series.iter().map(Into::into))
+    }
+
+    /// Stores everything and returns the samples that the database rejected.
+    fn store(mut self, serving: &Serving) -> Result<Rejected, TsdbError> {
+        let (exemplars, metadata) = (take(&mut self.exemplars), take(&mut self.metadata));
+        let series: Vec<_> = self.samples().collect();
+        let stamp = |group| {
+            serving
+                .node
+                .stamp(Outcome::Success, serving.node.rank(group))
+        };
+        let outcome = if self.backfill {
+            serving.storage.db.backfill(&series, &stamp)?
+        } else {
+            serving.storage.db.append_pushed(&series, &stamp)?
+        };
+        serving.storage.store_exemplars(exemplars);
+        let has_metadata = !metadata.is_empty();
+        serving.targets.metadata_store().push(metadata)?;
+        if !series.is_empty() || has_metadata {
+            serving.storage.db.sync()?;
+        }
+        serving.storage.metrics.count_pushed(outcome.n_stored);
+        Ok(Rejected::by_database(serving, &series, &outcome.rejected))
+    }
+}
+
+impl Rejected {
+    /// Counts and names the samples of `series` that the database has `rejected`.
+    fn by_database(
+        serving: &Serving,
+        series: &[PushedSamples<'_>],
+        rejected: &[RejectedSample],
+    ) -> Self {
+        count(&serving.metrics, rejected);
+        let reason = rejected.first().map(|first| {
+            let labels = serving
+                .storage
+                .db
+                .pushed_labels(series[first.series].series);
+            format!(
+                "{}: {} at {}",
+                first.reason,
+                labels.unwrap_or_default(),
+                first.sample.at
+            )
+        });
+        let mut samples = SamplesById::default();
+        for of_series in rejected.chunk_by(|a, b| a.series == b.series) {
+            let id = series[of_series[0].series].series.id();
+            samples.push(id, of_series.iter().map(|rejected| rejected.sample));
+        }
+        Self { samples, reason }
+    }
+}
+
+fn count(metrics: &ServeMetrics, rejected: &[RejectedSample]) {
+    for rejected in rejected {
+        let reason = match rejected.reason {
+            RejectReason::OutOfBounds => "out of bounds",
+            RejectReason::OutOfOrder => "out of order",
+            RejectReason::TooOld => "too old",
+            RejectReason::Duplicate => "duplicate",
+            RejectReason::TooManyBuckets => "too many buckets",
+        };
+        metrics
+            .rejected_samples
+            .get_or_create(&Reason { reason })
+            .inc();
+    }
+}
+
+impl TryFrom<v1::WriteRequest> for Push {
+    type Error = Status;
+
+    fn try_from(request: v1::WriteRequest) -> Result<Self, Status> {
+        let series = request.series.iter().map(TryInto::try_into);
+        Ok(Self {
+            by_id: request.by_id.unwrap_or_default().try_into()?,
+            series: series.collect::<Result<_, _>>()?,
+            exemplars: exemplars::pushed(&request.series),
+            metadata: request.metadata.into_iter().map(from_message).collect(),
+            backfill: request.backfill,
+        })
+    }
+}
+
+impl<'a> From<&'a PushedSeries> for PushedSamples<'a> {
+    fn from(series: &'a PushedSeries) -> Self {
+        Self {
+            series: (&series.labels).into(),
+            samples: &series.samples,
+            histograms: &series.histograms,
+            starts: &series.starts,
+        }
+    }
+}
+
+impl TryFrom<&v1::PushedSeries> for PushedSeries {
+    type Error = Status;
+
+    fn try_from(series: &v1::PushedSeries) -> Result<Self, Status> {
+        let labels: Labels = series.labels.as_ref().map(Into::into).unwrap_or_default();
+        if labels.is_empty() {
+            return Err(Status::invalid_argument("a pushed series has no labels"));
+        }
+        if series.times_millis.len() != series.values.len() {
+            let text = format!("{labels} has a different number of timestamps and values");
+            return Err(Status::invalid_argument(text));
+        }
+        let extras = proto::sample_extras(series.beside.as_ref(), &series.values);
+        let proto::SampleExtras {
+            histograms: native,
+            starts: start_times,
+        } = extras.ok_or_else(|| {
+            let text = format!("the histograms or start timestamps of {labels} are invalid");
+            Status::invalid_argument(text)
+        })?;
+        let mut samples = Vec::with_capacity(series.values.len());
+        let (mut histograms, mut starts) = (Vec::new(), Vec::new());
+        let times = series.times_millis.iter().copied();
+        for (i, (millis, value)) in times.zip(&series.values).enumerate() {
+            let (at, value) = (Timestamp::from_millis(millis), *value);
+            match native.get(i) {
+                Some(histogram) => histograms.push(HistogramSample {
+                    at,
+                    histogram: Arc::clone(histogram),
+                }),
+                None => samples.push(Sample { at, value }),
+            }
+            if let Some(start) = start_times.get(i) {
+                starts.push(StartTimestamp { at, start: *start });
+            }
+        }
+        starts.sort_by_key(|start| start.at);
+        Ok(Self {
+            labels,
+            samples,
+            histograms,
+            starts,
+        })
+    }
+}

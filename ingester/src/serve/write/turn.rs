@@ -1,0 +1,84 @@
+//! Whether this replica decides about pushed samples, or leaves that to the next one.
+use std::{
+    collections::{BTreeSet, HashMap},
+    time::Duration,
+};
+
+use model::{GroupKey, Millis, SamplesById, Shard};
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use tsdb::PushedSamples;
+
+use super::{Push, Rejected};
+use crate::serve::Serving;
+
+/// How long before its timestamp a sample is expected to arrive at the earliest.
+const MAX_AHEAD: Millis = Millis::from_seconds(60);
+/// How long the samples that another replica has accepted usually take to arrive here.
+const FORWARDING: Duration = Duration::from_millis(500);
+
+/// When each shard was declined last.
+#[derive(Default)]
+pub(crate) struct Declined(Mutex<HashMap<Shard, Instant>>);
+
+impl Push {
+    /// Removes the groups of which this ingester may lack samples as new as the pushed ones, and returns them with their samples
+    /// that conflict with what it has. The replica that decides may lack that.
+    pub(super) async fn decline(&mut self, serving: &Serving) -> (BTreeSet<GroupKey>, Rejected) {
+        let floats = self.by_id.iter().flat_map(|(_, samples)| samples);
+        let floats = floats.chain(self.series.iter().flat_map(|series| &series.samples));
+        let histograms = self.series.iter().flat_map(|series| &series.histograms);
+        let times = floats.map(|s| s.at).chain(histograms.map(|s| s.at));
+        let now = serving.node.now();
+        let oldest = times.fold(now, Ord::min);
+        let (_, coverage) = serving.storage.coverage().current(now);
+        let lacking = coverage.lacking_pushes(oldest - MAX_AHEAD..now + Millis::new(1));
+        let groups = self.series.iter().map(|s| GroupKey::for_pushed(&s.labels));
+        let groups = self.by_id.iter().map(|(id, _)| id.group).chain(groups);
+        let (mut declined, mut forwarded_by) = (BTreeSet::new(), None);
+        {
+            let (mut last, instant) = (serving.declined.0.lock(), Instant::now());
+            last.retain(|_, at| instant < *at + FORWARDING);
+            for group in groups {
+                if lacking.contains(group.shard()) {
+                    declined.insert(group);
+                    last.insert(group.shard(), instant);
+                } else if let Some(at) = last.get(&group.shard()) {
+                    forwarded_by = forwarded_by.max(Some(*at + FORWARDING));
+                }
+            }
+        }
+        // Until a moment ago another replica decided. What it has accepted must be here first.
+        if let Some(until) = forwarded_by {
+            tokio::time::sleep_until(until).await;
+        }
+        if declined.is_empty() {
+            return Default::default();
+        }
+        let is_declined = |pushed: &PushedSamples<'_>| declined.contains(&pushed.series.id().group);
+        let series: Vec<_> = self.samples().filter(is_declined).collect();
+        let conflicts = Rejected::by_database(
+            serving,
+            &series,
+            &serving.storage.db.find_conflicts(&series),
+        );
+        self.remove(&declined);
+        (declined, conflicts)
+    }
+
+    fn remove(&mut self, groups: &BTreeSet<GroupKey>) {
+        let mut kept = SamplesById::default();
+        for (id, samples) in self
+            .by_id
+            .iter()
+            .filter(|(id, _)| !groups.contains(&id.group))
+        {
+            kept.push(id, samples.iter().copied());
+        }
+        self.by_id = kept;
+        self.series
+            .retain(|series| !groups.contains(&GroupKey::for_pushed(&series.labels)));
+        self.exemplars
+            .retain(|(labels, _)| !groups.contains(&GroupKey::for_pushed(labels)));
+    }
+}

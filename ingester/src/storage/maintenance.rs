@@ -1,0 +1,121 @@
+//! Periodic work on the database: syncing, and flushing, compacting and dropping what is due.
+use std::{sync::Arc, time::Duration};
+
+use cluster::Disk;
+use model::Millis;
+use runtime::{Chain, Tasks};
+use tokio::{
+    sync::watch,
+    time::{Instant, Interval, MissedTickBehavior, interval, sleep},
+};
+use tracing::{error, info, warn};
+use tsdb::{Tsdb, TsdbError};
+
+use super::{Storage, StorageMetrics};
+
+/// How often the disk gets a new version. A copy that is not older than this may not be recognized.
+const VERSION_PERIOD: Duration = Duration::from_secs(3600);
+
+/// How often the database checks what is due.
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How often the same jump of the clock is reported.
+const REPORT_INTERVAL: Millis = Millis::from_seconds(3600);
+
+/// Starts the periodic tasks. New versions of the disk are sent to `versions`.
+pub(crate) fn start(tasks: &mut Tasks, storage: &Arc<Storage>, versions: watch::Sender<Disk>) {
+    if !storage.syncs_each_row() {
+        tasks.spawn_until_stopped("sync", sync(Arc::clone(storage)));
+    }
+    tasks.spawn_until_stopped("maintain", maintain(Arc::clone(storage)));
+    tasks.spawn_until_stopped(
+        "disk version",
+        raise_versions(Arc::clone(storage), versions),
+    );
+}
+
+async fn raise_versions(storage: Arc<Storage>, versions: watch::Sender<Disk>) {
+    loop {
+        sleep(VERSION_PERIOD).await;
+        let (disk, now) = (*versions.borrow(), storage.components.clock.now());
+        let raised = storage.save("disk version", move |state| state.raise_version(disk, now));
+        if let Some(disk) = raised.await {
+            versions.send_replace(disk);
+        }
+    }
+}
+
+/// Syncs the database periodically. A failed sync is retried: a full disk may get space.
+async fn sync(storage: Arc<Storage>) {
+    let (mut log, mut ticks) = (FailureLog::new("sync"), ticks(storage.sync_interval));
+    loop {
+        ticks.tick().await;
+        let (metrics, started) = (&storage.metrics, Instant::now());
+        let result = storage.disk.watch(storage.with_db(Tsdb::sync)).await;
+        metrics
+            .sync_duration
+            .observe(started.elapsed().as_secs_f64());
+        log.record(metrics, result);
+    }
+}
+
+/// Maintains the database periodically.
+async fn maintain(storage: Arc<Storage>) {
+    let (mut log, mut ticks) = (FailureLog::new("maintain"), ticks(MAINTENANCE_INTERVAL));
+    let (metrics, mut reported) = (&storage.metrics, None);
+    loop {
+        ticks.tick().await;
+        let (now, started) = (storage.components.clock.now(), Instant::now());
+        let result = storage.with_db(move |db| db.maintain(now)).await;
+        metrics
+            .maintain_duration
+            .observe(started.elapsed().as_secs_f64());
+        // Retention may have dropped a day.
+        storage.record_beginning();
+        if let Ok(stats) = &result
+            && let Some(jump) = stats.jump
+            && reported.is_none_or(|at| now < at || at + REPORT_INTERVAL < now)
+        {
+            warn!(jump = ?jump.to_std(), "time has jumped ahead: check the clock. Old data is kept for another day");
+            reported = Some(now);
+        }
+        log.record(metrics, result.map(drop));
+    }
+}
+
+/// Returns an interval that waits a full `period` after a tick was late.
+pub(crate) fn ticks(period: Duration) -> Interval {
+    let mut ticks = interval(period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
+}
+
+/// Counts the failures of a periodic operation. Logs when it begins to fail and when it recovers.
+struct FailureLog {
+    operation: &'static str,
+    is_failing: bool,
+}
+
+impl FailureLog {
+    fn new(operation: &'static str) -> Self {
+        Self {
+            operation,
+            is_failing: false,
+        }
+    }
+
+    fn record(&mut self, metrics: &StorageMetrics, result: Result<(), TsdbError>) {
+        let (operation, was_failing) = (self.operation, self.is_failing);
+        self.is_failing = result.is_err();
+        match result {
+            Ok(()) if was_failing => info!(operation, "storage operation works again"),
+            Ok(()) => {}
+            Err(error) => {
+                metrics.failures.inc();
+                if !was_failing {
+                    error!(operation, error = %Chain(&error), "storage operation failed");
+                }
+            }
+        }
+    }
+}

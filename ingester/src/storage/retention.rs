@@ -1,0 +1,66 @@
+//! Settings of the storage that the configuration can change at runtime: retention, and the window for late samples.
+use model::Millis;
+use tracing::{info, warn};
+use tsdb::Retention;
+
+use super::Storage;
+
+/// Returns the retention to apply: the configuration has precedence over the flags, as in Prometheus.
+fn effective(flags: Retention, configured: &config::Retention) -> Retention {
+    let size = u64::try_from(configured.size.0).unwrap_or_default();
+    let time = Some(configured.time).filter(|time| *time > Millis::ZERO);
+    Retention {
+        time: time.or(flags.time),
+        bytes: Some(size).filter(|size| *size > 0).or(flags.bytes),
+    }
+}
+
+/// Applies the `storage` section of a configuration. `flags` apply if the section sets no retention.
+pub(crate) fn configure_retention(
+    storage: &Storage,
+    flags: Retention,
+    configured: &config::Storage,
+) {
+    let window = configured.out_of_order_time_window;
+    storage.db.set_out_of_order_window(window);
+    if configured.retention.percentage > 0.0 {
+        warn!("storage.tsdb.retention.percentage is not supported and is ignored");
+    }
+    set_retention(storage, effective(flags, &configured.retention));
+}
+
+/// Sets the retention of the database.
+pub(crate) fn set_retention(storage: &Storage, retention: Retention) {
+    if retention != storage.db.retention() {
+        info!(time = ?retention.time, bytes = ?retention.bytes, "retention changed");
+        storage.db.set_retention(retention);
+    }
+    let seconds = retention.time.map_or(0.0, Millis::as_seconds);
+    let bytes = i64::try_from(retention.bytes.unwrap_or_default()).unwrap_or(i64::MAX);
+    storage.metrics.retention_seconds.set(seconds);
+    storage.metrics.retention_bytes.set(bytes);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_configuration_has_precedence_over_the_flags() {
+        let flags = Retention {
+            time: Some(Millis::from_seconds(10)),
+            bytes: None,
+        };
+        let configured = |time, size| config::Retention {
+            time: Millis::from_seconds(time),
+            size: config::Bytes(size),
+            percentage: 0.0,
+        };
+        assert_eq!(effective(flags, &configured(0, 0)), flags);
+        let both = Retention {
+            time: Some(Millis::from_seconds(7)),
+            bytes: Some(9),
+        };
+        assert_eq!(effective(flags, &configured(7, 9)), both);
+    }
+}

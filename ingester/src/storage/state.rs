@@ -1,0 +1,389 @@
+//! State that survives a restart: the node's number, its targets, and the configuration.
+//!
+//! With it an ingester scrapes right after a start, before any discoverer answers.
+use std::sync::Arc;
+
+use cluster::{Cluster, Disk};
+use coverage::{Checkpoint, Coverage, ShardSet};
+use model::{GroupKey, NodeId, Target, Timestamp};
+use prost::Message as _;
+use proto::v1;
+use store::{Batch, KeyRange, Store, StoreError};
+use tracing::warn;
+
+use super::target_change::{AssignmentError, TargetChange, upsert};
+
+/// The store family of the saved state. Every ingester's store has it.
+pub const FAMILY: &str = "assignment";
+const NODE: &[u8] = b"node";
+const DISK_VERSION: &[u8] = b"disk version";
+const EPOCH: &[u8] = b"epoch";
+const CONFIG: &[u8] = b"config";
+const CLUSTER: &[u8] = b"cluster";
+const IDENTITY: &[u8] = b"cluster identity";
+const SHARDS: &[u8] = b"shards";
+const COVERAGE: &[u8] = b"coverage";
+const CHECKPOINT: &[u8] = b"checkpoint";
+/// The prefix of the keys of targets.
+const TARGET: &[u8] = b"target/";
+/// The prefix of the keys of pending ends.
+const END: &[u8] = b"end/";
+
+/// The row that will end the series of a removed target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PendingEnd {
+    /// When the series end.
+    pub(crate) at: Timestamp,
+    pub(crate) slot: Timestamp,
+}
+
+/// Saves state in the store.
+#[derive(Clone, Debug)]
+pub(crate) struct StateStore {
+    store: Arc<dyn Store>,
+}
+
+/// The state that the previous process saved.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SavedState {
+    /// The number is 0 if the ingester never joined the cluster.
+    pub(crate) disk: Disk,
+    /// The newest epoch that the process knew.
+    pub(crate) epoch: u64,
+    pub(crate) config: Option<v1::ConfigBundle>,
+    /// The identity of the cluster to which the disk belongs, or 0.
+    pub(crate) identity: i64,
+    /// The last state of that cluster, without the configuration.
+    pub(crate) cluster: Option<v1::ClusterState>,
+    /// The shards whose targets the process scraped.
+    pub(crate) shards: ShardSet,
+    /// What the process had, up to the watermark of the checkpoint.
+    pub(crate) coverage: Coverage,
+    pub(crate) checkpoint: Checkpoint,
+    /// An upsert for each target.
+    pub(crate) targets: Vec<TargetChange>,
+    pub(crate) ends: Vec<(GroupKey, PendingEnd)>,
+}
+
+impl StateStore {
+    /// Opens the family and reads the saved state. Entries that do not decode are skipped: discoverers will send them
+    /// again.
+    pub(crate) fn open(store: Arc<dyn Store>) -> Result<(Self, SavedState), StoreError> {
+        store.create_family(FAMILY)?;
+        let number = |key| -> Result<u64, StoreError> {
+            let bytes = store.get(FAMILY, key)?.unwrap_or_default();
+            Ok(bytes.as_slice().try_into().map_or(0, u64::from_be_bytes))
+        };
+        let config = store.get(FAMILY, CONFIG)?;
+        let shards = store.get(FAMILY, SHARDS)?;
+        let coverage = store.get(FAMILY, COVERAGE)?;
+        let coverage = coverage.and_then(|bytes| v1::Coverage::decode(&*bytes).ok());
+        let coverage = coverage.and_then(|message| Coverage::try_from(message).ok());
+        let checkpoint = store.get(FAMILY, CHECKPOINT)?.unwrap_or_default();
+        let checkpoint = decode_checkpoint(&checkpoint).unwrap_or_default();
+        let mut saved = SavedState {
+            disk: Disk {
+                node: NodeId(number(NODE)? as u32),
+                previous_version: 0,
+                version: number(DISK_VERSION)? as i64,
+            },
+            epoch: number(EPOCH)?,
+            config: config.and_then(|bytes| v1::ConfigBundle::decode(&*bytes).ok()),
+            identity: number(IDENTITY)? as i64,
+            cluster: store
+                .get(FAMILY, CLUSTER)?
+                .and_then(|bytes| v1::ClusterState::decode(&*bytes).ok()),
+            shards: shards
+                .and_then(|bytes| ShardSet::decode(&bytes).ok())
+                .unwrap_or_default(),
+            coverage: Coverage {
+                watermark: checkpoint.watermark,
+                ..coverage.unwrap_or_default()
+            },
+            checkpoint,
+            targets: Vec::new(),
+            ends: Vec::new(),
+        };
+        for entry in store.scan(FAMILY, KeyRange::prefix(END))? {
+            let (key, value) = entry?;
+            saved.ends.extend(decode_end(&key[END.len()..], &value));
+        }
+        for entry in store.scan(FAMILY, KeyRange::prefix(TARGET))? {
+            let (_, value) = entry?;
+            match decode(&value) {
+                Ok(change) => saved.targets.push(change),
+                Err(error) => warn!(error = %runtime::Chain(&error), "invalid saved target"),
+            }
+        }
+        Ok((Self { store }, saved))
+    }
+
+    /// Saves the node's number.
+    pub(crate) fn save_node(&self, node: NodeId) -> Result<(), StoreError> {
+        self.put(NODE, u64::from(node.0).to_be_bytes().to_vec())
+    }
+
+    /// Saves a new version of `disk` durably and returns it. Versions are times, so that those of two copies differ.
+    pub(crate) fn raise_version(&self, disk: Disk, now: Timestamp) -> Result<Disk, StoreError> {
+        let version = now.as_millis().max(disk.version + 1);
+        let mut batch = Batch::new();
+        batch.put(FAMILY, DISK_VERSION, version.to_be_bytes());
+        self.store.write_synced(batch)?;
+        Ok(Disk {
+            previous_version: disk.version,
+            version,
+            ..disk
+        })
+    }
+
+    /// Saves the state of the cluster, to which the disk belongs from now on.
+    pub(crate) fn save_cluster(&self, cluster: &Cluster) -> Result<(), StoreError> {
+        let mut batch = Batch::new();
+        batch.put(FAMILY, IDENTITY, cluster.seen().cluster.to_be_bytes());
+        batch.put(FAMILY, CLUSTER, cluster.with_deletions().encode_to_vec());
+        self.store.write(batch)
+    }
+
+    /// Forgets the cluster, and all that holds only there: the number, the targets and the coverage.
+    pub(crate) fn forget_cluster(&self) -> Result<(), StoreError> {
+        let mut batch = Batch::new();
+        for key in [IDENTITY, CLUSTER, NODE, SHARDS, COVERAGE, CHECKPOINT] {
+            batch.delete(FAMILY, key);
+        }
+        batch.delete_range(FAMILY, KeyRange::prefix(TARGET));
+        self.store.write_synced(batch)
+    }
+
+    /// Saves the configuration.
+    pub(crate) fn save_config(&self, config: &v1::ConfigBundle) -> Result<(), StoreError> {
+        self.put(CONFIG, config.encode_to_vec())
+    }
+
+    /// Saves the checkpoint, and the coverage if it has changed. The rows up to the watermark are in the log before.
+    pub(crate) fn save_coverage(
+        &self,
+        checkpoint: Checkpoint,
+        changed: Option<&Coverage>,
+    ) -> Result<(), StoreError> {
+        let mut batch = Batch::new();
+        batch.put(FAMILY, CHECKPOINT, encode_checkpoint(checkpoint));
+        if let Some(coverage) = changed {
+            batch.put(
+                FAMILY,
+                COVERAGE,
+                v1::Coverage::from(coverage).encode_to_vec(),
+            );
+        }
+        self.store.write(batch)
+    }
+
+    /// Saves or deletes the pending end of a group.
+    pub(crate) fn save_end(
+        &self,
+        key: GroupKey,
+        end: Option<PendingEnd>,
+    ) -> Result<(), StoreError> {
+        let (key, mut batch) = ([END, &key.0.to_be_bytes()].concat(), Batch::new());
+        match end {
+            Some(PendingEnd { at, slot }) => {
+                let times = [at, slot].map(|time| time.as_millis().to_be_bytes());
+                batch.put(FAMILY, key, times.concat());
+            }
+            None => batch.delete(FAMILY, key),
+        }
+        self.store.write(batch)
+    }
+
+    fn put(&self, key: &[u8], value: Vec<u8>) -> Result<(), StoreError> {
+        let mut batch = Batch::new();
+        batch.put(FAMILY, key, value);
+        self.store.write(batch)
+    }
+
+    /// Applies `changes` to the saved targets, and replaces the saved shards if they changed.
+    pub(crate) fn save_changes(
+        &self,
+        epoch: u64,
+        changes: &[TargetChange],
+        shards: Option<&ShardSet>,
+    ) -> Result<(), StoreError> {
+        let mut batch = Batch::new();
+        batch.put(FAMILY, EPOCH, epoch.to_be_bytes());
+        if let Some(shards) = shards {
+            batch.put(FAMILY, SHARDS, shards.encode());
+        }
+        for change in changes {
+            match change {
+                TargetChange::Upsert {
+                    key,
+                    target,
+                    rank,
+                    zone,
+                } => {
+                    batch.put(FAMILY, target_key(*key), encode(*key, target, *rank, zone));
+                }
+                TargetChange::Moved(key) | TargetChange::Removed(key) => {
+                    batch.delete(FAMILY, target_key(*key));
+                }
+            }
+        }
+        self.store.write(batch)
+    }
+}
+
+fn encode_checkpoint(checkpoint: Checkpoint) -> Vec<u8> {
+    let times = [
+        checkpoint.watermark,
+        checkpoint.confirmed,
+        checkpoint.expired,
+    ];
+    let times = times.iter().flat_map(|at| at.as_millis().to_be_bytes());
+    let numbers = [checkpoint.epoch, checkpoint.cluster_version];
+    times
+        .chain(numbers.into_iter().flat_map(u64::to_be_bytes))
+        .collect()
+}
+
+fn decode_checkpoint(bytes: &[u8]) -> Option<Checkpoint> {
+    let ([watermark, confirmed, expired, rest @ ..], _) = bytes.as_chunks() else {
+        return None;
+    };
+    let time = |bytes: &[u8; 8]| Timestamp::from_millis(i64::from_be_bytes(*bytes));
+    Some(Checkpoint {
+        watermark: time(watermark),
+        confirmed: time(confirmed),
+        expired: time(expired),
+        epoch: rest.first().copied().map_or(0, u64::from_be_bytes),
+        cluster_version: rest.get(1).copied().map_or(0, u64::from_be_bytes),
+    })
+}
+
+fn decode_end(key: &[u8], value: &[u8]) -> Option<(GroupKey, PendingEnd)> {
+    let ([at, slot], _) = value.as_chunks() else {
+        return None;
+    };
+    let [at, slot] = [at, slot].map(|bytes| Timestamp::from_millis(i64::from_be_bytes(*bytes)));
+    let key = GroupKey(u64::from_be_bytes(key.try_into().ok()?));
+    Some((key, PendingEnd { at, slot }))
+}
+
+fn target_key(key: GroupKey) -> Vec<u8> {
+    [TARGET, &key.0.to_be_bytes()].concat()
+}
+
+fn encode(key: GroupKey, target: &Target, rank: u8, zone: &str) -> Vec<u8> {
+    let assignment = v1::Assignment {
+        target: Some(target.into()),
+        key: key.0,
+        rank: u32::from(rank),
+        zone: zone.to_owned(),
+        ..Default::default()
+    };
+    assignment.encode_to_vec()
+}
+
+fn decode(value: &[u8]) -> Result<TargetChange, AssignmentError> {
+    upsert(&v1::Assignment::decode(value)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use coverage::ShardTimes;
+    use model::{Labels, Millis, TargetSettings};
+    use store::MemoryStore;
+
+    use super::*;
+
+    fn upsert_of(instance: &str) -> TargetChange {
+        let target = Target {
+            labels: Labels::from_pairs([("instance", instance), ("job", "a")]),
+            discovered: Labels::from_pairs([("__address__", instance)]),
+            job: "a".to_owned(),
+            settings: TargetSettings {
+                scheme: "http".to_owned(),
+                address: instance.to_owned(),
+                metrics_path: "/metrics".to_owned(),
+                params: vec![],
+                interval: Millis::new(1000),
+                timeout: Millis::new(500),
+                overrides: None,
+            },
+        };
+        TargetChange::Upsert {
+            key: target.key(),
+            target,
+            rank: 1,
+            zone: "east".into(),
+        }
+    }
+
+    #[test]
+    fn saved_state_is_read_after_a_restart() {
+        let store: Arc<dyn Store> = Arc::new(MemoryStore::default());
+        let (state_store, saved) = StateStore::open(Arc::clone(&store)).unwrap();
+        assert!(saved.targets.is_empty() && saved.disk == Disk::default());
+        let (a, b) = (upsert_of("a:1"), upsert_of("b:1"));
+        let TargetChange::Upsert { key, .. } = b else {
+            unreachable!()
+        };
+        state_store.save_node(NodeId(7)).unwrap();
+        let at = Timestamp::from_millis;
+        let disk = state_store.raise_version(saved.disk, at(5)).unwrap();
+        let disk = state_store.raise_version(disk, at(3)).unwrap();
+        assert_eq!((disk.previous_version, disk.version), (5, 6));
+        let shards = ShardSet::from(key.shard());
+        let coverage = Coverage {
+            rows: ShardTimes::of(shards.clone(), Timestamp::from_millis(5)..Timestamp::MAX),
+            watermark: Timestamp::from_millis(8),
+            ..Coverage::default()
+        };
+        let checkpoint = Checkpoint {
+            watermark: coverage.watermark,
+            confirmed: Timestamp::from_millis(7),
+            expired: Timestamp::from_millis(2),
+            epoch: 3,
+            cluster_version: 9,
+        };
+        state_store
+            .save_coverage(checkpoint, Some(&coverage))
+            .unwrap();
+        let changes = [a.clone(), b];
+        state_store
+            .save_changes(3, &changes, Some(&shards))
+            .unwrap();
+        let removed = TargetChange::Removed(key);
+        state_store.save_changes(4, &[removed], None).unwrap();
+        let end = PendingEnd {
+            at: at(9),
+            slot: at(10),
+        };
+        state_store.save_end(GroupKey(1), Some(end)).unwrap();
+        state_store
+            .save_config(&v1::ConfigBundle::default())
+            .unwrap();
+        // Entries that do not decode are skipped, so no other test would notice a change of this format.
+        let entries = store.scan(FAMILY, KeyRange::prefix(b"")).unwrap();
+        let line = |(key, value): store::Entry| {
+            format!("{} {}\n", key.escape_ascii(), value.escape_ascii())
+        };
+        let stored: String = entries.map(|entry| line(entry.unwrap())).collect();
+        expect_test::expect![[r#"
+            checkpoint \x00\x00\x00\x00\x00\x00\x00\x08\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00\x00\x00\x00\x00\t
+            config 
+            coverage \n\x12\x01\x01\x00\x00\x00\x05\x00\x00\x00\x00\x00\x00\x00\x02\x01\x00\xcd8\x18\x10
+            disk version \x00\x00\x00\x00\x00\x00\x00\x06
+            end/\x00\x00\x00\x00\x00\x00\x00\x01 \x00\x00\x00\x00\x00\x00\x00\t\x00\x00\x00\x00\x00\x00\x00\n
+            epoch \x00\x00\x00\x00\x00\x00\x00\x04
+            node \x00\x00\x00\x00\x00\x00\x00\x07
+            shards \x02\x01\x00\xcd8
+            target/\x85\x80\x16\x99\xc8\x96\xbe\xa2 \nQ\n\x1b\n\x0f\n\x08instance\x12\x03a:1\n\x08\n\x03job\x12\x01a\x12\x14\n\x12\n\x0b__address__\x12\x03a:1\x1a\x01a\"\x04http*\x03a:12\x08/metrics@\xd0\x0fH\xe8\x07\x11\xa2\xbe\x96\xc8\x99\x16\x80\x85\x18\x01*\x04east
+        "#]].assert_eq(&stored);
+        let (_, saved) = StateStore::open(store).unwrap();
+        assert_eq!((saved.disk.node, saved.disk.version), (NodeId(7), 6));
+        assert_eq!(saved.epoch, 4);
+        assert_eq!(saved.targets, [a]);
+        assert_eq!(saved.ends, [(GroupKey(1), end)]);
+        assert_eq!((saved.shards, saved.coverage), (shards, coverage));
+        assert_eq!(saved.checkpoint, checkpoint);
+    }
+}
