@@ -78,10 +78,14 @@ fn lie(
 
 /// Returns true if the notification was on its way when its ruler was paused or lost its network.
 fn is_held_up(evidence: &Evidence<'_>, one: &Notification) -> bool {
-    let mut own = evidence.disturbances.iter().filter(|d| d.host == one.by);
-    own.any(|d| {
-        (millis(d.to)..millis(d.to) + LATENCY).contains(&one.received_at)
-            && millis(d.from) < one.ends_at + INTERVAL + LATENCY + HANG
+    let own = || evidence.disturbances.iter().filter(|d| d.host == one.by);
+    own().any(|last| {
+        // Disturbances that overlap are one.
+        let began = own().rev().fold(last.from, |from, d| {
+            if d.to >= from { from.min(d.from) } else { from }
+        });
+        (millis(last.to)..millis(last.to) + LATENCY).contains(&one.received_at)
+            && millis(began) < one.ends_at + INTERVAL + LATENCY + HANG
     })
 }
 
