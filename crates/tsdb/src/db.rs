@@ -1,4 +1,14 @@
-//! The database: the state that appending, selecting and maintenance share.
+//! The database: its parts, and the modules that append to, read and maintain them.
+//!
+//! Locks are taken in this order:
+//! 1. maintenance, which a push that holds a group only tries;
+//! 2. a map of groups in the [`Head`];
+//! 3. groups, by ascending key;
+//! 4. the tombstones;
+//! 5. one of the other locks of the head, such as the index;
+//! 6. the names of the [`Families`], and then one of their caches.
+//!
+//! Damage, arrivals and changes have locks under which no other one is taken.
 mod append;
 mod arrivals;
 mod backlog;
@@ -15,9 +25,11 @@ mod dictionary_ids;
 mod digest;
 mod evict;
 mod export;
+mod families;
 mod flush;
 mod flush_marks;
 mod generations;
+mod head;
 mod head_cache;
 mod import;
 mod label_queries;
@@ -35,46 +47,34 @@ mod series_labels;
 mod ship;
 mod small_queries;
 mod stats;
+mod time_bounds;
 mod unreplicated;
 mod verify;
-mod writes;
 
-use std::{
-    collections::BTreeSet,
-    sync::{
-        Arc,
-        atomic::{AtomicI64, Ordering},
-    },
-};
+use std::sync::{Arc, atomic::Ordering};
 
-use foldhash::HashMap;
-use model::{GroupKey, Millis, TimeRange, Timestamp};
-use parking_lot::{Mutex, RwLock};
+use model::{Millis, TimeRange, Timestamp};
+use parking_lot::Mutex;
 use store::{Batch, Store};
 
 use crate::{
-    dictionary::Dictionary,
     error::TsdbError,
-    group::Group,
-    index::ActiveIndex,
     keys::{FORMAT_KEY, FamilyKind, META},
-    pushed::{Hidden, PushedGroup},
 };
 
 pub use append::{AppendOutcome, SeriesOrdinals};
 pub use arrivals::Arrival;
 use arrivals::Arrivals;
-use backlog::Backlog;
+use blocks::BlockReader;
 use changes::ChangeLog;
 use clock::RetentionClock;
 use damage::Damage;
-use day_lookups::DayLookups;
 pub use days::StoredDay;
 use delete::Tombstones;
 use dictionary_ids::DictionaryIds;
 pub use export::Export;
-use generations::Generations;
-use head_cache::HeadCache;
+use families::Families;
+use head::Head;
 pub use import::ImportOutcome;
 use maintain::Maintenance;
 pub use maintain::MaintenanceStats;
@@ -86,6 +86,7 @@ pub use select::{Selection, TakeSlice};
 pub use ship::{EncodedRow, OutgoingRow, ReceivedSeries, SentSeries};
 use stats::Counters;
 pub use stats::Stats;
+use time_bounds::TimeBounds;
 pub use verify::VerifyReport;
 
 /// The version of the storage format that this release writes.
@@ -106,10 +107,6 @@ pub(crate) const EXPLICIT_AFTER: Millis = Millis::from_seconds(600);
 pub fn explicit_times(slot: Timestamp) -> TimeRange {
     TimeRange::at(slot - EXPLICIT_BEFORE).union(TimeRange::at(slot + EXPLICIT_AFTER))
 }
-
-/// The number of low bits of a batch's sequence number that count the batches of one run of the process. The bits above
-/// are the first dictionary ID of the run, which is greater than those of earlier runs.
-const SEQUENCE_BITS: u32 = 31;
 
 /// The settings of a database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,49 +145,23 @@ pub struct Retention {
 /// A database in a [`Store`]. Clones share the same database, and all methods may be called from any thread.
 #[derive(Clone, Debug)]
 pub struct Tsdb {
-    inner: Arc<Inner>,
+    inner: Arc<Database>,
 }
 
+/// The parts of an open database.
 #[derive(Debug)]
-struct Inner {
+struct Database {
     store: Arc<dyn Store>,
-    options: Options,
-    retention: RwLock<Retention>,
-    groups: RwLock<HashMap<GroupKey, Arc<Mutex<Group>>>>,
-    pushed_groups: RwLock<HashMap<GroupKey, Arc<Mutex<PushedGroup>>>>,
-    index: RwLock<ActiveIndex>,
-    day_lookups: DayLookups,
-    head_cache: HeadCache,
-    generations: Mutex<Generations>,
-    dictionary_ids: Mutex<DictionaryIds>,
-    /// Less than all sequence numbers of this run and greater than those of earlier runs.
-    first_sequence: u64,
-    /// The groups that have enough rows for a segment.
-    flush_queue: Mutex<Vec<GroupKey>>,
-    /// The names of the existing column families.
-    families: Mutex<BTreeSet<String>>,
-    /// The latest `now` that was passed to the database, in milliseconds.
-    clock: AtomicI64,
-    out_of_order_window: AtomicI64,
-    /// The earliest and latest time of any stored sample; `min > max` if there is none.
-    min_time: AtomicI64,
-    max_time: AtomicI64,
-    /// A lower bound of the slots in the head and in segments; `i64::MAX` if there are none.
-    active_since: AtomicI64,
-    /// An upper bound of the times of all samples that are in blocks or were evicted.
-    /// Compaction and eviction raise it first, so that a concurrent query does not miss their samples.
-    inactive_until: AtomicI64,
-    /// An upper bound of the times of the pushed samples that are stored, but not part of a running digest.
-    undigested_until: AtomicI64,
-    changes: Mutex<ChangeLog>,
-    backlog: Mutex<Backlog>,
-    counters: Counters,
-    damage: Damage,
+    head: Head,
+    families: Arc<Families>,
+    blocks: BlockReader,
+    times: TimeBounds,
+    damage: Arc<Damage>,
     tombstones: Tombstones,
     arrivals: Arrivals,
+    changes: Mutex<ChangeLog>,
+    counters: Counters,
     unreplicated: Mutex<Option<Timestamp>>,
-    dropped_until: AtomicI64,
-    hidden: Mutex<Hidden>,
     /// Locked while data is flushed, compacted, imported or deleted.
     maintenance: Mutex<Maintenance>,
 }
@@ -209,58 +180,42 @@ impl Tsdb {
         let (tombstones, errors) = Tombstones::load(&*store)?;
         let arrivals = Arrivals::load(&*store)?;
         let dictionary_ids = DictionaryIds::load(&*store)?;
-        let first_sequence = u64::from(dictionary_ids.next().0) << SEQUENCE_BITS;
-        let inner = Inner {
-            families: Mutex::new(store.families()?.into_iter().collect()),
-            dictionary_ids: Mutex::new(dictionary_ids),
-            first_sequence,
+        let families = Arc::new(Families::open(Arc::clone(&store))?);
+        let damage = Arc::new(Damage::new(Arc::clone(&store)));
+        let inner = Database {
+            head: Head::new(dictionary_ids, options.rows_per_segment, now),
+            blocks: BlockReader {
+                families: Arc::clone(&families),
+                damage: Arc::clone(&damage),
+            },
+            families,
+            times: TimeBounds::new(options, now, retention::load_dropped(&*store)?),
             unreplicated: Mutex::new(unreplicated::load(&*store)?),
-            dropped_until: AtomicI64::new(retention::load_dropped(&*store)?),
             store,
-            retention: RwLock::new(Retention {
-                time: options.retention,
-                bytes: options.retention_bytes,
-            }),
-            options,
-            hidden: Mutex::default(),
-            groups: RwLock::default(),
-            pushed_groups: RwLock::default(),
-            index: RwLock::default(),
-            day_lookups: DayLookups::default(),
-            head_cache: HeadCache::default(),
-            generations: Mutex::new(Generations::new(now)),
-            flush_queue: Mutex::default(),
-            clock: AtomicI64::new(now.as_millis()),
-            out_of_order_window: AtomicI64::new(options.out_of_order_window.as_millis()),
-            min_time: AtomicI64::new(i64::MAX),
-            max_time: AtomicI64::new(i64::MIN),
-            active_since: AtomicI64::new(i64::MAX),
-            inactive_until: AtomicI64::new(i64::MIN),
-            undigested_until: AtomicI64::new(i64::MIN),
             changes: Mutex::new(ChangeLog::new(now)),
-            backlog: Mutex::default(),
             counters: Counters::default(),
-            damage: Damage::default(),
+            damage,
             tombstones,
             arrivals,
             maintenance: Mutex::default(),
         };
-        errors.iter().for_each(|error| inner.report_damage(error));
+        errors.iter().for_each(|error| inner.damage.report(error));
         load::load(&inner)?;
         for kind in [FamilyKind::Blocks, FamilyKind::Index] {
             inner
+                .families
                 .spans(kind)
                 .into_iter()
-                .for_each(|day| inner.note_inactive_day(day));
+                .for_each(|day| inner.times.note_inactive_day(day));
         }
-        if !inner.spans(FamilyKind::Series).is_empty() {
+        if !inner.families.spans(FamilyKind::Series).is_empty() {
             // After a crash, the time range may lack the newest blocks, which are older than `now`.
-            inner.invalidate_digests(now.max(inner.latest_time()));
+            inner.head.invalidate_digests(now.max(inner.times.latest()));
         }
-        if let Some(stored) = inner.time_range() {
-            inner.hide_until(stored.end());
+        if let Some(stored) = inner.times.range() {
+            inner.head.hide_until(stored.end());
         }
-        inner.maintenance.lock().retention_clock = RetentionClock::new(inner.newest());
+        inner.maintenance.lock().retention_clock = RetentionClock::new(inner.times.newest());
         Ok(Self {
             inner: Arc::new(inner),
         })
@@ -271,18 +226,19 @@ impl Tsdb {
     pub fn set_out_of_order_window(&self, window: Millis) {
         let window = window.as_millis();
         self.inner
+            .times
             .out_of_order_window
             .store(window, Ordering::Relaxed);
     }
 
     /// Changes the retention of [`Options`]. The next [`Tsdb::maintain`] applies it.
     pub fn set_retention(&self, retention: Retention) {
-        *self.inner.retention.write() = retention;
+        *self.inner.times.retention.write() = retention;
     }
 
     /// Returns how much data is kept.
     pub fn retention(&self) -> Retention {
-        *self.inner.retention.read()
+        *self.inner.times.retention.read()
     }
 
     /// Makes all rows appended so far survive a crash of the machine. Without a sync, they survive only a crash of the
@@ -295,114 +251,15 @@ impl Tsdb {
     }
 }
 
-impl Inner {
-    fn now(&self) -> Timestamp {
-        Timestamp::from_millis(self.clock.load(Ordering::Relaxed))
-    }
-
-    fn out_of_order_window(&self) -> Millis {
-        Millis::new(self.out_of_order_window.load(Ordering::Relaxed))
-    }
-
-    /// Returns the spans for which a family of `kind` exists, ascending.
-    fn spans(&self, era: FamilyKind) -> Vec<i64> {
-        era.spans(self.families.lock().iter())
-    }
-
-    /// Returns the spans for which a family of `kind` exists and may have samples in `range`.
-    fn spans_in(&self, era: FamilyKind, range: TimeRange) -> Vec<i64> {
-        let (first, last) = (range.start() - MAX_AHEAD, range.end() + EXPLICIT_BEFORE);
-        let (first, last) = (era.span_at(first), era.span_at(last));
-        let mut spans = self.spans(era);
-        spans.retain(|span| (first..=last).contains(span));
-        spans
-    }
-
-    /// Like [`Self::spans_in`], but without blocks and their indexes if `range` is newer than all of them, as it is for most rules.
+impl Database {
+    /// Like [`Families::spans_in`], but without blocks and their indexes if `range` is newer than all of them, as it is for most rules.
     fn spans_with_samples(&self, kind: FamilyKind, range: TimeRange) -> Vec<i64> {
-        let is_recent = range.start().as_millis() > self.inactive_until.load(Ordering::SeqCst);
-        if is_recent && matches!(kind, FamilyKind::Blocks | FamilyKind::Index) {
+        if matches!(kind, FamilyKind::Blocks | FamilyKind::Index)
+            && !self.times.has_inactive_data(range)
+        {
             return Vec::new();
         }
-        self.spans_in(kind, range)
-    }
-
-    /// Records that a sample of the time `at` is about to be in a block, or to be found only through the index of its day.
-    fn note_inactive_sample(&self, at: Timestamp) {
-        self.inactive_until
-            .fetch_max(at.as_millis(), Ordering::SeqCst);
-    }
-
-    /// Like [`Self::note_inactive_sample`], for any sample of `day`.
-    ///
-    /// An import marks its whole day, because later imports reuse its dictionary. A query that runs meanwhile reads their rows,
-    /// so it must already have looked up the series of that dictionary.
-    fn note_inactive_day(&self, day: i64) {
-        self.note_inactive_sample(FamilyKind::Blocks.start(day + 1) + MAX_SLOT_DISTANCE);
-    }
-
-    /// Returns the scraped group `key` if it is in memory.
-    fn group(&self, key: GroupKey) -> Option<Arc<Mutex<Group>>> {
-        self.groups.read().get(&key).cloned()
-    }
-
-    /// Returns the scraped group `key`, which is created if it is not in memory.
-    fn group_or_new(&self, key: GroupKey) -> Arc<Mutex<Group>> {
-        if let Some(group) = self.group(key) {
-            return group;
-        }
-        let new = || {
-            let dictionary = self.dictionary_ids.lock().allocate();
-            let group = Group::new(key, dictionary, self.options.rows_per_segment);
-            Arc::new(Mutex::new(group))
-        };
-        self.groups.write().entry(key).or_insert_with(new).clone()
-    }
-
-    /// Returns the pushed group `key` if it is in memory.
-    fn pushed_group(&self, key: GroupKey) -> Option<Arc<Mutex<PushedGroup>>> {
-        self.pushed_groups.read().get(&key).cloned()
-    }
-
-    /// Calls `visit` with each dictionary of a group that is in memory.
-    fn for_each_dictionary(&self, key: GroupKey, mut visit: impl FnMut(&Dictionary)) {
-        if key.is_pushed() {
-            if let Some(group) = self.pushed_group(key) {
-                let group = group.lock();
-                group.pages.iter().for_each(|page| visit(&page.dictionary));
-            }
-        } else if let Some(group) = self.group(key) {
-            group.lock().dictionaries.iter().for_each(visit);
-        }
-    }
-
-    /// Extends the time range of the stored samples to `at`.
-    fn extend_time_range(&self, at: Timestamp) {
-        self.min_time.fetch_min(at.as_millis(), Ordering::Relaxed);
-        self.max_time.fetch_max(at.as_millis(), Ordering::Relaxed);
-    }
-
-    /// Returns an upper bound of the times of all stored samples.
-    fn latest_time(&self) -> Timestamp {
-        Timestamp::from_millis(self.max_time.load(Ordering::Relaxed))
-    }
-
-    /// Records that the head or a segment has a row with this slot.
-    fn note_active_row(&self, slot: Timestamp) {
-        self.active_since
-            .fetch_min(slot.as_millis(), Ordering::Relaxed);
-    }
-
-    /// Returns true if the head or segments may have samples in `range`.
-    fn has_active_data(&self, range: TimeRange) -> bool {
-        let since = self.active_since.load(Ordering::Relaxed);
-        since != i64::MAX && Timestamp::from_millis(since) - MAX_SLOT_DISTANCE <= range.end()
-    }
-
-    /// Returns the earliest instant within retention.
-    fn retention_start(&self) -> Timestamp {
-        let oldest = (self.newest()).zip(self.retention.read().time);
-        oldest.map_or(Timestamp::MIN, |(newest, retention)| newest - retention)
+        self.families.spans_in(kind, range)
     }
 }
 

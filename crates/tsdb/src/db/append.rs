@@ -4,7 +4,7 @@ use std::sync::{Arc, atomic::Ordering::Relaxed};
 use model::{GroupKey, Labels, ResetHint, RowHeader, Timestamp, histogram::reset_hint_after};
 use store::Batch;
 
-use super::{Inner, MAX_AHEAD, MAX_SLOT_DISTANCE, Tsdb, explicit_times};
+use super::{Database, Tsdb, explicit_times};
 use crate::{
     dictionary::PendingLabels,
     error::TsdbError,
@@ -87,7 +87,7 @@ impl Tsdb {
     /// Calls `f` with the group `key` under its lock. Creates the group if it is not in memory.
     fn with_group<T>(&self, key: GroupKey, f: impl FnOnce(&mut Group) -> T) -> T {
         loop {
-            let group = self.inner.group_or_new(key);
+            let group = self.inner.head.group_or_new(key);
             let mut group = group.lock();
             // The group may have been evicted between the look-up and the lock.
             if !group.evicted {
@@ -140,14 +140,14 @@ struct StagedRow {
     labels: Option<PendingLabels>,
 }
 
-impl Inner {
+impl Database {
     fn define(&self, group: &mut Group, labels: &[Labels]) -> SeriesOrdinals {
         self.tombstones.define(|may_add| {
-            let next_id = || self.dictionary_ids.lock().allocate();
+            let next_id = || self.head.dictionary_ids.lock().allocate();
             let ordinals = group.define(labels, may_add, next_id);
             let (key, dictionary) = (group.key, group.current_mut());
             if dictionary.series_ids.len() < dictionary.len() {
-                self.index.write().add(key, dictionary);
+                self.head.index.write().add(key, dictionary);
             }
             SeriesOrdinals {
                 dictionary: dictionary.id,
@@ -172,8 +172,11 @@ impl Inner {
         let Some(staged) = staged else {
             return Ok(AppendOutcome::Ignored);
         };
-        if let Err(error) = self.write(batch) {
-            self.generations.lock().remove(staged.row.generation, 1);
+        if let Err(error) = self.families.write(batch) {
+            self.head
+                .generations
+                .lock()
+                .remove(staged.row.generation, 1);
             return Err(error);
         }
         Ok(self.insert_row(group, staged))
@@ -182,7 +185,7 @@ impl Inner {
     /// Checks a row and puts its record into `batch`. Returns `None` if the existing row of its slot is as good or
     /// better.
     ///
-    /// The caller writes the batch and then calls [`Inner::insert_row`], all under the lock of `group`. One batch may
+    /// The caller writes the batch and then calls [`Database::insert_row`], all under the lock of `group`. One batch may
     /// contain rows of many groups, but only one of each.
     fn stage_row(
         &self,
@@ -200,7 +203,7 @@ impl Inner {
                 dictionary: values.dictionary(),
             });
         }
-        self.check_slot(group.key, &header)?;
+        self.times.check_slot(group.key, &header)?;
         let replaces = match group.placement(&header)? {
             Placement::Append => None,
             Placement::Replace(index) => Some(index),
@@ -216,7 +219,7 @@ impl Inner {
             }
             values
         };
-        let generation = self.generations.lock().add(1);
+        let generation = self.head.generations.lock().add(1);
         let key = Key::tag(DATA).group(group.key).time(header.slot).bytes();
         let record = record::encode(&header, &values);
         batch.put(&FamilyKind::Rows.family(generation), key, record);
@@ -232,22 +235,6 @@ impl Inner {
             replaces,
             labels,
         }))
-    }
-
-    /// Returns an error if the slot of a row is outside of retention, ahead of the clock or far from the row's time.
-    pub(super) fn check_slot(&self, group: GroupKey, header: &RowHeader) -> Result<(), TsdbError> {
-        let (oldest, newest) = (self.retention_start(), self.now() + MAX_AHEAD);
-        let distance = (header.at - header.slot).as_millis().saturating_abs();
-        if header.slot < oldest || header.slot > newest || distance > MAX_SLOT_DISTANCE.as_millis()
-        {
-            return Err(TsdbError::OutOfBounds {
-                group,
-                slot: header.slot,
-                oldest,
-                newest,
-            });
-        }
-        Ok(())
     }
 
     /// Drops and counts the samples whose explicit timestamp is too far from the slot of their row.
@@ -280,20 +267,20 @@ impl Inner {
         if let Some(labels) = labels {
             group.current_mut().confirm_stored(labels);
         }
-        self.extend_time_range(row.header.at);
-        self.note_active_row(row.header.slot);
-        self.record_row(&row);
+        self.times.extend(row.header.at);
+        self.times.note_active_row(row.header.slot);
+        self.changes.lock().record_row(&row);
         self.counters.rows.fetch_add(1, Relaxed);
         let n_samples = row.values.len() as u64;
         self.counters.samples.fetch_add(n_samples, Relaxed);
         if let Some(index) = replaces {
             let replaced = group.replace(index, row);
-            self.generations.lock().remove(replaced.generation, 1);
+            self.head.generations.lock().remove(replaced.generation, 1);
             return AppendOutcome::Replaced;
         }
         group.push(row);
         if group.rows.len() == group.flush_threshold {
-            self.flush_queue.lock().push(group.key);
+            self.head.flush_queue.lock().push(group.key);
         }
         AppendOutcome::Stored
     }

@@ -7,7 +7,6 @@ use model::{Millis, TimeRange, Timestamp, protocol::PUSH_SPREAD};
 use parking_lot::Mutex;
 use store::{Batch, KeyRange, Store};
 
-use super::Inner;
 use crate::{
     error::TsdbError,
     keys::{FamilyKind, Key, KeyParts, META},
@@ -122,9 +121,22 @@ impl Arrivals {
         let found = all.iter().filter(|arrival| arrival.arrived.overlaps(range));
         found.copied().collect()
     }
-}
 
-impl Arrivals {
+    /// Deletes the records of samples that arrived before `oldest`.
+    pub(super) fn forget(&self, store: &dyn Store, oldest: Timestamp) -> Result<(), TsdbError> {
+        let mut all = self.0.lock();
+        let is_old = |arrival: &Arrival| arrival.arrived.end() < oldest;
+        let mut batch = Batch::new();
+        for arrival in all.iter().filter(|arrival| is_old(arrival)) {
+            batch.delete(META, arrival.key());
+        }
+        if !batch.is_empty() {
+            store.write(batch)?;
+            all.retain(|arrival| !is_old(arrival));
+        }
+        Ok(())
+    }
+
     /// Returns a range in which all samples with timestamps in `sampled` arrived.
     pub(super) fn arrived_range(&self, sampled: TimeRange) -> TimeRange {
         let (start, end) = (sampled.start() - MAX_AFTER, sampled.end() + MAX_BEFORE);
@@ -146,23 +158,6 @@ pub(super) fn sampled_range(range: TimeRange, arrivals: &[Arrival]) -> TimeRange
     let usual = TimeRange::at(start).union(TimeRange::at(end));
     let recorded = arrivals.iter().map(|arrival| arrival.sampled);
     recorded.fold(usual, TimeRange::union)
-}
-
-impl Inner {
-    /// Deletes the records of samples that arrived before `oldest`.
-    pub(super) fn forget_arrivals(&self, oldest: Timestamp) -> Result<(), TsdbError> {
-        let mut all = self.arrivals.0.lock();
-        let is_old = |arrival: &Arrival| arrival.arrived.end() < oldest;
-        let mut batch = Batch::new();
-        for arrival in all.iter().filter(|arrival| is_old(arrival)) {
-            batch.delete(META, arrival.key());
-        }
-        if !batch.is_empty() {
-            self.store.write(batch)?;
-            all.retain(|arrival| !is_old(arrival));
-        }
-        Ok(())
-    }
 }
 
 #[cfg(test)]

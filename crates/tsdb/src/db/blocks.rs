@@ -1,9 +1,16 @@
 //! Segments and blocks in their column families: writing and reading.
+use std::sync::Arc;
+
 use model::{GroupKey, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 use store::{Batch, Entry, KeyRange, Scan, StoreError, StoreErrorKind};
 
-use super::{EXPLICIT_BEFORE, Inner, select::GroupSelection};
+use super::{
+    EXPLICIT_BEFORE,
+    damage::{Damage, skip_damaged},
+    families::Families,
+    select::GroupSelection,
+};
 use crate::{
     block::{BlockBuilder, BlockHead, EncodedBlock, OrdinalSet},
     codec::DecodeError,
@@ -141,8 +148,39 @@ pub(super) enum ReadPurpose {
     Maintenance,
 }
 
+/// Reads segments, blocks and dictionaries from the store. It knows nothing of the head.
+///
 /// In all methods, `on_damage` gets an error for each damaged entry, which is skipped.
-impl Inner {
+#[derive(Debug)]
+pub(super) struct BlockReader {
+    pub(super) families: Arc<Families>,
+    pub(super) damage: Arc<Damage>,
+}
+
+impl BlockReader {
+    /// Returns the first group from `from` on that has a block in `family`.
+    pub(super) fn first_group(
+        &self,
+        family: &str,
+        from: GroupKey,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<Option<GroupKey>, TsdbError> {
+        let keys = KeyRange {
+            from: Key::tag(DATA).group(from).bytes(),
+            ..KeyRange::prefix(&[DATA])
+        };
+        for entry in self.families.store.scan(family, keys)? {
+            let Some((key, _)) = skip_damaged(entry, on_damage)? else {
+                continue;
+            };
+            let mut parts = KeyParts(&key);
+            if let (Some(_), Some(group)) = (parts.tag(), parts.group()) {
+                return Ok(Some(group));
+            }
+        }
+        Ok(None)
+    }
+
     fn scan(
         &self,
         purpose: ReadPurpose,
@@ -150,13 +188,13 @@ impl Inner {
         range: KeyRange,
     ) -> Result<Scan<'_>, StoreError> {
         match purpose {
-            ReadPurpose::Query => self.store.scan(family, range),
-            ReadPurpose::Maintenance => self.store.scan_once(family, range),
+            ReadPurpose::Query => self.families.store.scan(family, range),
+            ReadPurpose::Maintenance => self.families.store.scan_once(family, range),
         }
     }
 
     /// Returns the heads of the blocks of `group` in `family` that may have data in `range`, by their latest time.
-    pub(super) fn block_heads(
+    pub(super) fn heads(
         &self,
         purpose: ReadPurpose,
         family: &str,
@@ -167,7 +205,10 @@ impl Inner {
         // No block is longer than a span of segments, so the blocks after one that begins this late lie after the range.
         let last_start = range.end() + EXPLICIT_BEFORE + FamilyKind::Segments.span_length();
         let is_far_ahead = |head: &BlockHead| head.rows[0].slot > last_start;
-        let miss = match (purpose, self.head_cache.get(family, group, range.start())) {
+        let miss = match (
+            purpose,
+            self.families.head_cache.get(family, group, range.start()),
+        ) {
             (ReadPurpose::Query, Ok(heads)) => {
                 let heads = heads.iter().filter(|(id, _)| id.end >= range.start());
                 return Ok(heads
@@ -184,13 +225,13 @@ impl Inner {
         let mut is_intact = true;
         let on_damage = &mut |error| {
             is_intact = false;
-            if self.note_damage(Some(group), FamilyKind::range_of(family)) {
+            if self.damage.note(Some(group), FamilyKind::range_of(family)) {
                 on_damage(error);
             }
         };
         let mut heads = Vec::new();
         for entry in self.scan(purpose, family, keys)? {
-            let Some((key, value)) = Self::skip_damaged(entry, on_damage)? else {
+            let Some((key, value)) = skip_damaged(entry, on_damage)? else {
                 continue;
             };
             let Some(id) = BlockId::from_key(&key) else {
@@ -212,21 +253,22 @@ impl Inner {
             heads.push((id, head));
         }
         if let Some(miss) = miss.filter(|_| is_intact) {
-            self.head_cache
+            self.families
+                .head_cache
                 .insert(miss, family, group, range.start(), &heads);
         }
         Ok(heads)
     }
 
     /// Returns the heads of all blocks in `family`.
-    pub(super) fn all_block_heads(
+    pub(super) fn all_heads(
         &self,
         family: &str,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Vec<(BlockId, BlockHead)>, TsdbError> {
         let mut heads = Vec::new();
         for entry in self.scan(ReadPurpose::Maintenance, family, KeyRange::prefix(&[DATA]))? {
-            let Some((key, value)) = Self::skip_damaged(entry, on_damage)? else {
+            let Some((key, value)) = skip_damaged(entry, on_damage)? else {
                 continue;
             };
             // The byte after the tag and the group tells heads from chunks.
@@ -261,7 +303,7 @@ impl Inner {
         Ok(block.table(columns))
     }
 
-    /// Like [`Inner::read_block`], but returns `None` if the family was dropped meanwhile: the data of a segment is in a
+    /// Like [`Self::read_block`], but returns `None` if the family was dropped meanwhile: the data of a segment is in a
     /// block then, which is read next.
     pub(super) fn read_existing_block(
         &self,
@@ -272,7 +314,7 @@ impl Inner {
     ) -> Result<Option<Table>, TsdbError> {
         let mut errors = Vec::new();
         let table = self.read_block(purpose, block, wanted, &mut |error| errors.push(error))?;
-        if !errors.is_empty() && !self.families.lock().contains(block.family) {
+        if !errors.is_empty() && !self.families.contains(block.family) {
             return Ok(None);
         }
         if !errors.is_empty() {
@@ -280,7 +322,7 @@ impl Inner {
             let kind = FamilyKind::Segments;
             let slots = kind.range(kind.span_at(block.head.rows[0].slot));
             let group = block.id.group;
-            if self.note_damage(Some(group), slots) || !group.is_pushed() {
+            if self.damage.note(Some(group), slots) || !group.is_pushed() {
                 errors.into_iter().for_each(on_damage);
             }
         }
@@ -322,7 +364,7 @@ impl Inner {
     /// Returns a block as it is stored. A chunk that the store cannot read is empty.
     pub(super) fn copy_block(&self, block: StoredBlock<'_>) -> Result<EncodedBlock, TsdbError> {
         let StoredBlock { family, id, head } = block;
-        let read = |key: Key| match self.store.get_once(family, &key.bytes()) {
+        let read = |key: Key| match self.families.store.get_once(family, &key.bytes()) {
             Err(error) if error.kind() == StoreErrorKind::Corrupt => Ok(Vec::new()),
             read => read.map(Option::unwrap_or_default),
         };
@@ -346,8 +388,8 @@ impl Inner {
         let StoredBlock { family, id, head } = block;
         let key = id.key(CHUNK).u16(number).bytes();
         let read = match purpose {
-            ReadPurpose::Query => self.store.get(family, &key),
-            ReadPurpose::Maintenance => self.store.get_once(family, &key),
+            ReadPurpose::Query => self.families.store.get(family, &key),
+            ReadPurpose::Maintenance => self.families.store.get_once(family, &key),
         };
         let chunk = match read {
             Err(error) if error.kind() == StoreErrorKind::Corrupt => {
@@ -381,7 +423,7 @@ impl Inner {
     ) -> Result<(), TsdbError> {
         let purpose = ReadPurpose::Query;
         let no_columns = RoaringBitmap::new();
-        for (id, mut head) in self.block_heads(purpose, family, group, range, on_damage)? {
+        for (id, mut head) in self.heads(purpose, family, group, range, on_damage)? {
             let is_needed = !group.is_pushed() || selection.contains_key(&id.dictionary);
             if is_needed && head.bounds.overlaps(range) {
                 let wanted = selection.get(&id.dictionary).unwrap_or(&no_columns);

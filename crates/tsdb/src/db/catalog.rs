@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 
 use model::{Catalog, TimeRange};
 
-use super::{Inner, Tsdb};
+use super::{Database, Tsdb};
 use crate::{error::TsdbError, keys::FamilyKind};
 
 impl Tsdb {
@@ -13,42 +13,37 @@ impl Tsdb {
     /// An error of the store, or a damaged index.
     pub fn catalog(&self) -> Result<Option<Catalog>, TsdbError> {
         let inner = &self.inner;
-        if !inner.damaged_indexes().is_empty()
-            || !inner.losses(TimeRange::ALL, |_| false).is_empty()
+        if !inner.damage.damaged_indexes().is_empty()
+            || !inner.damage.losses(TimeRange::ALL, |_| false).is_empty()
         {
             return Ok(None);
         }
-        if !inner.index.read().is_catalog_loaded {
+        if !inner.head.index.read().is_catalog_loaded {
             inner.load_catalog()?;
         }
-        Ok(Some(inner.index.read().catalog.clone()))
+        Ok(Some(inner.head.index.read().catalog.clone()))
     }
 }
 
-impl Inner {
-    /// Adds the labels of series that do not pass through the active index.
-    pub(super) fn add_to_catalog<'a>(&self, labels: impl Iterator<Item = (&'a str, &'a str)>) {
-        let catalog = &mut self.index.write().catalog;
-        labels.for_each(|(name, value)| catalog.insert(name, value));
-    }
-
+impl Database {
     fn load_catalog(&self) -> Result<(), TsdbError> {
-        for day in self.spans(FamilyKind::Index) {
+        for day in self.families.spans(FamilyKind::Index) {
             self.load_catalog_of(day)?;
         }
-        self.index.write().is_catalog_loaded = true;
+        self.head.index.write().is_catalog_loaded = true;
         Ok(())
     }
 
     /// Adds the names in the index of `day`.
     pub(super) fn load_catalog_of(&self, day: i64) -> Result<(), TsdbError> {
-        let index = self.day_index(day);
+        let index = self.families.day_index(day);
         for name in Catalog::LABELS {
             let mut values = BTreeSet::new();
             index
                 .values(name, None, usize::MAX, &mut values)
-                .inspect_err(|error| self.mark_index_damaged(day, error))?;
-            self.add_to_catalog(values.iter().map(|value| (name, value.as_str())));
+                .inspect_err(|error| self.damage.mark_index_damaged(day, error))?;
+            self.head
+                .add_to_catalog(values.iter().map(|value| (name, value.as_str())));
         }
         Ok(())
     }

@@ -3,7 +3,7 @@ use std::collections::VecDeque;
 
 use model::{Changes, DataVersion, Millis, Outcome, Timestamp};
 
-use super::{Inner, Tsdb};
+use super::Tsdb;
 use crate::group::HeadRow;
 
 /// Slots are rounded down to multiples of this many milliseconds.
@@ -32,7 +32,21 @@ impl ChangeLog {
         }
     }
 
-    fn record(&mut self, slot: Timestamp) {
+    /// Records a new row of a scraped group.
+    pub(super) fn record_row(&mut self, HeadRow { header, values, .. }: &HeadRow) {
+        // The time of such a row lies long before its slot, which must not count as the lag of all rows.
+        if header.stamp.outcome == Outcome::End {
+            return self.record(header.at.min(header.slot));
+        }
+        let oldest = values
+            .oldest_time()
+            .map_or(header.at, |time| time.min(header.at));
+        self.max_lag = self.max_lag.max(header.slot - oldest);
+        self.record(header.slot);
+    }
+
+    /// Records a change of the rows from `slot` on. The caller has made the change visible, or holds the lock of its group.
+    pub(super) fn record(&mut self, slot: Timestamp) {
         let slot = slot
             .as_millis()
             .div_euclid(RESOLUTION)
@@ -74,28 +88,6 @@ impl Tsdb {
     /// A later selection has all writes up to the version in the result.
     pub fn changes_since(&self, version: DataVersion) -> Changes {
         self.inner.changes.lock().since(version)
-    }
-}
-
-/// The callers have made the change visible, or hold the lock of its group.
-impl Inner {
-    /// Records a change of the rows from `slot` on.
-    pub(super) fn record_change(&self, slot: Timestamp) {
-        self.changes.lock().record(slot);
-    }
-
-    /// Records a new row of a scraped group.
-    pub(super) fn record_row(&self, HeadRow { header, values, .. }: &HeadRow) {
-        // The time of such a row lies long before its slot, which must not count as the lag of all rows.
-        if header.stamp.outcome == Outcome::End {
-            return self.record_change(header.at.min(header.slot));
-        }
-        let oldest = values
-            .oldest_time()
-            .map_or(header.at, |time| time.min(header.at));
-        let mut changes = self.changes.lock();
-        changes.max_lag = changes.max_lag.max(header.slot - oldest);
-        changes.record(header.slot);
     }
 }
 

@@ -3,11 +3,10 @@
 //! Rows from the future keep true ones out, and would make all history older than the retention time. So retention follows the
 //! clock, not the newest row alone, and waits for a day when time has jumped. A group whose newest row is from the future begins
 //! anew with the next row.
-use std::sync::atomic::Ordering::Relaxed;
 
 use model::{Millis, RowHeader, Timestamp};
 
-use super::{Inner, MAX_AHEAD};
+use super::{Database, MAX_AHEAD};
 use crate::{error::TsdbError, group::Group};
 
 /// Time does not pass faster between two checks of retention, unless the process was down or the clock has jumped.
@@ -44,22 +43,7 @@ impl RetentionClock {
     }
 }
 
-impl Inner {
-    /// Sets the current time. Small steps back are ignored.
-    pub(super) fn set_clock(&self, now: Timestamp) {
-        if now + MAX_AHEAD < self.now() {
-            self.clock.store(now.as_millis(), Relaxed);
-        } else {
-            self.clock.fetch_max(now.as_millis(), Relaxed);
-        }
-    }
-
-    /// Returns the time of the newest sample that is not from the future.
-    pub(super) fn newest(&self) -> Option<Timestamp> {
-        let newest = Timestamp::from_millis(self.max_time.load(Relaxed));
-        (newest != Timestamp::MIN).then(|| newest.min(self.now()))
-    }
-
+impl Database {
     /// Prepares `group` for a row that is older than one from the future. The existing rows are flushed, and new ones get a new
     /// dictionary, since the flushed position of the old one would hide them after a restart.
     pub(super) fn leave_future(
@@ -67,10 +51,11 @@ impl Inner {
         group: &mut Group,
         header: &RowHeader,
     ) -> Result<(), TsdbError> {
-        let is_in_future = |last: Timestamp| last > self.now() + MAX_AHEAD && header.slot < last;
+        let is_in_future =
+            |last: Timestamp| last > self.times.now() + MAX_AHEAD && header.slot < last;
         if group.last_slot.is_some_and(is_in_future) {
             self.flush(group, group.rows.len())?;
-            group.begin_anew(self.dictionary_ids.lock().allocate());
+            group.begin_anew(self.head.dictionary_ids.lock().allocate());
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use roaring::RoaringBitmap;
 use store::{Entry, MemoryStore, StoreError, StoreErrorKind};
 
 use super::{
-    Inner,
+    Database,
     blocks::{BlockId, ReadPurpose, StoredBlock},
     delete::{TombstoneSet, hide_deleted},
     series_labels::SeriesLabels,
@@ -43,7 +43,7 @@ pub(super) struct SkippedEntry {
 /// The segments of one group and dictionary.
 type Segments = Vec<(BlockId, BlockHead)>;
 
-impl Inner {
+impl Database {
     /// Compacts the segments of `period`, whose rows must be flushed and synced. Returns the number of blocks.
     ///
     /// Writes the blocks, adds their series to the day's index, releases the dictionaries that only the segments
@@ -51,9 +51,9 @@ impl Inner {
     pub(super) fn compact_period(&self, period: i64) -> Result<usize, TsdbError> {
         let family = FamilyKind::Segments.family(period);
         let day = FamilyKind::Blocks.span_at(FamilyKind::Segments.start(period));
-        let marks = self.flush_marks(&family, GroupKeyRange::ALL)?;
+        let marks = self.blocks.flush_marks(&family, GroupKeyRange::ALL)?;
         let groups: BTreeSet<GroupKey> = marks.iter().map(|mark| mark.group).collect();
-        self.ensure_family(&FamilyKind::Index.family(day))?;
+        self.families.ensure(&FamilyKind::Index.family(day))?;
         let mut entries = BlockEntries {
             inner: self,
             indexed: self.indexed_series(day)?,
@@ -66,8 +66,8 @@ impl Inner {
             error: None,
         };
         let blocks = FamilyKind::Blocks.family(day);
-        self.ensure_family(&blocks)?;
-        let ingested = self.ingest(&blocks, &mut entries);
+        self.families.ensure(&blocks)?;
+        let ingested = self.families.ingest(&blocks, &mut entries);
         if let Some(error) = entries.error {
             return Err(error);
         }
@@ -77,23 +77,25 @@ impl Inner {
             &entries.series,
             &mut entries.skipped,
         )?;
-        self.ingest(
+        self.families.ingest(
             &FamilyKind::Index.family(day),
             index_entries.into_iter().map(Ok),
         )?;
         for SkippedEntry { group, error } in entries.skipped {
-            self.note_inactive_sample(FamilyKind::Segments.start(period + 1));
-            self.record_loss(group, FamilyKind::Segments.range(period), &error)?;
+            self.times
+                .note_inactive_sample(FamilyKind::Segments.start(period + 1));
+            self.damage
+                .record_loss(group, FamilyKind::Segments.range(period), &error)?;
         }
         let n_blocks = entries.n_blocks;
         for group in groups {
             if group.is_pushed() {
-                self.release_compacted_pushed(group, period)
+                self.head.release_compacted_pushed(group, period)
             } else {
-                self.release_compacted(group, period)
+                self.head.release_compacted(group, period)
             }
         }
-        self.drop_family(&family)?;
+        self.families.remove(&family)?;
         self.counters.blocks.fetch_add(n_blocks as u64, Relaxed);
         Ok(n_blocks)
     }
@@ -104,9 +106,9 @@ impl Inner {
         if self.tombstones.current().is_empty() {
             return Ok(SeriesSet::new());
         }
-        match self.day_index(day).all_series() {
+        match self.families.day_index(day).all_series() {
             Err(error) if error.kind() == ErrorKind::Corrupt => {
-                self.mark_index_damaged(day, &error);
+                self.damage.mark_index_damaged(day, &error);
                 Ok(SeriesSet::new())
             }
             series => series,
@@ -121,14 +123,14 @@ impl Inner {
         skipped: &mut Vec<SkippedEntry>,
     ) -> Result<Vec<Entry>, TsdbError> {
         let day = FamilyKind::Index.span_at(start);
-        let index = self.day_index(day);
+        let index = self.families.day_index(day);
         let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
             self.find_labels(start, group, dictionary, ordinals, skipped)
         };
         match index.additions(series, &mut labels) {
             Err(error) if error.kind() == ErrorKind::Corrupt => {
                 // The index will be rebuilt from all blocks, including the new ones.
-                self.mark_index_damaged(day, &error);
+                self.damage.mark_index_damaged(day, &error);
                 Ok(Vec::new())
             }
             entries => entries,
@@ -138,9 +140,11 @@ impl Inner {
     /// Rebuilds the index of `day` from the blocks and dictionaries of that day.
     pub(super) fn rebuild_index(&self, day: i64) -> Result<(), TsdbError> {
         let mut skipped: Vec<SkippedEntry> = Vec::new();
-        let heads = self.all_block_heads(&FamilyKind::Blocks.family(day), &mut |error| {
-            skipped.push(SkippedEntry { group: None, error })
-        })?;
+        let heads = self
+            .blocks
+            .all_heads(&FamilyKind::Blocks.family(day), &mut |error| {
+                skipped.push(SkippedEntry { group: None, error })
+            })?;
         let mut series = SeriesSet::new();
         let mut add = |heads: Vec<(BlockId, BlockHead)>| {
             for (id, head) in heads {
@@ -150,12 +154,13 @@ impl Inner {
         };
         add(heads);
         // Segments count only if their dictionary was evicted: otherwise the active index lists their series.
-        for period in self.spans(FamilyKind::Segments) {
+        for period in self.families.spans(FamilyKind::Segments) {
             if FamilyKind::Index.span_at(FamilyKind::Segments.start(period)) == day {
                 let family = FamilyKind::Segments.family(period);
-                let mut heads =
-                    self.all_block_heads(&family, &mut |error| self.report_damage(&error))?;
-                heads.retain(|(id, _)| !self.is_in_memory(id.group, id.dictionary));
+                let mut heads = self
+                    .blocks
+                    .all_heads(&family, &mut |error| self.damage.report(&error))?;
+                heads.retain(|(id, _)| !self.head.is_in_memory(id.group, id.dictionary));
                 add(heads);
             }
         }
@@ -166,20 +171,15 @@ impl Inner {
         };
         let entries = DayIndex::new(&empty, family.clone()).additions(&series, &mut labels)?;
         for SkippedEntry { group, error } in skipped {
-            self.record_loss(group, FamilyKind::Index.range(day), &error)?;
+            self.damage
+                .record_loss(group, FamilyKind::Index.range(day), &error)?;
         }
-        self.drop_family(&family)?;
-        self.ensure_family(&family)?;
-        self.ingest(&family, entries.into_iter().map(Ok))?;
+        self.families.remove(&family)?;
+        self.families.ensure(&family)?;
+        self.families.ingest(&family, entries.into_iter().map(Ok))?;
         self.load_catalog_of(day)?;
-        self.mark_index_intact(day);
+        self.damage.mark_index_intact(day);
         Ok(())
-    }
-
-    fn is_in_memory(&self, group: GroupKey, id: DictionaryId) -> bool {
-        let mut is_found = false;
-        self.for_each_dictionary(group, |dictionary| is_found |= dictionary.id == id);
-        is_found
     }
 
     /// Returns the labels of `ordinals`, ascending, without those that are lost. `start` is within the day of their
@@ -193,7 +193,7 @@ impl Inner {
         skipped: &mut Vec<SkippedEntry>,
     ) -> Result<Vec<(u32, Labels)>, TsdbError> {
         let mut found = None;
-        self.for_each_dictionary(group, |in_memory| {
+        self.head.for_each_dictionary(group, |in_memory| {
             if in_memory.id == dictionary {
                 found = Some(in_memory.labels_of(ordinals));
             }
@@ -203,28 +203,17 @@ impl Inner {
             skipped.push(SkippedEntry { group, error });
         };
         found.map_or_else(
-            || self.load_labels(group, dictionary, ordinals, TimeRange::at(start), on_damage),
+            || {
+                self.blocks.load_labels(
+                    group,
+                    dictionary,
+                    ordinals,
+                    TimeRange::at(start),
+                    on_damage,
+                )
+            },
             Ok,
         )
-    }
-
-    /// Removes the dictionaries of a group from memory that have data only in blocks, now that `period` is compacted.
-    ///
-    /// The current dictionary stays as long as another one does.
-    fn release_compacted(&self, key: GroupKey, period: i64) {
-        self.remove_dictionaries(key, |group| {
-            let is_in_head = |id| group.rows.iter().any(|row| row.values.dictionary() == id);
-            let has_segments = |last_period: Option<i64>| last_period.is_some_and(|p| p > period);
-            let unused = group
-                .dictionaries
-                .iter()
-                .filter(|d| !is_in_head(d.id) && !has_segments(d.last_period));
-            let mut unused: BTreeSet<DictionaryId> = unused.map(|d| d.id).collect();
-            if unused.len() < group.dictionaries.len() {
-                unused.remove(&group.current().id);
-            }
-            unused
-        });
     }
 
     /// Returns the blocks that replace the segments of `group` in `family`, and adds their series to `series`.
@@ -243,10 +232,12 @@ impl Inner {
             skipped.push(SkippedEntry { group, error });
         };
         let purpose = ReadPurpose::Maintenance;
-        let heads = self.block_heads(purpose, family, group, TimeRange::ALL, &mut on_damage)?;
+        let heads = self
+            .blocks
+            .heads(purpose, family, group, TimeRange::ALL, &mut on_damage)?;
         let mut by_dictionary: BTreeMap<DictionaryId, Segments> = BTreeMap::new();
         for (id, head) in heads {
-            self.note_inactive_sample(id.end);
+            self.times.note_inactive_sample(id.end);
             let segments = by_dictionary.entry(id.dictionary).or_default();
             segments.push((id, head));
         }
@@ -284,12 +275,15 @@ impl Inner {
                 if !errors.is_empty() && !group.is_pushed() {
                     // Rows that lost some of their series would pass for whole ones. The segments stay as they are, so that an
                     // import can replace the damaged ones.
-                    errors.iter().for_each(|error| self.report_damage(error));
-                    self.note_damage(Some(group), FamilyKind::range_of(family));
+                    errors.iter().for_each(|error| self.damage.report(error));
+                    self.damage.note(Some(group), FamilyKind::range_of(family));
                     for (id, head) in &part {
                         let id = *id;
                         series.entry(key).or_default().extend(&head.ordinals);
-                        blocks.push((id, self.copy_block(StoredBlock { family, id, head })?));
+                        blocks.push((
+                            id,
+                            self.blocks.copy_block(StoredBlock { family, id, head })?,
+                        ));
                     }
                     continue;
                 }
@@ -338,7 +332,7 @@ impl Inner {
                 let id = *id;
                 let block = StoredBlock { family, id, head };
                 let purpose = ReadPurpose::Maintenance;
-                let mut table = self.read_block(purpose, block, wanted, on_damage)?;
+                let mut table = self.blocks.read_block(purpose, block, wanted, on_damage)?;
                 deletions.hide(id.group, &mut table);
                 Ok(table)
             });
@@ -433,7 +427,7 @@ impl Deletions<'_> {
 
 /// Compacts a family of segments group by group and returns the entries of all blocks in the order of their keys.
 struct BlockEntries<'a> {
-    inner: &'a Inner,
+    inner: &'a Database,
     /// The series in the day's index.
     indexed: SeriesSet,
     family: &'a str,

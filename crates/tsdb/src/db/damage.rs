@@ -3,14 +3,14 @@
 //! Corruption is detected where an entry is read, so a query that needs the entry reports it. If damaged data is
 //! skipped when it is compacted or loaded, it is lost. A record of the loss is then kept in the store until retention
 //! has passed, and queries for that time report it.
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use model::{GroupKey, TimeRange, Timestamp};
 use parking_lot::Mutex;
-use store::{Batch, Entry, KeyRange, StoreError};
+use store::{Batch, Entry, KeyRange, Store, StoreError};
 
 use super::{
-    Inner, Tsdb,
+    Tsdb,
     repair::{DamagedPlaces, Place},
 };
 use crate::{
@@ -26,8 +26,11 @@ const VERSION: u8 = 1;
 const MAX_DAMAGE: usize = 1000;
 
 /// The known damage of a database.
-#[derive(Debug, Default)]
-pub(super) struct Damage(Mutex<DamageState>);
+#[derive(Debug)]
+pub(super) struct Damage {
+    store: Arc<dyn Store>,
+    state: Mutex<DamageState>,
+}
 
 #[derive(Debug, Default)]
 struct DamageState {
@@ -54,46 +57,49 @@ struct Loss {
 impl Tsdb {
     /// Returns descriptions of the damaged entries that were found since the last call.
     pub fn take_damage(&self) -> Vec<String> {
-        std::mem::take(&mut self.inner.damage.0.lock().new)
+        std::mem::take(&mut self.inner.damage.state.lock().new)
     }
 }
 
 impl Damage {
+    pub(super) fn new(store: Arc<dyn Store>) -> Self {
+        let state = Mutex::default();
+        Self { store, state }
+    }
+
     /// Returns the number of damaged entries that were found.
     pub(super) fn n_entries(&self) -> u64 {
-        self.0.lock().n_entries
+        self.state.lock().n_entries
     }
 
     /// Returns the places of damage that were found since the last call.
     pub(super) fn take_new_places(&self) -> Vec<Place> {
-        self.0.lock().places.take_new()
+        self.state.lock().places.take_new()
     }
 
     /// Records that all rows of `place` were imported again.
     pub(super) fn set_repaired(&self, place: Place) {
-        self.0.lock().places.set_repaired(place);
+        self.state.lock().places.set_repaired(place);
     }
 
     /// Excludes the indexes of `days` from queries until they are rebuilt.
     pub(super) fn rebuild_indexes(&self, days: impl IntoIterator<Item = i64>) {
-        self.0.lock().indexes.extend(days);
+        self.state.lock().indexes.extend(days);
     }
-}
 
-impl Inner {
     /// Records where data is damaged: with slots in `slots`, and of any group if `group` is `None`. Returns false if the rows
     /// were imported again, so that the damage is not worth a report.
-    pub(super) fn note_damage(&self, group: Option<GroupKey>, slots: TimeRange) -> bool {
-        self.damage.0.lock().places.add(group, slots)
+    pub(super) fn note(&self, group: Option<GroupKey>, slots: TimeRange) -> bool {
+        self.state.lock().places.add(group, slots)
     }
 
     /// Reports a damaged entry, unless it was reported before.
-    pub(super) fn report_damage(&self, error: &TsdbError) {
+    pub(super) fn report(&self, error: &TsdbError) {
         let description = match error {
             TsdbError::Group { source, .. } => source.chain(),
             error => error.chain(),
         };
-        let mut state = self.damage.0.lock();
+        let mut state = self.state.lock();
         if state.reported.contains(&description) {
             return;
         }
@@ -104,21 +110,6 @@ impl Inner {
         }
     }
 
-    /// Returns the entry of a scan, or `None` if it is damaged, after passing the error to `on_damage`.
-    pub(super) fn skip_damaged(
-        entry: Result<Entry, StoreError>,
-        on_damage: &mut dyn FnMut(TsdbError),
-    ) -> Result<Option<Entry>, TsdbError> {
-        match entry.map_err(TsdbError::from) {
-            Ok(entry) => Ok(Some(entry)),
-            Err(error) if error.kind() == ErrorKind::Corrupt => {
-                on_damage(error);
-                Ok(None)
-            }
-            Err(error) => Err(error),
-        }
-    }
-
     /// Records that data in `range` is lost because of `error`: of `group`, or of any group if it is `None`.
     pub(super) fn record_loss(
         &self,
@@ -126,13 +117,13 @@ impl Inner {
         range: TimeRange,
         error: &TsdbError,
     ) -> Result<(), TsdbError> {
-        if !self.note_damage(group, range) {
+        if !self.note(group, range) {
             return Ok(());
         }
-        self.report_damage(error);
+        self.report(error);
         let what = error.chain();
         let loss = Loss { group, range, what };
-        let mut state = self.damage.0.lock();
+        let mut state = self.state.lock();
         if state.losses.len() >= MAX_DAMAGE || state.losses.iter().any(|(_, l)| *l == loss) {
             return Ok(());
         }
@@ -147,14 +138,14 @@ impl Inner {
     /// Loads the losses that earlier runs recorded.
     pub(super) fn load_losses(&self) -> Result<(), TsdbError> {
         for entry in self.store.scan(META, KeyRange::prefix(LOST))? {
-            let on_damage = &mut |error| self.report_damage(&error);
-            let Some((key, value)) = Self::skip_damaged(entry, on_damage)? else {
+            let on_damage = &mut |error| self.report(&error);
+            let Some((key, value)) = skip_damaged(entry, on_damage)? else {
                 continue;
             };
             let number = key[LOST.len()..].try_into().map_or(0, u32::from_be_bytes);
             match Loss::decode(&value) {
                 Ok(loss) => {
-                    let mut state = self.damage.0.lock();
+                    let mut state = self.state.lock();
                     if state.reported.insert(loss.what.clone()) {
                         state.n_entries += 1;
                     }
@@ -163,7 +154,7 @@ impl Inner {
                 }
                 Err(source) => {
                     let error = TsdbError::corrupt(META, "the record of a loss", source);
-                    self.report_damage(&error);
+                    self.report(&error);
                 }
             }
         }
@@ -185,7 +176,7 @@ impl Inner {
     }
 
     fn delete_losses(&self, is_deleted: impl Fn(&Loss) -> bool) -> Result<(), TsdbError> {
-        let mut state = self.damage.0.lock();
+        let mut state = self.state.lock();
         let mut batch = Batch::new();
         for (number, _) in state.losses.iter().filter(|(_, loss)| is_deleted(loss)) {
             batch.delete(META, key(*number));
@@ -203,7 +194,7 @@ impl Inner {
         range: TimeRange,
         is_selected: impl Fn(GroupKey) -> bool,
     ) -> Vec<TsdbError> {
-        let state = self.damage.0.lock();
+        let state = self.state.lock();
         let losses = state.losses.iter().map(|(_, loss)| loss);
         losses
             .filter(|l| l.range.overlaps(range) && l.group.is_none_or(&is_selected))
@@ -223,19 +214,34 @@ impl Inner {
     /// Excludes the index of `day` from queries until it is rebuilt, if `error` says that it is corrupt.
     pub(super) fn mark_index_damaged(&self, day: i64, error: &TsdbError) {
         if error.kind() == ErrorKind::Corrupt {
-            self.report_damage(error);
-            self.damage.0.lock().indexes.insert(day);
+            self.report(error);
+            self.state.lock().indexes.insert(day);
         }
     }
 
     /// Returns the days whose index is damaged.
     pub(super) fn damaged_indexes(&self) -> BTreeSet<i64> {
-        self.damage.0.lock().indexes.clone()
+        self.state.lock().indexes.clone()
     }
 
     /// Allows queries to use the index of `day` after it was rebuilt.
     pub(super) fn mark_index_intact(&self, day: i64) {
-        self.damage.0.lock().indexes.remove(&day);
+        self.state.lock().indexes.remove(&day);
+    }
+}
+
+/// Returns the entry of a scan, or `None` if it is damaged, after passing the error to `on_damage`.
+pub(super) fn skip_damaged(
+    entry: Result<Entry, StoreError>,
+    on_damage: &mut dyn FnMut(TsdbError),
+) -> Result<Option<Entry>, TsdbError> {
+    match entry.map_err(TsdbError::from) {
+        Ok(entry) => Ok(Some(entry)),
+        Err(error) if error.kind() == ErrorKind::Corrupt => {
+            on_damage(error);
+            Ok(None)
+        }
+        Err(error) => Err(error),
     }
 }
 

@@ -3,7 +3,7 @@ use std::{collections::BTreeSet, fmt::Write as _, sync::Arc};
 
 use model::Matcher;
 
-use super::Inner;
+use super::families::Families;
 use crate::{
     error::TsdbError,
     index::{DayCache, DayIndex, SeriesSet, matching},
@@ -20,12 +20,12 @@ pub(super) struct DayLookups {
 }
 
 impl DayLookups {
-    /// Returns the result of [`Inner::series_of_day`] if it is cached.
+    /// Returns the result of [`Families::series_of_day`] if it is cached.
     pub(super) fn cached_series(&self, day: i64, matchers: &[Matcher]) -> Option<Arc<SeriesSet>> {
         self.series.get(day, &key(matchers))
     }
 
-    /// Returns the result of [`Inner::values_of_day`] if it is cached.
+    /// Returns the result of [`Families::values_of_day`] if it is cached.
     pub(super) fn cached_values(&self, day: i64, name: &str) -> Option<Arc<Vec<String>>> {
         self.values.get(day, name)
     }
@@ -49,7 +49,7 @@ fn key(matchers: &[Matcher]) -> String {
     key
 }
 
-impl Inner {
+impl Families {
     pub(super) fn day_index(&self, day: i64) -> DayIndex<'_> {
         DayIndex::new(&*self.store, FamilyKind::Index.family(day))
     }

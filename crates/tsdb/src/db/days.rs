@@ -37,14 +37,14 @@ impl Tsdb {
         ];
         let mut days: BTreeSet<i64> = BTreeSet::new();
         for kind in kinds {
-            let spans = inner.spans(kind).into_iter();
+            let spans = inner.families.spans(kind).into_iter();
             days.extend(spans.map(|span| day_of(kind, span)));
         }
         let mut stored = Vec::new();
         for day in days {
             let (mut n_blocks, mut n_bytes) = (0, 0);
             for kind in kinds {
-                for span in inner.spans(kind) {
+                for span in inner.families.spans(kind) {
                     if day_of(kind, span) != day {
                         continue;
                     }

@@ -19,7 +19,7 @@ use roaring::RoaringBitmap;
 use store::{Batch, KeyRange, Store};
 
 use super::{
-    Inner, Tsdb,
+    Database, Tsdb,
     blocks::{ReadPurpose, StoredBlock},
     select::GroupSelection,
     series_labels::SeriesLabels,
@@ -184,7 +184,7 @@ impl Tsdb {
             inner.flush_group(*group)?;
             let labels = inner.series_labels(*group, selection, range)?;
             for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
-                for span in inner.spans_in(kind, range) {
+                for span in inner.families.spans_in(kind, range) {
                     let family = kind.family(span);
                     if inner.clean_group(&family, *group, selection, &labels, &tombstones)? {
                         changed_families.insert(family);
@@ -200,15 +200,15 @@ impl Tsdb {
     }
 }
 
-impl Inner {
+impl Database {
     /// Applies one deletion. The caller must hold the lock of maintenance.
     fn delete(&self, deletion: &Deletion) -> Result<(), TsdbError> {
-        self.dictionary_ids.lock().reserve(&*self.store)?;
+        self.head.dictionary_ids.lock().reserve(&*self.store)?;
         let tombstone = Tombstone {
             selectors: deletion.selectors.clone(),
             range: deletion.range,
             committed: deletion.committed,
-            next_dictionary: self.dictionary_ids.lock().allocate(),
+            next_dictionary: self.head.dictionary_ids.lock().allocate(),
             positions: BTreeMap::new(),
         };
         let number = {
@@ -222,7 +222,8 @@ impl Inner {
             self.store.write_synced(batch)?;
             Ok(tombstone)
         });
-        self.invalidate_digests(deletion.range.end().min(self.latest_time()));
+        self.head
+            .invalidate_digests(deletion.range.end().min(self.times.latest()));
         let mut state = self.tombstones.state.write();
         state.pending = None;
         Arc::make_mut(&mut state.stored).insert(number, stored?);
@@ -238,7 +239,7 @@ impl Inner {
         self.tombstones.state.write().pending = Some(tombstone.clone());
         let mut dictionaries: BTreeSet<(GroupKey, DictionaryId)> = BTreeSet::new();
         {
-            let index = self.index.read();
+            let index = self.head.index.read();
             for matchers in &tombstone.selectors {
                 let ids = matching(&*index, matchers)?;
                 let series = index.series_refs(&ids);
@@ -247,7 +248,7 @@ impl Inner {
         }
         for (key, id) in dictionaries {
             let position = if key.is_pushed() {
-                let Some(group) = self.pushed_group(key) else {
+                let Some(group) = self.head.pushed_group(key) else {
                     continue;
                 };
                 let mut group = group.lock();
@@ -266,10 +267,10 @@ impl Inner {
 
     /// Flushes the whole head of a group.
     fn flush_group(&self, key: GroupKey) -> Result<(), TsdbError> {
-        if let Some(group) = self.pushed_group(key) {
+        if let Some(group) = self.head.pushed_group(key) {
             self.flush_pushed(&mut group.lock(), |_| true)?;
         }
-        if let Some(group) = self.group(key) {
+        if let Some(group) = self.head.group(key) {
             let mut group = group.lock();
             let n_rows = group.rows.len();
             if n_rows > 0 {
@@ -290,9 +291,11 @@ impl Inner {
         tombstones: &TombstoneSet,
     ) -> Result<bool, TsdbError> {
         let mut batch = Batch::new();
-        let mut on_damage = |error| self.report_damage(&error);
+        let mut on_damage = |error| self.damage.report(&error);
         let purpose = ReadPurpose::Maintenance;
-        let heads = self.block_heads(purpose, family, group, TimeRange::ALL, &mut on_damage)?;
+        let heads = self
+            .blocks
+            .heads(purpose, family, group, TimeRange::ALL, &mut on_damage)?;
         for (id, head) in &heads {
             let id = *id;
             let Some(selected) = selection.get(&id.dictionary) else {
@@ -300,7 +303,9 @@ impl Inner {
             };
             let block = StoredBlock { family, id, head };
             for (chunk, ordinals) in chunks_to_clean(head, selected) {
-                let table = self.read_whole_chunk(block, chunk, &ordinals, &mut on_damage)?;
+                let table =
+                    self.blocks
+                        .read_whole_chunk(block, chunk, &ordinals, &mut on_damage)?;
                 let Some(mut table) = table else {
                     continue;
                 };
@@ -313,7 +318,7 @@ impl Inner {
         }
         let has_changes = !batch.is_empty();
         if has_changes {
-            self.write(batch)?;
+            self.families.write(batch)?;
         }
         Ok(has_changes)
     }
@@ -336,7 +341,7 @@ impl Inner {
         for number in &done {
             batch.delete(META, key(*number));
         }
-        self.write_synced(batch)?;
+        self.families.write_synced(batch)?;
         Arc::make_mut(&mut state.stored).retain(|number, _| !done.contains(number));
         self.tombstones.any.store(!state.stored.is_empty(), Relaxed);
         Ok(())

@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{GroupKey, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 
-use super::{Inner, blocks::ReadPurpose, compact::SkippedEntry};
+use super::{Database, blocks::ReadPurpose, compact::SkippedEntry};
 use crate::{
     error::{ErrorKind, TsdbError},
-    group::Group,
     index::SeriesSet,
     keys::FamilyKind,
     row::DictionaryId,
@@ -17,7 +16,7 @@ use crate::{
 /// The dictionaries to evict, by group.
 type IdleDictionaries = BTreeMap<GroupKey, BTreeSet<DictionaryId>>;
 
-impl Inner {
+impl Database {
     /// Evicts the dictionaries that no later row is expected to use, and the groups that have no others. Returns the
     /// number of segments that were flushed for it.
     ///
@@ -25,10 +24,10 @@ impl Inner {
     /// reads memory first, never misses them.
     pub(super) fn evict_idle(&self) -> Result<usize, TsdbError> {
         // An index cannot grow while it is being rebuilt.
-        if !self.damaged_indexes().is_empty() {
+        if !self.damage.damaged_indexes().is_empty() {
             return Ok(0);
         }
-        let now = self.now();
+        let now = self.times.now();
         let n_segments = self.flush_all(|group| {
             if group.is_inactive(now) {
                 return group.rows.len();
@@ -43,7 +42,7 @@ impl Inner {
             return Ok(n_segments);
         }
         let mut by_day: BTreeMap<i64, SeriesSet> = BTreeMap::new();
-        for period in self.spans(FamilyKind::Segments) {
+        for period in self.families.spans(FamilyKind::Segments) {
             let day = FamilyKind::Index.span_at(FamilyKind::Segments.start(period));
             let series = by_day.entry(day).or_default();
             let family = FamilyKind::Segments.family(period);
@@ -62,7 +61,7 @@ impl Inner {
 
     fn idle_dictionaries(&self, now: Timestamp) -> IdleDictionaries {
         let mut idle = IdleDictionaries::new();
-        for group in self.all_groups() {
+        for group in self.head.all_groups() {
             let group = group.lock();
             let ids: BTreeSet<DictionaryId> = group.idle_dictionaries(now).collect();
             if !ids.is_empty() {
@@ -86,19 +85,20 @@ impl Inner {
         for (group, ids) in &*idle {
             let mut is_intact = true;
             let mut on_damage = |error: TsdbError| {
-                self.report_damage(&error);
+                self.damage.report(&error);
                 is_intact = false;
             };
             let purpose = ReadPurpose::Maintenance;
             let heads =
-                self.block_heads(purpose, family, *group, TimeRange::ALL, &mut on_damage)?;
+                self.blocks
+                    .heads(purpose, family, *group, TimeRange::ALL, &mut on_damage)?;
             if !is_intact {
                 damaged.push(*group);
                 continue;
             }
             for (id, head) in heads {
                 if ids.contains(&id.dictionary) {
-                    self.note_inactive_sample(id.end);
+                    self.times.note_inactive_sample(id.end);
                     let ordinals = series.entry((*group, id.dictionary)).or_default();
                     ordinals.extend(head.ordinals);
                 }
@@ -111,22 +111,22 @@ impl Inner {
     /// Adds `series` to the index of `day`. Returns false if the index is damaged.
     fn add_to_index(&self, day: i64, series: &SeriesSet) -> Result<bool, TsdbError> {
         let family = FamilyKind::Index.family(day);
-        self.ensure_family(&family)?;
+        self.families.ensure(&family)?;
         let mut skipped: Vec<SkippedEntry> = Vec::new();
         let start = FamilyKind::Index.start(day);
         let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
             self.find_labels(start, group, dictionary, ordinals, &mut skipped)
         };
-        let entries = self.day_index(day).additions(series, &mut labels);
+        let entries = self.families.day_index(day).additions(series, &mut labels);
         match entries {
             Ok(entries) => {
                 if !entries.is_empty() {
-                    self.ingest(&family, entries.into_iter().map(Ok))?;
+                    self.families.ingest(&family, entries.into_iter().map(Ok))?;
                 }
                 Ok(true)
             }
             Err(error) if error.kind() == ErrorKind::Corrupt => {
-                self.mark_index_damaged(day, &error);
+                self.damage.mark_index_damaged(day, &error);
                 Ok(false)
             }
             Err(error) => Err(error),
@@ -136,37 +136,10 @@ impl Inner {
     /// Removes the dictionaries that are still idle from memory, and groups without any other.
     fn evict(&self, idle: IdleDictionaries, now: Timestamp) {
         for (key, ids) in idle {
-            self.remove_dictionaries(key, |group| {
+            self.head.remove_dictionaries(key, |group| {
                 let still_idle = group.idle_dictionaries(now);
                 still_idle.filter(|id| ids.contains(id)).collect()
             });
-        }
-    }
-
-    /// Removes those dictionaries of a group from memory that `choose` returns, and the group if none is left.
-    pub(super) fn remove_dictionaries(
-        &self,
-        key: GroupKey,
-        choose: impl FnOnce(&Group) -> BTreeSet<DictionaryId>,
-    ) {
-        let mut groups = self.groups.write();
-        let Some(group) = groups.get(&key).cloned() else {
-            return;
-        };
-        let mut group = group.lock();
-        let removed = choose(&group);
-        let mut index = self.index.write();
-        group.dictionaries.retain(|dictionary| {
-            let is_removed = removed.contains(&dictionary.id);
-            if is_removed {
-                index.remove(dictionary);
-            }
-            !is_removed
-        });
-        group.dictionaries.shrink_to_fit();
-        if group.dictionaries.is_empty() {
-            group.evicted = true;
-            groups.remove(&key);
         }
     }
 }

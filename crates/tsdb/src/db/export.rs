@@ -5,17 +5,13 @@ use std::{
 };
 
 use model::{GroupKey, GroupSlice, Shard, TimeRange};
-use store::KeyRange;
 
 use super::{
-    Inner, Tsdb,
+    Database, Tsdb,
     arrivals::{Arrival, sampled_range, with_spread},
     delete::TombstoneSet,
 };
-use crate::{
-    error::TsdbError,
-    keys::{DATA, FamilyKind, Key, KeyParts},
-};
+use crate::{error::TsdbError, keys::FamilyKind};
 
 impl Tsdb {
     /// Returns all that is stored for the groups in `shards` in `range`, by ascending group and then by UTC day.
@@ -52,7 +48,9 @@ impl Tsdb {
         let shards: BTreeSet<Shard> = shards.into_iter().collect();
         // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
         let tombstones = inner.tombstones.current();
-        let mut errors = inner.losses(range, |group| shards.contains(&group.shard()));
+        let mut errors = inner
+            .damage
+            .losses(range, |group| shards.contains(&group.shard()));
         let parts = inner.stored_parts(&shards, sampled, &mut |error| errors.push(error))?;
         Ok(Export {
             inner: Arc::clone(inner),
@@ -69,7 +67,7 @@ impl Tsdb {
 /// The data selected by [`Tsdb::export`]. It is read during the iteration.
 #[derive(Debug)]
 pub struct Export {
-    inner: Arc<Inner>,
+    inner: Arc<Database>,
     /// The groups and days that are not read yet.
     parts: btree_set::IntoIter<(GroupKey, i64)>,
     /// The slots of scraped rows.
@@ -108,7 +106,7 @@ impl Iterator for Export {
             };
             let errors = &mut self.errors;
             let mut on_damage = |error: TsdbError| {
-                self.inner.report_damage(&error);
+                self.inner.damage.report(&error);
                 errors.push(error.for_group(group));
             };
             let read = self
@@ -127,7 +125,7 @@ fn common_range(a: TimeRange, b: TimeRange) -> Option<TimeRange> {
     TimeRange::new(a.start().max(b.start()), a.end().min(b.end())).ok()
 }
 
-impl Inner {
+impl Database {
     /// Returns the groups in `shards` that may have data with slots in `range`, each with the days of that data.
     ///
     /// Memory comes first, then segments, then blocks: data moves in this order, so that none is missed.
@@ -137,14 +135,14 @@ impl Inner {
         range: TimeRange,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<BTreeSet<(GroupKey, i64)>, TsdbError> {
-        let mut parts = self.parts_in_memory();
+        let mut parts = self.head.parts_in_memory();
         parts.retain(|(group, _)| shards.contains(&group.shard()));
-        for (kind, span) in self.spans_of_slots(range) {
+        for (kind, span) in self.families.spans_of_slots(range) {
             let family = kind.family(span);
             let day = FamilyKind::Blocks.span_at(kind.start(span));
             let mut next = Some(GroupKey(0));
             while let Some(from) = next {
-                let Some(group) = self.first_group(&family, from, on_damage)? else {
+                let Some(group) = self.blocks.first_group(&family, from, on_damage)? else {
                     break;
                 };
                 next = if shards.contains(&group.shard()) {
@@ -158,47 +156,5 @@ impl Inner {
             }
         }
         Ok(parts)
-    }
-
-    /// Returns the groups that have rows in memory, each with the days of these rows.
-    fn parts_in_memory(&self) -> BTreeSet<(GroupKey, i64)> {
-        let mut parts = BTreeSet::new();
-        for group in self.all_groups() {
-            let group = group.lock();
-            if let (Some(first), Some(last)) = (group.rows.first(), group.rows.last()) {
-                let day = |slot| FamilyKind::Blocks.span_at(slot);
-                let days = day(first.header.slot)..=day(last.header.slot);
-                parts.extend(days.map(|day| (group.key, day)));
-            }
-        }
-        for group in self.all_pushed_groups() {
-            let group = group.lock();
-            let days = group.pages.iter().flat_map(|page| page.head.days());
-            parts.extend(days.map(|day| (group.key, day)));
-        }
-        parts
-    }
-
-    /// Returns the first group from `from` on that has a block in `family`.
-    fn first_group(
-        &self,
-        family: &str,
-        from: GroupKey,
-        on_damage: &mut dyn FnMut(TsdbError),
-    ) -> Result<Option<GroupKey>, TsdbError> {
-        let keys = KeyRange {
-            from: Key::tag(DATA).group(from).bytes(),
-            ..KeyRange::prefix(&[DATA])
-        };
-        for entry in self.store.scan(family, keys)? {
-            let Some((key, _)) = Self::skip_damaged(entry, on_damage)? else {
-                continue;
-            };
-            let mut parts = KeyParts(&key);
-            if let (Some(_), Some(group)) = (parts.tag(), parts.group()) {
-                return Ok(Some(group));
-            }
-        }
-        Ok(None)
     }
 }

@@ -5,7 +5,7 @@
 //! They are kept by dictionary, since a group that was evicted may return with a new dictionary and older rows.
 use model::{GroupKey, Timestamp};
 
-use super::Inner;
+use super::{blocks::BlockReader, damage::skip_damaged};
 use crate::{
     codec::{DecodeError, Reader, open, put_varint, seal},
     error::TsdbError,
@@ -43,7 +43,7 @@ pub(super) struct FlushMark {
     pub(super) newest: Option<Timestamp>,
 }
 
-impl Inner {
+impl BlockReader {
     /// Returns the marks in `family` of the groups in `range`.
     ///
     /// A corrupt mark has the lowest position, so that a start loads rows a second time, which does no harm. If marks
@@ -54,19 +54,20 @@ impl Inner {
         range: GroupKeyRange,
     ) -> Result<Vec<FlushMark>, TsdbError> {
         let (mut marks, mut is_intact) = (Vec::new(), true);
-        for entry in self.store.scan_once(family, range.keys(&[MARK]))? {
+        for entry in self.families.store.scan_once(family, range.keys(&[MARK]))? {
             let mut on_damage = |error| {
                 is_intact = false;
-                self.report_damage(&error);
+                self.damage.report(&error);
             };
-            let Some((key, value)) = Self::skip_damaged(entry, &mut on_damage)? else {
+            let Some((key, value)) = skip_damaged(entry, &mut on_damage)? else {
                 continue;
             };
             let mut parts = KeyParts(&key);
             let (Some(_), Some(group), Some(dictionary)) =
                 (parts.tag(), parts.group(), parts.dictionary())
             else {
-                self.report_damage(&TsdbError::corrupt(family, "a mark's key", TRUNCATED));
+                self.damage
+                    .report(&TsdbError::corrupt(family, "a mark's key", TRUNCATED));
                 continue;
             };
             let read = || {
@@ -75,7 +76,8 @@ impl Inner {
             };
             let read = read().map_err(|source| {
                 let what = format!("the mark of group {group}");
-                self.report_damage(&TsdbError::corrupt(family, what, source));
+                self.damage
+                    .report(&TsdbError::corrupt(family, what, source));
             });
             marks.push(FlushMark {
                 group,
@@ -85,7 +87,7 @@ impl Inner {
             });
         }
         if !is_intact && FamilyKind::Segments.includes(family) {
-            let heads = self.all_block_heads(family, &mut |error| self.report_damage(&error))?;
+            let heads = self.all_heads(family, &mut |error| self.damage.report(&error))?;
             let heads = heads.into_iter().filter(|(id, _)| range.contains(id.group));
             marks.extend(heads.map(|(id, _)| FlushMark {
                 group: id.group,

@@ -129,7 +129,13 @@ mod tests {
                 select(&db, &[], TimeRange::ALL)[0].rows.len() as i64,
                 n_rows
             );
-            assert!(db.inner.head_cache.get("segments-0", GROUP, at(0)).is_ok());
+            assert!(
+                db.inner
+                    .families
+                    .head_cache
+                    .get("segments-0", GROUP, at(0))
+                    .is_ok()
+            );
         }
     }
 

@@ -11,7 +11,9 @@ use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, Stamp, TimeRan
 use roaring::RoaringBitmap;
 use store::Batch;
 
-use super::{EXPLICIT_BEFORE, Inner, Tsdb, arrivals::Arrival, blocks::BlockId, compact::MAX_ROWS};
+use super::{
+    Database, EXPLICIT_BEFORE, Tsdb, arrivals::Arrival, blocks::BlockId, compact::MAX_ROWS,
+};
 use crate::{
     block::{BlockBuilder, Compression, compacted_order},
     dictionary::Dictionary,
@@ -63,11 +65,11 @@ impl Tsdb {
             let last_pushed = pushed.filter_map(|slice| Some(slice.rows.last()?.at)).max();
             let outcome = inner.import(slices, arrivals, deletion);
             if let Some(last) = last_pushed {
-                inner.hide_until(last);
+                inner.head.hide_until(last);
             }
-            inner.dictionary_ids.lock().end_import();
+            inner.head.dictionary_ids.lock().end_import();
             if let Some(first) = first {
-                inner.record_change(first - EXPLICIT_BEFORE);
+                inner.changes.lock().record(first - EXPLICIT_BEFORE);
             }
             outcome?
         };
@@ -100,7 +102,7 @@ struct ImportedRows {
     columns: Vec<(Labels, Column)>,
 }
 
-impl Inner {
+impl Database {
     /// Stores the new rows and samples of `slices`. The caller must hold the lock of maintenance.
     fn import(
         &self,
@@ -109,6 +111,7 @@ impl Inner {
         deletion: u64,
     ) -> Result<ImportOutcome, TsdbError> {
         let DictionaryId(number) = self
+            .head
             .dictionary_ids
             .lock()
             .allocate_for_import(&*self.store)?;
@@ -123,7 +126,8 @@ impl Inner {
         for slice in slices {
             let imported = self.find_new_rows(slice, deletion)?;
             if let Some(last) = imported.new.last().filter(|_| imported.group.is_pushed()) {
-                self.invalidate_digest(imported.group, imported.rows[*last].slot);
+                self.head
+                    .invalidate_digest(imported.group, imported.rows[*last].slot);
             }
             let day = |row: &usize| FamilyKind::Blocks.span_at(imported.rows[*row].slot);
             for new in imported.new.chunk_by(|a, b| day(a) == day(b)) {
@@ -138,12 +142,12 @@ impl Inner {
             return Ok(import.outcome);
         }
         if let Some(slots) = import.slots {
-            self.extend_time_range(slots.start());
-            self.extend_time_range(slots.end());
+            self.times.extend(slots.start());
+            self.times.extend(slots.end());
             // Before the rows, so that a crash leaves none outside of the range.
             self.store_time_range()?;
         }
-        self.write(import.batch)?;
+        self.families.write(import.batch)?;
         self.arrivals.confirm(staged);
         Ok(import.outcome)
     }
@@ -156,7 +160,8 @@ impl Inner {
             series,
         } = slice;
         let mut columns: Vec<(Labels, Column)> = series.into_iter().map(column).collect();
-        self.delete_imported(group, &rows, &mut columns, deletion);
+        self.tombstones
+            .delete_imported(group, &rows, &mut columns, deletion);
         let slots = rows.iter().map(|row| TimeRange::at(row.slot));
         let slots = slots.reduce(TimeRange::union);
         let mut is_new = vec![!group.is_pushed(); rows.len()];
@@ -172,7 +177,8 @@ impl Inner {
                 *is_new = stored.is_none_or(|stored| row.stamp.supersedes(stored));
             }
         }
-        let is_new = |row: &usize| is_new[*row] && self.check_slot(group, &rows[*row]).is_ok();
+        let is_new =
+            |row: &usize| is_new[*row] && self.times.check_slot(group, &rows[*row]).is_ok();
         Ok(ImportedRows {
             group,
             new: (0..rows.len()).filter(is_new).collect(),
@@ -187,7 +193,7 @@ impl Inner {
         group: GroupKey,
         slots: TimeRange,
     ) -> Result<HashMap<Timestamp, Stamp>, TsdbError> {
-        let on_damage = &mut |error| self.report_damage(&error);
+        let on_damage = &mut |error| self.damage.report(&error);
         let tombstones = self.tombstones.current();
         let stored = self.read_all_series(group, slots, &tombstones, on_damage)?;
         let rows = stored.into_iter().flat_map(|slice| slice.rows);
@@ -205,7 +211,7 @@ impl Inner {
         for (_, column) in &mut *columns {
             column.retain(|_, value| !model::is_deleted_nan(value));
         }
-        let on_damage = &mut |error| self.report_damage(&error);
+        let on_damage = &mut |error| self.damage.report(&error);
         let tombstones = self.tombstones.current();
         let Some(stored) = self.read_all_series(group, slots, &tombstones, on_damage)? else {
             return Ok(());
@@ -237,8 +243,9 @@ impl Inner {
         let columns: Vec<&(Labels, Column)> = columns.collect();
         let labels: Vec<Labels> = columns.iter().map(|(labels, _)| labels.clone()).collect();
         let dictionary = self.imported_dictionary(&mut import.batch, *group, day, &labels)?;
-        self.note_inactive_day(day);
-        self.add_to_catalog(labels.iter().flat_map(Labels::iter));
+        self.times.note_inactive_day(day);
+        self.head
+            .add_to_catalog(labels.iter().flat_map(Labels::iter));
         let mut by_ordinal: Vec<Option<&Column>> = vec![None; dictionary.len()];
         for (labels, column) in columns {
             if let Some(Ordinal(ordinal)) = dictionary.find(labels) {
@@ -279,7 +286,7 @@ impl Inner {
 
     /// Adds the new series to the indexes of their days.
     fn stage_index_entries(&self, import: &mut PendingImport) -> Result<(), TsdbError> {
-        let damaged_days = self.damaged_indexes();
+        let damaged_days = self.damage.damaged_indexes();
         let dictionaries = &import.dictionaries;
         let mut labels = |_, id: DictionaryId, ordinals: &RoaringBitmap| {
             Ok(dictionaries[&id].labels_of(ordinals))
@@ -290,14 +297,14 @@ impl Inner {
                 continue;
             }
             let family = FamilyKind::Index.family(*day);
-            match self.day_index(*day).additions(series, &mut labels) {
+            match self.families.day_index(*day).additions(series, &mut labels) {
                 Ok(entries) => {
                     for (key, value) in entries {
                         import.batch.put(&family, key, value);
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::Corrupt => {
-                    self.mark_index_damaged(*day, &error);
+                    self.damage.mark_index_damaged(*day, &error);
                 }
                 Err(error) => return Err(error),
             }
@@ -375,7 +382,7 @@ mod tests {
         let db = open(&store, 0);
         db.sync().unwrap();
         db.inner.import(export(), &[], 0).unwrap();
-        db.inner.dictionary_ids.lock().end_import();
+        db.inner.head.dictionary_ids.lock().end_import();
         let expected = ["10: a/1=1", "20: a/1=1"];
         assert_eq!(text(&select(&db, &[], TimeRange::ALL)), expected);
         store.crash();

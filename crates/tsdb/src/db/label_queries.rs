@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{Labels, Matcher, SeriesQuery, TimeRange};
 use roaring::RoaringBitmap;
 
-use super::{Inner, Tsdb};
+use super::{Database, Tsdb};
 use crate::{
     error::TsdbError,
     index::{Postings, matching},
@@ -19,13 +19,13 @@ impl Tsdb {
     pub fn label_names(&self, query: &SeriesQuery) -> Result<Vec<String>, TsdbError> {
         let limit = query.limit.unwrap_or(usize::MAX);
         let mut names = BTreeSet::new();
-        if self.inner.has_active_data(query.range) {
-            let index = self.inner.index.read();
+        if self.inner.times.has_active_data(query.range) {
+            let index = self.inner.head.index.read();
             let ids = selected_ids(&*index, &query.selectors)?;
             names.extend(index.names(ids.as_ref()).map(str::to_owned));
         }
         self.inner.for_each_day(query.range, |day| {
-            let index = self.inner.day_index(day);
+            let index = self.inner.families.day_index(day);
             let ids = selected_ids(&index, &query.selectors)?;
             index.names(ids.as_ref(), &mut names)
         })?;
@@ -40,18 +40,24 @@ impl Tsdb {
         let limit = query.limit.unwrap_or(usize::MAX);
         // The first `limit` values of the union are among the first `limit` values of each index.
         let (mut values, mut stored) = (Vec::new(), BTreeSet::new());
-        if self.inner.has_active_data(query.range) {
-            let index = self.inner.index.read();
+        if self.inner.times.has_active_data(query.range) {
+            let index = self.inner.head.index.read();
             let ids = selected_ids(&*index, &query.selectors)?;
             let first = index.values(name, ids.as_ref()).take(limit);
             values.extend(first.map(str::to_owned));
         }
         self.inner.for_each_day(query.range, |day| {
             if query.selectors.is_empty() && query.limit.is_none() {
-                stored.extend(self.inner.values_of_day(day, name)?.iter().cloned());
+                stored.extend(
+                    self.inner
+                        .families
+                        .values_of_day(day, name)?
+                        .iter()
+                        .cloned(),
+                );
                 return Ok(());
             }
-            let index = self.inner.day_index(day);
+            let index = self.inner.families.day_index(day);
             let ids = selected_ids(&index, &query.selectors)?;
             index.values(name, ids.as_ref(), limit, &mut stored)
         })?;
@@ -66,7 +72,7 @@ impl Tsdb {
     pub fn series(&self, query: &SeriesQuery) -> Result<Vec<Labels>, TsdbError> {
         let limit = query.limit.unwrap_or(usize::MAX);
         let (mut groups, mut series) = (BTreeMap::new(), Vec::new());
-        let include_active = self.inner.has_active_data(query.range);
+        let include_active = self.inner.times.has_active_data(query.range);
         let all_series = [Vec::new()];
         let selectors = if query.selectors.is_empty() {
             &all_series[..]
@@ -107,7 +113,7 @@ fn first_distinct<T: Ord>(mut items: Vec<T>, limit: usize) -> Vec<T> {
     items
 }
 
-impl Inner {
+impl Database {
     /// Calls `f` with each day in `range` that has an index. An index that turns out to be corrupt is marked as damaged.
     fn for_each_day(
         &self,
@@ -115,7 +121,7 @@ impl Inner {
         mut f: impl FnMut(i64) -> Result<(), TsdbError>,
     ) -> Result<(), TsdbError> {
         for day in self.spans_with_samples(FamilyKind::Index, range) {
-            f(day).inspect_err(|error| self.mark_index_damaged(day, error))?;
+            f(day).inspect_err(|error| self.damage.mark_index_damaged(day, error))?;
         }
         Ok(())
     }

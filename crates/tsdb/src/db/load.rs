@@ -10,7 +10,8 @@ use model::{GroupKey, TimeRange, Timestamp};
 use parking_lot::Mutex;
 
 use super::{
-    Inner,
+    Database,
+    damage::skip_damaged,
     flush_marks::{FlushMark, TRUNCATED},
     pushed::LoadedPushedGroup,
 };
@@ -24,16 +25,18 @@ use crate::{
 };
 
 /// Loads all groups, on all cores: each thread loads those in one range of keys.
-pub(super) fn load(inner: &Inner) -> Result<(), TsdbError> {
+pub(super) fn load(inner: &Database) -> Result<(), TsdbError> {
     inner.load_time_range()?;
-    inner.load_losses()?;
+    inner.damage.load_losses()?;
     let families = inner.store.families()?;
     record_store_damage(inner, &families)?;
     for period in FamilyKind::Segments.spans(&families) {
-        inner.note_active_row(FamilyKind::Segments.start(period));
+        inner
+            .times
+            .note_active_row(FamilyKind::Segments.start(period));
     }
     for generation in FamilyKind::Rows.spans(&families) {
-        inner.generations.lock().load(generation, 0);
+        inner.head.generations.lock().load(generation, 0);
     }
     let n_cores = thread::available_parallelism().map_or(1, NonZero::get);
     thread::scope(|scope| {
@@ -50,18 +53,22 @@ pub(super) fn load(inner: &Inner) -> Result<(), TsdbError> {
 }
 
 /// Records the damage that the store repaired when it was opened: log records that were not flushed are lost.
-fn record_store_damage(inner: &Inner, families: &[String]) -> Result<(), TsdbError> {
+fn record_store_damage(inner: &Database, families: &[String]) -> Result<(), TsdbError> {
     let first = FamilyKind::Rows.spans(families).first().copied();
-    let first = first.unwrap_or_else(|| FamilyKind::Rows.span_at(inner.now()));
+    let first = first.unwrap_or_else(|| FamilyKind::Rows.span_at(inner.times.now()));
     let range = FamilyKind::Rows
         .range(first)
-        .union(TimeRange::at(inner.now()));
+        .union(TimeRange::at(inner.times.now()));
     let mut damage = inner.store.take_damage().into_iter().map(TsdbError::from);
-    damage.try_for_each(|error| inner.record_loss(None, range, &error))
+    damage.try_for_each(|error| inner.damage.record_loss(None, range, &error))
 }
 
 /// Loads the groups in `range`.
-fn load_groups(inner: &Inner, families: &[String], range: GroupKeyRange) -> Result<(), TsdbError> {
+fn load_groups(
+    inner: &Database,
+    families: &[String],
+    range: GroupKeyRange,
+) -> Result<(), TsdbError> {
     let mut groups = LoadedGroups::default();
     for period in FamilyKind::Segments.spans(families) {
         groups.load_segment_marks(inner, period, range)?;
@@ -69,7 +76,10 @@ fn load_groups(inner: &Inner, families: &[String], range: GroupKeyRange) -> Resu
     let generations = FamilyKind::Rows.spans(families);
     // All marks come before the rows, since they tell which rows to skip.
     for generation in &generations {
-        for mark in inner.flush_marks(&FamilyKind::Rows.family(*generation), range)? {
+        for mark in inner
+            .blocks
+            .flush_marks(&FamilyKind::Rows.family(*generation), range)?
+        {
             groups.add_mark(inner, &mark);
         }
     }
@@ -81,14 +91,14 @@ fn load_groups(inner: &Inner, families: &[String], range: GroupKeyRange) -> Resu
     }
     for (key, group) in groups.scraped {
         let group = Arc::new(Mutex::new(group.into_group(inner, key)));
-        inner.groups.write().insert(key, group);
+        inner.head.groups.write().insert(key, group);
     }
     for (key, group) in groups.pushed {
         let group = group.into_group(inner, key);
         // A group may have marks whose data was compacted.
         if !group.pages.is_empty() {
             let group = Arc::new(Mutex::new(group));
-            inner.pushed_groups.write().insert(key, group);
+            inner.head.pushed_groups.write().insert(key, group);
         }
     }
     Ok(())
@@ -104,7 +114,7 @@ struct LoadedGroups {
 }
 
 impl LoadedGroups {
-    fn add_mark(&mut self, inner: &Inner, mark: &FlushMark) {
+    fn add_mark(&mut self, inner: &Database, mark: &FlushMark) {
         if mark.group.is_pushed() {
             let group = self.pushed.entry(mark.group).or_default();
             group.add_mark(inner, mark);
@@ -117,13 +127,16 @@ impl LoadedGroups {
     /// Loads the marks of a family of segments, whose dictionaries must be in memory.
     fn load_segment_marks(
         &mut self,
-        inner: &Inner,
+        inner: &Database,
         period: i64,
         range: GroupKeyRange,
     ) -> Result<(), TsdbError> {
         let start = FamilyKind::Segments.start(period);
         self.days.insert(FamilyKind::Series.span_at(start));
-        for mark in inner.flush_marks(&FamilyKind::Segments.family(period), range)? {
+        for mark in inner
+            .blocks
+            .flush_marks(&FamilyKind::Segments.family(period), range)?
+        {
             self.add_mark(inner, &mark);
             if mark.group.is_pushed() {
                 let group = self.pushed.entry(mark.group).or_default();
@@ -139,14 +152,14 @@ impl LoadedGroups {
     /// Loads the records of a generation, except for those that are flushed.
     fn load_rows(
         &mut self,
-        inner: &Inner,
+        inner: &Database,
         generation: i64,
         range: GroupKeyRange,
     ) -> Result<(), TsdbError> {
         let family = FamilyKind::Rows.family(generation);
         let mut damaged = Vec::new();
         for entry in inner.store.scan_once(&family, range.keys(&[DATA]))? {
-            let Some((key, value)) = Inner::skip_damaged(entry, &mut |e| damaged.push(e))? else {
+            let Some((key, value)) = skip_damaged(entry, &mut |e| damaged.push(e))? else {
                 continue;
             };
             let mut parts = KeyParts(&key);
@@ -157,7 +170,9 @@ impl LoadedGroups {
                 continue;
             }
             let (Some(_), Some(group), Some(slot)) = (tag, group, parts.time()) else {
-                inner.report_damage(&TsdbError::corrupt(&family, "a row's key", TRUNCATED));
+                inner
+                    .damage
+                    .report(&TsdbError::corrupt(&family, "a row's key", TRUNCATED));
                 continue;
             };
             let (header, values) = match record::decode(slot, &value) {
@@ -165,7 +180,9 @@ impl LoadedGroups {
                 Err(source) => {
                     let what = format!("the row of group {group} at {slot}");
                     let error = TsdbError::corrupt(&family, what, source);
-                    inner.record_loss(Some(group), TimeRange::at(slot), &error)?;
+                    inner
+                        .damage
+                        .record_loss(Some(group), TimeRange::at(slot), &error)?;
                     continue;
                 }
             };
@@ -182,20 +199,20 @@ impl LoadedGroups {
         let range = FamilyKind::Rows.range(generation);
         damaged
             .iter()
-            .try_for_each(|error| inner.record_loss(None, range, error))
+            .try_for_each(|error| inner.damage.record_loss(None, range, error))
     }
 
     /// Loads the label sets that the family of `day` contains for the dictionaries in memory.
     fn load_dictionaries(
         &mut self,
-        inner: &Inner,
+        inner: &Database,
         day: i64,
         range: GroupKeyRange,
     ) -> Result<(), TsdbError> {
         let family = FamilyKind::Series.family(day);
         let mut damaged = Vec::new();
         for entry in inner.store.scan_once(&family, range.keys(&[]))? {
-            let Some((key, value)) = Inner::skip_damaged(entry, &mut |e| damaged.push(e))? else {
+            let Some((key, value)) = skip_damaged(entry, &mut |e| damaged.push(e))? else {
                 continue;
             };
             let mut parts = KeyParts(&key);
@@ -203,7 +220,7 @@ impl LoadedGroups {
                 (parts.group(), parts.dictionary(), parts.u32())
             else {
                 let error = TsdbError::corrupt(&family, "a dictionary's key", TRUNCATED);
-                inner.report_damage(&error);
+                inner.damage.report(&error);
                 continue;
             };
             let dictionaries = if group.is_pushed() {
@@ -218,7 +235,9 @@ impl LoadedGroups {
                 dictionary.damaged = true;
                 let what = format!("dictionary {} of group {group} from {first}", id.0);
                 let error = TsdbError::corrupt(&family, what, source);
-                inner.record_loss(Some(group), FamilyKind::Series.range(day), &error)?;
+                inner
+                    .damage
+                    .record_loss(Some(group), FamilyKind::Series.range(day), &error)?;
             }
         }
         if !damaged.is_empty() {
@@ -234,7 +253,7 @@ impl LoadedGroups {
         let range = FamilyKind::Series.range(day);
         damaged
             .iter()
-            .try_for_each(|error| inner.record_loss(None, range, error))
+            .try_for_each(|error| inner.damage.record_loss(None, range, error))
     }
 }
 
@@ -248,9 +267,9 @@ struct LoadedGroup {
 }
 
 impl LoadedGroup {
-    fn add_mark(&mut self, inner: &Inner, mark: &FlushMark) {
+    fn add_mark(&mut self, inner: &Database, mark: &FlushMark) {
         if let Some(newest) = mark.newest {
-            inner.extend_time_range(newest);
+            inner.times.extend(newest);
             let slot = Timestamp::from_millis(mark.position);
             let flushed = self.flushed.entry(mark.dictionary).or_insert(slot);
             *flushed = slot.max(*flushed);
@@ -263,7 +282,7 @@ impl LoadedGroup {
     }
 
     /// Adds a row if it wins its slot. Returns false if the row is flushed.
-    fn add_row(&mut self, inner: &Inner, row: HeadRow) -> bool {
+    fn add_row(&mut self, inner: &Database, row: HeadRow) -> bool {
         let (slot, id) = (row.header.slot, row.values.dictionary());
         if self.flushed.get(&id).is_some_and(|last| slot <= *last) {
             return false;
@@ -271,24 +290,24 @@ impl LoadedGroup {
         self.dictionary(id);
         let existing = self.rows.get(&slot);
         if existing.is_none_or(|existing| row.header.stamp.supersedes(&existing.header.stamp)) {
-            inner.extend_time_range(row.header.at);
-            inner.note_active_row(slot);
+            inner.times.extend(row.header.at);
+            inner.times.note_active_row(slot);
             self.rows.insert(slot, row);
         }
         true
     }
 
     /// Returns the group and adds its series to the active index.
-    fn into_group(self, inner: &Inner, key: GroupKey) -> Group {
-        let id = inner.dictionary_ids.lock().allocate();
-        let mut group = Group::new(key, id, inner.options.rows_per_segment);
+    fn into_group(self, inner: &Database, key: GroupKey) -> Group {
+        let id = inner.head.dictionary_ids.lock().allocate();
+        let mut group = Group::new(key, id, inner.head.rows_per_segment);
         if self.can_continue(inner) {
             group.dictionaries.clear();
         }
         let loaded = self.dictionaries.into_values();
         group.dictionaries.splice(..0, loaded);
         group.dictionaries.iter_mut().for_each(Dictionary::sort);
-        let mut index = inner.index.write();
+        let mut index = inner.head.index.write();
         for dictionary in &mut group.dictionaries {
             index.add(key, dictionary);
         }
@@ -301,17 +320,17 @@ impl LoadedGroup {
                 // A damaged dictionary lacks the labels of the last series, which are dropped.
                 row.values = truncated(&row.values, n_series);
             }
-            inner.generations.lock().load(row.generation, 1);
+            inner.head.generations.lock().load(row.generation, 1);
             group.push(row);
         }
         if group.rows.len() >= group.flush_threshold {
-            inner.flush_queue.lock().push(key);
+            inner.head.flush_queue.lock().push(key);
         }
         group
     }
 
     /// Returns true if new rows can use the newest dictionary that was loaded, and false if they need a new one.
-    fn can_continue(&self, inner: &Inner) -> bool {
+    fn can_continue(&self, inner: &Database) -> bool {
         let mut rows = self.rows.values().map(|row| &row.values);
         let lacks_labels = rows.any(|values| {
             let dictionary = self.dictionaries.get(&values.dictionary());

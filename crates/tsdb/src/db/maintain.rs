@@ -1,16 +1,10 @@
 //! Maintenance: flushes the head, compacts segments into blocks, evicts idle series and drops old data.
-use std::sync::{Arc, atomic::Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 
 use model::{GroupKey, Millis, Timestamp};
-use parking_lot::Mutex;
 
-use super::{Inner, Tsdb, clock::RetentionClock};
-use crate::{
-    error::TsdbError,
-    group::Group,
-    keys::FamilyKind,
-    pushed::{Page, PushedGroup},
-};
+use super::{Database, Tsdb, clock::RetentionClock};
+use crate::{error::TsdbError, group::Group, keys::FamilyKind, pushed::Page};
 
 /// Rows whose record is this many generations old are flushed even if there are few, so that the generation can be
 /// dropped.
@@ -63,11 +57,11 @@ impl Tsdb {
     pub fn maintain(&self, now: Timestamp) -> Result<MaintenanceStats, TsdbError> {
         let inner = &self.inner;
         let mut maintenance = inner.maintenance.lock();
-        inner.set_clock(now);
-        inner.dictionary_ids.lock().reserve(&*inner.store)?;
-        let now = inner.now();
+        inner.times.set_clock(now);
+        inner.head.dictionary_ids.lock().reserve(&*inner.store)?;
+        let now = inner.times.now();
         let generation = {
-            let mut generations = inner.generations.lock();
+            let mut generations = inner.head.generations.lock();
             generations.advance(now);
             generations.current()
         };
@@ -75,7 +69,7 @@ impl Tsdb {
             n_segments: inner.flush_due()?,
             ..MaintenanceStats::default()
         };
-        for day in inner.damaged_indexes() {
+        for day in inner.damage.damaged_indexes() {
             inner.rebuild_index(day)?;
         }
         // The first call does not evict, so that targets can be scraped again after a start.
@@ -84,8 +78,9 @@ impl Tsdb {
             maintenance.last_eviction = Some(now);
         }
         // Flushing the whole head pays only if the backfill is larger.
-        let n_head = inner.index.read().len() * inner.options.rows_per_segment as u64;
+        let n_head = inner.head.index.read().len() * inner.head.rows_per_segment as u64;
         if inner
+            .head
             .backlog
             .lock()
             .take_if_ended(n_head.max(MIN_BACKFILL), now)
@@ -95,7 +90,7 @@ impl Tsdb {
         if maintenance.last_generation == Some(generation) {
             // A start reads all records that are left.
             stats.n_dropped += inner.drop_generations()?;
-            if inner.spans(FamilyKind::Segments).len() > MAX_PERIODS {
+            if inner.families.spans(FamilyKind::Segments).len() > MAX_PERIODS {
                 inner.compact_due(now, &mut stats)?;
             }
             return Ok(stats);
@@ -103,7 +98,7 @@ impl Tsdb {
         stats.n_segments += inner.flush_generations_until(generation - MAX_GENERATION_AGE)?;
         stats.n_dropped += inner.drop_generations()?;
         inner.compact_due(now, &mut stats)?;
-        if let Some(newest) = inner.newest() {
+        if let Some(newest) = inner.times.newest() {
             stats.jump = maintenance.retention_clock.advance(newest, now);
         }
         if stats.jump.is_none() {
@@ -136,32 +131,24 @@ impl Tsdb {
         let _maintenance = inner.maintenance.lock();
         stats.n_segments += inner.flush_all(|group| group.rows.len())?;
         stats.n_segments += inner.flush_all_pushed(|_| true)?;
-        inner.generations.lock().start_next();
+        inner.head.generations.lock().start_next();
         stats.n_dropped += inner.drop_generations()?;
-        inner.compact_due(inner.now(), &mut stats)?;
+        inner.compact_due(inner.times.now(), &mut stats)?;
         inner.store_time_range()?;
         Ok(stats)
     }
 }
 
-impl Inner {
-    pub(super) fn all_groups(&self) -> Vec<Arc<Mutex<Group>>> {
-        self.groups.read().values().cloned().collect()
-    }
-
-    pub(super) fn all_pushed_groups(&self) -> Vec<Arc<Mutex<PushedGroup>>> {
-        self.pushed_groups.read().values().cloned().collect()
-    }
-
+impl Database {
     /// Flushes the groups that have enough rows. Returns the number of segments, as do the other methods that flush.
     fn flush_due(&self) -> Result<usize, TsdbError> {
-        let due = std::mem::take(&mut *self.flush_queue.lock());
+        let due = std::mem::take(&mut *self.head.flush_queue.lock());
         let mut n_segments = 0;
         for (i, key) in due.iter().enumerate() {
             match self.flush_if_due(*key) {
                 Ok(n) => n_segments += n,
                 Err(error) => {
-                    self.flush_queue.lock().extend_from_slice(&due[i..]);
+                    self.head.flush_queue.lock().extend_from_slice(&due[i..]);
                     return Err(error);
                 }
             }
@@ -170,10 +157,10 @@ impl Inner {
     }
 
     fn flush_if_due(&self, key: GroupKey) -> Result<usize, TsdbError> {
-        if let Some(group) = self.pushed_group(key) {
+        if let Some(group) = self.head.pushed_group(key) {
             return self.flush_pushed(&mut group.lock(), Page::is_due);
         }
-        let Some(group) = self.group(key) else {
+        let Some(group) = self.head.group(key) else {
             return Ok(0);
         };
         let mut group = group.lock();
@@ -198,7 +185,7 @@ impl Inner {
     /// Flushes the first `n_rows(group)` rows of each scraped group.
     pub(super) fn flush_all(&self, n_rows: impl Fn(&Group) -> usize) -> Result<usize, TsdbError> {
         let mut n_segments = 0;
-        for group in self.all_groups() {
+        for group in self.head.all_groups() {
             let mut group = group.lock();
             let n_rows = n_rows(&group);
             if n_rows > 0 {
@@ -211,7 +198,7 @@ impl Inner {
     /// Flushes the pages of pushed groups for which `is_due` returns true.
     fn flush_all_pushed(&self, is_due: impl Fn(&Page) -> bool) -> Result<usize, TsdbError> {
         let mut n_segments = 0;
-        for group in self.all_pushed_groups() {
+        for group in self.head.all_pushed_groups() {
             n_segments += self.flush_pushed(&mut group.lock(), &is_due)?;
         }
         Ok(n_segments)
@@ -224,30 +211,31 @@ impl Inner {
         stats.n_dropped += self.drop_generations()?;
         self.store.sync()?;
         // The lock keeps out new records. If some have arrived already, the generation ends as usual.
-        let mut generations = self.generations.lock();
+        let mut generations = self.head.generations.lock();
         if generations.is_idle() {
             let current = generations.current();
-            self.drop_family(&FamilyKind::Rows.family(current))?;
+            self.families.remove(&FamilyKind::Rows.family(current))?;
             generations.forget(current);
             stats.n_dropped += 1;
         }
         drop(generations);
         // The backfill may continue in the period of its newest sample.
-        self.compact_due(self.newest().unwrap_or(Timestamp::MIN), stats)?;
+        self.compact_due(self.times.newest().unwrap_or(Timestamp::MIN), stats)?;
         self.store_time_range()?;
         Ok(self.store.truncate_log()?)
     }
 
     /// Drops the generations whose records are all flushed. Returns the number of dropped families.
     fn drop_generations(&self) -> Result<usize, TsdbError> {
-        let finished = self.generations.lock().finished();
+        let finished = self.head.generations.lock().finished();
         if !finished.is_empty() {
             // The segments must be durable before the records are dropped.
             self.store.sync()?;
         }
         for generation in &finished {
-            self.drop_family(&FamilyKind::Rows.family(*generation))?;
-            self.generations.lock().forget(*generation);
+            self.families
+                .remove(&FamilyKind::Rows.family(*generation))?;
+            self.head.generations.lock().forget(*generation);
         }
         Ok(finished.len())
     }
@@ -265,7 +253,7 @@ impl Inner {
             oldest.is_some_and(|at| is_due(FamilyKind::Segments.span_at(at)))
         })?;
         let mut n_blocks = 0;
-        let periods = self.spans(FamilyKind::Segments);
+        let periods = self.families.spans(FamilyKind::Segments);
         for period in periods.into_iter().filter(|period| is_due(*period)) {
             // Blocks bypass the log. The dictionaries that they refer to must be durable first.
             self.store.sync()?;
@@ -281,20 +269,20 @@ impl Inner {
     /// Raises the lower bound of the slots in the head and in segments after a compaction.
     fn update_active_since(&self) {
         let first = || {
-            let groups = self.all_groups().into_iter();
+            let groups = self.head.all_groups().into_iter();
             let scraped = groups.filter_map(|group| Some(group.lock().rows.first()?.header.slot));
-            let pushed = self.all_pushed_groups().into_iter();
+            let pushed = self.head.all_pushed_groups().into_iter();
             let pushed = pushed.filter_map(|group| {
                 let group = group.lock();
                 group.pages.iter().filter_map(|p| p.head.oldest()).min()
             });
-            let periods = self.spans(FamilyKind::Segments).into_iter();
+            let periods = self.families.spans(FamilyKind::Segments).into_iter();
             let segments = periods.map(|period| FamilyKind::Segments.start(period));
             let all = scraped.chain(pushed).chain(segments);
             all.min().unwrap_or(Timestamp::MAX)
         };
-        self.active_since.store(first().as_millis(), Relaxed);
+        self.times.active_since.store(first().as_millis(), Relaxed);
         // The second call sees the rows that were appended during the first.
-        self.note_active_row(first());
+        self.times.note_active_row(first());
     }
 }

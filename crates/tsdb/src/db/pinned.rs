@@ -9,7 +9,7 @@ use model::{GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, RowH
 use roaring::RoaringBitmap;
 
 use super::{
-    EXPLICIT_AFTER, EXPLICIT_BEFORE, Inner, Selection,
+    Database, EXPLICIT_AFTER, EXPLICIT_BEFORE, Selection,
     blocks::ReadPurpose,
     select::{GroupSelection, ReadView},
 };
@@ -20,7 +20,7 @@ use crate::{error::TsdbError, keys::FamilyKind, pushed::digest};
 /// A read returns at least the rows that the summary described, or rows that supersede them. All methods fail on damaged data.
 #[derive(Debug)]
 pub struct PinnedSelection {
-    inner: Arc<Inner>,
+    inner: Arc<Database>,
     groups: BTreeMap<GroupKey, PinnedGroup>,
     range: TimeRange,
     view: ReadView,
@@ -147,7 +147,12 @@ impl PinnedSelection {
     }
 
     fn running_digest(&self, key: GroupKey) -> Option<u64> {
-        self.inner.pushed_group(key)?.lock().digest.of(self.range)
+        self.inner
+            .head
+            .pushed_group(key)?
+            .lock()
+            .digest
+            .of(self.range)
     }
 
     /// Returns the best row of each slot of a scraped group that may have a sample in the range.
@@ -160,7 +165,7 @@ impl PinnedSelection {
         let slots = TimeRange::at(range.start() - EXPLICIT_AFTER)
             .union(TimeRange::at(range.end() + EXPLICIT_BEFORE));
         let mut rows = Vec::new();
-        if let Some(group) = inner.group(key) {
+        if let Some(group) = inner.head.group(key) {
             let group = group.lock();
             let head = group
                 .rows
@@ -175,8 +180,8 @@ impl PinnedSelection {
         let times = range.union(TimeRange::at(slots.start()));
         let on_damage = &mut |error| errors.push(error);
         for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
-            for span in inner.spans_in(kind, range) {
-                let heads = inner.block_heads(
+            for span in inner.families.spans_in(kind, range) {
+                let heads = inner.blocks.heads(
                     ReadPurpose::Query,
                     &kind.family(span),
                     key,
@@ -208,7 +213,7 @@ impl PinnedSelection {
         errors: &mut Vec<TsdbError>,
     ) -> Result<Vec<InstanceHash>, TsdbError> {
         let (mut instances, mut in_memory) = (Vec::new(), Vec::new());
-        self.inner.for_each_dictionary(key, |dictionary| {
+        self.inner.head.for_each_dictionary(key, |dictionary| {
             if let Some(ordinals) = series.get(&dictionary.id) {
                 dictionary.instances(ordinals.iter(), &mut instances);
                 in_memory.push(dictionary.id);
@@ -218,6 +223,7 @@ impl PinnedSelection {
         for (id, ordinals) in series.iter().filter(|(id, _)| !in_memory.contains(id)) {
             let series = self
                 .inner
+                .blocks
                 .load_labels(key, *id, ordinals, self.range, on_damage)?;
             instances.extend(series.iter().map(|(_, labels)| InstanceHash::of(labels)));
         }

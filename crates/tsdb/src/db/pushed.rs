@@ -25,11 +25,11 @@ use std::sync::Arc;
 
 use model::{
     GroupKey, Histogram, HistogramSample, Labels, ResetHint, Sample, SeriesId, Stamp,
-    StartTimestamp, TimeRange,
+    StartTimestamp,
 };
 
-use super::{Inner, Tsdb, select::GroupSelection, series_labels::SeriesLabels};
-use crate::{error::TsdbError, pushed::Point, table::Table};
+use super::Tsdb;
+use crate::{error::TsdbError, pushed::Point};
 
 pub(super) use load::LoadedPushedGroup;
 
@@ -199,12 +199,12 @@ impl Tsdb {
         self.inner.push(series, stamp, true)
     }
 
-    /// Returns the samples for whose time the memory has another value. Stores nothing, and does not read the store.
+    /// Returns the samples that conflict with a sample in the head: same series and time, but another value. Nothing is stored.
     pub fn find_conflicts(&self, series: &[PushedSamples<'_>]) -> Vec<RejectedSample> {
         let mut conflicts = Vec::new();
         for (index, pushed) in series.iter().enumerate() {
             let id = pushed.series.id();
-            let Some(group) = self.inner.pushed_group(id.group) else {
+            let Some(group) = self.inner.head.pushed_group(id.group) else {
                 continue;
             };
             let group = group.lock();
@@ -225,7 +225,7 @@ impl Tsdb {
 
     /// Returns true if a pushed series is in memory.
     pub fn has_pushed_series(&self, id: SeriesId) -> bool {
-        let group = self.inner.pushed_group(id.group);
+        let group = self.inner.head.pushed_group(id.group);
         group.is_some_and(|group| group.lock().has(id.fingerprint))
     }
 
@@ -235,34 +235,10 @@ impl Tsdb {
             SeriesName::Labels(labels) => Some(labels.clone()),
             SeriesName::Id(id) => self
                 .inner
+                .head
                 .pushed_group(id.group)?
                 .lock()
                 .labels(id.fingerprint),
-        }
-    }
-}
-
-impl Inner {
-    /// Appends the head of a pushed group, and the labels of the selected series whose dictionary is in memory.
-    pub(super) fn read_pushed_head(
-        &self,
-        group: GroupKey,
-        selection: &GroupSelection,
-        range: TimeRange,
-        tables: &mut Vec<Table>,
-        labels: &mut SeriesLabels,
-    ) {
-        let Some(group) = self.pushed_group(group) else {
-            return;
-        };
-        let group = group.lock();
-        for page in &group.pages {
-            let id = page.dictionary.id;
-            if let Some(ordinals) = selection.get(&id) {
-                labels.insert(&page.dictionary, ordinals);
-                let ordinals = ordinals.iter().filter_map(|o| u16::try_from(o).ok());
-                tables.extend(page.head.tables(id, range, ordinals, |_| 0));
-            }
         }
     }
 }

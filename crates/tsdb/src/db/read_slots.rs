@@ -1,37 +1,20 @@
 //! Reads whole rows of a group by their slots, for exports and imports.
-use std::collections::BTreeMap;
 
 use model::{GroupKey, GroupSlice, RowHeader, TimeRange};
 use roaring::RoaringBitmap;
 
 use super::{
-    Inner, MAX_SLOT_DISTANCE,
+    Database, MAX_SLOT_DISTANCE,
     blocks::{ReadPurpose, StoredBlock},
     delete::{TombstoneSet, hide_deleted},
     select::GroupSelection,
 };
 use crate::{
     error::TsdbError,
-    keys::FamilyKind,
-    row::PackedRow,
     table::{RowRange, Table, slice, union},
 };
 
-impl Inner {
-    /// Returns the spans of segments, then those of blocks, that may have rows with slots in `range`.
-    pub(super) fn spans_of_slots(
-        &self,
-        range: TimeRange,
-    ) -> impl Iterator<Item = (FamilyKind, i64)> {
-        let kinds = [FamilyKind::Segments, FamilyKind::Blocks].into_iter();
-        kinds.flat_map(move |kind| {
-            let wanted = kind.span_at(range.start())..=kind.span_at(range.end());
-            let mut spans = self.spans(kind);
-            spans.retain(|span| wanted.contains(span));
-            spans.into_iter().map(move |span| (kind, span))
-        })
-    }
-
+impl Database {
     /// Returns all rows and series of `group` with slots in `slots`, or `None` if there is no such row.
     pub(super) fn read_all_series(
         &self,
@@ -75,14 +58,17 @@ impl Inner {
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Vec<Table>, TsdbError> {
         let is_in = |row: &RowHeader| slots.contains(row.slot);
-        let mut tables = self.read_whole_head(group, slots);
+        let mut tables = self.head.read_whole_head(group, slots);
         // Blocks are found by the times of their rows, which may be some way from the slots.
         let times = TimeRange::at(slots.start() - MAX_SLOT_DISTANCE)
             .union(TimeRange::at(slots.end() + MAX_SLOT_DISTANCE));
         let purpose = ReadPurpose::Maintenance;
-        for (kind, span) in self.spans_of_slots(slots) {
+        for (kind, span) in self.families.spans_of_slots(slots) {
             let family = kind.family(span);
-            for (id, mut head) in self.block_heads(purpose, &family, group, times, on_damage)? {
+            for (id, mut head) in self
+                .blocks
+                .heads(purpose, &family, group, times, on_damage)?
+            {
                 if !head.rows.iter().any(is_in) {
                     continue;
                 }
@@ -98,7 +84,9 @@ impl Inner {
                     is_intact = false;
                     on_damage(error);
                 };
-                let table = self.read_existing_block(purpose, block, &wanted, &mut on_damage)?;
+                let table =
+                    self.blocks
+                        .read_existing_block(purpose, block, &wanted, &mut on_damage)?;
                 // A row without some of its series would replace whole ones.
                 if is_intact || group.is_pushed() {
                     tables.extend(table);
@@ -106,31 +94,5 @@ impl Inner {
             }
         }
         Ok(tables)
-    }
-
-    /// Returns the head of `group`.
-    fn read_whole_head(&self, group: GroupKey, range: TimeRange) -> Vec<Table> {
-        if let Some(group) = self.pushed_group(group) {
-            let group = group.lock();
-            let tables = group.pages.iter().flat_map(|page| {
-                let ordinals = 0..page.dictionary.len() as u16;
-                page.head.tables(page.dictionary.id, range, ordinals, |_| 0)
-            });
-            return tables.collect();
-        }
-        let Some(group) = self.group(group) else {
-            return Vec::new();
-        };
-        let group = group.lock();
-        let mut rows: BTreeMap<_, Vec<(RowHeader, &PackedRow)>> = BTreeMap::new();
-        for row in group.rows.iter().filter(|r| range.contains(r.header.slot)) {
-            let same_dictionary = rows.entry(row.values.dictionary()).or_default();
-            same_dictionary.push((row.header, &row.values));
-        }
-        let table = |(id, rows): (_, Vec<(RowHeader, &PackedRow)>)| {
-            let n_series = group.dictionary(id).map_or(0, |d| d.len());
-            Table::of_rows(id, &rows, 0..n_series as u32)
-        };
-        rows.into_iter().map(table).collect()
     }
 }

@@ -21,7 +21,7 @@ pub struct RelayGroup {
 impl Tsdb {
     /// Returns a group outside of the database. The IDs of its dictionaries differ from all others.
     pub fn relay_group(&self, key: GroupKey) -> RelayGroup {
-        let id = self.inner.dictionary_ids.lock().allocate();
+        let id = self.inner.head.dictionary_ids.lock().allocate();
         RelayGroup {
             db: self.clone(),
             group: Arc::new(Mutex::new(Group::new(key, id, 1))),
@@ -37,7 +37,7 @@ impl RelayGroup {
         admit: impl FnMut(&Labels) -> bool,
     ) -> SeriesOrdinals {
         define_admitted(&mut self.group.lock(), labels, admit, |group, labels| {
-            let next_id = || self.db.inner.dictionary_ids.lock().allocate();
+            let next_id = || self.db.inner.head.dictionary_ids.lock().allocate();
             SeriesOrdinals {
                 ordinals: group.define(labels, &|_, _, _| true, next_id),
                 dictionary: group.current().id,

@@ -6,7 +6,7 @@ use roaring::RoaringBitmap;
 use store::Batch;
 
 use super::{
-    Inner, Tsdb,
+    Database, Tsdb,
     blocks::{ReadPurpose, StoredBlock},
     select::GroupSelection,
 };
@@ -102,7 +102,7 @@ impl Tsdb {
         {
             return Ok(());
         }
-        inner.forget_lost(group, stored)?;
+        inner.damage.forget_lost(group, stored)?;
         inner
             .damage
             .set_repaired((group, stored.start(), stored.end()));
@@ -110,19 +110,22 @@ impl Tsdb {
     }
 }
 
-impl Inner {
+impl Database {
     /// Deletes the damaged blocks of a scraped group with slots in `slots` whose rows are all stored in intact blocks, too.
     /// Returns false if another damaged block remains.
     fn remove_replaced_blocks(&self, group: GroupKey, slots: TimeRange) -> Result<bool, TsdbError> {
-        let on_damage = &mut |error| self.report_damage(&error);
+        let on_damage = &mut |error| self.damage.report(&error);
         let intact = self.read_all_series(group, slots, &self.tombstones.current(), on_damage)?;
         let intact = intact.iter().flat_map(|slice| &slice.rows);
         let intact: HashSet<Timestamp> = intact.map(|row| row.slot).collect();
         let (mut batch, mut days, mut are_all_replaced) = (Batch::new(), HashSet::new(), true);
-        for (kind, span) in self.spans_of_slots(slots) {
+        for (kind, span) in self.families.spans_of_slots(slots) {
             let family = &kind.family(span);
             let purpose = ReadPurpose::Maintenance;
-            for (id, head) in self.block_heads(purpose, family, group, TimeRange::ALL, on_damage)? {
+            for (id, head) in
+                self.blocks
+                    .heads(purpose, family, group, TimeRange::ALL, on_damage)?
+            {
                 let block = StoredBlock {
                     family,
                     id,
@@ -141,9 +144,9 @@ impl Inner {
             }
         }
         if !batch.is_empty() {
-            self.write_synced(batch)?;
+            self.families.write_synced(batch)?;
             // The indexes may list series that have no other blocks.
-            let indexed = self.spans(FamilyKind::Index);
+            let indexed = self.families.spans(FamilyKind::Index);
             days.retain(|day| indexed.contains(day));
             self.damage.rebuild_indexes(days);
         }
@@ -155,7 +158,8 @@ impl Inner {
         let (mut is_intact, head) = (true, block.head);
         let on_damage = &mut |_| is_intact = false;
         let ordinals: RoaringBitmap = head.ordinals.iter().copied().collect();
-        self.read_block(ReadPurpose::Maintenance, block, &ordinals, on_damage)?;
+        self.blocks
+            .read_block(ReadPurpose::Maintenance, block, &ordinals, on_damage)?;
         let dictionary = block.id.dictionary;
         let selection = GroupSelection::from([(dictionary, ordinals)]);
         let labels = self.series_labels_or(block.id.group, &selection, head.bounds, &mut |_| {})?;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
 use model::Timestamp;
 use store::{Batch, Store};
 
-use super::{Inner, MAX_AHEAD, Tsdb};
+use super::{Database, MAX_AHEAD, Tsdb};
 use crate::{
     codec::{DecodeError, Reader, open, put_varint, seal},
     error::TsdbError,
@@ -34,43 +34,43 @@ pub(super) fn load_dropped(store: &dyn Store) -> Result<i64, TsdbError> {
 impl Tsdb {
     /// Returns the end of the last day that was dropped because of the size limit; 0 if there is none.
     pub fn dropped_until(&self) -> Timestamp {
-        Timestamp::from_millis(self.inner.dropped_until.load(Relaxed))
+        Timestamp::from_millis(self.inner.times.dropped_until.load(Relaxed))
     }
 
     /// Returns the start of the first day with samples.
     pub fn first_day(&self) -> Option<Timestamp> {
-        let day = FamilyKind::Blocks.span_at(self.inner.time_range()?.start());
+        let day = FamilyKind::Blocks.span_at(self.inner.times.range()?.start());
         Some(FamilyKind::Blocks.start(day))
     }
 }
 
-impl Inner {
+impl Database {
     /// Drops the families that are older than the retention time, and then the oldest days until the size limit is met.
     /// Returns the number of dropped families.
     pub(super) fn apply_retention(&self) -> Result<usize, TsdbError> {
-        let oldest = self.retention_start();
-        self.forget_losses(oldest)?;
-        self.forget_arrivals(oldest)?;
+        let oldest = self.times.retention_start();
+        self.damage.forget_losses(oldest)?;
+        self.arrivals.forget(&*self.store, oldest)?;
         let mut n_dropped = 0;
         for kind in KINDS {
-            for span in self.spans(kind) {
+            for span in self.families.spans(kind) {
                 if kind.start(span + 1) <= oldest {
                     self.drop_span(kind, span)?;
                     n_dropped += 1;
                 }
             }
         }
-        let max_bytes = self.retention.read().bytes;
+        let max_bytes = self.times.retention.read().bytes;
         if let Some(max_bytes) = max_bytes {
             n_dropped += self.limit_size(max_bytes)?;
         }
         self.forget_tombstones(|_, tombstone| tombstone.end(MAX_AHEAD) < oldest)?;
         let first = [FamilyKind::Segments, FamilyKind::Blocks]
             .into_iter()
-            .filter_map(|kind| Some(kind.start(*self.spans(kind).first()?)))
+            .filter_map(|kind| Some(kind.start(*self.families.spans(kind).first()?)))
             .min();
         if let Some(first) = first.filter(|_| n_dropped > 0) {
-            self.min_time.fetch_max(first.as_millis(), Relaxed);
+            self.times.min_time.fetch_max(first.as_millis(), Relaxed);
         }
         Ok(n_dropped)
     }
@@ -78,7 +78,7 @@ impl Inner {
     fn limit_size(&self, max_bytes: u64) -> Result<usize, TsdbError> {
         let mut days: BTreeMap<i64, (Vec<(FamilyKind, i64)>, u64)> = BTreeMap::new();
         for kind in KINDS {
-            for span in self.spans(kind) {
+            for span in self.families.spans(kind) {
                 let day = FamilyKind::Blocks.span_at(kind.start(span));
                 let (families, size) = days.entry(day).or_default();
                 *size += self.store.size_bytes(&kind.family(span))?;
@@ -93,7 +93,7 @@ impl Inner {
                 break;
             };
             let end = FamilyKind::Blocks.start(day + 1).as_millis();
-            let end = self.dropped_until.fetch_max(end, Relaxed).max(end);
+            let end = self.times.dropped_until.fetch_max(end, Relaxed).max(end);
             let mut batch = Batch::new();
             batch.put(META, DROPPED_KEY, end.to_be_bytes());
             // On a full disk, this fails until the day is dropped.
@@ -109,32 +109,18 @@ impl Inner {
     }
 
     fn drop_span(&self, kind: FamilyKind, span: i64) -> Result<(), TsdbError> {
-        self.invalidate_digests(kind.range(span).end());
-        self.drop_family(&kind.family(span))?;
+        self.head.invalidate_digests(kind.range(span).end());
+        self.families.remove(&kind.family(span))?;
         if kind == FamilyKind::Series {
-            self.forget_labels_of(span);
+            self.head.forget_labels_of(span);
         }
-        self.record_change(Timestamp::MIN);
+        self.changes.lock().record(Timestamp::MIN);
         Ok(())
-    }
-
-    /// Tells the dictionaries in memory that `day` has no label sets. Imports and late pushes may still write to that day.
-    fn forget_labels_of(&self, day: i64) {
-        for group in self.all_groups() {
-            for dictionary in &mut group.lock().dictionaries {
-                dictionary.forget_day(day);
-            }
-        }
-        for group in self.all_pushed_groups() {
-            for page in &mut group.lock().pages {
-                page.dictionary.forget_day(day);
-            }
-        }
     }
 
     /// Stores the time range of the stored samples for the next start.
     pub(super) fn store_time_range(&self) -> Result<(), TsdbError> {
-        let Some(range) = self.time_range() else {
+        let Some(range) = self.times.range() else {
             return Ok(());
         };
         let mut body = vec![VERSION];
@@ -145,7 +131,7 @@ impl Inner {
         Ok(self.store.write(batch)?)
     }
 
-    /// Loads the time range that [`Inner::store_time_range`] wrote.
+    /// Loads the time range that [`Database::store_time_range`] wrote.
     pub(super) fn load_time_range(&self) -> Result<(), TsdbError> {
         let Some(stored) = self.store.get(META, TIME_RANGE_KEY)? else {
             return Ok(());
@@ -157,11 +143,12 @@ impl Inner {
         match times(&stored) {
             Ok(times) => {
                 for millis in times {
-                    self.extend_time_range(Timestamp::from_millis(millis));
+                    self.times.extend(Timestamp::from_millis(millis));
                 }
             }
             Err(source) => {
-                self.report_damage(&TsdbError::corrupt(META, "the time range", source));
+                self.damage
+                    .report(&TsdbError::corrupt(META, "the time range", source));
             }
         }
         Ok(())

@@ -3,10 +3,10 @@ use std::sync::atomic::Ordering::SeqCst;
 
 use model::{GroupKey, Timestamp};
 
-use super::Inner;
+use super::head::Head;
 use crate::pushed::RunningDigest;
 
-impl Inner {
+impl Head {
     /// Returns the digest for a group that is added to memory. The caller must hold the write lock of the pushed groups.
     pub(super) fn new_running_digest(&self) -> RunningDigest {
         RunningDigest::after(Timestamp::from_millis(self.undigested_until.load(SeqCst)))

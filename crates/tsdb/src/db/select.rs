@@ -1,12 +1,12 @@
 //! Selecting: merges the head, segments and blocks of each group.
 use std::{collections::BTreeMap, num::NonZeroUsize, sync::Arc, thread, vec};
 
-use model::{GroupKey, GroupSlice, Matcher, RowHeader, TimeRange};
+use model::{GroupKey, GroupSlice, Matcher, TimeRange};
 use parking_lot::Mutex;
 use roaring::RoaringBitmap;
 
 use super::{
-    Inner, Tsdb,
+    Database, Tsdb,
     delete::{TombstoneSet, hide_deleted},
     dictionary_ids::KnownDictionaries,
     series_labels::SeriesLabels,
@@ -17,7 +17,7 @@ use crate::{
     index::{SeriesRef, matching},
     keys::FamilyKind,
     row::{DictionaryId, PackedRow},
-    table::{RowRange, Table, slice, union},
+    table::{RowRange, slice, union},
 };
 
 /// The selected series of one group, as ordinals by dictionary.
@@ -39,11 +39,11 @@ impl Tsdb {
     /// # Errors
     /// An error of the store, or a damaged index.
     pub fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<Selection, TsdbError> {
-        let index_version = self.inner.index.read().version;
+        let index_version = self.inner.head.index.read().version;
         // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
         let view = ReadView {
             tombstones: self.inner.tombstones.current(),
-            dictionaries: self.inner.dictionary_ids.lock().known(),
+            dictionaries: self.inner.head.dictionary_ids.lock().known(),
             index_version,
         };
         let (mut groups, mut errors) = (BTreeMap::new(), Vec::new());
@@ -52,6 +52,7 @@ impl Tsdb {
             .find_series(matchers, range, true, &mut groups, on_damage)?;
         let losses = self
             .inner
+            .damage
             .losses(range, |group| groups.contains_key(&group));
         errors.extend(losses);
         Ok(Selection {
@@ -73,7 +74,7 @@ const SERIES_PER_THREAD: u64 = 256;
 /// The groups selected by [`Tsdb::select`]. They are read during the iteration.
 #[derive(Debug)]
 pub struct Selection {
-    pub(super) inner: Arc<Inner>,
+    pub(super) inner: Arc<Database>,
     pub(super) groups: vec::IntoIter<(GroupKey, GroupSelection)>,
     pub(super) range: TimeRange,
     pub(super) view: ReadView,
@@ -157,7 +158,7 @@ impl Iterator for Selection {
     }
 }
 
-impl Inner {
+impl Database {
     /// Adds the series that match all of `matchers` to `groups`: the active ones if `include_active` is set, and those
     /// in blocks of the days of `range`. Skips the days whose index is damaged and reports them to `on_damage`.
     ///
@@ -171,7 +172,7 @@ impl Inner {
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<(), TsdbError> {
         if include_active {
-            let index = self.index.read();
+            let index = self.head.index.read();
             let series: Vec<SeriesRef> = index.series_refs(&matching(&*index, matchers)?).collect();
             drop(index);
             // The series of a dictionary mostly follow each other.
@@ -184,7 +185,7 @@ impl Inner {
                 }
             }
         }
-        let damaged_days = self.damaged_indexes();
+        let damaged_days = self.damage.damaged_indexes();
         for day in self.spans_with_samples(FamilyKind::Index, range) {
             if damaged_days.contains(&day) {
                 on_damage(TsdbError::Lost {
@@ -193,7 +194,7 @@ impl Inner {
                 });
                 continue;
             }
-            match self.series_of_day(day, matchers) {
+            match self.families.series_of_day(day, matchers) {
                 Ok(series) => {
                     for ((group, dictionary), ordinals) in &*series {
                         *groups
@@ -204,7 +205,7 @@ impl Inner {
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::Corrupt => {
-                    self.mark_index_damaged(day, &error);
+                    self.damage.mark_index_damaged(day, &error);
                     on_damage(error);
                 }
                 Err(error) => return Err(error),
@@ -224,20 +225,23 @@ impl Inner {
     ) -> Result<Option<GroupSlice>, TsdbError> {
         let (mut tables, mut labels) = (Vec::new(), SeriesLabels::default());
         let mut on_damage = |error: TsdbError| {
-            self.report_damage(&error);
+            self.damage.report(&error);
             errors.push(error.for_group(group));
         };
         if group.is_pushed() {
-            self.read_pushed_head(group, selection, range, &mut tables, &mut labels)
+            self.head
+                .read_pushed_head(group, selection, range, &mut tables, &mut labels)
         } else {
-            self.read_head(group, selection, view, &mut tables, &mut labels)
+            self.head
+                .read_head(group, selection, view, &mut tables, &mut labels)
         }
-        self.load_missing_labels(group, selection, range, &mut labels, &mut on_damage)?;
+        self.blocks
+            .load_missing_labels(group, selection, range, &mut labels, &mut on_damage)?;
         let mut has_blocks = false;
         for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
             for span in self.spans_with_samples(kind, range) {
                 let (family, n_before) = (kind.family(span), tables.len());
-                self.read_blocks(
+                self.blocks.read_blocks(
                     &family,
                     group,
                     selection,
@@ -267,37 +271,5 @@ impl Inner {
             slice.series.sort_by(|a, b| a.labels.cmp(&b.labels));
         }
         Ok(slice)
-    }
-
-    /// Appends the head of `group`, and the labels of the selected series whose dictionary is in memory.
-    fn read_head(
-        &self,
-        group: GroupKey,
-        selection: &GroupSelection,
-        view: &ReadView,
-        tables: &mut Vec<Table>,
-        labels: &mut SeriesLabels,
-    ) {
-        let Some(group) = self.group(group) else {
-            return;
-        };
-        let group = group.lock();
-        for dictionary in &group.dictionaries {
-            let ordinals = selection.get(&dictionary.id);
-            if let Some(ordinals) = ordinals {
-                labels.insert(dictionary, ordinals);
-            }
-            let rows: Vec<(RowHeader, &PackedRow)> = group
-                .rows
-                .iter()
-                .filter(|row| row.values.dictionary() == dictionary.id)
-                .filter(|row| view.includes(dictionary, &row.values))
-                .map(|row| (row.header, &row.values))
-                .collect();
-            if !rows.is_empty() {
-                let ordinals = ordinals.into_iter().flatten();
-                tables.push(Table::of_rows(dictionary.id, &rows, ordinals));
-            }
-        }
     }
 }

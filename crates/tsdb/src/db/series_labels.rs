@@ -5,7 +5,7 @@ use model::{GroupKey, Labels, TimeRange};
 use roaring::RoaringBitmap;
 use store::KeyRange;
 
-use super::{Inner, select::GroupSelection};
+use super::{Database, blocks::BlockReader, damage::skip_damaged, select::GroupSelection};
 use crate::{
     codec::DecodeError,
     dictionary::{self, Dictionary},
@@ -47,7 +47,7 @@ impl SeriesLabels {
     }
 }
 
-impl Inner {
+impl Database {
     /// Returns the labels of the selected series of `group`.
     pub(super) fn series_labels(
         &self,
@@ -55,11 +55,11 @@ impl Inner {
         selection: &GroupSelection,
         range: TimeRange,
     ) -> Result<SeriesLabels, TsdbError> {
-        let on_damage = &mut |error| self.report_damage(&error);
+        let on_damage = &mut |error| self.damage.report(&error);
         self.series_labels_or(group, selection, range, on_damage)
     }
 
-    /// Like [`Inner::series_labels`], but passes the errors of damaged entries to `on_damage`.
+    /// Like [`Database::series_labels`], but passes the errors of damaged entries to `on_damage`.
     pub(super) fn series_labels_or(
         &self,
         group: GroupKey,
@@ -68,15 +68,18 @@ impl Inner {
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<SeriesLabels, TsdbError> {
         let mut labels = SeriesLabels::default();
-        self.for_each_dictionary(group, |dictionary| {
+        self.head.for_each_dictionary(group, |dictionary| {
             if let Some(ordinals) = selection.get(&dictionary.id) {
                 labels.insert(dictionary, ordinals);
             }
         });
-        self.load_missing_labels(group, selection, range, &mut labels, on_damage)?;
+        self.blocks
+            .load_missing_labels(group, selection, range, &mut labels, on_damage)?;
         Ok(labels)
     }
+}
 
+impl BlockReader {
     /// Loads the labels of those selected series whose dictionary `labels` does not contain.
     pub(super) fn load_missing_labels(
         &self,
@@ -142,16 +145,20 @@ impl Inner {
         on_damage: &mut dyn FnMut(TsdbError),
         mut decode: impl FnMut(i64, u32, &[u8]) -> Result<(), DecodeError>,
     ) -> Result<(), TsdbError> {
-        for day in self.spans_in(FamilyKind::Series, range) {
+        for day in self.families.spans_in(FamilyKind::Series, range) {
             let family = FamilyKind::Series.family(day);
             let on_damage = &mut |error| {
-                if self.note_damage(Some(group), FamilyKind::Series.range(day)) {
+                if self.damage.note(Some(group), FamilyKind::Series.range(day)) {
                     on_damage(error);
                 }
             };
             let prefix = Key::of(group).dictionary(id).bytes();
-            for entry in self.store.scan(&family, KeyRange::prefix(&prefix))? {
-                let Some((key, value)) = Self::skip_damaged(entry, on_damage)? else {
+            for entry in self
+                .families
+                .store
+                .scan(&family, KeyRange::prefix(&prefix))?
+            {
+                let Some((key, value)) = skip_damaged(entry, on_damage)? else {
                     continue;
                 };
                 let first = KeyParts(&key[prefix.len()..]).u32().unwrap_or(0);

@@ -111,7 +111,7 @@ impl Tsdb {
         let values = PackedRow::pack(values);
         self.append_packed(group, header, values.clone())?;
         Ok(OutgoingRow {
-            group: self.inner.group_or_new(group),
+            group: self.inner.head.group_or_new(group),
             header,
             values,
         })

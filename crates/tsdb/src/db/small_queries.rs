@@ -34,18 +34,17 @@ impl Tsdb {
     fn selects_at_most(&self, n: u64, matchers: &[Matcher], range: TimeRange) -> bool {
         let inner = &self.inner;
         let is_look_up = |m: &Matcher| m.op() == MatchOp::Equal && !m.value().is_empty();
-        let has_few = |day| match inner.day_lookups.cached_series(day, matchers) {
+        let has_few = |day| match inner.families.day_lookups.cached_series(day, matchers) {
             Some(series) => {
                 series.len() as u64 <= MAX_SERIES
                     && series.values().map(RoaringBitmap::len).sum::<u64>() <= n
             }
-            None => {
-                matching(&inner.day_index(day), matchers).is_ok_and(|ids| ids.len() <= MAX_SERIES)
-            }
+            None => matching(&inner.families.day_index(day), matchers)
+                .is_ok_and(|ids| ids.len() <= MAX_SERIES),
         };
         !matchers.is_empty()
             && matchers.iter().all(is_look_up)
-            && matching(&*inner.index.read(), matchers).is_ok_and(|ids| ids.len() <= n)
+            && matching(&*inner.head.index.read(), matchers).is_ok_and(|ids| ids.len() <= n)
             && inner
                 .spans_with_samples(FamilyKind::Index, range)
                 .into_iter()
@@ -57,7 +56,7 @@ impl Tsdb {
     pub fn has_few_label_values(&self, name: &str, query: &SeriesQuery) -> bool {
         let inner = &self.inner;
         let has_few = |day| {
-            let values = inner.day_lookups.cached_values(day, name);
+            let values = inner.families.day_lookups.cached_values(day, name);
             query.limit.is_none() && values.is_some_and(|values| values.len() <= MAX_ITEMS)
         };
         query.selectors.is_empty()
@@ -66,6 +65,7 @@ impl Tsdb {
                 .into_iter()
                 .all(has_few)
             && inner
+                .head
                 .index
                 .read()
                 .values(name, None)

@@ -1,13 +1,13 @@
 //! Statistics of the database: for placement, for `/api/v1/status/tsdb` and for the metrics of the process.
 use std::{
     collections::BTreeMap,
-    sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed},
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
 };
 
-use model::{Millis, Shard, TimeRange, Timestamp};
+use model::{Millis, Shard, TimeRange};
 use store::StoreUsage;
 
-use super::{Inner, RejectReason, Tsdb};
+use super::{RejectReason, Tsdb};
 use crate::index::{CardinalityStats, LabelUsage};
 
 /// How long after its last sample a pushed series counts as active.
@@ -76,8 +76,8 @@ impl Tsdb {
         let counters = &inner.counters;
         let rejected = |reason| (reason, counters.rejected_samples(reason).load(Relaxed));
         let mut stats = Stats {
-            n_series: inner.index.read().len(),
-            time_range: inner.time_range(),
+            n_series: inner.head.index.read().len(),
+            time_range: inner.times.range(),
             rows_total: counters.rows.load(Relaxed),
             samples_total: counters.samples.load(Relaxed),
             rows_rejected_total: counters.rejected_rows.load(Relaxed),
@@ -91,14 +91,14 @@ impl Tsdb {
             store: inner.store.usage().unwrap_or_default(),
             ..Stats::default()
         };
-        for group in inner.all_groups() {
+        for group in inner.head.all_groups() {
             let group = group.lock();
             stats.n_groups += 1;
             stats.n_head_rows += group.rows.len() as u64;
             stats.add_active_series(group.key.shard(), group.n_active);
         }
-        let since = inner.now() - ACTIVE;
-        for group in inner.all_pushed_groups() {
+        let since = inner.times.now() - ACTIVE;
+        for group in inner.head.all_pushed_groups() {
             let group = group.lock();
             stats.n_groups += 1;
             for page in &group.pages {
@@ -116,13 +116,13 @@ impl Tsdb {
         wanted: impl Fn(Shard) -> bool,
         n_pairs: usize,
     ) -> CardinalityStats {
-        self.inner.index.read().cardinality(wanted, n_pairs)
+        self.inner.head.index.read().cardinality(wanted, n_pairs)
     }
 
     /// Returns the active series in the shards that `wanted` accepts by the values of `label`, or by label name if it is
     /// empty.
     pub fn label_usage(&self, wanted: impl Fn(Shard) -> bool, label: &str) -> Vec<LabelUsage> {
-        let index = self.inner.index.read();
+        let index = self.inner.head.index.read();
         if label.is_empty() {
             index.usage_by_name(wanted)
         } else {
@@ -137,13 +137,5 @@ impl Stats {
             self.n_active_series += n as u64;
             *self.active_series_by_shard.entry(shard).or_default() += n as u64;
         }
-    }
-}
-
-impl Inner {
-    /// Returns the time range of all stored samples.
-    pub(super) fn time_range(&self) -> Option<TimeRange> {
-        let load = |at: &AtomicI64| Timestamp::from_millis(at.load(Relaxed));
-        TimeRange::new(load(&self.min_time), load(&self.max_time)).ok()
     }
 }

@@ -26,7 +26,7 @@ impl Tsdb {
         if *recorded < Some(until) {
             let mut batch = Batch::new();
             batch.put(META, KEY, until.as_millis().to_be_bytes());
-            self.inner.write(batch)?;
+            self.inner.families.write(batch)?;
             *recorded = Some(until);
         }
         Ok(())

@@ -6,8 +6,9 @@ use roaring::RoaringBitmap;
 use store::KeyRange;
 
 use super::{
-    Inner, Tsdb,
+    Database, Tsdb,
     blocks::{ReadPurpose, StoredBlock},
+    damage::skip_damaged,
     series_labels::SeriesLabels,
 };
 use crate::{
@@ -43,11 +44,11 @@ impl Tsdb {
     /// An error of the store. Corruption is not an error but part of the report.
     pub fn verify(&self) -> Result<VerifyReport, TsdbError> {
         let (inner, mut report) = (&*self.inner, VerifyReport::default());
-        for generation in inner.spans(FamilyKind::Rows) {
+        for generation in inner.families.spans(FamilyKind::Rows) {
             inner.verify_rows(&FamilyKind::Rows.family(generation), &mut report)?;
         }
         let mut segments: BTreeMap<i64, SeriesSet> = BTreeMap::new();
-        for period in inner.spans(FamilyKind::Segments) {
+        for period in inner.families.spans(FamilyKind::Segments) {
             let start = FamilyKind::Segments.start(period);
             let day = segments.entry(FamilyKind::Index.span_at(start));
             let day = day.or_default();
@@ -57,11 +58,11 @@ impl Tsdb {
             }
         }
         let mut blocks: BTreeMap<i64, SeriesSet> = BTreeMap::new();
-        for day in inner.spans(FamilyKind::Blocks) {
+        for day in inner.families.spans(FamilyKind::Blocks) {
             let series = inner.verify_blocks(FamilyKind::Blocks, day, &mut report)?;
             blocks.insert(day, series);
         }
-        for day in inner.spans(FamilyKind::Index) {
+        for day in inner.families.spans(FamilyKind::Index) {
             blocks.entry(day).or_default();
         }
         for (day, blocks) in blocks {
@@ -69,7 +70,7 @@ impl Tsdb {
             inner.verify_index(day, &blocks, &segments, &mut report)?;
         }
         inner.verify_active_index(&mut report);
-        let losses = inner.losses(TimeRange::ALL, |_| true);
+        let losses = inner.damage.losses(TimeRange::ALL, |_| true);
         report.problems.extend(losses.iter().map(TsdbError::chain));
         Ok(report)
     }
@@ -81,11 +82,11 @@ impl VerifyReport {
     }
 }
 
-impl Inner {
+impl Database {
     fn verify_rows(&self, family: &str, report: &mut VerifyReport) -> Result<(), TsdbError> {
         for entry in self.store.scan_once(family, KeyRange::prefix(&[DATA]))? {
             let on_damage = &mut |error: TsdbError| report.add_error(&error);
-            let Some((key, value)) = Self::skip_damaged(entry, on_damage)? else {
+            let Some((key, value)) = skip_damaged(entry, on_damage)? else {
                 continue;
             };
             report.n_rows += 1;
@@ -106,7 +107,9 @@ impl Inner {
         report: &mut VerifyReport,
     ) -> Result<SeriesSet, TsdbError> {
         let (family, mut series) = (kind.family(span), SeriesSet::new());
-        let heads = self.all_block_heads(&family, &mut |error| report.add_error(&error))?;
+        let heads = self
+            .blocks
+            .all_heads(&family, &mut |error| report.add_error(&error))?;
         for (id, head) in &heads {
             let ordinals: RoaringBitmap = head.ordinals.iter().copied().collect();
             let block = StoredBlock {
@@ -115,7 +118,9 @@ impl Inner {
                 head,
             };
             let on_damage = &mut |error: TsdbError| report.add_error(&error);
-            let table = self.read_block(ReadPurpose::Maintenance, block, &ordinals, on_damage)?;
+            let table =
+                self.blocks
+                    .read_block(ReadPurpose::Maintenance, block, &ordinals, on_damage)?;
             report.n_columns += table.columns.len() as u64;
             *series.entry((id.group, id.dictionary)).or_default() |= ordinals;
         }
@@ -144,7 +149,7 @@ impl Inner {
         report: &mut VerifyReport,
     ) -> Result<SeriesLabels, TsdbError> {
         let on_damage = &mut |error: TsdbError| report.add_error(&error);
-        let dictionary = self.load_dictionary(group, id, range, on_damage)?;
+        let dictionary = self.blocks.load_dictionary(group, id, range, on_damage)?;
         let mut labels = SeriesLabels::default();
         labels.insert(&dictionary, ordinals);
         Ok(labels)
@@ -222,12 +227,12 @@ impl Inner {
 
     /// Compares the active index with the dictionaries in memory.
     fn verify_active_index(&self, report: &mut VerifyReport) {
-        let scraped: Vec<GroupKey> = self.groups.read().keys().copied().collect();
-        let pushed: Vec<GroupKey> = self.pushed_groups.read().keys().copied().collect();
+        let scraped: Vec<GroupKey> = self.head.groups.read().keys().copied().collect();
+        let pushed: Vec<GroupKey> = self.head.pushed_groups.read().keys().copied().collect();
         let mut n_series = 0;
         for group in scraped.into_iter().chain(pushed) {
-            self.for_each_dictionary(group, |dictionary| {
-                let index = self.index.read();
+            self.head.for_each_dictionary(group, |dictionary| {
+                let index = self.head.index.read();
                 n_series += dictionary.len() as u64;
                 for (ordinal, id) in (0..).zip(&dictionary.series_ids) {
                     let series = SeriesRef {
@@ -245,7 +250,7 @@ impl Inner {
             });
         }
         report.n_active = n_series;
-        let n_indexed = self.index.read().len();
+        let n_indexed = self.head.index.read().len();
         if n_indexed != n_series {
             report.problems.push(format!(
                 "the active index has {n_indexed} series, the dictionaries have {n_series}"

@@ -1,10 +1,10 @@
 //! Deletions that the source of an import had not applied yet when it was read.
 use model::{GroupKey, Labels, RowHeader, Timestamp};
 
-use super::super::Inner;
+use super::super::delete::Tombstones;
 use crate::{table::Column, tombstone::delete_samples};
 
-impl Inner {
+impl Tombstones {
     /// Deletes the samples of `columns` that the deletions after the one with the number `applied` cover.
     pub(super) fn delete_imported(
         &self,
@@ -13,7 +13,7 @@ impl Inner {
         columns: &mut [(Labels, Column)],
         applied: u64,
     ) {
-        let deletions = self.tombstones.deletions();
+        let deletions = self.deletions();
         for deletion in deletions.iter().filter(|d| d.number > applied) {
             let last_slot = if group.is_pushed() {
                 Timestamp::MAX

@@ -2,7 +2,7 @@
 use model::{GroupKey, Labels, TimeRange};
 use store::Batch;
 
-use super::super::Inner;
+use super::super::Database;
 use crate::{
     codec::{DecodeError, Reader, open, put_uvarint, seal},
     dictionary::Dictionary,
@@ -13,7 +13,7 @@ use crate::{
 
 const VERSION: u8 = 1;
 
-impl Inner {
+impl Database {
     /// Returns a dictionary for rows of `group` that are imported on `day`: the last one if it contains all of `labels`,
     /// or else a new one, which is put into `batch`.
     ///
@@ -31,6 +31,7 @@ impl Inner {
             return Ok(last);
         }
         let id = self
+            .head
             .dictionary_ids
             .lock()
             .allocate_for_import(&*self.store)?;
@@ -57,7 +58,8 @@ impl Inner {
             Ok(id) => id,
             Err(source) => {
                 let what = format!("the dictionary of imported rows of group {group}");
-                self.report_damage(&TsdbError::corrupt(&family, what, source));
+                self.damage
+                    .report(&TsdbError::corrupt(&family, what, source));
                 return Ok(None);
             }
         };
@@ -65,9 +67,9 @@ impl Inner {
         if tombstones.values().any(|t| id < t.next_dictionary) {
             return Ok(None);
         }
-        let on_damage = &mut |error| self.report_damage(&error);
+        let on_damage = &mut |error| self.damage.report(&error);
         let range = TimeRange::at(FamilyKind::Blocks.start(day));
-        let mut dictionary = self.load_dictionary(group, id, range, on_damage)?;
+        let mut dictionary = self.blocks.load_dictionary(group, id, range, on_damage)?;
         dictionary.sort();
         Ok(Some(dictionary))
     }

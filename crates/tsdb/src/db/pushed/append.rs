@@ -1,16 +1,13 @@
 //! Appends a batch of pushed samples: checks them under the locks of their groups, writes them at once, and inserts
 //! them into the heads.
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, atomic::Ordering::Relaxed},
-};
+use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
 
 use model::{GroupKey, Labels, Sample, Stamp, TimeRange, Timestamp};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::MutexGuard;
 use store::Batch;
 
 use super::{
-    super::Inner,
+    super::Database,
     PushOutcome, PushedSamples, RejectReason, RejectedSample, SeriesName,
     check::{Bounds, SampleStatus, Stored, with_reset_hint},
     recall::Recalled,
@@ -46,7 +43,7 @@ struct GroupBatch<'g> {
     is_unsure: bool,
 }
 
-impl Inner {
+impl Database {
     /// See [`super::super::Tsdb::append_pushed`]; `is_backfill` accepts out-of-order samples of any age.
     pub(super) fn push(
         &self,
@@ -54,7 +51,7 @@ impl Inner {
         stamp: &dyn Fn(GroupKey) -> Stamp,
         is_backfill: bool,
     ) -> Result<PushOutcome, TsdbError> {
-        self.dictionary_ids.lock().reserve(&*self.store)?;
+        self.head.dictionary_ids.lock().reserve(&*self.store)?;
         let bounds = Bounds::new(self, is_backfill);
         let mut outcome = PushOutcome::default();
         let mut by_group: Vec<(GroupKey, usize)> = Vec::with_capacity(series.len());
@@ -81,12 +78,13 @@ impl Inner {
         by_group.sort_by_key(|(group, _)| *group);
         let parts: Vec<_> = by_group.chunk_by(|a, b| a.0 == b.0).collect();
         let group_of = |(group, i): (GroupKey, usize)| match series[i].series {
-            SeriesName::Labels(_) => Ok(self.pushed_group_or_new(group)),
+            SeriesName::Labels(_) => Ok(self.head.pushed_group_or_new(group)),
             SeriesName::Id(_) => self
+                .head
                 .pushed_group(group)
                 .ok_or(TsdbError::UnknownSeries { group }),
         };
-        let (hidden, n_out_of_bounds) = (*self.hidden.lock(), outcome.rejected.len());
+        let (hidden, n_out_of_bounds) = (*self.head.hidden.lock(), outcome.rejected.len());
         let mut recalled: BTreeMap<GroupKey, Recalled> = BTreeMap::new();
         loop {
             let groups = parts.iter().map(|part| group_of(part[0]));
@@ -156,18 +154,6 @@ impl Inner {
         }
     }
 
-    fn pushed_group_or_new(&self, key: GroupKey) -> Arc<Mutex<PushedGroup>> {
-        if let Some(group) = self.pushed_group(key) {
-            return group;
-        }
-        let new = || {
-            let group = PushedGroup::new(key, self.first_sequence, self.new_running_digest());
-            Arc::new(Mutex::new(group))
-        };
-        let mut groups = self.pushed_groups.write();
-        groups.entry(key).or_insert_with(new).clone()
-    }
-
     /// Returns the location of a series in an open page, where it is added if necessary.
     fn locate(
         &self,
@@ -192,12 +178,12 @@ impl Inner {
             let key = group.key;
             let open = group.open_page().map(|page| page.dictionary.id);
             if !open.is_some_and(|id| may_add(labels, key, id)) {
-                let id = self.dictionary_ids.lock().allocate();
-                group.add_page(id, self.options.rows_per_segment);
+                let id = self.head.dictionary_ids.lock().allocate();
+                group.add_page(id, self.head.rows_per_segment);
             }
             let location = group.define(labels);
             let dictionary = &mut group.pages[location.page as usize].dictionary;
-            self.index.write().add(key, dictionary);
+            self.head.index.write().add(key, dictionary);
             location
         })
     }
@@ -211,18 +197,19 @@ impl Inner {
         let times = pages().filter_map(|page| page.times);
         let times = times.reduce(TimeRange::union);
         let mut writes = Batch::new();
-        let arrival = times.and_then(|t| self.arrivals.stage_push(self.now(), t, &mut writes));
+        let arrival =
+            times.and_then(|t| self.arrivals.stage_push(self.times.now(), t, &mut writes));
         if n_records == 0 && arrival.is_none() {
             return Ok(());
         }
-        let generation = self.generations.lock().add(n_records);
+        let generation = self.head.generations.lock().add(n_records);
         let mut stored: Vec<(usize, usize, PendingLabels)> = Vec::new();
         for (b, batch) in batches.iter_mut().enumerate() {
             let labels = batch.encode(generation, &mut writes);
             stored.extend(labels.into_iter().map(|(page, labels)| (b, page, labels)));
         }
-        if let Err(error) = self.write(writes) {
-            self.generations.lock().remove(generation, n_records);
+        if let Err(error) = self.families.write(writes) {
+            self.head.generations.lock().remove(generation, n_records);
             batches.iter_mut().for_each(GroupBatch::undo);
             return Err(error);
         }
@@ -261,13 +248,14 @@ impl Inner {
                 .push(group.sequence + 1);
             is_due |= page.is_due() && !was_due;
             is_large |= page.head.is_large();
-            self.extend_time_range(points[0].at);
-            self.extend_time_range(points[points.len() - 1].at);
-            self.note_active_row(points[0].at);
-            self.record_change(points[0].at);
-            self.backlog
+            self.times.extend(points[0].at);
+            self.times.extend(points[points.len() - 1].at);
+            self.times.note_active_row(points[0].at);
+            self.changes.lock().record(points[0].at);
+            self.head
+                .backlog
                 .lock()
-                .record(points.len(), points[0].at, self.now());
+                .record(points.len(), points[0].at, self.times.now());
             let n_rows = points.chunk_by(|a, b| a.at == b.at).count();
             self.counters.rows.fetch_add(n_rows as u64, Relaxed);
         }
@@ -278,7 +266,7 @@ impl Inner {
             is_due |= self.flush_pushed(group, Page::is_due).is_err();
         }
         if is_due {
-            self.flush_queue.lock().push(group.key);
+            self.head.flush_queue.lock().push(group.key);
         }
     }
 

@@ -4,9 +4,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use model::{GroupKey, TimeRange, Timestamp};
 use store::Batch;
 
-use super::super::{Inner, blocks::BlockId, flush_marks};
+use super::super::{Database, flush::stage_segment, flush_marks};
 use crate::{
-    block::{BlockBuilder, Compression},
     error::TsdbError,
     keys::FamilyKind,
     pushed::{Page, PushedGroup, record},
@@ -15,7 +14,7 @@ use crate::{
 /// Log records with this many samples on average are much larger than the entries that delete them.
 const LARGE_RECORD: usize = 32;
 
-impl Inner {
+impl Database {
     /// Flushes the pages for which `is_due` returns true. Returns the number of segments. The caller must hold the lock
     /// of maintenance.
     ///
@@ -56,35 +55,20 @@ impl Inner {
         let tables = page.head.tables(id, TimeRange::ALL, all, period);
         let n_segments = tables.len();
         for mut table in tables {
-            let (first, last) = (table.rows[0].slot, table.rows[table.rows.len() - 1].slot);
-            newest = newest.max(last);
+            newest = newest.max(table.rows[table.rows.len() - 1].slot);
             table
                 .columns
                 .sort_by_key(|column| column_index[column.ordinal.0 as usize]);
-            let mut builder = BlockBuilder::new(table.rows, Compression::Fast);
-            for column in table.columns {
-                builder.push(column);
-            }
-            let (end, block) = builder.finish();
-            let block_id = BlockId {
-                group: key,
-                end,
-                dictionary: id,
+            written.push(stage_segment(
+                &mut batch,
+                key,
+                &page.dictionary,
+                table,
                 position,
-            };
-            let family = FamilyKind::Segments.family(period(first));
-            for (key, value) in block_id.entries(block) {
-                batch.put(&family, key, value);
-            }
-            let mark = flush_marks::value(position, last);
-            batch.put(&family, flush_marks::key(key, id), mark);
-            let day = FamilyKind::Series.span_at(first);
-            let is_stored = page.dictionary.is_stored(day);
-            let labels = (!is_stored).then(|| page.dictionary.store(key, day, &mut batch));
-            written.push((period(first), labels));
+            ));
         }
         // The mark is also written next to the batch records, since the segments may be dropped before them.
-        let generation = self.generations.lock().add(0);
+        let generation = self.head.generations.lock().add(0);
         let mark = flush_marks::value(position, newest);
         let family = FamilyKind::Rows.family(generation);
         batch.put(&family, flush_marks::key(key, id), mark);
@@ -95,41 +79,18 @@ impl Inner {
                 batch.delete(&family, record::key(key, *sequence, id));
             }
         }
-        self.write(batch)?;
+        self.families.write(batch)?;
         for (period, labels) in written {
             page.periods.insert(period);
             if let Some(labels) = labels {
                 page.dictionary.confirm_stored(labels);
             }
         }
-        let records = page.clear_head(self.options.rows_per_segment);
-        let mut generations = self.generations.lock();
+        let records = page.clear_head(self.head.rows_per_segment);
+        let mut generations = self.head.generations.lock();
         for (generation, sequences) in records {
             generations.remove(generation, sequences.len());
         }
         Ok(n_segments)
-    }
-
-    /// Removes the pages of a group from memory that have data only in blocks, now that `period` is compacted, and the
-    /// group if none is left.
-    pub(in crate::db) fn release_compacted_pushed(&self, key: GroupKey, period: i64) {
-        let mut groups = self.pushed_groups.write();
-        let Some(group) = groups.get(&key).cloned() else {
-            return;
-        };
-        let mut group = group.lock();
-        for page in &mut group.pages {
-            page.periods.remove(&period);
-        }
-        let removed = group.remove_unused_pages(FamilyKind::Segments.start(period));
-        let mut index = self.index.write();
-        for dictionary in removed {
-            index.remove(&dictionary);
-        }
-        if group.pages.is_empty() {
-            self.note_undigested(group.digest.evicted_until());
-            group.evicted = true;
-            groups.remove(&key);
-        }
     }
 }

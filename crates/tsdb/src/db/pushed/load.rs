@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{GroupKey, Sample, Stamp, TimeRange};
 
 use super::super::{
-    Inner,
+    Database,
     flush_marks::{FlushMark, TRUNCATED},
 };
 use crate::{
@@ -33,11 +33,11 @@ struct LoadedBatch {
 }
 
 impl LoadedPushedGroup {
-    pub(in crate::db) fn add_mark(&mut self, inner: &Inner, mark: &FlushMark) {
+    pub(in crate::db) fn add_mark(&mut self, inner: &Database, mark: &FlushMark) {
         let Some(newest) = mark.newest else {
             return;
         };
-        inner.extend_time_range(newest);
+        inner.times.extend(newest);
         let flushed = self.flushed.entry(mark.dictionary).or_insert(mark.position);
         *flushed = mark.position.max(*flushed);
     }
@@ -52,7 +52,7 @@ impl LoadedPushedGroup {
     /// Loads a record, unless it is flushed. Adds the days whose families contain its dictionary to `days`.
     pub(in crate::db) fn load_batch(
         &mut self,
-        inner: &Inner,
+        inner: &Database,
         generation: i64,
         (key, value): (&[u8], &[u8]),
         days: &mut BTreeSet<i64>,
@@ -61,7 +61,9 @@ impl LoadedPushedGroup {
         let mut parts = KeyParts(key);
         let key = (parts.tag(), parts.group(), parts.u64(), parts.dictionary());
         let (Some(_), Some(group), Some(sequence), Some(id)) = key else {
-            inner.report_damage(&TsdbError::corrupt(&family(), "a batch's key", TRUNCATED));
+            inner
+                .damage
+                .report(&TsdbError::corrupt(&family(), "a batch's key", TRUNCATED));
             return Ok(());
         };
         let flushed = self.flushed.get(&id);
@@ -75,8 +77,10 @@ impl LoadedPushedGroup {
                 let error = TsdbError::corrupt(&family(), what, source);
                 // The times of the samples are unknown, except that they are not newer than the record.
                 let written = FamilyKind::Rows.range(generation);
-                let range = TimeRange::new(inner.retention_start(), written.end());
-                return inner.record_loss(Some(group), range.unwrap_or(written), &error);
+                let range = TimeRange::new(inner.times.retention_start(), written.end());
+                return inner
+                    .damage
+                    .record_loss(Some(group), range.unwrap_or(written), &error);
             }
         };
         days.extend(points.iter().map(|p| FamilyKind::Series.span_at(p.at)));
@@ -92,13 +96,17 @@ impl LoadedPushedGroup {
     }
 
     /// Returns the group and adds its series to the active index.
-    pub(in crate::db) fn into_group(self, inner: &Inner, key: GroupKey) -> PushedGroup {
-        let mut group = PushedGroup::new(key, inner.first_sequence, inner.new_running_digest());
+    pub(in crate::db) fn into_group(self, inner: &Database, key: GroupKey) -> PushedGroup {
+        let mut group = PushedGroup::new(
+            key,
+            inner.head.first_sequence,
+            inner.head.new_running_digest(),
+        );
         let mut pages: BTreeMap<DictionaryId, Page> = BTreeMap::new();
         for (id, mut dictionary) in self.dictionaries {
             dictionary.sort();
-            inner.index.write().add(key, &mut dictionary);
-            let mut page = Page::new(dictionary, key, inner.options.rows_per_segment);
+            inner.head.index.write().add(key, &mut dictionary);
+            let mut page = Page::new(dictionary, key, inner.head.rows_per_segment);
             page.periods = self.periods.get(&id).cloned().unwrap_or_default();
             pages.insert(id, page);
         }
@@ -115,7 +123,7 @@ impl LoadedPushedGroup {
         }
         for page in pages.into_values() {
             if page.is_due() {
-                inner.flush_queue.lock().push(key);
+                inner.head.flush_queue.lock().push(key);
             }
             group.load_page(page);
         }
@@ -123,13 +131,13 @@ impl LoadedPushedGroup {
     }
 }
 
-fn load_points(inner: &Inner, page: &mut Page, sequence: u64, batch: &LoadedBatch) {
+fn load_points(inner: &Database, page: &mut Page, sequence: u64, batch: &LoadedBatch) {
     let (Some(first), Some(last)) = (batch.points.first(), batch.points.last()) else {
         return;
     };
-    inner.extend_time_range(first.at);
-    inner.extend_time_range(last.at);
-    inner.note_active_row(first.at);
+    inner.times.extend(first.at);
+    inner.times.extend(last.at);
+    inner.times.note_active_row(first.at);
     for point in &batch.points {
         let (at, value) = (point.at, point.value);
         let newest = page.newest(point.ordinal);
@@ -138,7 +146,7 @@ fn load_points(inner: &Inner, page: &mut Page, sequence: u64, batch: &LoadedBatc
         }
     }
     page.head.extend(&batch.points, batch.stamp);
-    inner.generations.lock().load(batch.generation, 1);
+    inner.head.generations.lock().load(batch.generation, 1);
     page.records
         .entry(batch.generation)
         .or_default()

@@ -4,9 +4,9 @@
 //! The store is read for a pushed sample that is older than those, or not newer than what was imported or stored before the start.
 use std::collections::HashMap;
 
-use model::{Fingerprint, GroupKey, Millis, Sample, TimeRange, Timestamp};
+use model::{Fingerprint, GroupKey, Millis, Sample, TimeRange};
 
-use super::super::Inner;
+use super::super::Database;
 use crate::{error::TsdbError, pushed::Hidden};
 
 /// A series that was silent for this long after a pushed sample is treated like a new one.
@@ -27,16 +27,7 @@ impl Recalled {
     }
 }
 
-impl Inner {
-    /// Records that pushed samples up to `until` were stored which no page knows.
-    pub(in crate::db) fn hide_until(&self, until: Timestamp) {
-        let mut hidden = self.hidden.lock();
-        *hidden = Hidden {
-            version: hidden.version + 1,
-            until: hidden.until.max(until),
-        };
-    }
-
+impl Database {
     /// Reads what `group` has in and after `pushed`. `hidden` is what memory lacks of the database.
     pub(super) fn recall(
         &self,
@@ -45,7 +36,7 @@ impl Inner {
         hidden: Hidden,
     ) -> Result<Recalled, TsdbError> {
         let range = pushed.union(TimeRange::at(pushed.end() + LOOK_AHEAD));
-        let on_damage = &mut |error| self.report_damage(&error);
+        let on_damage = &mut |error| self.damage.report(&error);
         let slice = self.read_all_series(group, range, &self.tombstones.current(), on_damage)?;
         let (mut recalled, mut until) = (Recalled::default(), range.start() - Millis::new(1));
         for (slice, series) in slice

@@ -243,7 +243,7 @@ fn vanished_groups_are_evicted_and_slow_ones_stay() {
     let later = end + 6 * MINUTE;
     db.maintain(at(end)).unwrap();
     db.maintain(at(later)).unwrap();
-    assert!(db.inner.group(GroupKey(GROUP.0 + 3)).is_none());
+    assert!(db.inner.head.group(GroupKey(GROUP.0 + 3)).is_none());
     let db = open(&store, later);
     append_to(&db, GroupKey(GROUP.0 + 3), later, &labels_of(3));
     let slices = select(&db, &selector, TimeRange::at(at(later)));

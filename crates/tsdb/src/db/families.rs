@@ -1,19 +1,70 @@
-//! Changes to segments, blocks and indexes. They go through these methods, which invalidate the caches afterwards.
-use std::collections::BTreeSet;
+//! The column families of the store. Changes to segments, blocks and indexes go through here, which invalidates the caches afterwards.
+use std::{collections::BTreeSet, sync::Arc};
 
-use model::GroupKey;
-use store::{Batch, Change, Entry, StoreError};
+use model::{GroupKey, TimeRange};
+use parking_lot::Mutex;
+use store::{Batch, Change, Entry, Store, StoreError};
 
-use super::Inner;
+use super::{EXPLICIT_BEFORE, MAX_AHEAD, day_lookups::DayLookups, head_cache::HeadCache};
 use crate::{
     error::TsdbError,
     keys::{FamilyKind, KeyParts},
 };
 
-impl Inner {
+/// The existing column families, and what is cached of them.
+#[derive(Debug)]
+pub(super) struct Families {
+    pub(super) store: Arc<dyn Store>,
+    names: Mutex<BTreeSet<String>>,
+    pub(super) day_lookups: DayLookups,
+    pub(super) head_cache: HeadCache,
+}
+
+impl Families {
+    pub(super) fn open(store: Arc<dyn Store>) -> Result<Self, TsdbError> {
+        Ok(Self {
+            names: Mutex::new(store.families()?.into_iter().collect()),
+            store,
+            day_lookups: DayLookups::default(),
+            head_cache: HeadCache::default(),
+        })
+    }
+
+    pub(super) fn contains(&self, name: &str) -> bool {
+        self.names.lock().contains(name)
+    }
+
+    /// Returns the spans for which a family of `kind` exists, ascending.
+    pub(super) fn spans(&self, kind: FamilyKind) -> Vec<i64> {
+        kind.spans(self.names.lock().iter())
+    }
+
+    /// Returns the spans for which a family of `kind` exists and may have samples in `range`.
+    pub(super) fn spans_in(&self, kind: FamilyKind, range: TimeRange) -> Vec<i64> {
+        let (first, last) = (range.start() - MAX_AHEAD, range.end() + EXPLICIT_BEFORE);
+        let (first, last) = (kind.span_at(first), kind.span_at(last));
+        let mut spans = self.spans(kind);
+        spans.retain(|span| (first..=last).contains(span));
+        spans
+    }
+
+    /// Returns the spans of segments, then those of blocks, that may have rows with slots in `range`.
+    pub(super) fn spans_of_slots(
+        &self,
+        range: TimeRange,
+    ) -> impl Iterator<Item = (FamilyKind, i64)> {
+        let kinds = [FamilyKind::Segments, FamilyKind::Blocks].into_iter();
+        kinds.flat_map(move |kind| {
+            let wanted = kind.span_at(range.start())..=kind.span_at(range.end());
+            let mut spans = self.spans(kind);
+            spans.retain(|span| wanted.contains(span));
+            spans.into_iter().map(move |span| (kind, span))
+        })
+    }
+
     /// Creates the column family `name` if it does not exist.
-    pub(super) fn ensure_family(&self, name: &str) -> Result<(), TsdbError> {
-        let mut families = self.families.lock();
+    pub(super) fn ensure(&self, name: &str) -> Result<(), TsdbError> {
+        let mut families = self.names.lock();
         if !families.contains(name) {
             self.store.create_family(name)?;
             families.insert(name.to_owned());
@@ -26,7 +77,7 @@ impl Inner {
         let families: BTreeSet<&str> = batch.changes().map(|(family, _)| family).collect();
         let (mut days, mut groups) = (Vec::new(), Vec::new());
         for family in families {
-            self.ensure_family(family)?;
+            self.ensure(family)?;
             days.extend(FamilyKind::Index.span_of(family));
             if FamilyKind::Segments.includes(family) || FamilyKind::Blocks.includes(family) {
                 groups
@@ -61,8 +112,8 @@ impl Inner {
     }
 
     /// Drops the column family `name` with all its entries.
-    pub(super) fn drop_family(&self, name: &str) -> Result<(), TsdbError> {
-        let mut families = self.families.lock();
+    pub(super) fn remove(&self, name: &str) -> Result<(), TsdbError> {
+        let mut families = self.names.lock();
         self.store.drop_family(name)?;
         families.remove(name);
         self.invalidate_family(name);
