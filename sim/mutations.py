@@ -71,6 +71,7 @@ MUTATIONS = {
         instead(TRACKER, "report.watermark.min(self.known.confirmed)", "report.watermark"),
     ),
     "late-targets": ("unnoticed-targets", skip("ingester/src/scrape/assignment/follower.rs", "coverage.miss_first_slots(shards.into_iter().collect(), first, now)")),
+    "brief-targets": ("brief-targets", instead("discoverer/src/assignment.rs", "self.resumed_at.take()", "None")),
     "new-leader": ("inherited-targets", never("discoverer/src/targets/update.rs", "self.inherited_jobs.contains(&target.job)")),
     "full-heartbeat": ("full-disk", never("crates/cluster/src/membership/lease.rs", "load.is_disk_failing")),
     "skip-unrecorded": (
@@ -81,7 +82,7 @@ MUTATIONS = {
     ),
     "import-undeletes": (
         "unnoticed-deletion",
-        skip("crates/tsdb/src/db/import.rs", "self.delete_imported(group, &rows, &mut columns, deletion)"),
+        skip("crates/tsdb/src/db/import.rs", "tombstones.delete_imported(group, &rows, &mut columns, deletion)"),
     ),
     "stale-querier": ("stale-querier", instead("querier/src/fanout.rs", "newest <= asked.version", "true")),
     "delete-late": ("unnoticed-deletion", instead("ingester/src/replication/deletions.rs", "db.last_deletion() >= last", "true")),

@@ -23,6 +23,8 @@ use crate::{
 #[derive(Debug, Default)]
 pub struct SentAssignments {
     node: NodeId,
+    /// See [`SentAssignments::resume_at`]; `None` after the first delta.
+    resumed_at: Option<Timestamp>,
     /// Whether a full set was sent.
     full: bool,
     /// The jobs whose complete targets were sent.
@@ -96,6 +98,12 @@ impl SentAssignments {
         self.inherited.insert(job.to_owned(), Vec::from_iter(keys));
     }
 
+    /// Makes the first delta name the targets that were removed `since` the last stream. The ingester may never have heard of them,
+    /// and then lacks rows that other replicas have.
+    pub fn resume_at(&mut self, since: Option<Timestamp>) {
+        self.resumed_at = since;
+    }
+
     /// Sends the shards from the next delta on, even if a provider has not reported. By default they wait for the full set.
     ///
     /// The ingester claims coverage of its shards, so the caller must know that nobody scrapes targets that it has not discovered.
@@ -135,7 +143,12 @@ impl SentAssignments {
             self.update_shard(shard, targets, &mut delta);
         }
         let complete = (self.inherited).extract_if(.., |job, _| targets.is_job_complete(job));
-        for key in complete.flat_map(|(_, keys)| keys) {
+        let mut gone: BTreeSet<GroupKey> = complete.flat_map(|(_, keys)| keys).collect();
+        if let Some(since) = self.resumed_at.take() {
+            let removed = targets.removed_since(since);
+            gone.extend(removed.filter(|key| self.shards.contains(key.shard())));
+        }
+        for key in gone {
             if targets.get(key).is_none() {
                 delta.removes.push((key, Reason::Removed));
             }

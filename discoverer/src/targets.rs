@@ -50,6 +50,8 @@ pub struct Targets {
     inherited_jobs: BTreeSet<String>,
     /// The first slots of known targets that are absent while a provider has not reported.
     absent: BTreeMap<GroupKey, Timestamp>,
+    /// The keys that were removed in the last hour, by the time of their removal.
+    removed: Vec<(Timestamp, Arc<[GroupKey]>)>,
     alertmanagers: Arc<[v1::AlertmanagerSection]>,
     kubernetes: Arc<WatchRegistry>,
 }
@@ -106,6 +108,12 @@ impl Targets {
     /// Returns the targets of `shard`; `None` if it has none.
     pub fn shard(&self, shard: Shard) -> Option<&ShardTargets> {
         self.shards.get(&shard)
+    }
+
+    /// Returns the targets that this leader has removed from `since` on. Some may have returned.
+    pub fn removed_since(&self, since: Timestamp) -> impl Iterator<Item = GroupKey> {
+        let later = self.removed.iter().filter(move |(at, _)| *at >= since);
+        later.flat_map(|(_, keys)| keys.iter().copied())
     }
 
     /// Returns the target with `key`.

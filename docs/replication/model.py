@@ -43,6 +43,7 @@ MUTATIONS = {
     "range-only": "a query needs coverage for its range only, not up to now, when older samples may have arrived",
     "trust-the-lonely": "an ingester that does not hear the leader claims to have all rows",
     "late-targets": "an ingester that learns of a target late claims to have its rows",
+    "brief-targets": "an ingester never hears of a target that came and went while it was cut off",
     "new-leader": "a new leader says that a target exists since it found it",
     "full-heartbeat": "an ingester with a full disk keeps its lease",
     "skip-unrecorded": "an ingester that lets a writer go on without it keeps its coverage",
@@ -389,6 +390,11 @@ class Cluster:
         disk.epoch = state.epoch
         shards = {s for s in range(N_SHARDS) if member.number in {*state.owners[s], *state.receivers(s)}}
         targets = {t: first for t, first in self.targets.items() if self.removed.get(t, NEVER) > max(then, disk.confirmed)}
+        for target in self.removed.keys() - targets.keys() - member.targets.keys() if MUTATION != "brief-targets" else ():
+            missed = [t for t in range(max(self.born[target], disk.confirmed - LAG), self.removed[target]) if (t - target) % INTERVAL == 0]
+            if missed and shard_of(target) in shards:
+                miss = disk.miss_first_slots if clock - missed[0] <= NEW else disk.remove
+                miss(shard_of(target), span(missed[0], clock))
         for target, first in targets.items():
             if shard_of(target) in shards and target not in member.targets and first <= then + LAG + SKEW:
                 member.targets[target] = first
@@ -738,8 +744,8 @@ class Cluster:
         elif what == "move" and self.is_running(member):
             self.stop(member, end)
             self.commit(members=self.with_member(number, zone=self.state.zone(alive[(who + 1) % len(alive)])))
-        elif what == "remove":  # Each member that keeps its lease has heard of these targets.
-            for target in [t for t, born in self.born.items() if born + WIDEN < self.now]:
+        elif what == "remove":
+            for target in self.born:
                 self.removed.setdefault(target, self.now)
                 self.durable = {k for k in self.durable if k[0] != target or k[1] < self.removed[target] - SKEW}
         elif what == "delete":
@@ -941,6 +947,7 @@ SCENARIOS = (
     [*((20, "target", 0, 0),) * 6, (60, "kill", 0, 10), (62, "remove", 0, 0)],
     [(40, "kill", 0, 60), (40, "leaderless", 0, 1), *((40, "target", 0, 0),) * 6],
     [(20, "lonely", 0, 20), (35, "stale", 0, 80), *((60, what, n, t) for n in (1, 2) for what, t in (("kill", 2), ("lonely", 50)))],
+    [(20, "lonely", 0, 11), *((20, "target", 0, 0),) * 6, (30, "remove", 0, 0)],
 )
 
 

@@ -145,6 +145,11 @@ pub const SCENARIOS: &[Scenario] = &[
         during(18, 25, Ingester(0), CUT_OFF),
         at(18, NewTargets),
     ]),
+    scenario("brief-targets", &[
+        during(18, 25, Ingester(0), CUT_OFF),
+        at(18, NewTargets),
+        at(24, RemovedTargets),
+    ]),
     scenario("inherited-targets", &[
         during(18, 28, Ingester(0), CUT_OFF),
         at(18, NewTargets),

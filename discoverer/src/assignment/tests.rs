@@ -384,3 +384,25 @@ fn an_ingester_learns_which_of_its_earlier_targets_were_removed_although_it_owns
     );
     check(&mut sent, &targets(true, &one), &map(1), expect!["nothing"]);
 }
+
+#[test]
+fn a_new_stream_names_the_targets_that_were_removed_since_the_last_one() {
+    let at = |seconds: i64| Timestamp::from_millis(seconds * 1000);
+    let removes = |targets: &Targets, since| {
+        let mut sent = SentAssignments::new(NodeId(1));
+        sent.resume_at(Some(at(since)));
+        sent.delta(targets, &map(1)).unwrap().removes
+    };
+    let (with, without) = (
+        resolved(&[("j", true, &[("a", "a:1")])]),
+        resolved(&[("j", true, &[])]),
+    );
+    let key = with.jobs[0].1.active[0].key();
+    let gone = Targets::default()
+        .updated(with.clone(), at(0))
+        .updated(without.clone(), at(5));
+    assert_eq!(removes(&gone, 0), [(key, Reason::Removed)]);
+    assert_eq!(removes(&gone, 6), []);
+    assert_eq!(removes(&gone.updated(with, at(10)), 0), []);
+    assert_eq!(removes(&gone.updated(without, at(3605)), 0), []);
+}

@@ -5,7 +5,7 @@ use std::{
 };
 
 use hashring::Replicas;
-use model::{GroupKey, NodeId};
+use model::{GroupKey, NodeId, Timestamp};
 use parking_lot::Mutex;
 use proto::v1;
 use tokio::sync::watch;
@@ -80,6 +80,7 @@ impl AssignmentUpdates {
             requests.insert(node, Arc::downgrade(&request));
         });
         let mut sent = SentAssignments::new(node);
+        sent.resume_at(request.complete_until_millis.map(Timestamp::from_millis));
         for (job, scraped) in &request.targets {
             sent.inherit(job, scraped.keys.iter().copied().map(GroupKey));
         }

@@ -7,7 +7,7 @@ use std::{
 use model::{GroupKey, Millis, Shard, Target, Timestamp};
 
 use super::{ActiveTarget, ResolvedJobs, Targets};
-use crate::zones::zone_of;
+use crate::{state::UNHEALTHY_TIMEOUT, zones::zone_of};
 
 /// The time between the discovery of a target and its first slot, in which all its replicas receive it.
 const LEAD_TIME: Millis = Millis::from_seconds(2);
@@ -38,12 +38,21 @@ impl Targets {
                 next.shards.insert(shard, Arc::new(targets));
             }
         }
+        let known = changed.iter().filter_map(|shard| self.shard(*shard));
+        let known = known.flat_map(|targets| targets.iter());
+        let known = known.map(|(key, target)| (*key, target.from));
+        let known = known.chain(self.absent.clone());
+        let absent: BTreeMap<_, _> = known.filter(|(key, _)| next.get(*key).is_none()).collect();
+        // An ingester that is cut off for longer is no longer a member.
+        let recent = self
+            .removed
+            .iter()
+            .filter(|(at, _)| now < *at + UNHEALTHY_TIMEOUT);
+        next.removed = recent.cloned().collect();
         if !next.is_complete() {
-            let known = changed.iter().filter_map(|shard| self.shard(*shard));
-            let known = known.flat_map(|targets| targets.iter());
-            let known = known.map(|(key, target)| (*key, target.from));
-            let known = known.chain(self.absent.clone());
-            next.absent = known.filter(|(key, _)| next.get(*key).is_none()).collect();
+            next.absent = absent;
+        } else if !absent.is_empty() {
+            next.removed.push((now, absent.into_keys().collect()));
         }
         next
     }

@@ -161,7 +161,11 @@ async fn assignments_with(membership: &Membership, keys: &[u64]) -> Assignments 
                 let keys = keys.to_vec();
                 let targets = [("node".to_owned(), v1::TargetKeys { keys })].into();
                 client
-                    .assignments(v1::AssignmentsRequest { node, targets })
+                    .assignments(v1::AssignmentsRequest {
+                        node,
+                        targets,
+                        complete_until_millis: None,
+                    })
                     .await
             })
             .await;

@@ -4,6 +4,7 @@ mod stream;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use coverage::ShardSet;
 use model::{GroupKey, Timestamp};
 use proto::v1::{self, unassignment::Reason};
 use tracing::warn;
@@ -72,6 +73,18 @@ impl Assignment {
         upserts
             .filter(|(key, _)| !self.targets.contains_key(key))
             .collect()
+    }
+
+    /// Returns the shards of the targets that `delta` removes although they were never assigned.
+    fn unheard_of(&self, delta: &v1::AssignmentDelta) -> ShardSet {
+        let removed = delta
+            .removes
+            .iter()
+            .filter(|r| r.reason() == Reason::Removed);
+        let unknown = removed
+            .map(|r| GroupKey(r.key))
+            .filter(|key| !self.targets.contains_key(key));
+        unknown.map(GroupKey::shard).collect()
     }
 
     /// Returns the first slot of an assigned target at or after `time`.

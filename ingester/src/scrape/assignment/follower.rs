@@ -90,7 +90,13 @@ impl AssignmentFollower {
 
     /// Applies the deltas of one stream. Returns why it ended.
     async fn follow_stream(&mut self, node: NodeId) -> Status {
-        let mut chunks = match stream::open(&self.discoverers, node, &self.assignment).await {
+        let opened = stream::open(
+            &self.discoverers,
+            node,
+            &self.assignment,
+            self.complete_until(),
+        );
+        let mut chunks = match opened.await {
             Ok(chunks) => chunks,
             Err(status) => return status,
         };
@@ -125,6 +131,7 @@ impl AssignmentFollower {
         let scraping = &self.scraping;
         let is_own = |key| scraping.node.owns(key, epoch);
         let new = self.assignment.new_targets(delta);
+        let unheard = self.assignment.unheard_of(delta);
         let changes = self.assignment.update(delta, is_own);
         let shards = delta.shards.as_deref().map(ShardSet::decode).transpose();
         let shards = shards.map_err(|error| Status::data_loss(error.to_string()))?;
@@ -134,7 +141,7 @@ impl AssignmentFollower {
         let (n_changes, full) = (changes.len(), delta.full);
         info!(n_changes, epoch, full, "targets changed");
         // The hole is saved first: after a restart, saved targets no longer count as new.
-        if self.miss_first_slots(&new) {
+        if self.miss_first_slots(&new) | self.miss_brief_targets(unheard) {
             scraping
                 .storage
                 .save_coverage(|now| scraping.targets.watermark(now))
@@ -190,6 +197,16 @@ impl AssignmentFollower {
         };
         let mut coverage = self.scraping.storage.coverage();
         coverage.miss_first_slots(shards.into_iter().collect(), first, now);
+        true
+    }
+
+    /// Records that targets of `shards` may have come and gone while no stream was open. Returns true if there are any.
+    fn miss_brief_targets(&self, shards: ShardSet) -> bool {
+        let Some(since) = self.outdated_since.filter(|_| !shards.is_empty()) else {
+            return false;
+        };
+        let mut coverage = self.scraping.storage.coverage();
+        coverage.miss_first_slots(shards, since, self.scraping.node.now());
         true
     }
 

@@ -1,21 +1,24 @@
 //! The stream of assignments from the leader, which sends large deltas in chunks.
 use cluster::Discoverers;
 use futures::{Stream, TryStreamExt as _};
-use model::NodeId;
+use model::{NodeId, Timestamp};
 use proto::v1::{AssignmentDelta, AssignmentsRequest};
 use tonic::{Status, Streaming};
 
 use super::Assignment;
 use crate::storage::target_change::TargetChange;
 
-/// Opens the stream of `node`, and reports its `current` targets, which a new leader may not have discovered.
+/// Opens the stream of `node`, and reports its `current` targets, which a new leader may not have discovered. It has heard of all
+/// targets up to `complete_until`.
 pub(super) async fn open(
     discoverers: &Discoverers,
     node: NodeId,
     current: &Assignment,
+    complete_until: Timestamp,
 ) -> Result<Streaming<AssignmentDelta>, Status> {
     let mut request = AssignmentsRequest {
         node: node.0,
+        complete_until_millis: Some(complete_until.as_millis()),
         ..Default::default()
     };
     for (key, change) in &current.targets {
