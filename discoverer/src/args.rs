@@ -19,7 +19,7 @@ pub struct Args {
     /// while they run.
     #[arg(long = "raft.peers", env = "PLEIADES_RAFT_PEERS", value_delimiter = ',', required = true, value_parser = peer)]
     pub raft_peers: Vec<Peer>,
-    /// Address to listen on for HTTP.
+    /// Where HTTP is served.
     #[arg(
         long = "web.listen-address",
         env = "PLEIADES_WEB_LISTEN_ADDRESS",

@@ -118,7 +118,7 @@ impl Metrics {
         }
         registry.register(
             "prometheus_config_last_reload_successful",
-            "Whether the last configuration reload attempt was successful",
+            "1 if the configuration files were valid when they were last read",
             metrics.reload_successful.clone(),
         );
         registry.register(

@@ -16,18 +16,17 @@ use model::{Millis, quote::quote};
 /// Checks files, metrics and servers.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Check if the config files are valid or not.
+    /// Read prometheus.yml files, and all that they name, as a server would.
     Config(ConfigFiles),
-    /// Check if the Prometheus server is healthy.
+    /// Fail unless a server answers /-/healthy with 200.
     Healthy(server::Server),
-    /// Check if the Prometheus server is ready.
+    /// Fail unless a server answers /-/ready with 200.
     Ready(server::Server),
-    /// Check if the rule files are valid or not.
+    /// Read rule files as a server would.
     Rules {
-        /// The rule files to check, default is read from standard input.
+        /// Rule files. Without any, the rules come from standard input.
         files: Vec<PathBuf>,
-        /// Linting checks to apply. Available options are: all, duplicate-rules, none. Use --lint=none to disable
-        /// linting.
+        /// What to warn of, separated by commas: duplicate-rules, all or none.
         #[arg(long, default_value = "duplicate-rules")]
         lint: String,
         #[command(flatten)]
@@ -36,28 +35,27 @@ pub(crate) enum Command {
         #[command(flatten)]
         features: cluster::FeatureArgs,
     },
-    /// Check if the web config files are valid or not.
+    /// Read files for --web.config.file as a server would, with their certificates.
     WebConfig {
-        /// The web config files to check.
+        /// Files with the settings of TLS and users.
         #[arg(required = true)]
         files: Vec<PathBuf>,
     },
     Metrics(metrics::Metrics),
-    /// Perform service discovery for the given job name and report the results, including relabeling.
+    /// Discover the targets of one job, and print their labels before and after relabeling.
     ServiceDiscovery(discovery::ServiceDiscovery),
 }
 
 /// Arguments of `check config`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ConfigFiles {
-    /// The config files to check.
+    /// Files in the format of prometheus.yml.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Only check the config file syntax, ignoring file and content validation referenced in the config.
+    /// Do not open the rule files, certificates and other files that a configuration names.
     #[arg(long)]
     syntax_only: bool,
-    /// Linting checks to apply to the rules/scrape configs specified in the config. Available options are: all,
-    /// duplicate-rules, none, too-long-scrape-interval. Use --lint=none to disable linting.
+    /// What to warn of, separated by commas: duplicate-rules, too-long-scrape-interval, all or none.
     #[arg(long, default_value = "duplicate-rules")]
     lint: String,
     #[command(flatten)]
@@ -68,10 +66,10 @@ pub(crate) struct ConfigFiles {
         env = "PLEIADES_CONFIG_SKIP_UNSUPPORTED_SD"
     )]
     skip_unsupported_sd: bool,
-    /// Check config file for Prometheus in Agent mode.
+    /// Refuse the sections that an agent cannot have.
     #[arg(long)]
     agent: bool,
-    /// The server's maximum query lookback duration.
+    /// The lookback that too-long-scrape-interval compares intervals with.
     #[arg(long = "query.lookback-delta", default_value = "5m", value_parser = model::parse_duration)]
     lookback_delta: Millis,
     /// Feature flags of PromQL.
@@ -82,11 +80,10 @@ pub(crate) struct ConfigFiles {
 /// Lint arguments of `check config` and `check rules`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct LintArgs {
-    /// Make lint errors exit with exit code 3.
+    /// End with status 3 if --lint finds anything.
     #[arg(long, action = ArgAction::SetTrue)]
     lint_fatal: bool,
-    /// Ignore unknown fields in rule files. This is useful when you want to extend rule files with custom metadata.
-    /// Ensure that those fields are removed before loading them in the server, as it rejects them.
+    /// Accept fields in rule files that a server would refuse as unknown.
     #[arg(long, action = ArgAction::SetTrue)]
     ignore_unknown_fields: bool,
 }

@@ -29,24 +29,24 @@ pub(crate) enum Format {
 /// The queries of a Prometheus server.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run an instant query.
+    /// Evaluate an expression at one time.
     Instant(Instant),
-    /// Run a range query.
+    /// Evaluate an expression at each step of a range.
     Range(Range),
     /// Run a query, and show its plan and what each ingester did for it.
     Explain(Explain),
-    /// Run a series query.
+    /// List the series that selectors match.
     Series(Series),
-    /// Run a label values query.
+    /// List the values of a label.
     Labels(Labels),
 }
 
 /// The server to query, and the output format.
 #[derive(Debug, Args)]
 pub(crate) struct Server {
-    /// Prometheus server to query, such as http://127.0.0.1:9090.
+    /// The URL of a querier or of Prometheus, such as http://127.0.0.1:9090.
     server: String,
-    /// Output format of the query.
+    /// How the result is printed.
     #[arg(short = 'o', long, value_enum, default_value_t)]
     format: Format,
 }
@@ -56,9 +56,9 @@ pub(crate) struct Server {
 pub(crate) struct Instant {
     #[command(flatten)]
     server: Server,
-    /// PromQL query expression.
+    /// The expression, in PromQL.
     expr: String,
-    /// Query evaluation time (RFC3339 or Unix timestamp).
+    /// The time, as 2026-11-23T10:00:00Z or as seconds since 1970. Defaults to now.
     #[arg(long)]
     time: Option<String>,
 }
@@ -68,15 +68,15 @@ pub(crate) struct Instant {
 pub(crate) struct Range {
     #[command(flatten)]
     server: Server,
-    /// PromQL query expression.
+    /// The expression, in PromQL.
     expr: String,
-    /// Query range start time (RFC3339 or Unix timestamp). Defaults to five minutes before the end.
+    /// The first step, as 2026-11-23T10:00:00Z or as seconds since 1970. Defaults to five minutes before the end.
     #[arg(long)]
     start: Option<String>,
-    /// Query range end time (RFC3339 or Unix timestamp). Defaults to now.
+    /// The end of the range, in the same forms. Defaults to now.
     #[arg(long)]
     end: Option<String>,
-    /// Query step size (duration).
+    /// The time between two steps, such as 30s.
     #[arg(long, value_parser = model::parse_duration)]
     step: Option<Millis>,
 }
@@ -97,13 +97,13 @@ pub(crate) struct Explain {
 pub(crate) struct Series {
     #[command(flatten)]
     server: Server,
-    /// Series selector. Can be specified multiple times.
+    /// A selector, such as up{job="node"}. May be repeated.
     #[arg(long = "match", required = true)]
     matches: Vec<String>,
-    /// Start time (RFC3339 or Unix timestamp).
+    /// The start of the range, as 2026-11-23T10:00:00Z or as seconds since 1970.
     #[arg(long)]
     start: Option<String>,
-    /// End time (RFC3339 or Unix timestamp).
+    /// The end of the range, in the same forms.
     #[arg(long)]
     end: Option<String>,
 }
@@ -113,15 +113,15 @@ pub(crate) struct Series {
 pub(crate) struct Labels {
     #[command(flatten)]
     server: Server,
-    /// Label name to provide label values for.
+    /// The name of the label.
     name: String,
-    /// Series selector. Can be specified multiple times.
+    /// A selector, such as up{job="node"}. May be repeated.
     #[arg(long = "match")]
     matches: Vec<String>,
-    /// Start time (RFC3339 or Unix timestamp).
+    /// The start of the range, as 2026-11-23T10:00:00Z or as seconds since 1970.
     #[arg(long)]
     start: Option<String>,
-    /// End time (RFC3339 or Unix timestamp).
+    /// The end of the range, in the same forms.
     #[arg(long)]
     end: Option<String>,
 }

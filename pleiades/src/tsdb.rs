@@ -18,14 +18,14 @@ use clap::{Args, Subcommand};
 /// Inspects and changes data directories.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Import samples and store them. Please refer to the storage docs for more details.
+    /// Store the samples of a file in a data directory.
     #[command(name = "create-blocks-from")]
     CreateBlocksFrom(CreateBlocksFrom),
     /// List the stored days, with the columns of `promtool tsdb list`.
     List(days::List),
     /// Dump series and samples.
     Dump(dump::Dump),
-    /// Analyze churn, label pair cardinality.
+    /// Show which metrics and labels have the most series on a day, and which change most.
     Analyze(analyze::Analyze),
     /// Run all pending flushes and compactions, which the ingester would spread over the next hours.
     Compact(compact::Compact),
@@ -36,10 +36,10 @@ pub(crate) enum Command {
 /// Arguments of `create-blocks-from`.
 #[derive(Debug, Args)]
 pub(crate) struct CreateBlocksFrom {
-    /// Print human readable values.
+    /// Print times as dates, and sizes with units.
     #[arg(short = 'r', long, global = true)]
     human_readable: bool,
-    /// Do not print created blocks.
+    /// Print no table of the stored days afterwards.
     #[arg(short, long, global = true)]
     quiet: bool,
     #[command(subcommand)]
@@ -48,7 +48,7 @@ pub(crate) struct CreateBlocksFrom {
 
 #[derive(Debug, Subcommand)]
 enum Source {
-    /// Import samples from OpenMetrics input.
+    /// Read a file in the OpenMetrics format.
     Openmetrics(backfill::OpenMetrics),
 }
 

@@ -94,7 +94,7 @@ impl Metrics {
         );
         let iterations_missed = counter(
             "prometheus_rule_group_iterations_missed",
-            "Rule group evaluations missed due to slow rule group evaluation",
+            "Evaluations of groups that were skipped because the previous one still ran",
         );
         let evaluations = counter("prometheus_rule_evaluations", "Rule evaluations");
         let evaluation_failures = counter(

@@ -13,7 +13,7 @@ pub struct MemberArgs {
     /// Name of this member, unique within its role, such as ingester-0.
     #[arg(long, env = "PLEIADES_ID")]
     pub id: String,
-    /// Address to listen on for HTTP.
+    /// Where HTTP is served.
     #[arg(
         long = "web.listen-address",
         env = "PLEIADES_WEB_LISTEN_ADDRESS",

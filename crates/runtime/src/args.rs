@@ -6,7 +6,7 @@ use crate::{LogFormat, TelemetrySettings};
 /// The flags for logs and traces.
 #[derive(Clone, Debug, Args)]
 pub struct TelemetryArgs {
-    /// Only log messages with the given severity or above: debug, info, warn, error.
+    /// The least important level that is logged: debug, info, warn, error.
     #[arg(
         long = "log.level",
         env = "PLEIADES_LOG_LEVEL",
@@ -14,7 +14,7 @@ pub struct TelemetryArgs {
         global = true
     )]
     pub log_level: String,
-    /// Output format of log messages.
+    /// How log lines are written.
     #[arg(
         long = "log.format",
         env = "PLEIADES_LOG_FORMAT",

@@ -9,24 +9,24 @@ use crate::ExternalUrl;
 /// The limits of an HTTP server, and its configuration file.
 #[derive(Clone, Debug, Args)]
 pub struct WebArgs {
-    /// Path to configuration file that can enable TLS or authentication.
+    /// A file with the TLS settings and the users of the HTTP server.
     #[arg(
         id = "web_config_file",
         long = "web.config.file",
         env = "PLEIADES_WEB_CONFIG_FILE"
     )]
     pub config_file: Option<PathBuf>,
-    /// Prefix for the internal routes of web endpoints. Defaults to path of --web.external-url.
+    /// The path below which everything is served. Defaults to that of --web.external-url.
     #[arg(long = "web.route-prefix", env = "PLEIADES_WEB_ROUTE_PREFIX")]
     pub route_prefix: Option<String>,
-    /// Maximum number of simultaneous connections.
+    /// How many HTTP connections may be open at once.
     #[arg(
         long = "web.max-connections",
         env = "PLEIADES_WEB_MAX_CONNECTIONS",
         default_value_t = 512
     )]
     pub max_connections: usize,
-    /// Maximum duration before timing out read of the request.
+    /// How long a client may take to send its request.
     #[arg(
         long = "web.read-timeout",
         env = "PLEIADES_WEB_READ_TIMEOUT",

@@ -111,22 +111,22 @@ impl Metrics {
         }
         registry.register(
             "prometheus_sd_discovered_targets",
-            "Current number of discovered targets",
+            "Targets that discovery has found, before relabeling",
             m.discovered,
         );
         registry.register(
             "prometheus_sd_last_update_timestamp_seconds",
-            "Timestamp of the last update sent to the SD consumers",
+            "When discovery last passed targets on",
             m.updated,
         );
         registry.register(
             "prometheus_sd_received_updates",
-            "Total number of update events received from the SD providers",
+            "Changes that providers of targets have reported",
             m.received,
         );
         registry.register(
             "prometheus_sd_updates",
-            "Total number of update events sent to the SD consumers",
+            "Times that discovery has passed targets on",
             m.sent,
         );
         registry.register(
@@ -141,58 +141,50 @@ impl Metrics {
         );
         registry.register(
             "prometheus_sd_file_read_errors",
-            "The number of File-SD read errors",
+            "Target files that could not be read",
             m.file_read_errors,
         );
         registry.register(
             "prometheus_sd_kubernetes_events",
-            "The number of Kubernetes events handled",
+            "Changes of objects that Kubernetes has reported",
             m.kubernetes_events,
         );
         registry.register(
             "prometheus_sd_kubernetes_failures",
-            "The number of failed WATCH/LIST requests",
+            "Lists and watches of Kubernetes objects that failed",
             m.kubernetes_failures,
         );
         let pools = registry.sub_registry_with_prefix("prometheus_target");
-        pools.register(
-            "scrape_pools",
-            "Total number of scrape pool creation attempts",
-            m.pools,
-        );
+        pools.register("scrape_pools", "Jobs that were set up", m.pools);
         pools.register(
             "scrape_pool_reloads",
-            "Total number of scrape pool reloads",
+            "Changes of the settings of jobs",
             m.pool_reloads,
         );
-        pools.register(
-            "scrape_pool_targets",
-            "Current number of targets in this scrape pool",
-            m.pool_targets,
-        );
+        pools.register("scrape_pool_targets", "Targets of the job", m.pool_targets);
         pools.register(
             "scrape_pool_target_limit",
-            "Maximum number of targets allowed in this scrape pool",
+            "The target_limit of the job",
             m.pool_limits,
         );
         pools.register(
             "scrape_pool_exceeded_target_limit",
-            "Total number of times scrape pools hit the target limit, during sync or config reload",
+            "Times that a job had more targets than its target_limit",
             m.exceeded_limits,
         );
         pools.register(
             "scrape_pool_sync",
-            "Total number of syncs that were executed on a scrape pool",
+            "Times that the targets of the job were relabeled",
             m.syncs,
         );
         pools.register(
             "sync_failed",
-            "Total number of target sync failures",
+            "Discovered targets of the job that were invalid",
             m.sync_failures,
         );
         pools.register(
             "sync_length_seconds",
-            "Actual interval to sync the scrape pool",
+            "Time to relabel the targets of the job",
             m.sync_seconds,
         );
         metrics

@@ -11,14 +11,14 @@ use model::{Labels, Millis, quote::quote};
 use runtime::Components;
 use serde::Serialize;
 
-/// Perform service discovery for the given job name and report the results, including relabeling.
+/// Arguments of `check service-discovery`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ServiceDiscovery {
-    /// The prometheus config file.
+    /// The prometheus.yml that has the job.
     config_file: PathBuf,
-    /// The job to run service discovery for.
+    /// The job_name.
     job: String,
-    /// The time to wait for discovery results.
+    /// For how long targets are collected.
     #[arg(long, default_value = "30s", value_parser = model::parse_duration)]
     timeout: Millis,
 }

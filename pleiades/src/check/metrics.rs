@@ -9,23 +9,15 @@ use std::io;
 
 use model::NameValidation;
 
-/// Pass Prometheus metrics over stdin to lint them for consistency and correctness, and optionally perform
-/// cardinality analysis.
+/// Read a metrics page from standard input, and warn of names, types and help texts that break conventions.
 ///
-/// examples:
-///
-/// $ cat metrics.prom | pleiades check metrics
-///
-/// $ curl -s http://localhost:9090/metrics | pleiades check metrics --extended
-///
-/// $ curl -s http://localhost:9100/metrics | pleiades check metrics --extended --lint=none
+/// For example: pleiades check metrics --extended < page.txt
 #[derive(Debug, clap::Args)]
 pub(crate) struct Metrics {
-    /// Print extended information related to the cardinality of the metrics.
+    /// Also print how many series each metric has.
     #[arg(long)]
     extended: bool,
-    /// Linting checks to apply for metrics. Available options are: all, none. Use --lint=none to disable metrics
-    /// linting.
+    /// What to warn of: all or none.
     #[arg(long, default_value = "all")]
     lint: String,
 }

@@ -14,7 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The server to check.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Server {
-    /// The URL for the Prometheus server.
+    /// Where the server listens.
     #[arg(long, default_value = "http://localhost:9090")]
     url: String,
 }

@@ -13,13 +13,13 @@ use super::{
     open,
 };
 
-/// Analyze churn, label pair cardinality.
+/// Show which metrics and labels have the most series on a day, and which change most.
 #[derive(Debug, Args)]
 pub(crate) struct Analyze {
-    /// How many items to show in each list.
+    /// The length of the lists.
     #[arg(long, default_value_t = 20)]
     limit: usize,
-    /// Series selector to analyze. Only 1 set of matchers is supported now.
+    /// Count only the series of this selector.
     #[arg(long = "match")]
     matches: Option<String>,
     #[command(flatten)]

@@ -9,13 +9,13 @@ use tsdb::{PushedSamples, Tsdb};
 
 use super::{open, pages::Pages};
 
-/// Import samples from OpenMetrics input, which may be larger than memory.
+/// Read a file in the OpenMetrics format, which may be larger than memory.
 #[derive(Debug, Args)]
 pub(crate) struct OpenMetrics {
-    /// Label to attach to metrics. Can be specified multiple times. Example --label=label_name=label_value
+    /// A label for all series, as name=value. May be repeated.
     #[arg(long, value_name = "LABEL", value_parser = label)]
     label: Vec<(String, String)>,
-    /// OpenMetrics file to read samples from.
+    /// The file. Each sample needs a timestamp.
     #[arg(value_name = "input file")]
     input: PathBuf,
     /// Data directory of an ingester, created if it does not exist.

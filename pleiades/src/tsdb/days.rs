@@ -11,7 +11,7 @@ use super::{Directory, open};
 /// List the stored days, with the columns of `promtool tsdb list`.
 #[derive(Debug, Args)]
 pub(crate) struct List {
-    /// Print human readable values.
+    /// Print times as dates, and sizes with units.
     #[arg(short = 'r', long)]
     human_readable: bool,
     #[command(flatten)]

@@ -12,16 +12,16 @@ use super::{Directory, days::times, open};
 /// Dump samples from a data directory.
 #[derive(Debug, Args)]
 pub(crate) struct Dump {
-    /// Minimum timestamp to dump, in milliseconds since the Unix epoch.
+    /// Skip samples before this time, in milliseconds since 1970.
     #[arg(long, default_value_t = i64::MIN, hide_default_value = true, allow_negative_numbers = true)]
     min_time: i64,
-    /// Maximum timestamp to dump, in milliseconds since the Unix epoch.
+    /// Skip samples after this time, in milliseconds since 1970.
     #[arg(long, default_value_t = i64::MAX, hide_default_value = true, allow_negative_numbers = true)]
     max_time: i64,
-    /// Series selector. Can be specified multiple times.
+    /// Print only the series of this selector. May be repeated.
     #[arg(long = "match", default_value = "{__name__=~'(?s:.*)'}")]
     matches: Vec<String>,
-    /// Output format of the dump (prom (default) or seriesjson).
+    /// What is printed.
     #[arg(long, value_enum, default_value_t = Format::Prom)]
     format: Format,
     #[command(flatten)]

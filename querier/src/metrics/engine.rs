@@ -39,17 +39,17 @@ impl EngineMetrics {
         );
         registry.register(
             "prometheus_engine_query_samples",
-            "The total number of samples loaded by all queries",
+            "Samples that queries have read",
             metrics.samples.clone(),
         );
         registry.register(
             "prometheus_engine_queries",
-            "The current number of queries being executed or waiting",
+            "Queries that run or wait",
             active.clone(),
         );
         registry.register(
             "prometheus_engine_queries_concurrent_max",
-            "The max number of concurrent queries",
+            "The value of --query.max-concurrency",
             metrics.concurrent_max.clone(),
         );
         metrics
