@@ -27,7 +27,6 @@ use promql::{Plan, partial::Partial};
 use proto::v1;
 use tokio::time::{Instant, timeout_at};
 
-pub(crate) use self::assign::Handling;
 use self::{
     assign::{Survey, needs_exact_digests},
     dispatch::dispatch,
@@ -36,7 +35,7 @@ use self::{
 use crate::{
     Strategy,
     completeness::Needed,
-    explain::id_of,
+    explain::{Handling, id_of},
     fanout::{Answers, AskError, Ingesters, Scope, Stop},
     fetch::Fetch,
 };

@@ -8,7 +8,7 @@ use cluster::Cluster;
 use model::{GroupKey, NodeId, Shard};
 use promql::{Part, PartCost, ast::Span};
 
-use crate::{Strategy, completeness::Gap, distribute::Handling, fanout::Answers};
+use crate::{Strategy, completeness::Gap, fanout::Answers};
 
 /// The explanation of an answer, for people who write queries.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +27,30 @@ pub(crate) struct Explanation {
     pub(crate) ingesters: Vec<AskedIngester>,
     /// The times for which data is missing.
     pub(crate) gaps: Vec<Gap>,
+}
+
+/// Whether a group is aggregated by an ingester, or why its samples are sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Handling {
+    Aggregated,
+    SamplesNeeded,
+    SharedInstance,
+    SmallSelection,
+    ReplicasDiffer,
+}
+
+impl Handling {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Aggregated => "aggregated by one replica",
+            Self::SamplesNeeded => "sent by one replica: the querier needs the samples",
+            Self::SharedInstance => {
+                "sent by one replica: another group has the same job and instance"
+            }
+            Self::SmallSelection => "sent at once: the selection is small",
+            Self::ReplicasDiffer => "sent by all replicas: none has all samples",
+        }
+    }
 }
 
 /// An ingester that was asked.

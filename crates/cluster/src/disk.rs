@@ -24,7 +24,7 @@ pub struct Disk {
 /// What a member brings from earlier processes. The default is that of a role without data.
 #[derive(Clone, Debug)]
 pub struct Past {
-    /// The member joins again for each new version.
+    /// The number and the version of its disk. The member joins again whenever the version changes.
     pub disk: watch::Receiver<Disk>,
     /// What its data depends on; `None` if it has no data.
     pub seen: Option<Seen>,

@@ -106,7 +106,7 @@ impl Membership {
                 .is_some_and(|away| away.end() == model::Timestamp::MAX);
             away || cluster.member(node).is_none()
         };
-        // Fails if the process ends.
+        // An error only means that the process is ending.
         let _ = self.cluster().wait_for(is_away).await;
     }
 

@@ -29,7 +29,7 @@ impl Seen {
         self.cluster != 0 && other.cluster != 0 && self.cluster != other.cluster
     }
 
-    /// Returns true if `other` lacks something of this.
+    /// Returns true if a member that has seen `self` knows changes of the cluster that are missing from `other`.
     pub fn is_ahead_of(self, other: Self) -> bool {
         (self.cluster != 0 && other.cluster == 0)
             || self.version > other.version

@@ -55,7 +55,7 @@ pub struct Beginning {
 }
 
 impl Beginning {
-    /// Returns the time of which one ingester of `answers` has dropped samples while one still has some.
+    /// Returns the time that some ingesters of `answers` have dropped and others still have, so that answers about it are partial.
     pub fn ragged(answers: &[(NodeId, &Coverage)]) -> Range<Timestamp> {
         let all = answers.iter().map(|(_, coverage)| coverage.beginning);
         let end = all

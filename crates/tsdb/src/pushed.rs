@@ -47,7 +47,7 @@ pub(crate) struct PushedGroup {
     /// True once the group was removed from the table of groups. Whoever still has it must look it up again.
     pub(crate) evicted: bool,
     pub(crate) digest: RunningDigest,
-    /// Replaces that of the database while both have the same version.
+    /// What memory lacks of this group. It counts in place of the bound for the whole database while both have the same version.
     pub(crate) hidden: Option<Hidden>,
     /// The location of each series, in the last page that contains it.
     locations: HashTable<SeriesLocation>,

@@ -4,34 +4,12 @@ use std::{collections::BTreeMap, sync::Arc};
 use foldhash::{HashMap, HashSet};
 use model::{GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, NodeId};
 
+use crate::explain::Handling;
+
 /// Sending a series from all replicas takes about as long as reading this many for their digests.
 const SEND_COST: u64 = 8;
 /// Another call to the ingesters takes about as long as reading this many series.
 const CALL_COST: u64 = 1000;
-
-/// Whether a group is aggregated by an ingester, or why its samples are sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Handling {
-    Aggregated,
-    SamplesNeeded,
-    SharedInstance,
-    SmallSelection,
-    ReplicasDiffer,
-}
-
-impl Handling {
-    pub(crate) const fn as_str(self) -> &'static str {
-        match self {
-            Self::Aggregated => "aggregated by one replica",
-            Self::SamplesNeeded => "sent by one replica: the querier needs the samples",
-            Self::SharedInstance => {
-                "sent by one replica: another group has the same job and instance"
-            }
-            Self::SmallSelection => "sent at once: the selection is small",
-            Self::ReplicasDiffer => "sent by all replicas: none has all samples",
-        }
-    }
-}
 
 /// What the ingesters have reported about one selection.
 #[derive(Debug, Default)]

@@ -160,8 +160,8 @@ impl Database {
             series,
         } = slice;
         let mut columns: Vec<(Labels, Column)> = series.into_iter().map(column).collect();
-        self.tombstones
-            .delete_imported(group, &rows, &mut columns, deletion);
+        let tombstones = &self.tombstones;
+        tombstones.delete_imported(group, &rows, &mut columns, deletion);
         let slots = rows.iter().map(|row| TimeRange::at(row.slot));
         let slots = slots.reduce(TimeRange::union);
         let mut is_new = vec![!group.is_pushed(); rows.len()];

@@ -1,0 +1,98 @@
+//! What ARCHITECTURE.md says of the code: its walks, and the order of the modules within a role.
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+};
+
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
+}
+
+/// Returns the parts of `text` that are code in Markdown.
+fn code(text: &str) -> impl Iterator<Item = &str> {
+    text.split('`').skip(1).step_by(2)
+}
+
+#[test]
+fn the_files_of_the_walks_define_their_functions() {
+    let page = fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
+    let (_, walks) = page.split_once("## Three walks").unwrap();
+    let mut n_steps = 0;
+    for step in walks.lines().filter(|line| line.ends_with(".rs` |")) {
+        let (files, names): (Vec<_>, Vec<_>) = code(step).partition(|code| code.ends_with(".rs"));
+        let read = |file: &&str| fs::read_to_string(root().join(file)).expect(file);
+        let source: String = files.iter().map(read).collect();
+        for name in names {
+            let function = name.rsplit("::").next().unwrap();
+            let is_defined = |next| source.contains(&format!("fn {function}{next}"));
+            assert!(is_defined('(') || is_defined('<'), "{files:?} lack {name}");
+        }
+        n_steps += 1;
+    }
+    assert!(n_steps > 20, "only {n_steps} steps were found");
+}
+
+/// Returns the source files in or at `path`.
+fn sources(path: PathBuf) -> Vec<PathBuf> {
+    match fs::read_dir(&path) {
+        Ok(entries) => entries.flat_map(|e| sources(e.unwrap().path())).collect(),
+        Err(_) => vec![path],
+    }
+}
+
+/// Returns the first segments of the paths that follow `crate::` in `source`.
+fn imports(source: &str) -> BTreeSet<String> {
+    let name = |text: &str| {
+        let mut words = text
+            .trim_start()
+            .split(|c: char| !c.is_alphanumeric() && c != '_');
+        words.next().unwrap_or_default().to_owned()
+    };
+    let mut names = BTreeSet::new();
+    for path in source.split("crate::").skip(1) {
+        names.insert(name(path));
+        let mut depth = 0;
+        for (at, c) in path.char_indices() {
+            depth += i32::from(c == '{') - i32::from(c == '}');
+            match (depth, c) {
+                (..=0, _) => break,
+                (1, '{' | ',') => drop(names.insert(name(&path[at + 1..]))),
+                _ => {}
+            }
+        }
+    }
+    names
+}
+
+#[test]
+fn the_modules_of_ingester_and_querier_import_each_other_without_circles() {
+    for role in ["ingester", "querier"] {
+        let dir = root().join(role).join("src");
+        let mut modules: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for file in sources(dir.clone()) {
+            let path = file.strip_prefix(&dir).unwrap().to_str().unwrap();
+            let module = path.split(['/', '.']).next().unwrap();
+            let source = fs::read_to_string(&file).unwrap();
+            let source = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
+            let code = source.lines().filter(|line| !line.trim().starts_with("//"));
+            let mut used = imports(&code.collect::<String>());
+            used.remove(module);
+            modules.entry(module.to_owned()).or_default().extend(used);
+        }
+        assert!(modules["lib"].len() > 2, "no imports were found");
+        // A module without imports of the remaining ones is in no circle.
+        while let Some(free) = modules
+            .keys()
+            .find(|module| {
+                !modules[*module]
+                    .iter()
+                    .any(|used| modules.contains_key(used))
+            })
+            .cloned()
+        {
+            modules.remove(&free);
+        }
+        assert!(modules.is_empty(), "{role} has a circle among {modules:#?}");
+    }
+}
