@@ -69,7 +69,12 @@ fn lie(
                 .then_some("an alert has started over")
         }
         (_, true) if is_high(one.ends_at) => Some("an alert was falsely resolved"),
-        (_, true) if earlier.iter().any(is_newer) && !is_held_up(evidence, one) => {
+        // Between two waves, an old end is true as well.
+        (_, true)
+            if is_high(one.received_at)
+                && earlier.iter().any(is_newer)
+                && !is_held_up(evidence, one) =>
+        {
             Some("an old end has overtaken a new start")
         }
         _ => (!is_high(one.starts_at)).then_some("an alert was made up"),
@@ -234,8 +239,12 @@ fn is_interrupted(evidence: &Evidence<'_>, time: Range<i64>) -> bool {
         faults.filter(|fault| is_counted(fault)).count()
     };
     let is_ingester = |fault: &Fault| matches!(fault.victim, Victim::Ingester(_));
-    let is_move =
-        |fault: &Fault| matches!(fault.kind, Kind::Join | Kind::Leave | Kind::LostDiscoverers);
+    let is_move = |fault: &Fault| {
+        matches!(
+            fault.kind,
+            Kind::Join | Kind::Leave | Kind::LostDiscoverers | Kind::ZoneChange
+        )
+    };
     let is_discoverer = |f: &Fault| matches!(f.victim, Victim::Leader | Victim::Discoverer(_));
     let n_failures = count(REPAIR, is_ingester) + count(REPAIR, is_move);
     let lacks_leader = count(0, is_discoverer) > 1;
