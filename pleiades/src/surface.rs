@@ -77,3 +77,55 @@ fn released_calls_and_fields_of_messages_exist() {
     }
     testdata::assert_released("protocol.txt", &surface);
 }
+
+/// Appends the section of `command`, and those of its subcommands.
+fn document_command(parent: &str, command: &Command, page: &mut String) {
+    let name = format!("{parent}{}", command.get_name());
+    let cell = |text: Option<String>| {
+        text.unwrap_or_default()
+            .replace('|', "\\|")
+            .replace('<', "&lt;")
+    };
+    let about = cell(command.get_about().map(ToString::to_string));
+    *page += &format!("\n## {name}\n\n{about}.\n");
+    let is_own = |a: &&Arg| !a.is_hide_set() && (parent.is_empty() || !a.is_global_set());
+    let arguments = command.get_arguments().filter(is_own);
+    for (i, argument) in arguments.filter(|a| a.get_id() != "help").enumerate() {
+        if i == 0 {
+            *page += "\n| argument | default | variable | meaning |\n|---|---|---|---|\n";
+        }
+        let name = match argument.get_long() {
+            Some(long) => format!("--{long}"),
+            None => argument.get_id().as_str().to_uppercase(),
+        };
+        let code = |text: Option<&std::ffi::OsStr>| {
+            let text = text.filter(|text| !text.is_empty());
+            text.map_or(String::new(), |text| format!("`{}`", text.display()))
+        };
+        let default = argument.get_default_values().first();
+        let (default, variable) = (
+            code(default.map(|value| &**value)),
+            code(argument.get_env()),
+        );
+        let help = cell(argument.get_help().map(ToString::to_string));
+        *page += &format!("| `{name}` | {default} | {variable} | {help} |\n");
+    }
+    for subcommand in command.get_subcommands() {
+        if subcommand.get_name() != "help" && !subcommand.is_hide_set() {
+            document_command(&format!("{name} "), subcommand, page);
+        }
+    }
+}
+
+#[test]
+fn the_reference_has_all_commands_and_flags() {
+    let mut cli = Cli::command();
+    cli.build();
+    let mut page = "# Commands and flags\n\n\
+        `UPDATE_EXPECT=1 cargo test -p pleiades reference` generates this page from the help texts. The flags of `pleiades` itself apply to all\n\
+        commands. [flags.md](../flags.md) says what `pleiades all` does with the other flags of Prometheus.\n"
+        .to_owned();
+    document_command("", &cli, &mut page);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/commands.md");
+    expect_test::expect_file![path].assert_eq(&page);
+}

@@ -72,6 +72,9 @@ fn the_modules_of_ingester_and_querier_import_each_other_without_circles() {
         let mut modules: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for file in sources(dir.clone()) {
             let path = file.strip_prefix(&dir).unwrap().to_str().unwrap();
+            if path.contains("tests") {
+                continue;
+            }
             let module = path.split(['/', '.']).next().unwrap();
             let source = fs::read_to_string(&file).unwrap();
             let source = source.split("#[cfg(test)]\nmod tests {").next().unwrap();

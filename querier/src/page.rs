@@ -5,7 +5,6 @@ use std::{
     collections::hash_map::RandomState,
     hash::{BuildHasher as _, Hasher as _},
     io::Read as _,
-    sync::Arc,
 };
 
 use axum::{
@@ -16,8 +15,6 @@ use axum::{
     routing::get,
 };
 use flate2::read::GzDecoder;
-
-use crate::api::Api;
 
 /// The paths that show the page, which chooses the view by the path. Some are Prometheus' names for a view, since links in alerts
 /// use them.
@@ -51,7 +48,7 @@ struct Ui {
 static UI: Ui = include!(concat!(env!("OUT_DIR"), "/ui.rs"));
 
 /// Returns the routes of the page and its files.
-pub(crate) fn router() -> Router<Arc<Api>> {
+pub(crate) fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
     let router = Router::new().route("/assets/{name}", get(asset));
     PATHS
         .into_iter()

@@ -66,39 +66,31 @@ impl Collector for Process {
         let cpu = ConstCounter::new(stat.cpu_seconds);
         cpu.encode(encoder.encode_descriptor(
             "process_cpu_seconds",
-            "Total user and system CPU time spent in seconds",
+            "CPU time of the process, in the kernel and outside",
             None,
             cpu.metric_type(),
         )?)?;
         let gauges = [
             (
                 "process_resident_memory_bytes",
-                "Resident memory size in bytes",
+                "Memory of the process that is in RAM",
                 stat.resident_bytes,
             ),
             (
                 "process_virtual_memory_bytes",
-                "Virtual memory size in bytes",
+                "Address space of the process",
                 stat.virtual_bytes,
             ),
             (
                 "process_start_time_seconds",
-                "Start time of the process since unix epoch in seconds",
+                "When the process began",
                 stat.start_seconds,
             ),
-            (
-                "process_threads",
-                "Number of OS threads in the process",
-                stat.threads,
-            ),
-            (
-                "process_open_fds",
-                "Number of open file descriptors",
-                open_fds(),
-            ),
+            ("process_threads", "Threads of the process", stat.threads),
+            ("process_open_fds", "Open files and sockets", open_fds()),
             (
                 "process_max_fds",
-                "Maximum number of open file descriptors",
+                "How many files and sockets may be open",
                 max_fds(),
             ),
         ];

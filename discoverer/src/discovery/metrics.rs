@@ -131,12 +131,12 @@ impl Metrics {
         );
         registry.register(
             "prometheus_sd_refresh_failures",
-            "Number of refresh failures for the given SD mechanism",
+            "Failed attempts to fetch the targets of a provider, by mechanism",
             m.refresh_failures,
         );
         registry.register(
             "prometheus_sd_refresh_duration_seconds",
-            "The duration of a refresh in seconds for the given SD mechanism",
+            "Time to fetch the targets of a provider, by mechanism",
             m.refresh_seconds,
         );
         registry.register(

@@ -43,7 +43,7 @@ pub(crate) struct Up {
     /// The number of ingesters that scrape and store each target.
     #[arg(long, default_value_t = 2)]
     replication_factor: u8,
-    /// Prometheus configuration file path. By default the cluster scrapes itself and, if there is one on
+    /// The prometheus.yml to use. By default the cluster scrapes itself and, if there is one on
     /// 127.0.0.1:9100, a node exporter.
     #[arg(long = "config.file")]
     config_file: Option<PathBuf>,

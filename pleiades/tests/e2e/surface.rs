@@ -2,7 +2,12 @@
 //!
 //! The test collects what a cluster with all kinds of targets and rules answers. Add new routes to the lists below, so that the next
 //! release pins them.
-use std::{collections::BTreeSet, fs, path::Path, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+    time::Duration,
+};
 
 use http::Method;
 use serde_json::Value;
@@ -114,6 +119,54 @@ fn describe_metrics(role: &str, page: &str, surface: &mut BTreeSet<String>) {
     }
 }
 
+/// Adds a row of the reference for each metric on `page`, after the role.
+fn document_metrics(role: &str, page: &str, rows: &mut BTreeSet<(String, String)>) {
+    let comments = |prefix| {
+        let lines = page
+            .lines()
+            .filter_map(move |line| line.strip_prefix(prefix));
+        lines.filter_map(|line| line.split_once(' '))
+    };
+    let types: BTreeMap<_, _> = comments("# TYPE ").collect();
+    for (name, help) in comments("# HELP ") {
+        let row = format!("| `{name}` | {} | {help} |", types[name]);
+        rows.insert((role.to_owned(), row));
+    }
+}
+
+/// Checks that the reference has `rows`, or writes it. Some metrics appear only after their first event, so its other rows stay.
+fn check_reference(mut rows: BTreeSet<(String, String)>) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/metrics.md");
+    if std::env::var_os("UPDATE_EXPECT").is_some() {
+        for section in fs::read_to_string(&path).unwrap().split("\n## ").skip(1) {
+            let role = section.lines().next().unwrap();
+            for row in section.lines().filter(|line| line.starts_with("| `")) {
+                let is_same = |other: &str| other.split('`').nth(1) == row.split('`').nth(1);
+                if !rows.iter().any(|new| new.0 == role && is_same(&new.1)) {
+                    rows.insert((role.to_owned(), row.to_owned()));
+                }
+            }
+        }
+        let mut page = "# Metrics\n\nEach process serves its metrics at `/metrics`, and `pleiades all` those of all roles.\n\
+            `UPDATE_EXPECT=1 cargo test -p pleiades --test e2e surface` generates this page from a running cluster.\n"
+            .to_owned();
+        for of_role in Vec::from_iter(&rows).chunk_by(|a, b| a.0 == b.0) {
+            page += &format!(
+                "\n## {}\n\n| metric | type | meaning |\n|---|---|---|\n",
+                of_role[0].0
+            );
+            page.extend(of_role.iter().map(|(_, row)| format!("{row}\n")));
+        }
+        fs::write(&path, page).unwrap();
+    }
+    let page = fs::read_to_string(path).unwrap();
+    let missing = Vec::from_iter(rows.iter().filter(|(_, row)| !page.contains(row)));
+    assert!(
+        missing.is_empty(),
+        "docs/reference/metrics.md lacks {missing:#?}"
+    );
+}
+
 /// Adds the fields of the JSON that commands print and write.
 async fn describe_commands(dir: &Path, api: &Api, surface: &mut BTreeSet<String>) {
     let [data, config] =
@@ -162,7 +215,7 @@ async fn released_routes_fields_and_metrics_exist() {
         tokio::time::sleep(Duration::from_secs(20)).await;
     }
 
-    let (mut routes, mut metrics) = (BTreeSet::new(), BTreeSet::new());
+    let (mut routes, mut metrics, mut rows) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     until("nothing is missing", Duration::from_secs(30), async || {
         for member in cluster.members() {
             let (role, api) = (member.role.as_str(), Api::new(&member.http));
@@ -183,10 +236,12 @@ async fn released_routes_fields_and_metrics_exist() {
             }
             let (_, page) = api.send(Method::GET, "/metrics").await?;
             describe_metrics(role, &page, &mut metrics);
+            document_metrics(role, &page, &mut rows);
         }
         describe_commands(dir.path(), &cluster.api(), &mut routes).await;
         testdata::check_released("routes.txt", &routes)?;
         testdata::check_released("metrics.txt", &metrics)
     })
     .await;
+    check_reference(rows);
 }
