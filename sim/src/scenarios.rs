@@ -40,9 +40,10 @@ pub const SCENARIOS: &[Scenario] = &[
         during(24, 25, Ingester(1), SizeLimit),
     ]),
     scenario("import-after-size-limit", &[
-        during(14, 70, Cluster, LatePushes),
-        during(18, 19, Ingester(2), SizeLimit),
-        during(36, 37, Ingester(0), LostDisk),
+        during(14, 90, Cluster, LatePushes),
+        during(24, 25, Ingester(1), SizeLimit),
+        during(24, 25, Ingester(2), SizeLimit),
+        at(38, Leave),
     ]),
     scenario("removal-during-restart", &[
         at(10, NewTargets),
