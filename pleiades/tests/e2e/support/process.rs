@@ -116,11 +116,11 @@ impl Process {
 
 /// Returns true if a process has released its files and locks. It may still be a zombie.
 pub(crate) fn has_ended(pid: u32) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    let state = stat
-        .rsplit_once(") ")
-        .and_then(|(_, rest)| rest.chars().next());
-    matches!(state, None | Some('Z' | 'X'))
+    let Ok(status) = std::fs::read_to_string(format!("/proc/{pid}/status")) else {
+        return true;
+    };
+    // The state is that of the main thread. The files stay open until the last thread has exited.
+    status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n")
 }
 
 /// Sends `signal` to the process `pid`, if it exists.
