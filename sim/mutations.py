@@ -116,6 +116,8 @@ MUTATIONS = {
         "rivals-without-coverage",
         instead("ingester/src/serve/write/turn.rs", "serving.storage.db.find_conflicts(&series)", "Vec::new()"),
     ),
+    "no-witnesses": ("rivals-after-two-joins", instead("crates/cluster/src/write/routes.rs", "part.list != List::Metadata", "false")),
+    "forget-moved": ("removal-during-move", instead("discoverer/src/assignment.rs", "self.moved.contains(key)", "false")),
     "forget-the-past": ("lost-discoverers", instead("discoverer/src/state/restore.rs", "!self.is_behind(seen)", "true")),
     "removal-is-move": (
         "removal-during-restart",

@@ -25,6 +25,10 @@ pub struct SentAssignments {
     node: NodeId,
     /// See [`SentAssignments::resume_at`]; `None` after the first delta.
     resumed_at: Option<Timestamp>,
+    /// The targets that have moved away. The ingester may learn that late, and then has rows after the end that the new replicas write.
+    moved: BTreeSet<GroupKey>,
+    /// The time of the last removal that was looked up in `moved`.
+    last_removal: Timestamp,
     /// Whether a full set was sent.
     full: bool,
     /// The jobs whose complete targets were sent.
@@ -148,9 +152,17 @@ impl SentAssignments {
             let removed = targets.removed_since(since);
             gone.extend(removed.filter(|key| self.shards.contains(key.shard())));
         }
+        let removed = targets.removed_since(self.last_removal);
+        gone.extend(removed.filter(|key| self.moved.contains(key)));
+        self.last_removal = targets.last_removal().unwrap_or_default();
         for key in gone {
             if targets.get(key).is_none() {
+                self.moved.remove(&key);
                 delta.removes.push((key, Reason::Removed));
+            } else if !(self.targets.get(&key.shard()))
+                .is_some_and(|(_, own)| own.contains_key(&key))
+            {
+                self.moved.insert(key);
             }
         }
         self.full |= delta.full;
@@ -191,6 +203,7 @@ impl SentAssignments {
                 continue;
             }
             if targets.get(*key).is_some() {
+                self.moved.insert(*key);
                 delta.removes.push((*key, Reason::Moved));
             } else if targets.is_job_complete(&active.target.job) {
                 delta.removes.push((*key, Reason::Removed));
@@ -202,6 +215,7 @@ impl SentAssignments {
             let is_resent = delta.full || delta.whole_jobs.contains(&active.target.job);
             let is_due = is_resent || rank != sent_rank || sent.get(key) != Some(active);
             if is_due && let Some(rank) = rank {
+                self.moved.remove(key);
                 let ActiveTarget { target, from, zone } = active.clone();
                 delta.upserts.push((
                     *key,

@@ -116,6 +116,11 @@ impl Targets {
         later.flat_map(|(_, keys)| keys.iter().copied())
     }
 
+    /// Returns when this leader last removed a target.
+    pub fn last_removal(&self) -> Option<Timestamp> {
+        self.removed.last().map(|(at, _)| *at)
+    }
+
     /// Returns the target with `key`.
     pub fn get(&self, key: GroupKey) -> Option<&ActiveTarget> {
         self.shard(key.shard())?.get(&key)

@@ -16,7 +16,7 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
         and targets come and go meanwhile
     P5  when all is well, a target that answers gets one request for each slot; with one failure, every slot has a request that
         reaches the target, and takeovers do not wait until the end of the slot
-    P6  a sample that conflicts with an acknowledged one is not stored, if a replica has that one or covers the time since
+    P6  a sample that conflicts with an acknowledged one is not stored, if a running ingester has that one or covers the time since
     P7  after healing, every member has a lease, copies are in different zones, and the series of removed targets have ended
 """
 import argparse
@@ -67,6 +67,8 @@ MUTATIONS = {
     "stop-covered": "an ingester that stops gives up its lease, but keeps its coverage",
     "anyone-decides": "a replica decides about a pushed sample although it may lack the one before",
     "decline-unchecked": "a replica that lets the next one decide does not compare a pushed sample with its own",
+    "no-witnesses": "replicas that have all just gained a shard do not ask who has the earlier sample",
+    "forget-moved": "an ingester is not told that a target was removed after it had moved away",
     "forget-the-past": "discoverers that have lost their state do not take it from the ingesters",
     "removal-is-move": "a restarted ingester takes a target that its first assignment lacks for one that has moved",
     "drop-silently": "a query ignores that an ingester has dropped its oldest samples",
@@ -234,6 +236,7 @@ class Ingester:
         self.relayed, self.progress = set(), {}  # targets; peer -> when it was heard, its clock, what it was scraping
         self.is_stored = {}  # target -> whether it was a replica at the last slot
         self.heard = {}  # peer -> the ticks for which everything that it had is here
+        self.moved = set()  # the targets that this process has lost to others
         self.is_assigned = False  # whether this process has heard of its targets
         self.began, self.is_ready, self.last_tick = now, MUTATION == "ready-at-once", now + self.skew
 
@@ -406,7 +409,11 @@ class Cluster:
             del member.waiting[target, slot]
             disk.miss_slots(shard_of(target), span(slot, slot + 1))
         if member.is_assigned or MUTATION != "removal-is-move":
-            self.ends |= {t: max(clock, self.ends.get(t, 0)) for t in member.targets if t not in targets}
+            moved = {t for t in member.targets if shard_of(t) not in shards}
+            member.moved |= moved
+            ended = member.targets.keys() - moved if MUTATION == "forget-moved" else {*member.targets, *member.moved}
+            self.ends |= {t: max(clock, self.ends.get(t, 0)) for t in ended if t not in targets}
+            member.moved &= targets.keys()
         member.is_assigned = True
         member.targets = {t: first for t, first in member.targets.items() if shard_of(t) in shards and t in targets}
         member.relayed = {t for t in targets if shard_of(t) not in shards and member.number in state.scrapers(t)}
@@ -795,14 +802,16 @@ class Cluster:
 
     def push_rival(self):
         """Pushes another value for a recent sample. The first replica that covers the time since then decides, or else the last.
-        Those before it refuse what conflicts with their samples."""
+        Those before it refuse what conflicts with their samples. If no replica covers that time, so do all other ingesters."""
         key = max((k for k, at in self.acked.items() if at < self.now - SPREAD and k[1] >= self.dropped), key=lambda k: k[1], default=None)
         numbers = sorted(self.state.receivers(key[0]), reverse=True) if key else []
         replicas = [self.members[n] for n in numbers if n in self.members and self.is_running(self.members[n])]
         informed = [m for m in replicas if not span(key[1] - SKEW, self.now) & ~m.open_coverage(True)[key[0]]]
         arbiter = replicas[0] if replicas and MUTATION == "anyone-decides" else next(iter(informed or replicas[-1:]), None)
         checking = replicas[: replicas.index(arbiter) + 1] if arbiter and MUTATION != "decline-unchecked" else [arbiter]
-        is_known = informed or any(key in m.disk.pushed for m in replicas)
+        witnesses = [m for m in self.members.values() if self.is_running(m) and m not in replicas] if replicas and not informed else []
+        checking += witnesses if MUTATION != "no-witnesses" else []
+        is_known = informed or any(key in m.disk.pushed for m in replicas + witnesses)
         if is_known and not any(key in m.disk.pushed for m in checking):
             raise Violation(f"P6: another value for {key} was accepted")
 
@@ -903,8 +912,9 @@ class Cluster:
         n_zones = min(state.rf, len({state.zone(n) for n in state.active()}))
         if crowded := [owners for owners in state.owners if len(set(map(state.zone, owners))) < n_zones]:
             raise Violation(f"P7: the copies on {crowded} share a zone")
-        # A target has no end if it moves to members that never hear of it.
-        if state.epoch == 0 and all(what in ("target", "remove", "kill", "stop") for _, what, *_ in self.schedule["events"]):
+        # A target has no end if its former replica crashes while it moves to members that never hear of it.
+        kinds = {what for _, what, *_ in self.schedule["events"]} - {"target", "remove"}
+        if kinds <= {"join", "pause", "lonely"} or state.epoch == 0 and kinds <= {"kill", "stop"}:
             for target, slot in [key for member in self.members.values() for key in member.disk.rows]:
                 if target in self.removed and slot > self.ends.get(target, 0):
                     raise Violation(f"P7: target {target} was removed, but no end follows its slot {slot}")
@@ -948,6 +958,7 @@ SCENARIOS = (
     [(40, "kill", 0, 60), (40, "leaderless", 0, 1), *((40, "target", 0, 0),) * 6],
     [(20, "lonely", 0, 20), (35, "stale", 0, 80), *((60, what, n, t) for n in (1, 2) for what, t in (("kill", 2), ("lonely", 50)))],
     [(20, "lonely", 0, 11), *((20, "target", 0, 0),) * 6, (30, "remove", 0, 0)],
+    [*((20, "target", 0, 0),) * 6, (50, "lonely", 0, 20), (51, "join", 0, 0), (56, "remove", 0, 0)],
 )
 
 

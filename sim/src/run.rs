@@ -25,8 +25,6 @@ const REPAIR_TIMEOUT: Duration = Duration::from_secs(90);
 const NOTICE_TIME: Duration = Duration::from_secs(8);
 /// The time within which all faults must be over. A rolling restart waits for readiness.
 const FAULT_TIMEOUT: Duration = Duration::from_secs(400);
-/// The time in which a new target is scraped.
-const FIRST_SCRAPE: Duration = Duration::from_secs(10);
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -64,7 +62,6 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
             active: Vec::new(),
             rollout: None,
             restarts: Vec::new(),
-            discovered: Duration::ZERO,
             disturbances: Vec::new(),
             skews: BTreeMap::new(),
             moved: Vec::new(),
@@ -107,8 +104,6 @@ struct Run {
     rollout: Option<Rollout>,
     /// The stops of all rolling restarts so far.
     restarts: Vec<Fault>,
-    /// When service discovery last began to return targets.
-    discovered: Duration,
     disturbances: Vec<Disturbance>,
     /// The differences of the clocks to the true time, of all ingesters that ever ran.
     skews: BTreeMap<Host, i64>,
@@ -264,15 +259,10 @@ impl Run {
             Kind::Pause => cluster.pause(host),
             Kind::Partition(scope) => cluster.network().partition(Partition { host, scope }),
             Kind::SlowTargets => cluster.fleet().slow_for = Some(host),
-            Kind::NewTargets => {
-                cluster.fleet().has_new_targets = true;
-                self.discovered = from;
-            }
+            Kind::NewTargets => cluster.fleet().has_new_targets = true,
             Kind::RemovedTargets => {
                 cluster.fleet().has_new_targets = false;
-                let expects_ends = self.must_end_targets(from);
-                self.user
-                    .with(|seen| seen.orders.expects_ends = expects_ends);
+                self.user.with(|seen| seen.orders.expects_ends = true);
             }
             Kind::LatePushes => self.user.with(|seen| seen.orders.push_late = true),
             Kind::Delete => self.user.with(|seen| seen.orders.delete = true),
@@ -330,19 +320,6 @@ impl Run {
             _ => return,
         }
         info!(%host, ?kind, "fault ends");
-    }
-
-    /// Returns false if targets that are removed `now` may meet a known limit: they move, and their former replica is the first to scrape
-    /// them or learns of the move late.
-    fn must_end_targets(&self, now: Duration) -> bool {
-        let is_late = self.active.iter().any(|(fault, host)| {
-            matches!(
-                (host, fault.kind),
-                (Host::Ingester(_), Kind::Pause | Kind::Partition(_))
-            )
-        });
-        let may_move = self.disturbances.len() > 1 || self.user.with(|seen| seen.cluster.epoch > 1);
-        now >= self.discovered + FIRST_SCRAPE && !(is_late && may_move)
     }
 
     /// Starts or ends a fault of the disk of `host`.

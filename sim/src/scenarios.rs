@@ -50,6 +50,18 @@ pub const SCENARIOS: &[Scenario] = &[
         during(24, 30, Ingester(0), Kill),
         at(25, RemovedTargets),
     ]),
+    scenario("removal-during-move", &[
+        at(10, NewTargets),
+        at(24, Join),
+        during(24, 42, Ingester(0), Pause),
+        at(27, RemovedTargets),
+    ]),
+    scenario("removal-after-first-scrape", &[
+        at(20, NewTargets),
+        at(25, Join),
+        at(25, Join),
+        at(26, RemovedTargets),
+    ]),
     scenario("graceful-stop", &[during(25, 29, Ingester(0), Stop)]),
     scenario("stop-and-crash", &[
         during(25, 27, Ingester(0), Stop),
@@ -65,6 +77,11 @@ pub const SCENARIOS: &[Scenario] = &[
         during(18, 40, Ingester(2), Kill),
         at(32, Join),
         during(36, 50, Cluster, RivalPushes),
+    ]),
+    scenario("rivals-after-two-joins", &[
+        during(22, 45, Cluster, RivalPushes),
+        at(26, Join),
+        at(26, Join),
     ]),
     scenario("lost-discoverers", &[
         at(18, Delete),

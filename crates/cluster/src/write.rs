@@ -11,7 +11,7 @@ mod refused;
 mod routes;
 mod send;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use futures::{TryFutureExt as _, future::join_all};
 use model::{Exemplar, HistogramSample, Labels, Sample, StartTimestamp, protocol::PUSH_ATTEMPT};
@@ -19,7 +19,7 @@ use proto::v1;
 use runtime::Components;
 use tokio::{
     sync::watch,
-    time::{Instant, timeout},
+    time::{Instant, timeout, timeout_at},
 };
 use tonic::Code;
 
@@ -30,6 +30,9 @@ use self::{
     send::{Delivery, send},
 };
 use crate::Cluster;
+
+/// How long a push waits for the ingesters that are no replicas of its shards.
+const WITNESS_WAIT: Duration = Duration::from_secs(1);
 
 /// The samples of one series, in the order in which they are stored.
 #[derive(Clone, Debug, PartialEq)]
@@ -167,6 +170,17 @@ async fn write_by(
             outcome.add(&verdict);
             verdicts.push(verdict);
         }
+        let mut routes = writer.plan.ask_witnesses();
+        if routes.is_empty() {
+            continue;
+        }
+        let (rest, n_before) = refused::without(push, &verdicts, &mut routes);
+        for verdict in writer.consult(&rest, &routes).await {
+            outcome.explain(&verdict);
+            verdicts.push(verdict);
+        }
+        // Several witnesses may have refused the same sample.
+        outcome.n_refused += refused::without(push, &verdicts, &mut routes).1 - n_before;
     }
     let mut routes = writer.plan.to_others();
     if routes.is_empty() {
@@ -188,10 +202,14 @@ async fn write_by(
 
 impl WriteOutcome {
     fn add(&mut self, delivery: &Delivery) {
-        if self.n_refused == 0 {
+        self.explain(delivery);
+        self.n_refused += delivery.n_refused;
+    }
+
+    fn explain(&mut self, delivery: &Delivery) {
+        if self.reason.is_empty() {
             self.reason.clone_from(&delivery.reason);
         }
-        self.n_refused += delivery.n_refused;
     }
 }
 
@@ -206,6 +224,27 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    /// Asks ingesters that are no replicas which samples of `push` conflict with theirs. The push does not depend on their answers.
+    async fn consult(&self, push: &Push, routes: &Routes) -> Vec<Delivery> {
+        let deadline = self.deadline.min(Instant::now() + WITNESS_WAIT);
+        let calls = routes.iter().filter_map(|((node, _), route)| {
+            let (member, messages) = (
+                self.cluster.member(*node)?,
+                Messages::new(push, route, false, true),
+            );
+            Some(timeout_at(
+                deadline,
+                send(member, messages, deadline, self.cluster, self.components),
+            ))
+        });
+        join_all(calls)
+            .await
+            .into_iter()
+            .flatten()
+            .flatten()
+            .collect()
+    }
+
     /// Sends `push` along `routes`. Returns the answers of the replicas that have stored their part.
     async fn deliver(
         &mut self,

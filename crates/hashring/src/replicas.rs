@@ -72,6 +72,15 @@ impl Replicas {
             .chain(self.stand_ins(shard))
     }
 
+    /// Returns the members that are not unhealthy, including those that leave.
+    pub fn healthy_members(&self) -> impl Iterator<Item = NodeId> {
+        let healthy = self
+            .members
+            .iter()
+            .filter(|m| m.health != Health::Unhealthy);
+        healthy.map(|member| member.node)
+    }
+
     /// Returns the rank of `node` among the replicas of `shard`.
     pub fn rank(&self, shard: Shard, node: NodeId) -> Option<u8> {
         let rank = self.of(shard).position(|replica| replica == node);

@@ -406,3 +406,20 @@ fn a_new_stream_names_the_targets_that_were_removed_since_the_last_one() {
     assert_eq!(removes(&gone.updated(with, at(10)), 0), []);
     assert_eq!(removes(&gone.updated(without, at(3605)), 0), []);
 }
+
+#[test]
+fn a_former_replica_is_told_once_that_a_moved_target_was_removed() {
+    let of = |instances| resolved(&[("j", true, instances)]);
+    let with = Targets::default().updated(of(&[("t0", "t0")]), Timestamp::from_millis(1));
+    let without = with.updated(of(&[]), Timestamp::from_millis(2));
+    let mut sent = SentAssignments::new(NodeId(1));
+    let mut reasons = |targets, replicas| {
+        let removes = sent.delta(targets, replicas).unwrap_or_default().removes;
+        Vec::from_iter(removes.into_iter().map(|(_, reason)| reason))
+    };
+    let (one, two) = (map(1), map(2));
+    assert_eq!(reasons(&with, &one), []);
+    assert_eq!(reasons(&with, &two), [Reason::Moved]);
+    assert_eq!(reasons(&without, &two), [Reason::Removed]);
+    assert_eq!(reasons(&without, &two), []);
+}

@@ -161,12 +161,13 @@ impl Pool {
         }
     }
 
-    /// Ends the series of a target. If a slot is due, its loop finishes that one: another replica may have a row for the slot, so
+    /// Ends the series of a target, also of one that has just moved away. If a slot is due, its loop finishes that one: another replica may have a row for the slot, so
     /// that it would be a hole here.
     async fn remove(&mut self, key: GroupKey) {
         let now = self.scraping.node.now();
         let assigned = self.assigned.get(&key);
         let state = assigned.map(|assigned| Arc::clone(&assigned.state));
+        let state = state.or_else(|| self.scraping.targets.moved(key));
         if let Some(assigned) = assigned
             && let Some(scrape_loop) = &assigned.scrape_loop
             && assigned.state.slots().is_due(now)

@@ -40,6 +40,8 @@ struct Part {
     declined_by: Vec<NodeId>,
     /// The replica that was asked to decide last.
     asked: Option<Receiver>,
+    /// Whether the ingesters that are no replicas were asked for conflicts.
+    is_witnessed: bool,
     is_decided: bool,
 }
 
@@ -66,6 +68,7 @@ impl<'a> Plan<'a> {
                 group,
                 declined_by: Vec::new(),
                 asked: None,
+                is_witnessed: false,
                 is_decided: false,
             }),
         };
@@ -92,7 +95,7 @@ impl<'a> Plan<'a> {
         plan.check_replicas().map(|()| plan)
     }
 
-    /// Routes each part about which nobody has decided to its next replica. The last one cannot decline.
+    /// Routes each part about which nobody has decided to its next replica. The last one decides if all have declined.
     pub(super) fn ask_arbiters(&mut self) -> Result<Routes, WriteError> {
         let mut routes = Routes::new();
         for index in 0..self.parts.len() {
@@ -101,19 +104,35 @@ impl<'a> Plan<'a> {
                 continue;
             }
             let asked = {
-                let mut next = self
-                    .replicas(part)
-                    .filter(|node| !part.declined_by.contains(node));
-                let first = next.next().or_else(|| self.replicas(part).last());
-                (
-                    first.ok_or_else(|| self.no_replica(part))?,
-                    next.next().is_some(),
-                )
+                let mut next = self.undecided(part);
+                match next.next() {
+                    Some(node) => (node, next.chain(self.witnesses(part)).next().is_some()),
+                    None => {
+                        let last = self.replicas(part).last();
+                        (last.ok_or_else(|| self.no_replica(part))?, false)
+                    }
+                }
             };
             part.add_to(routes.entry(asked).or_default());
             self.parts[index].asked = Some(asked);
         }
         Ok(routes)
+    }
+
+    /// Routes each part that all of its replicas have declined to the other ingesters, once. They may have had the shard until a moment ago.
+    pub(super) fn ask_witnesses(&mut self) -> Routes {
+        let mut routes = Routes::new();
+        for index in 0..self.parts.len() {
+            let part = &self.parts[index];
+            if part.is_decided || part.is_witnessed || self.undecided(part).next().is_some() {
+                continue;
+            }
+            for node in self.witnesses(part) {
+                part.add_to(routes.entry((node, true)).or_default());
+            }
+            self.parts[index].is_witnessed = true;
+        }
+        routes
     }
 
     /// Records that `receiver` has stored what it was sent, except for the groups `declined`.
@@ -156,6 +175,19 @@ impl<'a> Plan<'a> {
     fn replicas(&self, part: &Part) -> impl Iterator<Item = NodeId> {
         let healthy = self.cluster.replicas.healthy(part.group.shard());
         healthy.filter(|node| !self.skipped.contains(node))
+    }
+
+    fn undecided(&self, part: &Part) -> impl Iterator<Item = NodeId> {
+        let replicas = self.replicas(part);
+        replicas.filter(|node| !part.declined_by.contains(node))
+    }
+
+    /// Returns the ingesters with a lease that are no replicas of `part`.
+    fn witnesses(&self, part: &Part) -> impl Iterator<Item = NodeId> {
+        let (replicas, shard) = (&self.cluster.replicas, part.group.shard());
+        let has_samples = part.list != List::Metadata;
+        let healthy = replicas.healthy_members();
+        healthy.filter(move |node| has_samples && replicas.rank(shard, *node).is_none())
     }
 
     fn no_replica(&self, part: &Part) -> WriteError {
