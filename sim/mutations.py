@@ -64,7 +64,7 @@ MUTATIONS = {
     # Arrivals are recorded by the quarter hour, which is longer than a run. Here, a push counts as arrived at its timestamp.
     "first-arrival": ("late-pushes", instead("crates/tsdb/src/db/arrivals.rs", "now", "sampled.start()", "Arrival::of_push({}")),
     "exact-arrival": ("lost-lease", instead("crates/tsdb/src/db/export.rs", "sampled_range(arrived, &arrivals)", "range")),
-    "range-only": ("unreachable-late-pushes", instead("querier/src/completeness.rs", "end.max(self.now)", "end")),
+    "range-only": ("unreachable-late-pushes", instead("querier/src/read/completeness.rs", "end.max(self.now)", "end")),
     "trust-the-lonely": (
         "stale-writer",
         instead(TRACKER, "now > self.known.confirmed + CERTAIN_LEASE", "false"),
@@ -84,7 +84,7 @@ MUTATIONS = {
         "unnoticed-deletion",
         skip("crates/tsdb/src/db/import.rs", "tombstones.delete_imported(group, &rows, &mut columns, deletion)"),
     ),
-    "stale-querier": ("stale-querier", instead("querier/src/fanout.rs", "newest <= asked.version", "true")),
+    "stale-querier": ("stale-querier", instead("querier/src/read/fanout.rs", "newest <= asked.version", "true")),
     "delete-late": ("unnoticed-deletion", instead("ingester/src/replication/deletions.rs", "db.last_deletion() >= last", "true")),
     "past-watermark": (
         "import-during-scrapes",
@@ -125,7 +125,7 @@ MUTATIONS = {
         # The ingester may also tell by the state of the cluster, if that arrives first.
         never("ingester/src/scrape/assignment.rs", "is_own(*key)"),
     ),
-    "drop-silently": ("size-limit", never("querier/src/completeness.rs", "!dropped.is_empty()")),
+    "drop-silently": ("size-limit", never("querier/src/read/completeness.rs", "!dropped.is_empty()")),
     "forget-dropped": (
         "import-after-size-limit",
         instead("crates/coverage/src/held.rs", "theirs.beginning.dropped_until.max(*dropped)", "*dropped"),

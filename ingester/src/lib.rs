@@ -134,6 +134,7 @@ pub fn run(
             limiter,
             shipping: Arc::clone(&shipping),
             metrics: serve_metrics,
+            resources: serve::QueryResources::new(&node),
             declined: Default::default(),
         });
         let (readiness, previous) = (

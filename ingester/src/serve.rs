@@ -4,13 +4,15 @@ mod chunks;
 mod exemplars;
 mod export;
 mod metadata;
+mod pinned;
 mod pushdown;
 mod reader;
+mod sample_messages;
 mod scrapes;
-mod select;
 mod service;
 mod stats;
 mod status;
+mod summarize;
 mod write;
 
 use std::sync::Arc;
@@ -28,7 +30,7 @@ use proto::{
 use runtime::{Listener, Tasks, serve_grpc};
 use tonic::{Request, Status, service::interceptor::InterceptedService};
 
-pub(crate) use self::status::StatusPages;
+pub(crate) use self::{pinned::QueryResources, status::StatusPages};
 use self::{reader::Reader, service::Service, write::Declined};
 use crate::{
     limits::SeriesLimiter,
@@ -48,6 +50,7 @@ pub(crate) struct Serving {
     pub(crate) shipping: Arc<Shipping>,
     pub(crate) metrics: ServeMetrics,
     pub(crate) declined: Declined,
+    pub(crate) resources: Arc<QueryResources>,
 }
 
 impl Serving {

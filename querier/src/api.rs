@@ -29,29 +29,23 @@ mod tree;
 mod tsdb;
 mod write;
 
-use std::{future::Future, sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use ::cluster::{Cluster, Discoverers, IngesterClient};
+use ::cluster::Discoverers;
 use axum::{
     Router,
     http::StatusCode,
     middleware,
     routing::{get, post},
 };
-use coverage::Coverage;
-use model::{NodeId, Timestamp};
-use tokio::time::Instant;
+use model::Timestamp;
 
 pub(crate) use error::ApiError;
 pub(crate) use params::Params;
 pub(crate) use reply::{Answered, Reply};
 pub(crate) use write::Receiver;
 
-use crate::{
-    Settings,
-    fanout::{Answers, AskError, Scope, Stop},
-    query::{Engine, QueryError},
-};
+use crate::{Settings, query::Engine};
 
 /// The state that the handlers share.
 pub(crate) struct Api {
@@ -65,49 +59,6 @@ pub(crate) struct Api {
     pub(crate) settings: Settings,
     /// The time at which the querier started.
     pub(crate) started: Timestamp,
-}
-
-impl Api {
-    /// Calls `ask` with a client of every ingester.
-    async fn ask<T, F>(
-        &self,
-        scope: Scope,
-        hedge: Option<Duration>,
-        ask: impl Fn(IngesterClient) -> F,
-    ) -> Result<Answers<T>, ApiError>
-    where
-        T: Send + 'static,
-        F: Future<Output = Result<(Arc<Coverage>, T), AskError>> + Send + 'static,
-    {
-        loop {
-            let cluster = self.engine.cluster()?;
-            let asked = self.ask_each(&cluster, scope, hedge, |_, ingester| ask(ingester));
-            match asked.await {
-                Err(Stop::Outdated) => {}
-                asked => return Ok(asked.map_err(QueryError::from)?),
-            }
-        }
-    }
-
-    /// Calls `ask` with the node and a client of every ingester of `cluster`.
-    ///
-    /// # Errors
-    /// [`Stop`], as [`Ingesters::ask`](crate::fanout::Ingesters::ask).
-    async fn ask_each<T, F>(
-        &self,
-        cluster: &Cluster,
-        scope: Scope,
-        hedge: Option<Duration>,
-        ask: impl Fn(NodeId, IngesterClient) -> F,
-    ) -> Result<Answers<T>, Stop>
-    where
-        T: Send + 'static,
-        F: Future<Output = Result<(Arc<Coverage>, T), AskError>> + Send + 'static,
-    {
-        let deadline = Instant::now() + self.engine.timeout();
-        let ingesters = &self.engine.ingesters;
-        ingesters.ask(cluster, scope, deadline, || hedge, ask).await
-    }
 }
 
 /// Returns the routes of the API and of the web UI.

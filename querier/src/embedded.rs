@@ -122,6 +122,7 @@ impl Embedded {
         let cluster = self.cluster();
         let cleared = self
             .engine
+            .reader
             .ingesters
             .call_all(&cluster, deadline, clear)
             .await;

@@ -10,21 +10,16 @@
 mod api;
 mod args;
 mod cache;
-mod completeness;
 mod configuration;
-mod damage;
 mod delete;
-mod distribute;
 mod embedded;
-mod explain;
-mod fanout;
-mod fetch;
 mod grpc;
 mod json;
 mod metrics;
 mod number;
 mod page;
 mod query;
+mod read;
 mod settings;
 #[cfg(test)]
 mod testing;
@@ -97,7 +92,10 @@ pub fn run(
         let started = components.clock.now();
         let view = view(&mut tasks, &components, membership.cluster());
         let engine = Engine::new(components, view, settings.query, metrics);
-        tasks.spawn_until_stopped("catalogs", engine.ingesters.clone().follow_catalogs());
+        tasks.spawn_until_stopped(
+            "catalogs",
+            engine.reader.ingesters.clone().follow_catalogs(),
+        );
 
         let (ready, mut cluster) = (readiness.clone(), membership.cluster());
         tasks.spawn("readiness", |stop| async move {

@@ -7,14 +7,13 @@
 mod cached;
 pub(crate) mod evaluate;
 mod execution;
-mod incomplete;
 
-use std::{num::NonZeroUsize, sync::Arc, thread::available_parallelism, time::Duration};
+use std::{num::NonZeroUsize, sync::Arc, time::Duration};
 
 use cluster::Cluster;
-use model::{Labels, Matcher, Millis, NodeId, Steps, TimeRange};
+use model::{Labels, Matcher, Millis, NodeId, Steps};
 use promql::{EvalError, ParseError, Plan, QueryOptions, SampleCounts, ast::Expr};
-use runtime::{Components, MemoryLimits, Offload, RequestMemory};
+use runtime::{Components, RequestMemory};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     time::Instant,
@@ -27,9 +26,8 @@ use crate::{
     QuerySettings, Strategy,
     cache::Cache,
     configuration::Configuration,
-    explain::Explanation,
-    fanout::{Ingesters, Stop},
     metrics::{ByOutcome, Metrics, Outcome},
+    read::{ReadError, Reader, explain::Explanation},
 };
 
 /// A PromQL query.
@@ -121,16 +119,13 @@ pub(crate) enum QueryError {
     Unavailable(String),
 }
 
-impl From<Stop> for QueryError {
-    fn from(stop: Stop) -> Self {
-        match stop {
-            Stop::TooManySamples => Self::Eval(EvalError::TooManySamples),
-            Stop::TooMuchMemory => Self::Eval(EvalError::TooMuchMemory),
-            Stop::Timeout => Self::Timeout(EVALUATION),
-            Stop::Declined => Self::Unavailable("an ingester declined the request".to_owned()),
-            Stop::Outdated => {
-                Self::Unavailable("the members of the cluster have changed".to_owned())
-            }
+impl From<ReadError> for QueryError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::TooManySamples => Self::Eval(EvalError::TooManySamples),
+            ReadError::TooMuchMemory => Self::Eval(EvalError::TooMuchMemory),
+            ReadError::Timeout => Self::Timeout(EVALUATION),
+            other => Self::Unavailable(other.to_string()),
         }
     }
 }
@@ -155,15 +150,12 @@ pub(crate) struct View {
 pub(crate) struct Engine {
     pub(crate) components: Components,
     pub(crate) view: View,
-    pub(crate) ingesters: Ingesters,
+    pub(crate) reader: Reader,
     settings: QuerySettings,
     /// Limits the number of concurrent queries.
     permits: Arc<Semaphore>,
     /// Limits the number of expensive texts that are parsed at once: each can take 100 MB before its size is known.
     parsers: Arc<Semaphore>,
-    memory: Arc<MemoryLimits>,
-    /// The memory that one query may take in bytes.
-    max_memory: u64,
     cache: Arc<Cache>,
     /// The number of threads per query.
     threads: NonZeroUsize,
@@ -178,28 +170,18 @@ impl Engine {
         settings: QuerySettings,
         metrics: Arc<Metrics>,
     ) -> Self {
-        // Called once, since it reads the files of control groups each time.
-        let threads = match components.offload {
-            Offload::Threads => available_parallelism().unwrap_or(NonZeroUsize::MIN),
-            Offload::Inline => NonZeroUsize::MIN,
-        };
-        let max_total = settings
-            .max_total_memory
-            .unwrap_or_else(|| components.memory.capacity() / 2);
-        let memory = MemoryLimits::within(&components.memory, settings.max_memory, max_total);
-        let cache_size = settings
-            .cache_size
-            .unwrap_or((max_total / 16).min(MAX_DEFAULT_CACHE));
+        let threads = components.offload.n_threads();
+        let reader = Reader::new(&components, view.cluster.clone(), settings, &metrics);
+        let default_cache_size = (reader.max_total_memory / 16).min(MAX_DEFAULT_CACHE);
+        let cache_size = settings.cache_size.unwrap_or(default_cache_size);
         metrics.engine.set_max_concurrency(settings.max_concurrency);
         Self {
-            ingesters: Ingesters::new(&components, view.cluster.clone(), Arc::clone(&metrics)),
+            reader,
             components,
             view,
             settings,
             permits: Arc::new(Semaphore::new(settings.max_concurrency)),
             parsers: Arc::new(Semaphore::new(threads.get().div_ceil(4))),
-            memory,
-            max_memory: settings.max_memory.unwrap_or(max_total).min(max_total),
             cache: Arc::new(Cache::new(cache_size as usize)),
             threads,
             metrics,
@@ -211,25 +193,12 @@ impl Engine {
         self.settings.timeout
     }
 
-    /// Returns the hedge delay for data in `range`; `None` if some of it may have no replica.
-    pub(crate) fn hedge(&self, range: TimeRange) -> Option<Duration> {
-        self.ingesters
-            .is_replicated(range)
-            .then_some(self.settings.hedge_delay)
-    }
-
     /// Returns the current state of the cluster.
     ///
     /// # Errors
     /// [`QueryError::Unavailable`] until a discoverer has reported it.
     pub(crate) fn cluster(&self) -> Result<Arc<Cluster>, QueryError> {
-        let cluster = Arc::clone(&self.view.cluster.borrow());
-        match cluster.version {
-            0 => Err(QueryError::Unavailable(
-                "no discoverer has reported the members of the cluster yet".to_owned(),
-            )),
-            _ => Ok(cluster),
-        }
+        Ok(self.reader.ingesters.cluster()?)
     }
 
     /// Returns the current configuration.
@@ -295,7 +264,7 @@ impl Engine {
 
     /// Begins to count the memory of a request.
     pub(crate) fn new_request(&self) -> Arc<RequestMemory> {
-        Arc::new(self.memory.new_request())
+        self.reader.new_request()
     }
 
     /// Waits until a request that reads from the ingesters may run as one of the concurrent queries.

@@ -6,7 +6,7 @@ use coverage::{Coverage, Lifetime, ShardSet, ShardTimes};
 use hashring::{Health, Member, Replicas, ShardMap, Topology, place};
 use model::{NodeId, ReplicationFactor, TimeRange, Timestamp};
 
-use crate::fanout::Answers;
+use crate::read::Answers;
 
 pub(crate) fn at(millis: i64) -> Timestamp {
     Timestamp::from_millis(millis)

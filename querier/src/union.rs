@@ -11,7 +11,7 @@ use model::Labels;
 use parking_lot::Mutex;
 use runtime::RequestMemory;
 
-use crate::fanout::Stop;
+use crate::read::ReadError;
 
 /// The approximate number of comparisons for inserting one item into a tree.
 const MERGE_RATIO: usize = 16;
@@ -92,10 +92,10 @@ impl<T: Item> Union<T> {
     /// Returns the first items, and whether the result is truncated.
     ///
     /// # Errors
-    /// [`Stop::TooMuchMemory`]
-    pub(crate) fn take(&self) -> Result<(BTreeSet<T>, bool), Stop> {
+    /// [`ReadError::TooMuchMemory`]
+    pub(crate) fn take(&self) -> Result<(BTreeSet<T>, bool), ReadError> {
         if self.is_too_large.load(Relaxed) {
-            return Err(Stop::TooMuchMemory);
+            return Err(ReadError::TooMuchMemory);
         }
         let mut items = std::mem::take(&mut *self.items.lock());
         let is_truncated = items.len() > self.limit;
@@ -128,7 +128,7 @@ mod tests {
         let union = new_union(None);
         assert!(union.add(vec![1; 5000]));
         assert!(!union.add((0..5000).collect()));
-        assert_eq!(union.take(), Err(Stop::TooMuchMemory));
+        assert_eq!(union.take(), Err(ReadError::TooMuchMemory));
     }
 
     #[test]

@@ -1,24 +1,17 @@
 //! A client of one ingester, in this process or in another.
-mod pushdown;
+mod samples;
 
-use std::{
-    num::NonZeroUsize,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
 };
 
 use coverage::Coverage;
-use model::{Damage, GroupSlice, Labels, Matcher, NodeId, SeriesQuery, TimeRange};
+use model::{Labels, NodeId, SeriesQuery};
 use proto::{DELETION_KEY, MAX_MESSAGE_BYTES, NODE_KEY, v1};
 use runtime::{Components, Offload, TracedChannel};
-use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-pub use self::pushdown::{Pin, ReadBatch, SummaryBatch};
 use crate::{CoverageCache, LocalIngester};
 
 /// The generated gRPC client.
@@ -141,56 +134,6 @@ impl IngesterClient {
     {
         let answer = call(self.rpc.clone()).await?;
         Ok((self.coverage_of(&answer).await?, answer.into_inner()))
-    }
-
-    /// Calls `take` for every group with series that match all of `matchers`, cut to `range`, until `take` returns false.
-    /// Returns the coverage of the ingester and the data that it cannot read.
-    ///
-    /// A local ingester calls `take` from up to `n_threads` threads at once.
-    ///
-    /// # Errors
-    /// [`IngesterError`]; `take` may have been called before.
-    pub async fn select(
-        mut self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        deadline: Instant,
-        n_threads: NonZeroUsize,
-        take: impl Fn(GroupSlice) -> bool + Send + Sync + 'static,
-    ) -> Result<(Arc<Coverage>, Vec<Damage>), IngesterError> {
-        if let Some(local) = self.local().await? {
-            let offload = self.offload.unless(local.is_small_select(matchers, range));
-            let canceled = CancellationToken::new();
-            let _cancel_on_drop = canceled.clone().drop_guard();
-            let (coverage, matchers) = (local.coverage(), matchers.to_vec());
-            let select = move || {
-                let take = |slice| !canceled.is_cancelled() && take(slice);
-                let damage = local.select(&matchers, range, n_threads, &take)?;
-                Ok((coverage, damage))
-            };
-            return offload.run(select).await;
-        }
-        let mut request = self.request(v1::SelectRequest {
-            selector: Some(matchers.into()),
-            range: Some(range.into()),
-        });
-        let timeout = deadline.saturating_duration_since(Instant::now());
-        request.set_timeout(timeout.max(Duration::from_millis(1)));
-        let answer = self.rpc.select(request).await?;
-        let coverage = self.coverage_of(&answer).await?;
-        let (mut batches, mut damage) = (answer.into_inner(), Vec::new());
-        while let Some(batch) = batches.message().await? {
-            self.count(&batch);
-            for group in &batch.groups {
-                let slice = GroupSlice::try_from(group)
-                    .map_err(|error| IngesterError::Failed(error.to_string()))?;
-                if !take(slice) {
-                    return Ok((coverage, damage));
-                }
-            }
-            damage.extend(batch.damage.into_iter().map(Damage::from));
-        }
-        Ok((coverage, damage))
     }
 
     /// Returns the coverage that was valid before the ingester read `answer`.

@@ -20,6 +20,7 @@ mod ingester_client;
 mod local_ingester;
 mod membership;
 pub mod partial;
+mod reads;
 mod role;
 mod seen;
 mod state;
@@ -38,11 +39,10 @@ pub use discoverers::{DiscovererClient, Discoverers};
 pub use disk::{Disk, Past};
 pub use features::{Feature, FeatureArgs};
 pub use identity::{Identity, Listeners, MemberSettings};
-pub use ingester_client::{
-    IngesterClient, IngesterError, IngesterRpc, Pin, ReadBatch, SummaryBatch, request_for,
-};
-pub use local_ingester::{LocalIngester, TakeGroup};
+pub use ingester_client::{IngesterClient, IngesterError, IngesterRpc, request_for};
+pub use local_ingester::{LocalIngester, Summaries};
 pub use membership::{Load, Membership};
+pub use reads::{Aggregation, Pin, ReadBatch, ReadBatches, SummaryRequest};
 pub use role::{check_role, role_name};
 pub use seen::Seen;
 pub use state::{Cluster, ring_members};

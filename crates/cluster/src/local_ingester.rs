@@ -1,19 +1,19 @@
 //! The reads and writes of an ingester for callers in the same process, where encoding samples for gRPC would take longer than
 //! the rest of a query.
-use std::{num::NonZeroUsize, sync::Arc};
+use std::sync::Arc;
 
 use coverage::Coverage;
 use futures::future::BoxFuture;
-use model::{Changes, Damage, DataVersion, GroupSlice, Labels, Matcher, SeriesQuery, TimeRange};
+use model::{Changes, DataVersion, Labels, SeriesQuery};
 use proto::v1;
 use tonic::Status;
 
-use crate::IngesterError;
+use crate::{IngesterError, Pin, ReadBatches, SummaryRequest};
 
-/// Receives one group; returns false to stop.
-pub type TakeGroup<'t> = dyn Fn(GroupSlice) -> bool + Sync + 't;
+/// The summaries or samples of the requested selections, and the pin of their series.
+pub type Summaries = (ReadBatches, Arc<dyn Pin>);
 
-/// Calls an ingester directly. All methods that read series block.
+/// Calls an ingester directly. The methods that return labels block.
 ///
 /// An ingester registers itself with [`runtime::LocalServices`] under its gRPC address;
 /// [`IngesterClient`](crate::IngesterClient) finds it there.
@@ -37,24 +37,14 @@ pub trait LocalIngester: Send + Sync {
         last_deletion: u64,
     ) -> BoxFuture<'static, Result<v1::WriteResponse, Status>>;
 
-    /// Calls `take` for every group with series that match all of `matchers`, cut to `range`, in no particular order and
-    /// from up to `n_threads` threads at once, until `take` returns false. Returns the data that cannot be read.
-    ///
-    /// # Errors
-    /// [`IngesterError`]; `take` may have been called before.
-    fn select(
+    /// Answers like the gRPC call `Summarize`.
+    fn summarize(
         &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        n_threads: NonZeroUsize,
-        take: &TakeGroup<'_>,
-    ) -> Result<Vec<Damage>, IngesterError>;
+        request: Arc<SummaryRequest>,
+    ) -> BoxFuture<'static, Result<Summaries, Status>>;
 
     /// Returns what the ingester has written since `version`.
     fn changes_since(&self, version: DataVersion) -> Changes;
-
-    /// Returns true if `select` would take only tens of microseconds.
-    fn is_small_select(&self, matchers: &[Matcher], range: TimeRange) -> bool;
 
     /// Returns the label names of the selected series, sorted.
     ///

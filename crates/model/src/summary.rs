@@ -42,6 +42,17 @@ impl InstanceHash {
     }
 }
 
+/// What a [`GroupSummary`] contains.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SummaryOptions {
+    /// Whether it lists the instances of the selected series.
+    pub with_instances: bool,
+    /// Whether a pushed group may be described by [`GroupContent::RunningDigest`].
+    pub with_running_digests: bool,
+    /// Whether the content is an empty list of rows, because no other replica exists to compare it with.
+    pub without_content: bool,
+}
+
 /// Identifies the selected samples of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupContent {

@@ -1,5 +1,5 @@
 //! Runs blocking and CPU-bound work off the reactor.
-use std::any::Any;
+use std::{any::Any, num::NonZeroUsize, thread::available_parallelism};
 
 use futures::future::BoxFuture;
 
@@ -18,6 +18,14 @@ impl Offload {
     #[must_use]
     pub fn unless(self, is_small: bool) -> Self {
         if is_small { Self::Inline } else { self }
+    }
+
+    /// Returns the number of threads over which one piece of work may be spread. It reads the files of control groups.
+    pub fn n_threads(self) -> NonZeroUsize {
+        match self {
+            Self::Threads => available_parallelism().unwrap_or(NonZeroUsize::MIN),
+            Self::Inline => NonZeroUsize::MIN,
+        }
     }
 
     /// Runs `work` and returns its result. A panic continues in the caller.

@@ -9,11 +9,13 @@ use model::{GroupSlice, RowHeader, SeriesSlice, SparseColumn};
 
 /// The estimated size of the index of a sample in bytes.
 const INDEX_BYTES: usize = 8;
+/// The approximate size of the chunks of a large group. The message of a chunk can be a few times larger.
+pub(super) const CHUNK_BYTES: usize = 8 << 20;
 /// The estimated size of a sample without extras in bytes.
 const SAMPLE_BYTES: usize = 8 + INDEX_BYTES;
 
 /// Returns true if [`split`] would split `group`.
-pub(super) fn is_too_large(group: &GroupSlice, max_bytes: usize) -> bool {
+fn is_too_large(group: &GroupSlice, max_bytes: usize) -> bool {
     group.group.is_pushed() && group.series.iter().map(n_bytes).sum::<usize>() > max_bytes
 }
 

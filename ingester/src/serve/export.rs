@@ -11,7 +11,11 @@ use tonic::Status;
 use tracing::warn;
 use tsdb::{ErrorKind, Export, TsdbError};
 
-use super::{batches::BATCH_BYTES, chunks::split, select::CHUNK_BYTES, time_range};
+use super::{
+    batches::BATCH_BYTES,
+    chunks::{CHUNK_BYTES, split},
+    time_range,
+};
 use crate::{error::status, serve::Serving};
 
 /// A stream of groups, which ends with the coverage.

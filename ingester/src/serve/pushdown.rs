@@ -1,12 +1,16 @@
 //! The service with which queriers divide a query among the ingesters; see `docs/queries.md`.
-mod pins;
-mod read;
-mod summarize;
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
-use std::{num::NonZeroUsize, sync::Arc, thread::available_parallelism};
-
-use futures::{Stream, StreamExt as _, TryStreamExt as _};
-use prost::Message;
+use cluster::partial;
+use futures::{StreamExt as _, stream};
+use model::GroupKey;
+use parking_lot::Mutex;
 use proto::{
     MAX_MESSAGE_BYTES,
     v1::{
@@ -14,39 +18,29 @@ use proto::{
         pushdown_server::{Pushdown, PushdownServer},
     },
 };
-use runtime::{MemoryLimits, Offload};
-use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
-use self::pins::Pins;
-use super::{batches::Messages, service::Service};
+use super::{
+    batches::Messages,
+    pinned::{OnDamage, PinnedQuery, decline},
+    sample_messages,
+    service::Service,
+};
 use crate::{error::status, serve::Serving};
-
-/// Queries may take one of this many parts of the memory.
-const MEMORY_PARTS: u64 = 4;
-/// The number of aggregations that run at once. Each uses all cores, so more would only delay scrapes.
-const MAX_AGGREGATIONS: usize = 4;
 
 pub(super) struct PushdownService {
     service: Service,
-    pins: Arc<Pins>,
-    memory: Arc<MemoryLimits>,
-    aggregations: Arc<Semaphore>,
-    /// The number of threads per aggregation.
-    threads: NonZeroUsize,
+    /// The queries by the IDs of their pins. Each lives as long as the call that has created it.
+    pins: Mutex<BTreeMap<u64, Weak<PinnedQuery>>>,
+    next_pin: AtomicU64,
 }
 
 pub(super) fn server(serving: &Arc<Serving>) -> PushdownServer<PushdownService> {
-    let process = &serving.node.components.memory;
     let service = PushdownService {
         service: Service(Arc::clone(serving)),
-        pins: Pins::new(serving),
-        memory: MemoryLimits::within(process, None, process.capacity() / MEMORY_PARTS),
-        aggregations: Arc::new(Semaphore::new(MAX_AGGREGATIONS)),
-        threads: match serving.node.offload() {
-            Offload::Threads => available_parallelism().unwrap_or(NonZeroUsize::MIN),
-            Offload::Inline => NonZeroUsize::MIN,
-        },
+        pins: Mutex::default(),
+        // A querier may still use the IDs of the previous process.
+        next_pin: AtomicU64::new(serving.node.now().as_millis().cast_unsigned() << 20),
     };
     PushdownServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
@@ -58,16 +52,21 @@ impl PushdownService {
         &self.service.0
     }
 
-    /// Counts the bytes of `messages` when they are sent.
-    fn counted<M: Message + 'static>(
-        &self,
-        messages: impl Stream<Item = Result<M, Status>> + Send + 'static,
-    ) -> Messages<M> {
-        let sent_bytes = self.serving().metrics.sent_bytes.clone();
-        let count = move |message: &M| {
-            sent_bytes.inc_by(message.encoded_len() as u64);
+    /// Makes `query` available to `Read`. Returns the message with its ID, and then stays open.
+    fn pin(&self, query: Arc<PinnedQuery>) -> Messages<v1::SummarizeResponse> {
+        let id = self.next_pin.fetch_add(1, Ordering::Relaxed);
+        let mut pins = self.pins.lock();
+        pins.retain(|_, query| query.strong_count() > 0);
+        pins.insert(id, Arc::downgrade(&query));
+        let last = v1::SummarizeResponse {
+            pin: Some(id),
+            ..v1::SummarizeResponse::default()
         };
-        messages.inspect_ok(count).boxed()
+        let keep_open = stream::once(async move {
+            let _query = query;
+            std::future::pending().await
+        });
+        stream::iter([Ok(last)]).chain(keep_open).boxed()
     }
 }
 
@@ -80,12 +79,16 @@ impl Pushdown for PushdownService {
         &self,
         request: Request<v1::SummarizeRequest>,
     ) -> Result<Response<Self::SummarizeStream>, Status> {
-        let serving = self.serving();
-        serving.metrics.count_call("Summarize");
-        self.service.wait_for_deletion(request.metadata()).await?;
-        let version = serving.coverage_version();
-        let messages = self.summaries(request.into_inner()).await?;
-        Ok(self.service.with_version(messages, version))
+        self.serving().metrics.count_call("Summarize");
+        let (version, answer) = self
+            .service
+            .summarize(request, sample_messages::summarize)
+            .await?;
+        let pin = answer.has_summaries.then(|| self.pin(answer.query));
+        let messages = answer.messages.chain(stream::iter(pin).flatten()).boxed();
+        Ok(self
+            .service
+            .with_version(self.service.counted(messages), version))
     }
 
     async fn read(
@@ -93,7 +96,26 @@ impl Pushdown for PushdownService {
         request: Request<v1::ReadRequest>,
     ) -> Result<Response<Self::ReadStream>, Status> {
         self.serving().metrics.count_call("Read");
-        self.groups(request.into_inner()).await.map(Response::new)
+        let request = request.into_inner();
+        let (selection, encode) = (request.selection as usize, sample_messages::read);
+        let pinned = self.pins.lock().get(&request.pin).and_then(Weak::upgrade);
+        let pinned = pinned.filter(|pinned| selection < pinned.selections.len());
+        let pinned =
+            pinned.ok_or_else(|| Status::not_found("the selection is no longer pinned"))?;
+        let keys = request.groups.into_iter().map(GroupKey).collect();
+        let messages = match request.query {
+            Some(query) => {
+                let threads = pinned.resources.threads;
+                let plan = move || {
+                    partial::plan(&query, threads)
+                        .map(Arc::new)
+                        .map_err(decline)
+                };
+                pinned.aggregates(selection, keys, plan, encode)
+            }
+            None => pinned.samples(selection, keys, OnDamage::Fail, encode),
+        };
+        Ok(Response::new(self.service.counted(messages)))
     }
 
     async fn changes(
@@ -134,9 +156,4 @@ impl Pushdown for PushdownService {
     ) -> Result<Response<v1::LeaseCatalogResponse>, Status> {
         Err(decline("catalogs are not leased"))
     }
-}
-
-/// Returns the status that makes the querier get the data in another way.
-fn decline(reason: impl ToString) -> Status {
-    Status::aborted(reason.to_string())
 }

@@ -1,22 +1,18 @@
 //! Reads from the database of this ingester, for callers in the same process and for the gRPC service.
-use std::{num::NonZeroUsize, sync::Arc};
+use std::sync::Arc;
 
-use cluster::{IngesterError, LocalIngester, TakeGroup};
+use cluster::{IngesterError, LocalIngester, Pin, Summaries, SummaryRequest};
 use coverage::Coverage;
 use futures::future::BoxFuture;
-use model::{Changes, Damage, DataVersion, Labels, Matcher, SeriesQuery, TimeRange};
-use parking_lot::Mutex;
+use model::{Changes, DataVersion, Labels, SeriesQuery};
 use proto::v1;
-use runtime::Chain;
 use tonic::Status;
-use tsdb::{ErrorKind, TsdbError};
+use tsdb::TsdbError;
 
-use super::{Serving, write::write};
+use super::{Serving, pinned::unencoded, summarize::summarize, write::write};
+use crate::error::status;
 
-/// The maximum number of damaged entries that a response describes.
-const MAX_DAMAGE: usize = 100;
-
-/// Reads from the database and counts the calls. All methods block.
+/// Reads from the database and counts the calls.
 pub(crate) struct Reader(pub(crate) Arc<Serving>);
 
 impl Reader {
@@ -69,37 +65,20 @@ impl LocalIngester for Reader {
         })
     }
 
-    fn select(
+    fn summarize(
         &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        n_threads: NonZeroUsize,
-        take: &TakeGroup<'_>,
-    ) -> Result<Vec<Damage>, IngesterError> {
-        self.0.metrics.count_call("Select");
-        let selection = self
-            .0
-            .storage
-            .db
-            .select(matchers, range)
-            .map_err(local_error)?;
-        let errors = Mutex::new(ReadErrors::default());
-        selection.each(n_threads, &|group| match group {
-            Ok(slice) => take(slice),
-            Err(error) => {
-                errors.lock().add(error);
-                true
-            }
-        });
-        errors.into_inner().into_damage().map_err(local_error)
+        request: Arc<SummaryRequest>,
+    ) -> BoxFuture<'static, Result<Summaries, Status>> {
+        self.0.metrics.count_call("Summarize");
+        let serving = Arc::clone(&self.0);
+        Box::pin(async move {
+            let answer = summarize(&serving, request, unencoded).await?;
+            Ok((answer.messages, answer.query as Arc<dyn Pin>))
+        })
     }
 
     fn changes_since(&self, version: DataVersion) -> Changes {
         self.0.storage.db.changes_since(version)
-    }
-
-    fn is_small_select(&self, matchers: &[Matcher], range: TimeRange) -> bool {
-        self.0.storage.db.is_small_select(matchers, range)
     }
 
     fn label_names(&self, query: &SeriesQuery) -> Result<Vec<String>, IngesterError> {
@@ -123,42 +102,7 @@ impl LocalIngester for Reader {
     }
 }
 
-/// The errors of a read.
-#[derive(Debug, Default)]
-pub(crate) struct ReadErrors {
-    damage: Vec<Damage>,
-    failure: Option<TsdbError>,
-}
-
-impl ReadErrors {
-    pub(crate) fn add(&mut self, error: TsdbError) {
-        if error.kind() != ErrorKind::Corrupt {
-            self.failure.get_or_insert(error);
-        } else if self.damage.len() < MAX_DAMAGE {
-            self.damage.push(Damage {
-                group: error.group(),
-                text: Chain(&error).to_string(),
-            });
-        }
-    }
-
-    /// Returns the damaged data that was skipped.
-    ///
-    /// # Errors
-    /// The first error that was not caused by damaged data.
-    pub(crate) fn into_damage(self) -> Result<Vec<Damage>, TsdbError> {
-        match self.failure {
-            Some(failure) => Err(failure),
-            None => Ok(self.damage),
-        }
-    }
-}
-
 /// Returns the error for a caller in the same process.
 fn local_error(error: TsdbError) -> IngesterError {
-    let text = Chain(&error).to_string();
-    match error.kind() {
-        ErrorKind::Invalid | ErrorKind::Limit => IngesterError::Rejected(text),
-        ErrorKind::Unavailable | ErrorKind::Corrupt => IngesterError::Failed(text),
-    }
+    status(&error).into()
 }

@@ -1,8 +1,11 @@
 //! The gRPC service `Ingester`.
 use std::sync::Arc;
 
+use cluster::SummaryRequest;
 use coverage::ShardSet;
+use futures::{StreamExt as _, TryStreamExt as _};
 use model::{SeriesQuery, Timestamp};
+use prost::Message;
 use proto::{
     COVERAGE_KEY, DELETION_KEY, STATE_KEY, UNREPLICATED_KEY, WireError,
     v1::{self, ingester_server::Ingester, target_status},
@@ -14,8 +17,11 @@ use super::{
     Serving,
     batches::{self, Messages},
     exemplars, export, is_plain, metadata,
+    pinned::Encode,
     reader::Reader,
-    select, stats, time_range,
+    sample_messages, stats,
+    summarize::{Summarized, summarize},
+    time_range,
     write::write,
 };
 use crate::{
@@ -53,6 +59,36 @@ impl Service {
         self.0.wait_for_deletion(last).await
     }
 
+    /// Answers `request`. Also returns the version of the coverage that was valid before.
+    pub(super) async fn summarize<M: Send + 'static>(
+        &self,
+        request: Request<v1::SummarizeRequest>,
+        encode: Encode<M>,
+    ) -> Result<(u64, Summarized<M>), Status> {
+        self.wait_for_deletion(request.metadata()).await?;
+        let (version, request) = (self.0.coverage_version(), request.into_inner());
+        let is_plain = request
+            .selections
+            .iter()
+            .flat_map(|s| &s.selector)
+            .all(is_plain);
+        let offload = self.0.node.offload().unless(is_plain);
+        let request = offload.run(|| SummaryRequest::try_from(request)).await?;
+        Ok((
+            version,
+            summarize(&self.0, Arc::new(request), encode).await?,
+        ))
+    }
+
+    /// Counts the bytes of `messages` when they are sent.
+    pub(super) fn counted<M: Message + 'static>(&self, messages: Messages<M>) -> Messages<M> {
+        let sent_bytes = self.0.metrics.sent_bytes.clone();
+        let count = move |message: &M| {
+            sent_bytes.inc_by(message.encoded_len() as u64);
+        };
+        messages.inspect_ok(count).boxed()
+    }
+
     /// Runs `read` with the query of `request`, off the reactor unless it `is_small`. Returns `answer` of the result, with the version of the
     /// coverage that was valid before.
     async fn read<T: Send + 'static, A>(
@@ -78,7 +114,7 @@ impl Service {
 
 #[tonic::async_trait]
 impl Ingester for Service {
-    type SelectStream = select::Batches;
+    type SelectStream = Messages<v1::SelectResponse>;
     type LabelNamesStream = Messages<v1::StringsResponse>;
     type LabelValuesStream = Messages<v1::StringsResponse>;
     type TargetsStream = Messages<v1::TargetsResponse>;
@@ -91,12 +127,17 @@ impl Ingester for Service {
         request: Request<v1::SelectRequest>,
     ) -> Result<Response<Self::SelectStream>, Status> {
         self.0.metrics.count_call("Select");
-        self.wait_for_deletion(request.metadata()).await?;
-        let v1::SelectRequest { selector, range } = request.into_inner();
-        let (selector, range) = (selector.unwrap_or_default(), time_range(range)?);
-        let version = self.0.coverage_version();
-        let batches = select::batches(Arc::clone(&self.0), selector, range).await?;
-        Ok(self.with_version(batches, version))
+        let request = request.map(|request| v1::SummarizeRequest {
+            selections: vec![v1::summarize_request::Selection {
+                selector: request.selector,
+                range: request.range,
+                with_samples: true,
+                ..Default::default()
+            }],
+            max_memory: 0,
+        });
+        let (version, answer) = self.summarize(request, sample_messages::select).await?;
+        Ok(self.with_version(self.counted(answer.messages), version))
     }
 
     async fn label_names(

@@ -1,8 +1,11 @@
 //! The work that an ingester does for queries: pins, aggregations and their limits.
-use std::num::NonZeroU64;
+use std::{num::NonZeroU64, sync::Arc};
 
-use cluster::{CoverageCache, IngesterClient, IngesterError, Pin, ReadBatch, SummaryBatch};
-use model::{Millis, NodeId, Steps, TimeRange};
+use cluster::{
+    Aggregation, CoverageCache, IngesterClient, IngesterError, Pin, ReadBatch, SummaryRequest,
+};
+use futures::TryStreamExt as _;
+use model::{Millis, NodeId, Steps, SummaryOptions, TimeRange};
 use proto::v1;
 
 use crate::harness::{CONFIG, Harness, INGESTER, NODE, seconds, target};
@@ -17,7 +20,7 @@ async fn ingester() -> Harness {
 }
 
 /// Evaluates the aggregation in `text` at 10,000 steps with 4 MiB of memory. Returns the pin, and the state at the first step.
-async fn aggregate(harness: &Harness, text: &str) -> (Pin, Result<f64, IngesterError>) {
+async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, IngesterError>) {
     let range = TimeRange::new(harness.now(), harness.now() + Millis::new(9_999)).unwrap();
     let steps = Steps::Range {
         range,
@@ -29,15 +32,10 @@ async fn aggregate(harness: &Harness, text: &str) -> (Pin, Result<f64, IngesterE
         &promql::QueryOptions::default(),
     )
     .unwrap();
-    let request = v1::SummarizeRequest {
-        selections: vec![v1::summarize_request::Selection {
-            selector: Some(plan.selections[0].matchers[..].into()),
-            range: Some(plan.selections[0].range.into()),
-            with_instances: true,
-            with_running_digests: true,
-        }],
+    let request = Arc::new(SummaryRequest {
+        selections: vec![(plan.selections[0].clone(), Some(SummaryOptions::default()))],
         max_memory: 4 << 20,
-    };
+    });
     let client = IngesterClient::new(
         &harness.components,
         &CoverageCache::default(),
@@ -46,19 +44,20 @@ async fn aggregate(harness: &Harness, text: &str) -> (Pin, Result<f64, IngesterE
         0,
     )
     .unwrap();
-    let (mut groups, mut states) = (Vec::new(), Vec::new());
-    let take = |batch: SummaryBatch| {
+    let mut groups = Vec::new();
+    let take = |batch: ReadBatch| {
         groups.extend(batch.summaries.iter().map(|summary| summary.group));
         true
     };
     let pin = client.summarize(request, take).await.unwrap().1.unwrap();
-    let take = |batch: ReadBatch| {
-        states.extend(batch.partial);
-        true
+    let aggregation = Aggregation {
+        text: text.into(),
+        plan: Arc::new(plan),
     };
-    let query = cluster::partial::query_message(text, &plan);
-    let read = pin.read(0, &groups, Some(query), take).await;
-    (pin, read.map(|()| states[0].1.series[0].numbers[0]))
+    let read = Arc::clone(&pin).read(0, groups, Some(aggregation));
+    let states = read.try_filter_map(async |batch| Ok(batch.partial));
+    let states: Result<Vec<_>, _> = states.map_err(IngesterError::of_read).try_collect().await;
+    (pin, states.map(|states| states[0].1.series[0].numbers[0]))
 }
 
 #[tokio::test(start_paused = true)]

@@ -113,7 +113,7 @@ where
     F: Future<Output = Result<(), Status>>,
 {
     let cluster = api.engine.cluster()?;
-    let ingesters = &api.engine.ingesters;
+    let ingesters = &api.engine.reader.ingesters;
     let done = ingesters.call_all(&cluster, deadline(api), ask).await;
     done.map_err(|failure| {
         let message = format!("{what} on every ingester: {failure}; it can be tried again");

@@ -6,7 +6,10 @@ use axum::{
 
 use promql::EvalError;
 
-use crate::{json::Json, query::QueryError};
+use crate::{
+    json::Json,
+    {query::QueryError, read::ReadError},
+};
 
 /// The `errorType` of a response.
 ///
@@ -108,5 +111,11 @@ impl IntoResponse for ApiError {
         });
         let content_type = [(header::CONTENT_TYPE, "application/json")];
         (self.error_type.status(), content_type, body).into_response()
+    }
+}
+
+impl From<ReadError> for ApiError {
+    fn from(error: ReadError) -> Self {
+        QueryError::from(error).into()
     }
 }

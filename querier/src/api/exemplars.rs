@@ -11,7 +11,7 @@ use promql::ast::{Expr, Node};
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
-use crate::fanout::Scope;
+use crate::read::Purpose;
 
 /// `/api/v1/query_exemplars`
 pub(super) async fn query(State(api): State<Arc<Api>>, params: Params) -> Answered {
@@ -33,9 +33,9 @@ pub(super) async fn query(State(api): State<Arc<Api>>, params: Params) -> Answer
     let ask = |ingester: IngesterClient| {
         let request = request.clone();
         let call = |mut rpc: IngesterRpc| async move { rpc.exemplars(request).await };
-        async move { Ok(ingester.call(call).await?) }
+        ingester.call(call)
     };
-    let asked = api.ask(Scope::all(range), None, ask).await?;
+    let asked = api.engine.reader.ask(range, Purpose::State, ask).await?;
     let warning = asked.warning();
     let found = merged(
         asked

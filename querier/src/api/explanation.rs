@@ -1,7 +1,7 @@
 //! The explanation of an answer, which the web UI shows beside it. Not part of Prometheus' API.
 use model::N_SHARDS;
 
-use crate::{explain::Explanation, json::Fields, query::Costs};
+use crate::{json::Fields, query::Costs, read::explain::Explanation};
 
 /// Writes the explanation of the answer to the query `text`.
 pub(super) fn write(fields: &mut Fields<'_>, explanation: &Explanation, text: &str, costs: &Costs) {

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use axum::extract::{Path, State};
 use cluster::{IngesterClient, IngesterError};
 use coverage::Coverage;
+use futures::TryFutureExt as _;
 use model::{Labels, SeriesQuery};
 
 use super::{Answered, Api, ApiError, Params, Reply, query::TRUNCATED};
 use crate::{
-    fanout::Scope,
     json::Json,
-    query::QueryError,
+    read::Purpose,
     union::{Item, Union},
 };
 
@@ -74,14 +74,15 @@ where
     };
     let ask = |ingester| {
         let answer = read(ingester, one_more.clone(), Arc::clone(&union));
-        async move { Ok((answer.await?, ())) }
+        answer.map_ok(|coverage| (coverage, ()))
     };
     let _permit = api.engine.permit().await?;
-    let range = one_more.range;
     let asked = api
-        .ask(Scope::all(range), api.engine.hedge(range), ask)
+        .engine
+        .reader
+        .ask(one_more.range, Purpose::Query, ask)
         .await?;
-    let (items, is_truncated) = union.take().map_err(QueryError::from)?;
+    let (items, is_truncated) = union.take()?;
     let truncated = is_truncated.then(|| TRUNCATED.to_owned());
     let warnings = asked.warning().into_iter().chain(truncated);
     Ok(Reply::streamed(["[", "]"], items.into_iter(), memory, write).with_warnings(warnings))

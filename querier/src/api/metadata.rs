@@ -6,15 +6,15 @@ use std::{
 
 use axum::extract::State;
 use cluster::IngesterClient;
+use futures::TryFutureExt as _;
 use model::{Labels, Matcher, Metadata, TimeRange};
 use proto::{metric_type, v1};
 use runtime::RequestMemory;
 
 use super::{Answered, Api, ApiError, Params, Reply};
 use crate::{
-    fanout::Scope,
     json::{Fields, Json},
-    query::QueryError,
+    read::Purpose,
     union::{Item, Union},
 };
 
@@ -129,11 +129,15 @@ async fn entries(
             let matching = entries.filter(|entry| Matcher::all_match(&matchers, &entry.target));
             union.add(matching.collect())
         });
-        async move { Ok((answer.await?, ())) }
+        answer.map_ok(|coverage| (coverage, ()))
     };
     let _permit = api.engine.permit().await?;
     let now = api.engine.components.clock.now();
-    let asked = api.ask(Scope::all(TimeRange::at(now)), None, ask).await?;
-    let (entries, _) = union.take().map_err(QueryError::from)?;
+    let asked = api
+        .engine
+        .reader
+        .ask(TimeRange::at(now), Purpose::State, ask)
+        .await?;
+    let (entries, _) = union.take()?;
     Ok((entries, asked.warning()))
 }

@@ -11,8 +11,8 @@ use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply, times::rfc3339};
 use crate::{
-    fanout::Scope,
     json::{Fields, Json},
+    read::Purpose,
 };
 
 /// The discovered targets.
@@ -184,9 +184,12 @@ async fn discovered(api: &Api) -> Result<Discovered, String> {
 
 /// Returns the last scrapes of all ingesters, and warnings if some did not answer.
 pub(super) async fn scrapes(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
-    let ask = |ingester: IngesterClient| async move { Ok(ingester.targets().await?) };
     let now = api.engine.components.clock.now();
-    let asked = api.ask(Scope::all(TimeRange::at(now)), None, ask).await?;
+    let asked = api
+        .engine
+        .reader
+        .ask(TimeRange::at(now), Purpose::State, IngesterClient::targets)
+        .await?;
     let warnings = asked.warning().into_iter().collect();
     let mut scrapes = Scrapes::new();
     let statuses = asked.answers.into_iter();

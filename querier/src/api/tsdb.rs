@@ -16,9 +16,8 @@ use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
 use crate::{
-    fanout::{Answers, Scope, Stop},
     json::Fields,
-    query::QueryError,
+    read::{Answers, Purpose, ReadError},
 };
 
 /// The default length of the lists.
@@ -101,14 +100,19 @@ pub(super) async fn ask(
                 usage_by: usage_by.map(str::to_owned),
             };
             let call = |mut rpc: IngesterRpc| async move { rpc.stats(request).await };
-            async move { Ok(ingester.call(call).await?) }
+            ingester.call(call)
         };
-        let asked = match api.ask_each(&cluster, Scope::all(now), None, ask).await {
-            Err(Stop::Outdated) => {
+        let asked = match api
+            .engine
+            .reader
+            .ask_members(&cluster, now, Purpose::State, ask)
+            .await
+        {
+            Err(ReadError::Retry(_)) => {
                 cluster = api.engine.cluster()?;
                 continue;
             }
-            asked => asked.map_err(QueryError::from)?,
+            asked => asked?,
         };
         let answered = |node: &NodeId| asked.answers.iter().any(|(known, _)| known == node);
         let silent: Vec<NodeId> = shares.keys().copied().filter(|n| !answered(n)).collect();

@@ -1,17 +1,13 @@
 //! Takes the first steps of a range query from the [cache](crate::cache), and evaluates the rest.
 use std::{sync::Arc, time::Duration};
 
-use cluster::{IngesterClient, IngesterError};
 use model::{Steps, TimeRange};
 use promql::{EvalError, Plan, QueryValue, SampleCounts, ast::Expr};
 
-use super::{
-    Answer, Costs, QueryError,
-    execution::{Execution, range_of},
-};
+use super::{Answer, Costs, QueryError, execution::Execution};
 use crate::{
     cache::{DataState, Entry, Key},
-    fanout::{AskError, Stop},
+    read::range_of,
 };
 
 impl Execution<'_> {
@@ -42,18 +38,11 @@ impl Execution<'_> {
         let mut answer = match rest {
             Some(_) if cached.is_none() => self.run(plan).await?,
             Some(range) => {
-                self.run(
-                    self.plan_for(
-                        Steps::Range {
-                            range,
-                            step: key.step,
-                        },
-                        plan,
-                        expr,
-                    )
-                    .await?,
-                )
-                .await?
+                let steps = Steps::Range {
+                    range,
+                    step: key.step,
+                };
+                self.run(self.plan_for(steps, plan, expr).await?).await?
             }
             None => self.empty_answer(),
         };
@@ -76,36 +65,18 @@ impl Execution<'_> {
 
     /// Asks the ingesters what has changed since `entry` was evaluated. Returns `None` if that remains unknown for some data.
     async fn data_state(&self, plan: &Plan, entry: Option<&Entry>) -> Option<DataState> {
-        let (cluster, range) = (self.engine.cluster().ok()?, range_of(plan)?);
-        let ask = |node, ingester: IngesterClient| {
-            let version = entry
+        let version = |node| {
+            entry
                 .and_then(|entry| entry.version(node))
-                .unwrap_or_default();
-            async move {
-                ingester
-                    .changes_since(version)
-                    .await
-                    .map_err(|error| match error {
-                        IngesterError::Rejected(_) => AskError::Stop(Stop::Declined),
-                        error => error.into(),
-                    })
-            }
+                .unwrap_or_default()
         };
-        let answers = self
-            .engine
-            .ingesters
-            .ask(
-                &cluster,
-                self.scope(range),
-                self.deadline,
-                || self.hedge(range),
-                ask,
-            )
-            .await
-            .ok()?;
-        answers.missing.is_none().then(|| DataState {
-            last_deletion: cluster.last_deletion,
-            changes: answers.answers.into_iter().collect(),
+        let (reader, range) = (&self.engine.reader, range_of(&plan.selections)?);
+        let (changes, last_deletion) = reader
+            .changes(range, self.purpose(), self.deadline, version)
+            .await?;
+        Some(DataState {
+            last_deletion,
+            changes,
         })
     }
 

@@ -10,20 +10,13 @@ use promql::{
 use runtime::{AllocationCounter, Canceled, RequestMemory};
 use tokio::time::Instant;
 
+use crate::read::Data;
+
 /// Queries of at most this many samples, steps and bytes of text, with at most this product, take tens of microseconds, and are evaluated on the
 /// reactor.
 const SMALL_SAMPLES: usize = 512;
 const SMALL_PRODUCT: usize = 1 << 23;
 const SMALL_TEXT: usize = 1024;
-
-/// The data that a query needs.
-#[derive(Default)]
-pub(crate) struct Data {
-    /// The slices of each selection.
-    pub(crate) slices: Vec<Slices>,
-    /// The states of aggregations over the other groups, by the index of their cut.
-    pub(crate) partials: BTreeMap<usize, Vec<Partial>>,
-}
 
 /// Returns true if the evaluation takes less time than waking another thread.
 pub(super) fn is_small(text: &str, plan: &Plan, data: &Data) -> bool {

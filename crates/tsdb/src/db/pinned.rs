@@ -5,7 +5,10 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use model::{GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, RowHeader, TimeRange};
+use model::{
+    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, RowHeader, SummaryOptions,
+    TimeRange,
+};
 use roaring::RoaringBitmap;
 
 use super::{
@@ -17,22 +20,13 @@ use crate::{error::TsdbError, keys::FamilyKind, pushed::digest};
 
 /// The series that a selection has found. Its groups can be read in any order, repeatedly and from any thread.
 ///
-/// A read returns at least the rows that the summary described, or rows that supersede them. All methods fail on damaged data.
+/// A read returns at least the rows that the summary described, or rows that supersede them. Only [`Self::read_intact`] skips damaged data.
 #[derive(Debug)]
 pub struct PinnedSelection {
     inner: Arc<Database>,
     groups: BTreeMap<GroupKey, PinnedGroup>,
     range: TimeRange,
     view: ReadView,
-}
-
-/// What a summary contains.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct SummaryOptions {
-    /// Whether it lists the instances of the selected series.
-    pub with_instances: bool,
-    /// Whether a pushed group may be described by [`GroupContent::RunningDigest`].
-    pub with_running_digests: bool,
 }
 
 #[derive(Debug)]
@@ -43,6 +37,11 @@ struct PinnedGroup {
 }
 
 impl Selection {
+    /// Removes and returns the errors of damaged indexes and of lost data, so that [`Self::pin`] succeeds.
+    pub fn take_damage(&mut self) -> Vec<TsdbError> {
+        std::mem::take(&mut self.errors)
+    }
+
     /// Keeps the selected series for later reads.
     ///
     /// # Errors
@@ -103,7 +102,9 @@ impl PinnedSelection {
         let running = options
             .with_running_digests
             .then(|| self.running_digest(key));
-        let content = if let Some(digest) = running.flatten() {
+        let content = if options.without_content {
+            Some(GroupContent::Rows(Vec::new()))
+        } else if let Some(digest) = running.flatten() {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
         } else if key.is_pushed() {
             let slice = self
@@ -144,6 +145,16 @@ impl PinnedSelection {
                 .read_group(key, series, self.range, &self.view, errors)
         })?;
         Ok(slice.map(Cow::Owned))
+    }
+
+    /// Returns what is intact of a group, and adds the errors of the rest to `errors`.
+    pub fn read_intact(&self, key: GroupKey, errors: &mut Vec<TsdbError>) -> Option<GroupSlice> {
+        let series = &self.groups.get(&key)?.series;
+        let read = self
+            .inner
+            .read_group(key, series, self.range, &self.view, errors);
+        read.map_err(|error| errors.push(error.for_group(key)))
+            .ok()?
     }
 
     fn running_digest(&self, key: GroupKey) -> Option<u64> {

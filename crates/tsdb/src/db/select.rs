@@ -1,8 +1,7 @@
 //! Selecting: merges the head, segments and blocks of each group.
-use std::{collections::BTreeMap, num::NonZeroUsize, sync::Arc, thread, vec};
+use std::{collections::BTreeMap, sync::Arc, vec};
 
 use model::{GroupKey, GroupSlice, Matcher, TimeRange};
-use parking_lot::Mutex;
 use roaring::RoaringBitmap;
 
 use super::{
@@ -65,12 +64,6 @@ impl Tsdb {
     }
 }
 
-/// Receives one group or an error, and returns whether to continue.
-pub type TakeSlice<'t> = dyn Fn(Result<GroupSlice, TsdbError>) -> bool + Sync + 't;
-
-/// The number of series that justify another thread.
-const SERIES_PER_THREAD: u64 = 256;
-
 /// The groups selected by [`Tsdb::select`]. They are read during the iteration.
 #[derive(Debug)]
 pub struct Selection {
@@ -94,45 +87,6 @@ impl ReadView {
     pub(super) fn includes(&self, dictionary: &Dictionary, row: &PackedRow) -> bool {
         let (version, n_before) = dictionary.last_growth;
         version <= self.index_version || row.n_ordinals() <= n_before
-    }
-}
-
-impl Selection {
-    /// Passes all items of the iteration to `take`, in no particular order and from up to `n_threads` threads at once.
-    /// Stops when `take` returns false.
-    pub fn each(mut self, n_threads: NonZeroUsize, take: &TakeSlice<'_>) {
-        if !self.errors.drain(..).all(|error| take(Err(error))) {
-            return;
-        }
-        let selected = self.groups.as_slice().iter();
-        let selected = selected.flat_map(|(_, selection)| selection.values());
-        let n_series: u64 = selected.map(RoaringBitmap::len).sum();
-        let n_threads = (n_series / SERIES_PER_THREAD)
-            .min(self.groups.len() as u64)
-            .clamp(1, n_threads.get() as u64);
-        let (inner, range, view) = (&self.inner, self.range, &self.view);
-        let groups = Mutex::new(self.groups);
-        let work = || {
-            let mut errors = Vec::new();
-            loop {
-                let Some((group, selection)) = groups.lock().next() else {
-                    return;
-                };
-                let read = inner.read_group(group, &selection, range, view, &mut errors);
-                let may_continue = read.transpose().is_none_or(take);
-                if !may_continue || !errors.drain(..).all(|error| take(Err(error))) {
-                    // Stops the other threads as well.
-                    groups.lock().by_ref().for_each(drop);
-                    return;
-                }
-            }
-        };
-        thread::scope(|scope| {
-            for _ in 1..n_threads {
-                scope.spawn(work);
-            }
-            work();
-        });
     }
 }
 

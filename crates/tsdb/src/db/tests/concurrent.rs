@@ -1,12 +1,10 @@
 //! Selects run while rows are appended, flushed, compacted and dropped. No row may be missing or returned twice.
 use std::{
-    num::NonZeroUsize,
     sync::atomic::{AtomicI64, Ordering},
     thread,
 };
 
 use model::Sample;
-use parking_lot::Mutex;
 
 use super::*;
 use crate::PushedSamples;
@@ -119,14 +117,8 @@ fn a_select_returns_each_row_once_while_rows_move() {
                     }
                     let first = (last - WINDOW).max(0);
                     let range = TimeRange::new(at(first * STEP), at(last * STEP)).unwrap();
-                    let found = Mutex::new(Vec::new());
-                    db.select(&[], range)
-                        .unwrap()
-                        .each(NonZeroUsize::MIN, &|slice| {
-                            found.lock().push(slice.unwrap());
-                            true
-                        });
-                    check(&found.into_inner(), first, last);
+                    let found = db.select(&[], range).unwrap().map(Result::unwrap);
+                    check(&Vec::from_iter(found), first, last);
                     reader.store(last, Ordering::SeqCst);
                 }
             });
@@ -134,21 +126,6 @@ fn a_select_returns_each_row_once_while_rows_move() {
     });
     let oldest = db.stats().time_range.unwrap().start();
     assert!(oldest > at(0), "nothing was dropped");
-}
-
-#[test]
-fn a_select_stops_when_its_receiver_returns_false() {
-    let db = open(&MemoryStore::new(), 0);
-    append_all(&db, 1);
-    for n_threads in [1, 2] {
-        let n_taken = AtomicI64::new(0);
-        let select = db.select(&[], TimeRange::ALL).unwrap();
-        select.each(NonZeroUsize::new(n_threads).unwrap(), &|_| {
-            n_taken.fetch_add(1, Ordering::SeqCst);
-            false
-        });
-        assert_eq!(n_taken.into_inner(), 1);
-    }
 }
 
 #[test]

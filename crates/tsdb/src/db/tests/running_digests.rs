@@ -76,7 +76,8 @@ fn copy(db: &Tsdb) -> Tsdb {
 fn content(db: &Tsdb, first: i64) -> Option<GroupContent> {
     let range = TimeRange::new(time(first), at(NOW)).unwrap();
     let pinned = db.select(&[], range).unwrap().pin().unwrap();
-    let options = SummaryOptions {
+    let options = model::SummaryOptions {
+        without_content: false,
         with_instances: false,
         with_running_digests: true,
     };

@@ -5,7 +5,7 @@ use cluster::IngesterError;
 use coverage::{Beginning, Coverage};
 use model::NodeId;
 
-use crate::completeness::{Gap, Missing, Needed};
+use crate::read::completeness::{Gap, Missing, Needed};
 
 /// The answers of the ingesters.
 #[derive(Debug)]
@@ -36,6 +36,22 @@ pub(crate) struct Failure {
 }
 
 impl<T> Answers<T> {
+    /// Converts each answer.
+    pub(crate) fn map<U>(self, convert: impl Fn(T) -> U) -> Answers<U> {
+        let answers = self.answers.into_iter();
+        Answers {
+            answers: answers
+                .map(|(node, answer)| (node, convert(answer)))
+                .collect(),
+            coverages: self.coverages,
+            failures: self.failures,
+            times: self.times,
+            missing: self.missing,
+            is_outdated: self.is_outdated,
+            gaps: self.gaps,
+        }
+    }
+
     /// Returns the warning for missing data.
     pub(crate) fn warning(&self) -> Option<String> {
         self.missing.map(|missing| self.warning_for(missing))

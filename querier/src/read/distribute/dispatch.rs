@@ -16,7 +16,7 @@ use tokio::{
 };
 
 use super::assign::{Group, Job, assign};
-use crate::fanout::AskError;
+use crate::read::ReadError;
 
 /// The ingesters that have pinned a selection.
 pub(super) trait Replicas: Sync {
@@ -26,7 +26,7 @@ pub(super) trait Replicas: Sync {
     fn read(
         &self,
         job: &Job,
-    ) -> impl Future<Output = Result<(Self::Output, BTreeSet<GroupKey>), AskError>> + Send;
+    ) -> impl Future<Output = Result<(Self::Output, BTreeSet<GroupKey>), ReadError>> + Send;
 
     /// Returns true if the other ingesters cover all data.
     fn are_complete_without(&self, nodes: &[NodeId]) -> bool;
@@ -50,7 +50,7 @@ pub(super) fn dispatch<'a, R: Replicas>(
     replicas: &'a R,
     groups: Vec<Group>,
     excluded: &'a [NodeId],
-) -> BoxFuture<'a, Result<Vec<R::Output>, AskError>> {
+) -> BoxFuture<'a, Result<Vec<R::Output>, ReadError>> {
     Box::pin(async move {
         let jobs = assign(groups, |node| replicas.is_slow(node));
         let progress = &Progress::new(&jobs);
@@ -68,7 +68,7 @@ async fn run<R: Replicas>(
     job: &Job,
     excluded: &[NodeId],
     progress: &Progress,
-) -> Result<Vec<R::Output>, AskError> {
+) -> Result<Vec<R::Output>, ReadError> {
     let node = job.node;
     let mut replacement = pin!(replace(replicas, job, excluded));
     let (result, is_replacement_over) = {
@@ -85,7 +85,7 @@ async fn run<R: Replicas>(
             }
         }
     };
-    if let Err(AskError::Failed(IngesterError::Failed(error))) = &result {
+    if let Err(ReadError::Ingester(IngesterError::Failed(error))) = &result {
         replicas.record_failure(node, error);
         if !is_replacement_over && let Some(outputs) = replacement.await {
             return Ok(outputs);

@@ -3,7 +3,7 @@ use cluster::Cluster;
 use coverage::ShardSet;
 use model::{Damage, NodeId, TimeRange};
 
-use crate::{completeness::Needed, fanout::Answers};
+use super::{Answers, completeness::Needed};
 
 /// The maximum number of damaged items that a warning names.
 const MAX_NAMED: usize = 3;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use foldhash::{HashMap, HashSet};
 use model::{GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, NodeId};
 
-use crate::explain::Handling;
+use crate::read::explain::Handling;
 
 /// Sending a series from all replicas takes about as long as reading this many for their digests.
 const SEND_COST: u64 = 8;

@@ -1,27 +1,29 @@
-//! Runs jobs on ingesters by gRPC.
+//! Runs jobs on the ingesters that have pinned a selection.
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use cluster::{IngesterError, Pin, ReadBatch};
+use cluster::{Aggregation, IngesterError, Pin, ReadBatch};
+use futures::TryStreamExt as _;
 use model::{GroupKey, NodeId};
 use promql::partial::{Partial, PartialSeries};
-use proto::v1;
 use tokio::time::Instant;
-use tokio_util::task::AbortOnDropHandle;
 use tracing::{Instrument as _, field::Empty};
 
 use super::{Distribution, Pinned, assign::Job, dispatch::Replicas};
-use crate::{
+use crate::read::{
+    Answers, ReadError,
+    completeness::Needed,
     explain::id_of,
-    fanout::{Answers, AskError, GRACE, LATE, Stop, join},
+    fanout::{GRACE, LATE, run_call},
     fetch::Fetch,
 };
 
 /// One selection on the ingesters that have answered.
-pub(super) struct RemoteReplicas<'a> {
+pub(super) struct PinnedReplicas<'a> {
     pub(super) distribution: &'a Distribution<'a>,
+    pub(super) needed: Needed<'a>,
     pub(super) answers: &'a Answers<Pinned>,
     pub(super) selection: usize,
-    pub(super) query: Option<&'a v1::PlannedQuery>,
+    pub(super) aggregation: Option<&'a Aggregation>,
     /// The hedge delay of jobs whose groups differ on other replicas.
     pub(super) hedge: Option<Duration>,
     pub(super) begun: Instant,
@@ -36,15 +38,16 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// Adds a batch; returns false if the query is over its limit.
-    fn add(&mut self, batch: ReadBatch) -> bool {
+    /// Adds a batch. Fails if the query is over a limit.
+    fn add(&mut self, batch: ReadBatch) -> Result<(), ReadError> {
         let n_samples = batch.slices.iter().map(merge::n_samples).sum::<usize>() as i64;
         let n_bytes =
             batch.slices.iter().map(merge::n_bytes).sum::<usize>() as i64 + state_bytes(&batch);
         self.batches.push(batch);
         self.n_samples += n_samples;
         self.n_bytes += n_bytes;
-        self.fetch.count(n_samples, n_bytes)
+        self.fetch.count(n_samples, n_bytes);
+        self.fetch.check_limits()
     }
 
     /// Makes the response part of the result: adds its slices to a selection, and returns its states.
@@ -76,27 +79,27 @@ fn state_bytes(batch: &ReadBatch) -> i64 {
     series.map(PartialSeries::n_bytes).sum::<usize>() as i64
 }
 
-impl RemoteReplicas<'_> {
-    fn pin(&self, node: NodeId) -> Result<Arc<Pin>, IngesterError> {
-        let answer = self
+impl PinnedReplicas<'_> {
+    fn pinned(&self, node: NodeId) -> Option<(Arc<dyn Pin>, bool)> {
+        let (_, pinned) = self
             .answers
             .answers
             .iter()
-            .find(|(other, _)| *other == node);
-        let pin = answer.and_then(|(_, pinned)| pinned.pin.clone());
-        pin.ok_or_else(|| IngesterError::Failed("its summaries have no pin".to_owned()))
+            .find(|(other, _)| *other == node)?;
+        Some((pinned.pin.clone()?, pinned.client.is_local()))
     }
 }
 
-impl Replicas for RemoteReplicas<'_> {
+impl Replicas for PinnedReplicas<'_> {
     type Output = Output;
 
-    async fn read(&self, job: &Job) -> Result<(Output, BTreeSet<GroupKey>), AskError> {
-        let (pin, selection, fetch) =
-            (self.pin(job.node)?, self.selection, self.distribution.fetch);
+    async fn read(&self, job: &Job) -> Result<(Output, BTreeSet<GroupKey>), ReadError> {
+        let unpinned = || IngesterError::Failed("its summaries have no pin".to_owned());
+        let (pin, is_local) = self.pinned(job.node).ok_or_else(unpinned)?;
+        let (selection, fetch) = (self.selection, self.distribution.fetch);
         let keys: Vec<GroupKey> = job.groups.iter().map(|group| group.key).collect();
-        let query = self.query.filter(|_| job.is_aggregated).cloned();
-        let id = id_of(self.distribution.needed.cluster, job.node);
+        let aggregation = self.aggregation.filter(|_| job.is_aggregated).cloned();
+        let id = id_of(self.needed.cluster, job.node);
         let span = tracing::info_span!("read", ingester = %id, selection, aggregated = job.is_aggregated, groups = keys.len(), series = Empty, samples = Empty);
         let mut output = Output {
             fetch: Arc::clone(fetch),
@@ -104,25 +107,19 @@ impl Replicas for RemoteReplicas<'_> {
             n_samples: 0,
             n_bytes: 0,
         };
+        let mut answer = pin
+            .read(selection, keys.clone(), aggregation)
+            .map_err(move |status| match IngesterError::of_read(status) {
+                IngesterError::Rejected(why) => IngesterError::Rejected(format!("{id}: {why}")),
+                failed => failed,
+            });
         let call = async move {
-            let mut stop = None;
-            let take = |batch| {
-                if !output.add(batch) {
-                    stop = output.fetch.exceeded_limit().or(Some(Stop::TooMuchMemory));
-                }
-                stop.is_none()
-            };
-            pin.read(selection, &keys, query, take).await?;
-            stop.map_or(Ok((output, keys)), |stop| Err(AskError::Stop(stop)))
-        };
-        // In a task of its own, any core can decode the response.
-        let task = AbortOnDropHandle::new(tokio::spawn(call.instrument(span.clone())));
-        let (output, keys) = join(task).await.map_err(|error| match error {
-            AskError::Failed(IngesterError::Rejected(why)) => {
-                IngesterError::Rejected(format!("{id}: {why}")).into()
+            while let Some(batch) = answer.try_next().await? {
+                output.add(batch)?;
             }
-            other => other,
-        })?;
+            Ok::<_, ReadError>(output)
+        };
+        let output = run_call(call.instrument(span.clone()), is_local).await?;
         let batches = output.batches.iter();
         let n_series: u64 = batches.clone().map(|batch| batch.n_series).sum();
         let n_samples: u64 = batches.clone().map(|batch| batch.n_samples).sum();
@@ -136,8 +133,7 @@ impl Replicas for RemoteReplicas<'_> {
     }
 
     fn are_complete_without(&self, nodes: &[NodeId]) -> bool {
-        self.answers
-            .are_complete_without(nodes, self.distribution.needed)
+        self.answers.are_complete_without(nodes, self.needed)
     }
 
     fn is_slow(&self, node: NodeId) -> bool {
@@ -145,7 +141,7 @@ impl Replicas for RemoteReplicas<'_> {
     }
 
     fn hedge_delay(&self, job: &Job) -> Duration {
-        let for_copies = self.distribution.hedge.filter(|_| job.is_replaceable);
+        let for_copies = self.distribution.scope.hedge.filter(|_| job.is_replaceable);
         for_copies.or(self.hedge).unwrap_or(GRACE)
     }
 
@@ -162,13 +158,13 @@ impl Replicas for RemoteReplicas<'_> {
     fn record_failure(&self, node: NodeId, error: &str) {
         let Distribution {
             ingesters,
-            needed,
+            cluster,
             fetch,
             ..
         } = self.distribution;
         ingesters.failed(
             node.0,
-            id_of(needed.cluster, node),
+            id_of(cluster, node),
             IngesterError::Failed(error.to_owned()),
         );
         fetch.record(node, |work| work.error = Some(error.to_owned()));

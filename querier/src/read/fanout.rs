@@ -35,9 +35,11 @@ use tonic::Status;
 use self::{answers::is_complete, catalogs::Contact, patience::Standing, round::Round};
 pub(crate) use self::{
     answers::{Answers, Failure},
+    catalogs::LastCatalog,
     patience::GRACE,
 };
-use crate::{completeness::Needed, metrics::Metrics};
+use super::{ReadError, Retry, completeness::Needed};
+use crate::metrics::Metrics;
 
 /// The error of an ingester that did not answer by the deadline.
 pub(crate) const LATE: &str = "no answer in time";
@@ -66,52 +68,15 @@ pub(crate) struct Ingesters {
     metrics: Arc<Metrics>,
 }
 
-/// The data that a call is about.
+/// The data that a call is about, and how long it waits.
 #[derive(Clone, Copy)]
-pub(crate) struct Scope {
-    pub(crate) range: TimeRange,
+pub(super) struct Scope {
+    pub(super) range: TimeRange,
+    pub(super) deadline: Instant,
+    /// The hedge delay, unless the call waits for slow ingesters.
+    pub(super) hedge: Option<Duration>,
     /// Whether the call waits for an ingester that is known to be unreachable, if data is missing without it.
-    pub(crate) waits_for_unreachable: bool,
-}
-
-impl Scope {
-    /// Returns the scope of all series in `range`.
-    pub(crate) fn all(range: TimeRange) -> Self {
-        Self {
-            range,
-            waits_for_unreachable: true,
-        }
-    }
-}
-
-/// Why a call returned no answer.
-#[derive(Debug)]
-pub(crate) enum AskError {
-    /// The ingester failed; replicas may have its data.
-    Failed(IngesterError),
-    /// The whole query failed.
-    Stop(Stop),
-}
-
-/// Why a query ends before all ingesters have answered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stop {
-    /// The ingesters sent more samples than the limit.
-    TooManySamples,
-    /// The ingesters sent more data than may be in memory.
-    TooMuchMemory,
-    /// The query reached its deadline.
-    Timeout,
-    /// The cluster has other ingesters or deletions than the caller knew. The query must be repeated with the current state.
-    Outdated,
-    /// An ingester declines or does not know an optional call. The caller does without it.
-    Declined,
-}
-
-impl<E: Into<IngesterError>> From<E> for AskError {
-    fn from(error: E) -> Self {
-        Self::Failed(error.into())
-    }
+    pub(super) waits_for_unreachable: bool,
 }
 
 impl Ingesters {
@@ -133,30 +98,44 @@ impl Ingesters {
         }
     }
 
-    /// Calls `ask` with a client of every ingester at once, and collects the answers until `deadline`.
+    /// Returns the current state of the cluster.
+    ///
+    /// # Errors
+    /// [`ReadError::NoCluster`]
+    pub(crate) fn cluster(&self) -> Result<Arc<Cluster>, ReadError> {
+        let cluster = Arc::clone(&self.cluster.borrow());
+        (cluster.version > 0)
+            .then_some(cluster)
+            .ok_or(ReadError::NoCluster)
+    }
+
+    pub(super) fn now(&self) -> Timestamp {
+        self.components.clock.now()
+    }
+
+    /// Calls `ask` with a client of every ingester at once, and collects the answers until the deadline.
     /// `ask` also returns the coverage of the ingester, as its client does. While `hedge` returns a delay, complete answers wait only
     /// briefly for the rest.
     ///
     /// # Errors
-    /// [`Stop`] if a call returns it, if the answers are incomplete at the deadline, or if `cluster` is outdated.
-    pub(crate) async fn ask<T, F>(
+    /// If a call fails for another reason than its ingester, if the answers are incomplete at the deadline, or if `cluster` is outdated.
+    pub(super) async fn ask<T, F>(
         &self,
         cluster: &Cluster,
         scope: Scope,
-        deadline: Instant,
         hedge: impl Fn() -> Option<Duration>,
         ask: impl Fn(NodeId, IngesterClient) -> F,
-    ) -> Result<Answers<T>, Stop>
+    ) -> Result<Answers<T>, ReadError>
     where
         T: Send + 'static,
-        F: Future<Output = Result<(Arc<Coverage>, T), AskError>> + Send + 'static,
+        F: Future<Output = Result<(Arc<Coverage>, T), ReadError>> + Send + 'static,
     {
         let needed = Needed {
             cluster,
             range: scope.range,
-            now: self.components.clock.now(),
+            now: self.now(),
         };
-        let round = Round::new(self, needed, scope);
+        let (round, deadline) = (Round::new(self, needed, scope), scope.deadline);
         let mut answers = round.run(deadline, hedge, ask).await?;
         answers.answers.sort_by_key(|(node, _)| *node);
         answers.failures.sort_by(|a, b| a.member.cmp(&b.member));
@@ -177,7 +156,7 @@ impl Ingesters {
             answers.gaps = needed.gaps(&answers.all_coverages());
         }
         if !is_complete(answers.missing) && deadline <= Instant::now() {
-            Err(Stop::Timeout)
+            Err(ReadError::Timeout)
         } else {
             Ok(answers)
         }
@@ -187,12 +166,12 @@ impl Ingesters {
     /// if it does not arrive.
     ///
     /// # Errors
-    /// [`Stop::Outdated`] if it has other ingesters or deletions than `asked`.
+    /// [`Retry::Outdated`] if it has other ingesters or deletions than `asked`.
     async fn missing_version(
         &self,
         asked: &Cluster,
         deadline: Instant,
-    ) -> Result<Option<u64>, Stop> {
+    ) -> Result<Option<u64>, ReadError> {
         let newest = self.coverages.newest_state();
         if newest <= asked.version {
             return Ok(None);
@@ -213,7 +192,7 @@ impl Ingesters {
         if is_same {
             Ok(None)
         } else {
-            Err(Stop::Outdated)
+            Err(Retry::Outdated.into())
         }
     }
 
@@ -233,7 +212,7 @@ impl Ingesters {
         let members = cluster.members_of(v1::Role::Ingester);
         let mut calls = Vec::new();
         for member in members {
-            let member_name = format!("{} ({})", member.id, member.grpc);
+            let member_name = name(member);
             let client = match member.state() {
                 v1::MemberState::Unhealthy => Err(IngesterError::Failed("unhealthy".to_owned())),
                 _ => self.client(cluster, member),
@@ -274,15 +253,6 @@ impl Ingesters {
             cluster.last_deletion,
         );
         Ok(client?)
-    }
-
-    /// Returns true if all ingesters run in this process.
-    pub(crate) fn are_local(&self, cluster: &Cluster) -> bool {
-        let mut members = cluster.members_of(v1::Role::Ingester);
-        members.all(|member| {
-            self.client(cluster, member)
-                .is_ok_and(|client| client.is_local())
-        })
     }
 
     /// Records that other replicas have finished the work of an ingester before it.
@@ -344,13 +314,19 @@ impl Ingesters {
     }
 }
 
-/// Waits for a task, which is aborted if the caller stops waiting.
-pub(crate) async fn join<T>(task: AbortOnDropHandle<T>) -> T {
-    match task.await {
-        Ok(ended) => ended,
-        // The task is not aborted while this function waits, so it panicked; the panic continues here.
-        Err(error) => std::panic::resume_unwind(error.into_panic()),
+/// Runs a call, which ends if the caller stops waiting.
+///
+/// A remote call decodes its answer; in a task of its own, any core can do that. A local call only waits for other threads.
+pub(super) async fn run_call<T: Send + 'static>(
+    call: impl Future<Output = T> + Send + 'static,
+    is_local: bool,
+) -> T {
+    if is_local {
+        return call.await;
     }
+    // The task is not aborted while this function waits, so it panicked; the panic continues here.
+    let ended = AbortOnDropHandle::new(tokio::spawn(call)).await;
+    ended.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
 }
 
 fn ingesters_of(cluster: &Cluster) -> BTreeSet<u32> {

@@ -28,8 +28,9 @@ use self::{
 };
 use crate::{
     cache::{Cache, DataState, Key},
-    fanout::AskError,
-    query::evaluate::{Data, evaluate},
+    query::evaluate::evaluate,
+    read::Data,
+    read::ReadError,
 };
 
 const HEDGE: Duration = Duration::from_millis(50);
@@ -153,7 +154,7 @@ fn assert_same(found: &QueryValue, expected: &QueryValue, case: &str) {
 async fn divided(trial: &Trial<'_>) -> Option<(Result<Evaluation, EvalError>, bool)> {
     for may_aggregate in [true, false] {
         let data = match trial.data(may_aggregate).await {
-            Err(AskError::Failed(IngesterError::Rejected(_))) => continue,
+            Err(ReadError::Ingester(IngesterError::Rejected(_))) => continue,
             data => data.ok()?,
         };
         let is_merged = data.partials.values().any(|partials| partials.len() > 1);

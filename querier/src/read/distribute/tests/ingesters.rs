@@ -3,17 +3,17 @@ use std::{collections::BTreeSet, num::NonZeroUsize, time::Duration};
 
 use cluster::{IngesterError, partial};
 use merge::{Groups, Slices};
-use model::{GroupKey, GroupSlice, NodeId};
+use model::{GroupKey, GroupSlice, NodeId, SummaryOptions};
 use promql::{Plan, partial::Partial};
-use tsdb::{PinnedSelection, SummaryOptions, Tsdb};
+use tsdb::{PinnedSelection, Tsdb};
 
 use crate::{
-    distribute::{
+    read::Data,
+    read::ReadError,
+    read::distribute::{
         assign::{Job, Survey},
         dispatch::{Replicas, dispatch},
     },
-    fanout::AskError,
-    query::evaluate::Data,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ struct Selection<'a> {
 
 impl Trial<'_> {
     /// Gets the data of the query.
-    pub(super) async fn data(&self, may_aggregate: bool) -> Result<Data, AskError> {
+    pub(super) async fn data(&self, may_aggregate: bool) -> Result<Data, ReadError> {
         let mut data = Data::default();
         for (index, selection) in self.plan.selections.iter().enumerate() {
             let pin = |db: &Tsdb| {
@@ -59,6 +59,7 @@ impl Trial<'_> {
             let options = SummaryOptions {
                 with_instances: is_aggregated,
                 with_running_digests: self.with_running_digests,
+                without_content: self.databases.len() == 1,
             };
             let (mut survey, mut slices) = (Survey::default(), Slices::default());
             for (node, pin) in pins.iter().enumerate() {
@@ -100,7 +101,7 @@ impl Trial<'_> {
 impl Replicas for Selection<'_> {
     type Output = (Vec<GroupSlice>, Vec<(usize, Partial)>);
 
-    async fn read(&self, job: &Job) -> Result<(Self::Output, BTreeSet<GroupKey>), AskError> {
+    async fn read(&self, job: &Job) -> Result<(Self::Output, BTreeSet<GroupKey>), ReadError> {
         let (pin, behaviour) = (
             &self.pins[job.node.0 as usize],
             self.trial.behaviours[job.node.0 as usize],

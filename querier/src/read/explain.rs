@@ -8,7 +8,8 @@ use cluster::Cluster;
 use model::{GroupKey, NodeId, Shard};
 use promql::{Part, PartCost, ast::Span};
 
-use crate::{Strategy, completeness::Gap, fanout::Answers};
+use super::{Answers, Gap};
+use crate::Strategy;
 
 /// The explanation of an answer, for people who write queries.
 #[derive(Clone, Debug, Default)]

@@ -3,17 +3,16 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use cluster::{IngesterClient, IngesterError};
 use coverage::Coverage;
-use futures::{StreamExt as _, future::Either, stream::FuturesUnordered};
+use futures::{StreamExt as _, stream::FuturesUnordered};
 use model::NodeId;
 use proto::v1;
 use tokio::time::{Instant, timeout_at};
-use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument as _;
 
 use super::{
-    Answers, AskError, Failure, Ingesters, LATE, Scope, Standing, Stop, is_complete, join, name,
+    Answers, Failure, Ingesters, LATE, ReadError, Scope, Standing, is_complete, name, run_call,
 };
-use crate::completeness::Needed;
+use crate::read::completeness::Needed;
 
 /// A call in progress.
 pub(super) struct Round<'a, T> {
@@ -72,9 +71,9 @@ impl<'a, T: Send + 'static> Round<'a, T> {
         deadline: Instant,
         hedge: impl Fn() -> Option<Duration>,
         ask: impl Fn(NodeId, IngesterClient) -> F,
-    ) -> Result<Answers<T>, Stop>
+    ) -> Result<Answers<T>, ReadError>
     where
-        F: Future<Output = Result<(Arc<Coverage>, T), AskError>> + Send + 'static,
+        F: Future<Output = Result<(Arc<Coverage>, T), ReadError>> + Send + 'static,
     {
         let mut calls = FuturesUnordered::new();
         loop {
@@ -86,13 +85,7 @@ impl<'a, T: Send + 'static> Round<'a, T> {
                 let span = tracing::info_span!("ask", ingester = %member.id);
                 let call = ask(node, client);
                 let call = async move { (node, call.await) }.instrument(span);
-                // A remote call decodes its answer; in a task of its own, any core can do that. A local call only waits for other
-                // threads.
-                calls.push(if is_local {
-                    Either::Left(call)
-                } else {
-                    Either::Right(join(AbortOnDropHandle::new(tokio::spawn(call))))
-                });
+                calls.push(run_call(call, is_local));
             }
             if !self.skipped.is_empty() && !self.will_be_complete() {
                 // Only the skipped ingesters have some of the data, and they may have recovered.
@@ -136,8 +129,8 @@ impl<'a, T: Send + 'static> Round<'a, T> {
     fn end_call(
         &mut self,
         node: NodeId,
-        outcome: Result<(Arc<Coverage>, T), AskError>,
-    ) -> Result<(), Stop> {
+        outcome: Result<(Arc<Coverage>, T), ReadError>,
+    ) -> Result<(), ReadError> {
         let Some(Pending { name, .. }) = self.pending.remove(&node) else {
             return Ok(());
         };
@@ -149,10 +142,10 @@ impl<'a, T: Send + 'static> Round<'a, T> {
                 answers.times.push((node, self.begun.elapsed()));
                 answers.answers.push((node, answer));
             }
-            Err(AskError::Failed(error)) => answers
+            Err(ReadError::Ingester(error)) => answers
                 .failures
                 .push(self.ingesters.failed(node.0, name, error)),
-            Err(AskError::Stop(stop)) => return Err(stop),
+            Err(error) => return Err(error),
         }
         Ok(())
     }

@@ -1,0 +1,243 @@
+//! The calls that read samples, and those that say whether samples have changed.
+//!
+//! [`IngesterError::Rejected`] means that the ingester declines or does not know the call. A request for all samples may still succeed.
+use std::sync::Arc;
+
+use coverage::Coverage;
+use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _};
+use model::{Catalog, Changes, DataVersion, GroupKey, GroupSlice};
+use parking_lot::Mutex;
+use proto::{
+    MAX_MESSAGE_BYTES,
+    v1::{self, pushdown_client::PushdownClient},
+};
+use runtime::TracedChannel;
+use tonic::{Code, Status, Streaming};
+
+use super::{IngesterClient, IngesterError};
+use crate::{Aggregation, Pin, ReadBatch, ReadBatches, SummaryRequest, partial};
+
+/// The coverage of an ingester, and a pin if it has sent summaries.
+type Summarized = (Arc<Coverage>, Option<Arc<dyn Pin>>);
+
+/// A pin of an ingester in another process, which exists as long as the call that has created it.
+struct RemotePin {
+    client: IngesterClient,
+    id: u64,
+    _call: Mutex<Streaming<v1::SummarizeResponse>>,
+}
+
+impl IngesterClient {
+    /// Calls `take` with the groups of the requested selections, until it returns false.
+    ///
+    /// # Errors
+    /// [`IngesterError`]; `take` may have been called before.
+    pub async fn summarize(
+        self,
+        request: Arc<SummaryRequest>,
+        mut take: impl FnMut(ReadBatch) -> bool,
+    ) -> Result<Summarized, IngesterError> {
+        if let Some(local) = self.local().await? {
+            let coverage = local.coverage();
+            let (mut batches, pin) = local
+                .summarize(request)
+                .await
+                .map_err(IngesterError::of_read)?;
+            while batches
+                .try_next()
+                .await
+                .map_err(IngesterError::of_read)?
+                .is_some_and(&mut take)
+            {}
+            return Ok((coverage, Some(pin)));
+        }
+        let wants_samples = request
+            .selections
+            .iter()
+            .all(|(_, summary)| summary.is_none());
+        match self.clone().summarize_remotely(&request, &mut take).await {
+            Err(IngesterError::Rejected(_)) if wants_samples => self.select(&request, take).await,
+            answer => answer,
+        }
+    }
+
+    async fn summarize_remotely(
+        mut self,
+        request: &SummaryRequest,
+        mut take: impl FnMut(ReadBatch) -> bool,
+    ) -> Result<Summarized, IngesterError> {
+        let message = self.request(request.into());
+        let answer = self
+            .pushdown()
+            .summarize(message)
+            .await
+            .map_err(IngesterError::of_read)?;
+        let coverage = self.coverage_of(&answer).await?;
+        let mut call = answer.into_inner();
+        while let Some(message) = call.message().await.map_err(IngesterError::of_read)? {
+            self.count(&message);
+            if let Some(id) = message.pin {
+                let pin = RemotePin {
+                    client: self,
+                    id,
+                    _call: Mutex::new(call),
+                };
+                return Ok((coverage, Some(Arc::new(pin))));
+            }
+            let batch = ReadBatch {
+                selection: message.selection as usize,
+                slices: slices(&message.slices)?,
+                summaries: message.summaries.into_iter().map(Into::into).collect(),
+                damage: message.damage.into_iter().map(Into::into).collect(),
+                ..ReadBatch::default()
+            };
+            let requested = request.selections.get(batch.selection);
+            let (_, summary) =
+                requested.ok_or_else(|| invalid("the answer names an unknown selection"))?;
+            if summary.is_none() && !batch.summaries.is_empty() {
+                return Err(IngesterError::of_read(Status::unimplemented("")));
+            }
+            if !take(batch) {
+                break;
+            }
+        }
+        Ok((coverage, None))
+    }
+
+    /// Reads all samples from an ingester of an earlier release, which cannot send them in answer to `Summarize`.
+    async fn select(
+        mut self,
+        request: &SummaryRequest,
+        mut take: impl FnMut(ReadBatch) -> bool,
+    ) -> Result<Summarized, IngesterError> {
+        let mut coverages = Vec::new();
+        for (index, (selection, _)) in request.selections.iter().enumerate() {
+            let message = self.request(v1::SelectRequest {
+                selector: Some(selection.matchers[..].into()),
+                range: Some(selection.range.into()),
+            });
+            let answer = self.rpc.select(message).await?;
+            coverages.push(self.coverage_of(&answer).await?);
+            let mut call = answer.into_inner();
+            while let Some(message) = call.message().await? {
+                self.count(&message);
+                let batch = ReadBatch {
+                    selection: index,
+                    slices: slices(&message.groups)?,
+                    damage: message.damage.into_iter().map(Into::into).collect(),
+                    ..ReadBatch::default()
+                };
+                if !take(batch) {
+                    return Ok((Arc::default(), None));
+                }
+            }
+        }
+        let common = coverages
+            .into_iter()
+            .reduce(|a, b| a.intersection(&b).into());
+        Ok((common.unwrap_or_default(), None))
+    }
+
+    /// Returns the coverage of the ingester, and what it has written since `version`.
+    ///
+    /// # Errors
+    /// [`IngesterError`]
+    pub async fn changes_since(
+        mut self,
+        version: DataVersion,
+    ) -> Result<(Arc<Coverage>, Changes), IngesterError> {
+        if let Some(local) = self.local().await? {
+            return Ok((local.coverage(), local.changes_since(version)));
+        }
+        let request = self.request(v1::DataVersion::from(version));
+        let answer = self
+            .pushdown()
+            .changes(request)
+            .await
+            .map_err(IngesterError::of_read)?;
+        Ok((self.coverage_of(&answer).await?, answer.into_inner().into()))
+    }
+
+    /// Replaces `catalog` by that of the ingester, and returns its coverage.
+    ///
+    /// # Errors
+    /// [`IngesterError`]
+    pub async fn catalog(
+        mut self,
+        catalog: &mut Arc<Catalog>,
+    ) -> Result<Arc<Coverage>, IngesterError> {
+        let request = self.request(v1::CatalogRequest {
+            hash: catalog.hash(),
+        });
+        let answer = self
+            .pushdown()
+            .catalog(request)
+            .await
+            .map_err(IngesterError::of_read)?;
+        let coverage = self.coverage_of(&answer).await?;
+        if let Some(bytes) = answer.into_inner().catalog {
+            let new = Catalog::from_bytes(bytes);
+            *catalog = Arc::new(new.ok_or_else(|| invalid("the catalog has the wrong size"))?);
+        }
+        Ok(coverage)
+    }
+
+    fn pushdown(&self) -> PushdownClient<TracedChannel> {
+        PushdownClient::new(self.channel.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES)
+    }
+}
+
+impl Pin for RemotePin {
+    fn read(
+        self: Arc<Self>,
+        selection: usize,
+        groups: Vec<GroupKey>,
+        aggregation: Option<Aggregation>,
+    ) -> ReadBatches {
+        let request = v1::ReadRequest {
+            pin: self.id,
+            selection: selection as u32,
+            groups: groups.iter().map(|key| key.0).collect(),
+            query: aggregation.map(|query| partial::query_message(&query.text, &query.plan)),
+        };
+        let mut client = self.client.pushdown();
+        let call = async move { Ok(client.read(request).await?.into_inner()) };
+        let batch = move |message: Result<v1::ReadResponse, Status>| {
+            let message = message?;
+            self.client.count(&message);
+            let partial = message.partial.map(partial::from_message);
+            Ok(ReadBatch {
+                slices: slices(&message.slices)?,
+                partial: partial.transpose().map_err(invalid)?,
+                empty: message.empty_groups.into_iter().map(GroupKey).collect(),
+                n_series: message.n_series,
+                n_samples: message.n_samples,
+                ..ReadBatch::default()
+            })
+        };
+        call.try_flatten_stream().map(batch).boxed()
+    }
+}
+
+fn slices<'m, M>(messages: &'m [M]) -> Result<Vec<GroupSlice>, Status>
+where
+    GroupSlice: TryFrom<&'m M, Error: ToString>,
+{
+    let slice = |message| GroupSlice::try_from(message).map_err(invalid);
+    messages.iter().map(slice).collect()
+}
+
+fn invalid(error: impl ToString) -> Status {
+    Status::internal(error.to_string())
+}
+
+impl IngesterError {
+    /// Returns the error of a call of this module or of a [`Pin`].
+    pub fn of_read(status: Status) -> Self {
+        match status.code() {
+            Code::Unimplemented => Self::Rejected("it runs an older release".to_owned()),
+            Code::Aborted | Code::DataLoss => Self::Rejected(status.message().to_owned()),
+            _ => status.into(),
+        }
+    }
+}

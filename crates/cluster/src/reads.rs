@@ -1,0 +1,111 @@
+//! How a querier reads samples from an ingester, in this process or in another.
+//!
+//! ```text
+//! SummaryRequest -> batches of summaries or of samples -> Pin::read -> batches of samples or of aggregates
+//! ```
+use std::sync::Arc;
+
+use futures::stream::BoxStream;
+use model::{Damage, GroupKey, GroupSlice, GroupSummary, SummaryOptions};
+use promql::{Plan, partial::Partial, source::Selection};
+use proto::{WireError, v1};
+use tonic::Status;
+
+/// The first call of a query to an ingester.
+#[derive(Clone, Debug)]
+pub struct SummaryRequest {
+    /// The selections, and what the summaries of their groups contain. `None` asks for all intact samples instead.
+    pub selections: Vec<(Selection, Option<SummaryOptions>)>,
+    /// The memory that summaries and aggregations may take in the ingester, in bytes.
+    pub max_memory: u64,
+}
+
+/// A query whose aggregations ingesters may compute over their groups.
+#[derive(Clone, Debug)]
+pub struct Aggregation {
+    /// The text, from which an ingester in another process recreates the plan.
+    pub text: Arc<str>,
+    /// The steps, windows and functions.
+    pub plan: Arc<Plan>,
+}
+
+/// A part of an answer. The fields of all parts add up.
+#[derive(Debug, Default)]
+pub struct ReadBatch {
+    /// The index of the selection in the request.
+    pub selection: usize,
+    /// The groups that can be read from the [`Pin`].
+    pub summaries: Vec<GroupSummary>,
+    /// The samples of groups.
+    pub slices: Vec<GroupSlice>,
+    /// The corrupt data that `slices` lack.
+    pub damage: Vec<Damage>,
+    /// The index of a cut, and a part of its state.
+    pub partial: Option<(usize, Partial)>,
+    /// Groups without a selected sample.
+    pub empty: Vec<GroupKey>,
+    /// The number of series that were read.
+    pub n_series: u64,
+    /// The number of their samples.
+    pub n_samples: u64,
+}
+
+/// An answer. Dropping it ends the work.
+pub type ReadBatches = BoxStream<'static, Result<ReadBatch, Status>>;
+
+/// The series that a [`SummaryRequest`] has found. The ingester keeps them until this is dropped.
+pub trait Pin: Send + Sync {
+    /// Returns `groups` of a selection, or the states of the cuts of `aggregation` over them.
+    fn read(
+        self: Arc<Self>,
+        selection: usize,
+        groups: Vec<GroupKey>,
+        aggregation: Option<Aggregation>,
+    ) -> ReadBatches;
+}
+
+impl From<&SummaryRequest> for v1::SummarizeRequest {
+    fn from(request: &SummaryRequest) -> Self {
+        let message = |(selection, wanted): &(Selection, Option<SummaryOptions>)| {
+            let options = wanted.unwrap_or_default();
+            v1::summarize_request::Selection {
+                selector: Some(selection.matchers[..].into()),
+                range: Some(selection.range.into()),
+                with_instances: options.with_instances,
+                with_running_digests: options.with_running_digests,
+                without_content: options.without_content,
+                with_samples: wanted.is_none(),
+            }
+        };
+        Self {
+            selections: request.selections.iter().map(message).collect(),
+            max_memory: request.max_memory,
+        }
+    }
+}
+
+/// Compiles the regular expressions of the request, which may take long.
+impl TryFrom<v1::SummarizeRequest> for SummaryRequest {
+    type Error = Status;
+
+    fn try_from(request: v1::SummarizeRequest) -> Result<Self, Status> {
+        let selection = |message: v1::summarize_request::Selection| {
+            let range = message.range.ok_or(WireError::Missing("a time range"))?;
+            let selection = Selection {
+                matchers: (&message.selector.unwrap_or_default()).try_into()?,
+                range: range.try_into()?,
+            };
+            let options = SummaryOptions {
+                with_instances: message.with_instances,
+                with_running_digests: message.with_running_digests,
+                without_content: message.without_content,
+            };
+            Ok((selection, (!message.with_samples).then_some(options)))
+        };
+        let selections = request.selections.into_iter().map(selection);
+        Ok(Self {
+            selections: selections.collect::<Result<_, Status>>()?,
+            max_memory: request.max_memory,
+        })
+    }
+}

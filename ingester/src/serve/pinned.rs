@@ -1,0 +1,279 @@
+//! Reads or aggregates the groups that a query has pinned.
+use std::{borrow::Cow, num::NonZeroUsize, sync::Arc, time::Duration};
+
+use cluster::{Aggregation, Pin, ReadBatch, ReadBatches};
+use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
+use merge::Groups;
+use model::{Damage, GroupKey};
+use parking_lot::Mutex;
+use prometheus_client::metrics::gauge::Gauge;
+use promql::{Check, Clock, EvalError, Plan};
+use runtime::{AllocationCounter, Canceled, Chain, MemoryLimits, Offload, RequestMemory};
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, timeout},
+};
+use tonic::Status;
+use tsdb::{ErrorKind, PinnedSelection, TsdbError};
+
+use super::batches::Messages;
+use crate::{error::status, node::Node};
+
+/// Queries may take one of this many parts of the memory.
+const MEMORY_PARTS: u64 = 4;
+/// The number of aggregations that run at once. Each uses all cores, so more would only delay scrapes.
+const MAX_AGGREGATIONS: usize = 4;
+/// How long an aggregation waits for others. Then its querier reads the samples instead.
+const MAX_QUEUED: Duration = Duration::from_secs(1);
+/// A batch is complete at this size, so that the querier takes one while the next is read.
+const BATCH_BYTES: usize = 1 << 20;
+/// The number of series that justify another thread.
+const SERIES_PER_THREAD: u64 = 256;
+/// The maximum number of damaged entries that a batch describes.
+const MAX_DAMAGE: usize = 100;
+
+/// Converts a batch to what the caller receives. It runs on the thread that has read the batch.
+pub(super) type Encode<M> = fn(ReadBatch) -> Vec<M>;
+
+/// The threads and the memory that all queries share.
+pub(crate) struct QueryResources {
+    pub(super) offload: Offload,
+    pub(super) threads: NonZeroUsize,
+    memory: Arc<MemoryLimits>,
+    aggregations: Arc<Semaphore>,
+}
+
+impl QueryResources {
+    pub(crate) fn new(node: &Node) -> Arc<Self> {
+        let process = &node.components.memory;
+        Arc::new(Self {
+            offload: node.offload(),
+            threads: node.offload().n_threads(),
+            memory: MemoryLimits::within(process, None, process.capacity() / MEMORY_PARTS),
+            aggregations: Arc::new(Semaphore::new(MAX_AGGREGATIONS)),
+        })
+    }
+}
+
+/// The selections of one query.
+pub(super) struct PinnedQuery {
+    pub(super) selections: Vec<PinnedSelection>,
+    pub(super) resources: Arc<QueryResources>,
+    memory: RequestMemory,
+    /// The limit of the querier.
+    max_memory: u64,
+    n_open: Gauge,
+}
+
+/// What a read does with corrupt data.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OnDamage {
+    Fail,
+    Report,
+}
+
+impl PinnedQuery {
+    /// Returns a query without selections, which counts in `n_open` until it is dropped.
+    pub(super) fn new(resources: &Arc<QueryResources>, max_memory: u64, n_open: &Gauge) -> Self {
+        n_open.inc();
+        Self {
+            selections: Vec::new(),
+            resources: Arc::clone(resources),
+            memory: resources.memory.new_request(),
+            max_memory,
+            n_open: n_open.clone(),
+        }
+    }
+
+    /// Runs `work` with a check that fails once it is `canceled` or has allocated too much.
+    pub(super) fn limit<T>(&self, canceled: &Canceled, work: impl FnOnce(&Check<'_>) -> T) -> T {
+        let allocations = AllocationCounter::start(&self.memory);
+        work(&|n_bytes| {
+            if canceled.get() {
+                Err(EvalError::Canceled)
+            } else if allocations.check(n_bytes) && self.memory.n_bytes() <= self.max_memory {
+                Ok(())
+            } else {
+                Err(EvalError::TooMuchMemory)
+            }
+        })
+    }
+
+    /// Returns the samples of the groups `keys`. Each thread reads a batch when the caller is ready for it.
+    pub(super) fn samples<M: Send + 'static>(
+        self: Arc<Self>,
+        selection: usize,
+        keys: Vec<GroupKey>,
+        on_damage: OnDamage,
+        encode: Encode<M>,
+    ) -> Messages<M> {
+        let n_series: u64 = keys
+            .iter()
+            .map(|key| self.selections[selection].n_series(*key))
+            .sum();
+        let n_threads = self
+            .resources
+            .threads
+            .get()
+            .min(1 + (n_series / SERIES_PER_THREAD) as usize);
+        let keys = Arc::new(Mutex::new(keys));
+        let next_batch = move || {
+            let (query, keys) = (Arc::clone(&self), Arc::clone(&keys));
+            let (offload, has_more) = (query.resources.offload, !keys.lock().is_empty());
+            let read = move || {
+                query
+                    .batch(selection, || keys.lock().pop(), on_damage)
+                    .map(encode)
+            };
+            has_more.then(|| offload.run(read))
+        };
+        let batches = stream::iter(std::iter::from_fn(next_batch)).buffer_unordered(n_threads);
+        batches
+            .map_ok(|messages| stream::iter(messages).map(Ok))
+            .try_flatten()
+            .boxed()
+    }
+
+    /// Reads groups until the batch is complete or `next_key` has no more.
+    pub(super) fn batch(
+        &self,
+        selection: usize,
+        mut next_key: impl FnMut() -> Option<GroupKey>,
+        on_damage: OnDamage,
+    ) -> Result<ReadBatch, Status> {
+        let (pinned, mut errors, mut n_bytes) = (&self.selections[selection], Vec::new(), 0);
+        let mut batch = ReadBatch {
+            selection,
+            ..ReadBatch::default()
+        };
+        while n_bytes < BATCH_BYTES
+            && let Some(key) = next_key()
+        {
+            let slice = match on_damage {
+                OnDamage::Fail => pinned
+                    .read(key)
+                    .map_err(|e| status(&e))?
+                    .map(Cow::into_owned),
+                OnDamage::Report => pinned.read_intact(key, &mut errors),
+            };
+            let Some(slice) = slice else {
+                batch.empty.push(key);
+                continue;
+            };
+            n_bytes += merge::n_bytes(&slice);
+            batch.n_series += slice.series.len() as u64;
+            batch.n_samples += merge::n_samples(&slice) as u64;
+            batch.slices.push(slice);
+        }
+        batch.damage = damage(&errors)?;
+        Ok(batch)
+    }
+
+    /// Returns the states of the cuts over the groups `keys`. After any error, the querier evaluates the query itself, and so finds the
+    /// error to report.
+    pub(super) fn aggregates<M: Send + 'static>(
+        self: Arc<Self>,
+        selection: usize,
+        keys: Vec<GroupKey>,
+        plan: impl FnOnce() -> Result<Arc<Plan>, Status> + Send + 'static,
+        encode: Encode<M>,
+    ) -> Messages<M> {
+        let messages = async move {
+            let queue = Arc::clone(&self.resources.aggregations);
+            let permit = timeout(MAX_QUEUED, queue.acquire_owned()).await;
+            let permit = permit.map_err(|_| decline("it is busy with other queries"))?;
+            let (canceled, offload) = (Canceled::default(), self.resources.offload);
+            let _guard = canceled.on_drop();
+            let work = move || {
+                // Released when the work ends, even if the caller is gone.
+                let _permit = permit;
+                self.limit(&canceled, |check| {
+                    self.aggregate(selection, &keys, &*plan()?, check)
+                })
+            };
+            let batches = offload.run(work).await?;
+            Ok(stream::iter(batches.into_iter().flat_map(encode)).map(Ok))
+        };
+        messages.try_flatten_stream().boxed()
+    }
+
+    fn aggregate(
+        &self,
+        selection: usize,
+        keys: &[GroupKey],
+        plan: &Plan,
+        check: &Check<'_>,
+    ) -> Result<Vec<ReadBatch>, Status> {
+        if plan.selections.len() != self.selections.len() || plan.cuts_of(selection).is_empty() {
+            return Err(decline("its plan differs from that of the querier"));
+        }
+        let pinned = &self.selections[selection];
+        let groups = Groups {
+            selection,
+            keys,
+            n_series: keys.iter().map(|key| pinned.n_series(*key) as usize).sum(),
+            read: |key| {
+                pinned
+                    .read(key)
+                    .map_err(|_| EvalError::Indivisible("a group cannot be read"))
+            },
+        };
+        let begun = Instant::now();
+        let clock = || begun.elapsed();
+        let clock: Option<&Clock<'_>> = plan.options.measure_parts.then_some(&clock);
+        let aggregated = merge::aggregate(plan, &groups, check, clock).map_err(decline)?;
+        let last = ReadBatch {
+            empty: aggregated.empty,
+            n_series: aggregated.n_series,
+            n_samples: aggregated.n_samples,
+            ..ReadBatch::default()
+        };
+        let states = aggregated.partials.into_iter().map(|state| ReadBatch {
+            partial: Some(state),
+            ..ReadBatch::default()
+        });
+        Ok(states.chain([last]).collect())
+    }
+}
+
+impl Pin for PinnedQuery {
+    fn read(
+        self: Arc<Self>,
+        selection: usize,
+        groups: Vec<GroupKey>,
+        aggregation: Option<Aggregation>,
+    ) -> ReadBatches {
+        match aggregation {
+            Some(query) => self.aggregates(selection, groups, || Ok(query.plan), unencoded),
+            None => self.samples(selection, groups, OnDamage::Fail, unencoded),
+        }
+    }
+}
+
+impl Drop for PinnedQuery {
+    fn drop(&mut self) {
+        self.n_open.dec();
+    }
+}
+
+/// Returns a batch as a caller in the same process receives it.
+pub(super) fn unencoded(batch: ReadBatch) -> Vec<ReadBatch> {
+    vec![batch]
+}
+
+/// Describes corrupt data. Fails if one of `errors` has another cause.
+pub(super) fn damage(errors: &[TsdbError]) -> Result<Vec<Damage>, Status> {
+    if let Some(failure) = errors.iter().find(|e| e.kind() != ErrorKind::Corrupt) {
+        return Err(status(failure));
+    }
+    let describe = |error: &TsdbError| Damage {
+        group: error.group(),
+        text: Chain(error).to_string(),
+    };
+    Ok(errors.iter().take(MAX_DAMAGE).map(describe).collect())
+}
+
+/// Returns the status that makes the querier get the data in another way.
+pub(super) fn decline(reason: impl ToString) -> Status {
+    Status::aborted(reason.to_string())
+}

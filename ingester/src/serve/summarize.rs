@@ -1,0 +1,107 @@
+//! The first call of a query: pins its selections, and sends the summaries or the samples of their groups.
+use std::sync::Arc;
+
+use cluster::{ReadBatch, SummaryRequest};
+use futures::{StreamExt as _, stream};
+use model::SummaryOptions;
+use promql::{Check, source::Selection};
+use runtime::Canceled;
+use tonic::Status;
+use tsdb::Tsdb;
+
+use super::{
+    Serving,
+    batches::Messages,
+    pinned::{Encode, OnDamage, PinnedQuery, damage, decline},
+};
+use crate::error::status;
+
+/// The answer to a [`SummaryRequest`].
+pub(super) struct Summarized<M> {
+    pub(super) messages: Messages<M>,
+    pub(super) query: Arc<PinnedQuery>,
+    /// Whether the caller will read from `query`.
+    pub(super) has_summaries: bool,
+}
+
+/// Answers `request`. A selection that is so small that another call would take longer is answered with its samples.
+pub(super) async fn summarize<M: Send + 'static>(
+    serving: &Serving,
+    request: Arc<SummaryRequest>,
+    encode: Encode<M>,
+) -> Result<Summarized<M>, Status> {
+    let (db, n_open) = (serving.storage.db.clone(), &serving.metrics.open_selects);
+    let mut query = PinnedQuery::new(&serving.resources, request.max_memory, n_open);
+    let is_small =
+        |db: &Tsdb, Selection { matchers, range }: &Selection| db.is_small_select(matchers, *range);
+    let is_quick = matches!(&request.selections[..], [(only, _)] if is_small(&db, only));
+    let canceled = Canceled::default();
+    let _guard = canceled.on_drop();
+    let work = move || {
+        let (mut batches, mut later) = (Vec::new(), Vec::new());
+        for (index, (selection, summary)) in request.selections.iter().enumerate() {
+            if canceled.get() {
+                return Err(Status::cancelled("the query has ended"));
+            }
+            let selected = db.select(&selection.matchers, selection.range);
+            let mut selected = selected.map_err(|error| status(&error))?;
+            let on_damage = summary.map_or(OnDamage::Report, |_| OnDamage::Fail);
+            if on_damage == OnDamage::Report
+                && let damage = damage(&selected.take_damage())?
+                && !damage.is_empty()
+            {
+                batches.push(ReadBatch {
+                    damage,
+                    ..ReadBatch::default()
+                });
+            }
+            query
+                .selections
+                .push(selected.pin().map_err(|error| status(&error))?);
+            if is_quick || is_small(&db, selection) {
+                let mut keys = query.selections[index].groups().peekable();
+                while keys.peek().is_some() {
+                    batches.push(query.batch(index, || keys.next(), on_damage)?);
+                }
+            } else if let Some(options) = *summary {
+                batches.push(
+                    query.limit(&canceled, |check| summaries(&query, index, options, check))?,
+                );
+            } else {
+                later.push(index);
+            }
+        }
+        let has_summaries = batches.iter().any(|batch| !batch.summaries.is_empty());
+        let first: Vec<M> = batches.into_iter().flat_map(encode).collect();
+        let query = Arc::new(query);
+        let pinned = Arc::clone(&query);
+        let samples = stream::iter(later).flat_map(move |index| {
+            let keys = pinned.selections[index].groups().collect();
+            Arc::clone(&pinned).samples(index, keys, OnDamage::Report, encode)
+        });
+        Ok(Summarized {
+            messages: stream::iter(first).map(Ok).chain(samples).boxed(),
+            query,
+            has_summaries,
+        })
+    };
+    serving.resources.offload.unless(is_quick).run(work).await
+}
+
+fn summaries(
+    query: &PinnedQuery,
+    selection: usize,
+    options: SummaryOptions,
+    check: &Check<'_>,
+) -> Result<ReadBatch, Status> {
+    let (pinned, mut summaries) = (&query.selections[selection], Vec::new());
+    for key in pinned.groups() {
+        summaries.extend(pinned.summarize(key, options).map_err(|e| status(&e))?);
+        check(0).map_err(decline)?;
+    }
+    Ok(ReadBatch {
+        selection,
+        summaries,
+        ..ReadBatch::default()
+    })
+}

@@ -1,0 +1,296 @@
+//! The place through which every read passes: selections in; series, states of aggregations and gaps out.
+//!
+//! ```text
+//! Request -> distribute: who reads what -> fanout: calls to all ingesters -> fetch: the data so far -> Response
+//! ```
+//!
+//! A read needs no PromQL. A [`Request::aggregation`] only allows the source to send states in place of samples.
+mod completeness;
+mod damage;
+mod distribute;
+mod error;
+pub(crate) mod explain;
+mod fanout;
+mod fetch;
+mod gaps;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
+};
+
+use cluster::{Aggregation, Cluster, IngesterClient, IngesterError};
+use coverage::Coverage;
+use futures::TryFutureExt as _;
+use merge::Slices;
+use model::{Changes, DataVersion, MAX_END_DELAY, Millis, NodeId, TimeRange, Timestamp};
+use promql::{partial::Partial, source::Selection};
+use runtime::{Components, MemoryLimits, RequestMemory};
+use tokio::{sync::watch, time::Instant};
+use tracing::{Instrument as _, field};
+
+pub(crate) use self::{
+    completeness::Gap,
+    error::{ReadError, Retry},
+    fanout::{Answers, Ingesters},
+    gaps::Gaps,
+};
+use self::{distribute::Distribution, explain::Explanation, fanout::Scope, fetch::Fetch};
+use crate::{QuerySettings, Strategy, metrics::Metrics};
+
+/// What to read.
+pub(crate) struct Request<'a> {
+    pub(crate) selections: &'a [Selection],
+    /// The query whose selections these are, if its aggregations may be computed where the samples are.
+    pub(crate) aggregation: Option<Aggregation>,
+    /// The first strategy to try, unless the configured one is a later one.
+    pub(crate) strategy: Strategy,
+    pub(crate) purpose: Purpose,
+    pub(crate) deadline: Instant,
+}
+
+/// Who reads, which decides for whom the read waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// Goes on without a slow ingester if the others have all data.
+    Query,
+    /// Waits for slow ingesters, since only a scraper may have the newest rows. Does not wait for unreachable ones, which each rule of a
+    /// group would do again.
+    Rule,
+    /// Waits for all ingesters, since coverage says nothing about targets, metadata and exemplars.
+    State,
+}
+
+/// The series of a [`Request`].
+#[derive(Default)]
+pub(crate) struct Data {
+    /// The slices of each selection.
+    pub(crate) slices: Vec<Slices>,
+    /// The states of aggregations over the other groups, by the index of their cut.
+    pub(crate) partials: BTreeMap<usize, Vec<Partial>>,
+}
+
+/// The answer to a [`Request`].
+pub(crate) struct Response {
+    pub(crate) data: Data,
+    /// Counts the memory of `data`.
+    pub(crate) memory: Arc<RequestMemory>,
+    /// What the data may lack. `None` if nothing was selected.
+    pub(crate) gaps: Option<Gaps>,
+    /// The ingesters all of whose data counts, ascending.
+    pub(crate) sources: Vec<NodeId>,
+    pub(crate) explanation: Explanation,
+}
+
+/// Reads from the ingesters. Clones share limits and the record of failures.
+#[derive(Clone)]
+pub(crate) struct Reader {
+    pub(crate) ingesters: Ingesters,
+    settings: QuerySettings,
+    memory: Arc<MemoryLimits>,
+    /// The memory of all requests together in bytes.
+    pub(crate) max_total_memory: u64,
+    metrics: Arc<Metrics>,
+}
+
+impl Reader {
+    pub(crate) fn new(
+        components: &Components,
+        cluster: watch::Receiver<Arc<Cluster>>,
+        settings: QuerySettings,
+        metrics: &Arc<Metrics>,
+    ) -> Self {
+        let max_total =
+            (settings.max_total_memory).unwrap_or_else(|| components.memory.capacity() / 2);
+        Self {
+            ingesters: Ingesters::new(components, cluster, Arc::clone(metrics)),
+            settings,
+            memory: MemoryLimits::within(&components.memory, settings.max_memory, max_total),
+            max_total_memory: max_total,
+            metrics: Arc::clone(metrics),
+        }
+    }
+
+    /// Begins to count the memory of a request.
+    pub(crate) fn new_request(&self) -> Arc<RequestMemory> {
+        Arc::new(self.memory.new_request())
+    }
+
+    /// Reads with the first strategy that gives the exact result.
+    ///
+    /// # Errors
+    /// A limit, the deadline, or [`ReadError::NoCluster`].
+    pub(crate) async fn read(&self, mut request: Request<'_>) -> Result<Response, ReadError> {
+        request.strategy = request.strategy.max(self.settings.strategy);
+        let (mut fallbacks, mut with_running_digests) = (Vec::new(), true);
+        loop {
+            let span = tracing::info_span!(
+                "attempt",
+                strategy = request.strategy.as_str(),
+                groups = field::Empty,
+                fallback = field::Empty
+            );
+            let attempt = self.attempt(&request, with_running_digests);
+            let retry = match attempt.instrument(span.clone()).await {
+                Ok(mut response) => {
+                    response.explanation.fallbacks = fallbacks;
+                    return Ok(response);
+                }
+                Err(ReadError::Retry(retry)) => retry,
+                Err(error) => return Err(error),
+            };
+            span.record("fallback", retry.to_string());
+            match retry {
+                Retry::Outdated => {}
+                Retry::DigestsDiffer => with_running_digests = false,
+                Retry::Fallback(next, why) => {
+                    self.metrics.fallbacks.inc();
+                    fallbacks.push(why);
+                    request.strategy = next;
+                }
+            }
+        }
+    }
+
+    async fn attempt(
+        &self,
+        request: &Request<'_>,
+        with_running_digests: bool,
+    ) -> Result<Response, ReadError> {
+        let memory = self.new_request();
+        let Some(range) = range_of(request.selections) else {
+            return Ok(Response {
+                data: Data::default(),
+                memory,
+                gaps: None,
+                sources: Vec::new(),
+                explanation: Explanation::default(),
+            });
+        };
+        let fetch = Arc::new(Fetch::new(
+            request.selections.len(),
+            self.settings.max_samples,
+            memory,
+        ));
+        let max_memory = self.settings.max_memory.unwrap_or(u64::MAX);
+        let distribution = Distribution {
+            ingesters: &self.ingesters,
+            cluster: &self.ingesters.cluster()?,
+            request,
+            scope: self.scope(range, request.purpose, request.deadline),
+            fetch: &fetch,
+            with_running_digests,
+            max_memory: max_memory.min(self.max_total_memory),
+        };
+        let response = distribution.run().await;
+        self.metrics
+            .fetched_samples
+            .inc_by(fetch.n_fetched.load(Ordering::Relaxed));
+        response
+    }
+
+    /// Asks each ingester what it has written since its `version`. Returns `None` if that remains unknown for some data in `range`, and
+    /// otherwise also the number of the last deletion.
+    pub(crate) async fn changes(
+        &self,
+        range: TimeRange,
+        purpose: Purpose,
+        deadline: Instant,
+        version: impl Fn(NodeId) -> DataVersion,
+    ) -> Option<(BTreeMap<NodeId, Changes>, u64)> {
+        let (cluster, scope) = (
+            self.ingesters.cluster().ok()?,
+            self.scope(range, purpose, deadline),
+        );
+        let ask = |node, ingester: IngesterClient| {
+            ingester
+                .changes_since(version(node))
+                .map_err(|error| match error {
+                    IngesterError::Rejected(why) => {
+                        Retry::Fallback(Strategy::AllReplicas, why).into()
+                    }
+                    error => error.into(),
+                })
+        };
+        let asked = self
+            .ingesters
+            .ask(&cluster, scope, || scope.hedge, ask)
+            .await
+            .ok()?;
+        (asked.missing.is_none())
+            .then(|| (asked.answers.into_iter().collect(), cluster.last_deletion))
+    }
+
+    /// Calls `ask` with a client of every ingester, for labels, metadata and everything else but samples.
+    ///
+    /// # Errors
+    /// [`ReadError::Timeout`] or [`ReadError::NoCluster`]
+    pub(crate) async fn ask<T, F>(
+        &self,
+        range: TimeRange,
+        purpose: Purpose,
+        ask: impl Fn(IngesterClient) -> F,
+    ) -> Result<Answers<T>, ReadError>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<(Arc<Coverage>, T), IngesterError>> + Send + 'static,
+    {
+        loop {
+            let cluster = self.ingesters.cluster()?;
+            match self
+                .ask_members(&cluster, range, purpose, |_, ingester| ask(ingester))
+                .await
+            {
+                Err(ReadError::Retry(_)) => {}
+                asked => return asked,
+            }
+        }
+    }
+
+    /// Like [`Self::ask`], for calls that depend on the state `cluster`.
+    ///
+    /// # Errors
+    /// [`ReadError::Timeout`] or [`Retry::Outdated`]
+    pub(crate) async fn ask_members<T, F>(
+        &self,
+        cluster: &Cluster,
+        range: TimeRange,
+        purpose: Purpose,
+        ask: impl Fn(NodeId, IngesterClient) -> F,
+    ) -> Result<Answers<T>, ReadError>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<(Arc<Coverage>, T), IngesterError>> + Send + 'static,
+    {
+        let scope = self.scope(range, purpose, Instant::now() + self.settings.timeout);
+        let ask = |node, ingester| ask(node, ingester).err_into();
+        self.ingesters
+            .ask(cluster, scope, || scope.hedge, ask)
+            .await
+    }
+
+    fn scope(&self, range: TimeRange, purpose: Purpose, deadline: Instant) -> Scope {
+        let may_hedge = purpose == Purpose::Query && self.ingesters.is_replicated(range);
+        Scope {
+            range,
+            deadline,
+            hedge: may_hedge.then_some(self.settings.hedge_delay),
+            waits_for_unreachable: purpose != Purpose::Rule,
+        }
+    }
+}
+
+/// Extends the selections that end in the past. Only later samples show whether another target continues the series of a removed one.
+pub(crate) fn look_ahead(selections: &mut [Selection], now: Timestamp) {
+    // The end of a target is written more than a second after the first row of its successor.
+    let settled = now - Millis::from_seconds(1);
+    for Selection { range, .. } in selections {
+        let end = (range.end() + MAX_END_DELAY).min(settled).max(range.end());
+        *range = range.union(TimeRange::at(end));
+    }
+}
+
+/// Returns the time range of all `selections`, if there are any.
+pub(crate) fn range_of(selections: &[Selection]) -> Option<TimeRange> {
+    selections.iter().map(|s| s.range).reduce(TimeRange::union)
+}

@@ -1,0 +1,324 @@
+//! Divides a query among the ingesters, so that each group is read once and aggregated where it is stored.
+//!
+//! ```text
+//! Summarize on every ingester -> for each group, a replica that has the merge result -> Read: states or samples
+//!                                └─ assign ───────────────────────────────────────┘    └─ dispatch ─────────┘
+//! ```
+//!
+//! `docs/queries.md` explains why the result is that of merging all replicas.
+mod assign;
+mod dispatch;
+mod jobs;
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use cluster::{
+    Aggregation, Cluster, IngesterClient, IngesterError, Pin, ReadBatch, SummaryRequest,
+};
+use coverage::Coverage;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use model::{Damage, GroupContent, GroupSummary, NodeId, Outcome, SummaryOptions};
+use parking_lot::Mutex;
+use proto::v1;
+use tokio::time::{Instant, timeout_at};
+
+use self::{
+    assign::{Survey, needs_exact_digests},
+    dispatch::dispatch,
+    jobs::PinnedReplicas,
+};
+use super::{
+    Answers, Data, Gaps, Ingesters, Purpose, ReadError, Request, Response, Retry,
+    completeness::Needed,
+    damage,
+    explain::{Explanation, id_of},
+    fanout::Scope,
+    fetch::Fetch,
+};
+use crate::Strategy;
+
+/// The number of selections of a query that are read at once.
+const MAX_SELECTIONS: usize = 4;
+/// Ingesters parse no query with a longer text, or with larger compiled regular expressions.
+const MAX_TEXT_BYTES: usize = 64 << 10;
+const MAX_PATTERN_BYTES: usize = 4 << 20;
+
+/// One attempt to read.
+pub(super) struct Distribution<'a> {
+    pub(super) ingesters: &'a Ingesters,
+    pub(super) cluster: &'a Arc<Cluster>,
+    pub(super) request: &'a Request<'a>,
+    pub(super) scope: Scope,
+    /// Receives the samples.
+    pub(super) fetch: &'a Arc<Fetch>,
+    /// Whether replicas of pushed groups are compared without reading their samples, where possible.
+    pub(super) with_running_digests: bool,
+    /// The memory that the query may take in each ingester, in bytes.
+    pub(super) max_memory: u64,
+}
+
+/// An ingester that has described its groups.
+struct Pinned {
+    client: IngesterClient,
+    pin: Option<Arc<dyn Pin>>,
+    /// The corrupt data that it has skipped.
+    damage: Vec<Damage>,
+}
+
+/// What the ingesters report in response to `Summarize`.
+struct Reports {
+    request: Arc<SummaryRequest>,
+    /// Whether no other strategy is left for an ingester that declines.
+    is_last_strategy: bool,
+    cluster: Arc<Cluster>,
+    fetch: Arc<Fetch>,
+    /// One for each selection, until its groups are assigned.
+    surveys: Vec<Mutex<Option<Survey>>>,
+    /// The hedge delay. `None` once an ingester has reported a failed scrape, since a slow replica may have a successful one.
+    hedge: Mutex<Option<Duration>>,
+}
+
+impl Distribution<'_> {
+    /// Gets the data.
+    ///
+    /// # Errors
+    /// A limit, the deadline, or a reason to retry.
+    pub(super) async fn run(&self) -> Result<Response, ReadError> {
+        let (begun, now) = (Instant::now(), self.ingesters.now());
+        let needed = Needed {
+            cluster: self.cluster,
+            range: self.scope.range,
+            now,
+        };
+        let (answers, reports) = self.survey().await?;
+        let has_answered = |node| answers.answers.iter().any(|(other, _)| *other == node);
+        let (mut counts, mut reads) = (BTreeMap::new(), Vec::new());
+        for (selection, survey) in reports.surveys.iter().enumerate() {
+            let (aggregation, survey) = (self.aggregation_of(selection), survey.lock().take());
+            let groups =
+                (survey.unwrap_or_default()).into_groups(aggregation.is_some(), has_answered);
+            if needs_exact_digests(&groups) {
+                return Err(Retry::DigestsDiffer.into());
+            }
+            for group in &groups {
+                *counts.entry(group.handling).or_default() += 1;
+            }
+            let replicas = PinnedReplicas {
+                distribution: self,
+                needed,
+                answers: &answers,
+                selection,
+                aggregation,
+                hedge: reports.hedge(),
+                begun,
+            };
+            reads.push(async move {
+                let outputs = dispatch(&replicas, groups, &[]).await?.into_iter();
+                Ok(Vec::from_iter(
+                    outputs.flat_map(|output| output.commit(selection)),
+                ))
+            });
+        }
+        let reads = stream::iter(reads)
+            .buffer_unordered(MAX_SELECTIONS)
+            .try_concat();
+        let states = timeout_at(self.scope.deadline, reads).await;
+        let states = states.unwrap_or(Err(ReadError::Timeout));
+        let mut data = Data::default();
+        for (cut, partial) in states.map_err(|error| self.fall_back(error))? {
+            data.partials.entry(cut).or_default().push(partial);
+        }
+        data.slices = self.fetch.take();
+        let mut response = self.response(data, answers, needed);
+        tracing::Span::current().record("groups", tracing::field::debug(&counts));
+        response.explanation.groups = counts;
+        Ok(response)
+    }
+
+    /// Returns the query if ingesters may aggregate a selection.
+    fn aggregation_of(&self, selection: usize) -> Option<&Aggregation> {
+        self.request
+            .aggregation
+            .as_ref()
+            .filter(|Aggregation { text, plan }| {
+                self.request.strategy == Strategy::Pushdown
+                    && text.len() <= MAX_TEXT_BYTES
+                    && plan.n_pattern_bytes <= MAX_PATTERN_BYTES
+                    && !plan.cuts_of(selection).is_empty()
+            })
+    }
+
+    /// Asks the ingesters what they have. Where there is nothing to choose, they send their samples at once.
+    async fn survey(&self) -> Result<(Answers<Pinned>, Arc<Reports>), ReadError> {
+        let is_alone = self.cluster.members_of(v1::Role::Ingester).count() == 1;
+        let is_last_strategy = self.request.strategy == Strategy::AllReplicas;
+        let options = |selection| {
+            let is_aggregated = self.aggregation_of(selection).is_some();
+            (is_aggregated || !(is_alone || is_last_strategy)).then_some(SummaryOptions {
+                with_instances: is_aggregated,
+                with_running_digests: self.with_running_digests,
+                without_content: is_alone,
+            })
+        };
+        let selections = self.request.selections.iter().enumerate();
+        let request = SummaryRequest {
+            selections: selections
+                .map(|(i, selection)| (selection.clone(), options(i)))
+                .collect(),
+            max_memory: self.max_memory,
+        };
+        let survey = |(_, options): &(_, Option<_>)| Mutex::new(options.map(|_| Survey::default()));
+        let reports = Arc::new(Reports {
+            surveys: request.selections.iter().map(survey).collect(),
+            request: Arc::new(request),
+            is_last_strategy,
+            cluster: Arc::clone(self.cluster),
+            fetch: Arc::clone(self.fetch),
+            hedge: Mutex::new(self.scope.hedge.filter(|_| !is_last_strategy)),
+        });
+        let ask = |node, client| Arc::clone(&reports).add_from(node, client);
+        let answers = self
+            .ingesters
+            .ask(self.cluster, self.scope, || reports.hedge(), ask);
+        Ok((answers.await?, reports))
+    }
+
+    /// Turns the failure of a job that no replica could repeat into the reason for another strategy.
+    fn fall_back(&self, error: ReadError) -> ReadError {
+        let is_aggregated = |selection| self.aggregation_of(selection).is_some();
+        match error {
+            ReadError::Ingester(IngesterError::Rejected(why))
+                if (0..self.request.selections.len()).any(is_aggregated) =>
+            {
+                Retry::Fallback(Strategy::OneCopy, why).into()
+            }
+            ReadError::Ingester(error) => {
+                Retry::Fallback(Strategy::AllReplicas, error.to_string()).into()
+            }
+            error => error,
+        }
+    }
+
+    fn response(&self, data: Data, answers: Answers<Pinned>, needed: Needed<'_>) -> Response {
+        let mut work = std::mem::take(&mut *self.fetch.work.lock());
+        let mut sources = Vec::new();
+        for (node, pinned) in &answers.answers {
+            let work = work.entry(*node).or_default();
+            work.n_bytes = pinned.client.n_received();
+            sources.extend(work.error.is_none().then_some(*node));
+        }
+        let mut explanation = Explanation::of_answers(self.cluster, &answers, work);
+        explanation.strategy = self.request.strategy;
+        let answers = answers.map(|pinned| pinned.damage);
+        // A catalog lacks the names of the last second, so queries warn where rules go on.
+        let is_rule = self.request.purpose == Purpose::Rule;
+        let gaps = Gaps {
+            cluster: Arc::clone(self.cluster),
+            damage: damage::warning(self.cluster, needed.range, &answers),
+            answers: answers.map(drop),
+            catalogs: is_rule
+                .then(|| self.ingesters.last_catalogs(self.cluster))
+                .unwrap_or_default(),
+            now: self.ingesters.now(),
+        };
+        Response {
+            data,
+            memory: Arc::clone(&self.fetch.memory),
+            gaps: Some(gaps),
+            sources,
+            explanation,
+        }
+    }
+}
+
+impl Reports {
+    fn hedge(&self) -> Option<Duration> {
+        *self.hedge.lock()
+    }
+
+    async fn add_from(
+        self: Arc<Self>,
+        node: NodeId,
+        client: IngesterClient,
+    ) -> Result<(Arc<Coverage>, Pinned), ReadError> {
+        let (mut damage, mut within_limits) = (Vec::new(), Ok(()));
+        let take = |mut batch: ReadBatch| {
+            damage.append(&mut batch.damage);
+            self.add(node, batch);
+            within_limits = self.fetch.check_limits();
+            within_limits.is_ok()
+        };
+        let answer = client
+            .clone()
+            .summarize(Arc::clone(&self.request), take)
+            .await;
+        within_limits?;
+        let (coverage, pin) = answer.map_err(|error| match error {
+            IngesterError::Rejected(why) if !self.is_last_strategy => {
+                let why = format!("{}: {why}", id_of(&self.cluster, node));
+                ReadError::from(Retry::Fallback(Strategy::AllReplicas, why))
+            }
+            error => error.into(),
+        })?;
+        damage.sort_by(|a, b| (a.group, &a.text).cmp(&(b.group, &b.text)));
+        damage.dedup();
+        Ok((
+            coverage,
+            Pinned {
+                client,
+                pin,
+                damage,
+            },
+        ))
+    }
+
+    fn add(&self, node: NodeId, batch: ReadBatch) {
+        let mut survey = self.surveys[batch.selection].lock();
+        if let Some(survey) = &mut *survey {
+            self.fetch
+                .count(0, batch.summaries.iter().map(n_bytes).sum::<usize>() as i64);
+            if has_failed_scrape(&batch) {
+                *self.hedge.lock() = None;
+            }
+            for summary in batch.summaries {
+                survey.add_summary(node, summary);
+            }
+            batch
+                .slices
+                .iter()
+                .for_each(|slice| survey.add_slice(slice));
+        } else if self.request.selections[batch.selection].1.is_some() {
+            // A call that was given up may still run. Its slices would count twice if their groups were aggregated meanwhile.
+            return;
+        }
+        for slice in batch.slices {
+            self.fetch.receive(node, batch.selection, slice);
+        }
+    }
+}
+
+fn has_failed_scrape(batch: &ReadBatch) -> bool {
+    let runs = batch
+        .summaries
+        .iter()
+        .flat_map(|summary| match &summary.content {
+            GroupContent::Rows(runs) => &runs[..],
+            GroupContent::Digest(_) | GroupContent::RunningDigest(_) => &[],
+        });
+    let rows = batch.slices.iter().flat_map(|slice| &slice.rows);
+    let stamps = runs.filter(|run| run.is_in_range).map(|run| run.stamp);
+    stamps
+        .chain(rows.map(|row| row.stamp))
+        .any(|stamp| stamp.outcome == Outcome::Failed)
+}
+
+/// Returns the approximate memory of a summary in a [`Survey`].
+fn n_bytes(summary: &GroupSummary) -> usize {
+    let rows = match &summary.content {
+        GroupContent::Rows(runs) => size_of_val(&runs[..]),
+        GroupContent::Digest(_) | GroupContent::RunningDigest(_) => 0,
+    };
+    rows + 3 * (size_of_val(summary) + size_of_val(&summary.instances[..]))
+}

@@ -1,0 +1,41 @@
+//! Why a read has no result.
+use cluster::IngesterError;
+
+use crate::Strategy;
+
+/// Why a read, or one call of it, has failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ReadError {
+    /// One ingester has failed. The read goes on, since replicas may have its data.
+    #[error(transparent)]
+    Ingester(#[from] IngesterError),
+    /// The ingesters are not known.
+    #[error("no discoverer has reported the members of the cluster yet")]
+    NoCluster,
+    /// The ingesters have sent more samples than the limit.
+    #[error("too many samples")]
+    TooManySamples,
+    /// The ingesters have sent more data than may be in memory.
+    #[error("too much memory")]
+    TooMuchMemory,
+    /// The read has reached its deadline.
+    #[error("timeout")]
+    Timeout,
+    /// The read can succeed if it is repeated.
+    #[error(transparent)]
+    Retry(#[from] Retry),
+}
+
+/// Why a read is repeated.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Retry {
+    /// The cluster has other ingesters or deletions than the read knew.
+    #[error("the members of the cluster have changed")]
+    Outdated,
+    /// Too many running digests differ, so that exact ones are cheaper.
+    #[error("running digests differ")]
+    DigestsDiffer,
+    /// The next attempt must use this strategy, for this reason.
+    #[error("{1}")]
+    Fallback(Strategy, String),
+}
