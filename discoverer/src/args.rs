@@ -2,52 +2,23 @@
 use std::path::PathBuf;
 
 use clap::Args as ClapArgs;
-use cluster::{FeatureArgs, Identity, MemberSettings};
+use cluster::{FeatureArgs, IdentityArgs};
 use model::ReplicationFactor;
 use proto::v1::Role;
-use runtime::{ClusterTlsArgs, Components, TlsArgsError};
+use runtime::{Components, TlsArgsError};
 
 use crate::{Settings, raft::Peer};
 
 /// Flags of a discoverer. Each can also be set by an environment variable.
 #[derive(Clone, Debug, ClapArgs)]
 pub struct Args {
-    /// Name of this discoverer.
-    #[arg(long, env = "PLEIADES_ID")]
-    pub id: String,
+    /// The name and the addresses.
+    #[command(flatten)]
+    pub own: IdentityArgs,
     /// The permanent discoverers, as comma-separated id=host:port of their gRPC listeners. Others join them, and vote
-    /// while they run.
+    /// while they run; they need --grpc.advertise-address.
     #[arg(long = "raft.peers", env = "PLEIADES_RAFT_PEERS", value_delimiter = ',', required = true, value_parser = peer)]
     pub raft_peers: Vec<Peer>,
-    /// Where HTTP is served.
-    #[arg(
-        long = "web.listen-address",
-        env = "PLEIADES_WEB_LISTEN_ADDRESS",
-        default_value = "0.0.0.0:9090"
-    )]
-    pub web_listen_address: String,
-    /// Limits of the HTTP server, and its configuration file.
-    #[command(flatten)]
-    pub web: web::WebArgs,
-    /// Address to listen on for gRPC.
-    #[arg(
-        long = "grpc.listen-address",
-        env = "PLEIADES_GRPC_LISTEN_ADDRESS",
-        default_value = "0.0.0.0:9095"
-    )]
-    pub grpc_listen_address: String,
-    /// HTTP address that other members use to reach this discoverer. Defaults to the listen address.
-    #[arg(long = "web.advertise-address", env = "PLEIADES_WEB_ADVERTISE_ADDRESS")]
-    pub web_advertise_address: Option<String>,
-    /// gRPC address that other members use to reach this discoverer. Required if it is not listed in --raft.peers.
-    #[arg(
-        long = "grpc.advertise-address",
-        env = "PLEIADES_GRPC_ADVERTISE_ADDRESS"
-    )]
-    pub grpc_advertise_address: Option<String>,
-    /// Topology zone of this discoverer.
-    #[arg(long, env = "PLEIADES_ZONE", default_value = "")]
-    pub zone: String,
     /// The configuration files.
     #[command(flatten)]
     pub config: ConfigArgs,
@@ -60,9 +31,6 @@ pub struct Args {
     /// Directory for the Raft log and its snapshots.
     #[arg(long, env = "PLEIADES_DATA_DIR", default_value = "data")]
     pub data_dir: PathBuf,
-    /// Certificates for gRPC.
-    #[command(flatten)]
-    pub tls: ClusterTlsArgs,
 }
 
 /// The flags that say where the configuration is, and when it is read again.
@@ -117,9 +85,14 @@ impl Args {
     /// # Errors
     /// [`TlsArgsError`]
     pub fn components(&self) -> Result<Components, TlsArgsError> {
-        let peers = self.raft_peers.iter().map(|peer| peer.grpc.as_str());
-        self.tls
-            .components([self.grpc_listen_address.as_str()].into_iter().chain(peers))
+        self.own.components(&self.peer_addresses())
+    }
+
+    fn peer_addresses(&self) -> Vec<String> {
+        self.raft_peers
+            .iter()
+            .map(|peer| peer.grpc.clone())
+            .collect()
     }
 }
 
@@ -140,26 +113,11 @@ fn factor(text: &str) -> Result<ReplicationFactor, String> {
 
 impl From<Args> for Settings {
     fn from(args: Args) -> Self {
+        let mut member = args.own.settings(Role::Discoverer, args.peer_addresses());
         let peers = args.raft_peers;
-        let http = args.web_advertise_address;
-        let own = peers.iter().find(|peer| peer.id == args.id);
-        let member = MemberSettings {
-            identity: Identity {
-                role: Role::Discoverer,
-                http: http.unwrap_or_else(|| args.web_listen_address.clone()),
-                grpc: own
-                    .map(|peer| peer.grpc.clone())
-                    .or(args.grpc_advertise_address)
-                    .unwrap_or_default(),
-                zone: args.zone,
-                id: args.id,
-            },
-            web_listen_address: args.web_listen_address,
-            web: args.web.into(),
-            grpc_listen_address: args.grpc_listen_address,
-            ingesters: Vec::new(),
-            discoverers: peers.iter().map(|peer| peer.grpc.clone()).collect(),
-        };
+        let listed = peers.iter().find(|peer| peer.id == args.own.id);
+        let grpc = listed.map(|peer| peer.grpc.clone());
+        member.identity.grpc = grpc.or(args.own.grpc_advertise_address).unwrap_or_default();
         Self {
             member,
             peers,

@@ -130,7 +130,7 @@ impl LoadMetrics {
         self.series.set(stats.n_series as i64);
         self.active_series.set(stats.n_active_series as i64);
         self.groups.set(stats.n_groups as i64);
-        self.damaged.set(stats.damaged_total as i64);
+        self.damaged.set(stats.totals.damaged as i64);
         let store = &stats.store;
         self.file_bytes.set(store.file_bytes as i64);
         self.write_buffer_bytes.set(store.write_buffer_bytes as i64);

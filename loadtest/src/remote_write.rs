@@ -22,7 +22,7 @@ pub(super) fn request<'a, Samples: Iterator<Item = (i64, f64)>>(
             field.push(1 << 3 | 1);
             field.extend_from_slice(&value.to_le_bytes());
             field.push(2 << 3);
-            put_uvarint(&mut field, millis as u64);
+            prost::encoding::encode_varint(millis as u64, &mut field);
             put_bytes(&mut series, 2, &field);
         }
         put_bytes(&mut request, 1, &series);
@@ -34,14 +34,6 @@ pub(super) fn request<'a, Samples: Iterator<Item = (i64, f64)>>(
 /// Appends `bytes` as a length-delimited field.
 pub(super) fn put_bytes(dst: &mut Vec<u8>, field: u8, bytes: &[u8]) {
     dst.push(field << 3 | 2);
-    put_uvarint(dst, bytes.len() as u64);
+    prost::encoding::encode_varint(bytes.len() as u64, dst);
     dst.extend_from_slice(bytes);
-}
-
-fn put_uvarint(dst: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        dst.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    dst.push(value as u8);
 }

@@ -8,8 +8,6 @@ mod certificates;
 mod check;
 mod clock;
 mod data_dir;
-#[cfg(test)]
-mod deploy;
 mod drain;
 mod flags;
 mod local;
@@ -21,8 +19,6 @@ mod roles;
 mod scale;
 mod shutdown;
 mod size;
-#[cfg(test)]
-mod surface;
 mod table;
 mod test_alert;
 mod tsdb;
@@ -177,11 +173,4 @@ fn print_error(line: &str) {
 }
 
 #[cfg(test)]
-mod tests {
-    use clap::CommandFactory as _;
-
-    #[test]
-    fn the_command_line_definition_is_valid() {
-        super::Cli::command().debug_assert();
-    }
-}
+mod tests;

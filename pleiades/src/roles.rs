@@ -26,7 +26,7 @@ pub(crate) async fn ingester(args: ingester::Args, memory: MemoryArgs) -> anyhow
     let components = memory.apply(without_jumps(args.member.components()?));
     let addresses = args.member.discoverers.iter().cloned();
     let discoverers = Discoverers::new(addresses, components.channels.clone());
-    let (id, signal) = (args.member.id.clone(), until_signal());
+    let (id, signal) = (args.member.own.id.clone(), until_signal());
     let stop = CancellationToken::new();
     let stopped = stop.clone();
     tokio::spawn(async move {

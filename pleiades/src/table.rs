@@ -1,4 +1,5 @@
 //! Text tables whose columns are as wide as their content.
+use std::array::from_fn;
 
 /// The alignment of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -9,23 +10,34 @@ pub(crate) enum Align {
 
 /// Returns a table with the names of `columns` in its first line. Columns are two spaces apart.
 pub(crate) fn table<const N: usize>(columns: [(&str, Align); N], rows: &[[String; N]]) -> String {
-    let header = columns.map(|(name, _)| name.to_owned());
-    let lines = || std::iter::once(&header).chain(rows);
-    let mut widths = [0; N];
-    for line in lines() {
-        for (width, cell) in widths.iter_mut().zip(line) {
-            *width = (*width).max(cell.chars().count());
-        }
-    }
-    let line = |cells: &[String; N]| {
-        let cells = cells.iter().zip(columns).zip(widths);
-        let cells = cells.map(|((cell, (_, align)), width)| match align {
-            Align::Left => format!("{cell:<width$}"),
-            Align::Right => format!("{cell:>width$}"),
-        });
-        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
-    };
-    lines().map(line).collect::<Vec<_>>().join("\n")
+    let rows = [&[columns.map(|(name, _)| name.to_owned())], rows].concat();
+    let lines = padded(&rows, columns.map(|(_, align)| align), |_, widest| widest);
+    let lines = lines.map(|cells| cells.join("  ").trim_end().to_owned());
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// Returns a table like those of promtool, without blanks between columns. `width` gets the index of a column and the length of its longest cell.
+pub(crate) fn like_promtool<const N: usize>(
+    rows: &[[String; N]],
+    width: fn(usize, usize) -> usize,
+) -> String {
+    let lines = padded(rows, [Align::Left; N], width);
+    lines.map(|cells| cells.concat() + "\n").collect()
+}
+
+fn padded<const N: usize>(
+    rows: &[[String; N]],
+    aligns: [Align; N],
+    width: fn(usize, usize) -> usize,
+) -> impl Iterator<Item = [String; N]> {
+    let widest = |i: usize| rows.iter().map(|row| row[i].chars().count()).max();
+    let widths: [usize; N] = from_fn(|i| width(i, widest(i).unwrap_or(0)));
+    rows.iter().map(move |row| {
+        from_fn(|i| match aligns[i] {
+            Align::Left => format!("{:<1$}", row[i], widths[i]),
+            Align::Right => format!("{:>1$}", row[i], widths[i]),
+        })
+    })
 }
 
 #[cfg(test)]

@@ -157,7 +157,7 @@ fn at_least_one(text: &str) -> Result<usize, String> {
 impl From<Args> for Settings {
     fn from(args: Args) -> Self {
         let mut member = args.member.settings(Role::Querier);
-        member.web = args.member.web.settings(&args.api.web_external_url);
+        member.web = args.member.own.web.settings(&args.api.web_external_url);
         member.ingesters = args.fallback.ingesters;
         args.api.settings(member, args.query)
     }

@@ -5,16 +5,16 @@
 use std::{collections::BTreeMap, num::NonZeroU64, sync::Arc};
 
 use model::{Changes, DataVersion, Millis, NodeId, Series, Steps, TimeRange, Timestamp};
-use parking_lot::Mutex;
 use promql::Plan;
+use quick_cache::Weighter;
 
 /// An entry may take one of this many parts of the cache.
-const PARTS: usize = 16;
+const PARTS: u64 = 16;
 /// The memory of an entry without its text and series.
 const ENTRY_BYTES: usize = 1024;
 
 /// All that the result at a step depends on, apart from the data and the flags.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Key {
     text: Arc<str>,
     pub(crate) step: NonZeroU64,
@@ -122,44 +122,41 @@ fn within<S: Clone>(samples: &[S], range: TimeRange, at: fn(&S) -> Timestamp) ->
     samples[first..end].to_vec()
 }
 
-/// The results that were used last.
+/// The results that are used most.
 #[derive(Debug)]
-pub(crate) struct Cache {
-    max_bytes: usize,
-    entries: Mutex<Entries>,
-}
+pub(crate) struct Cache(quick_cache::sync::Cache<Key, Arc<Entry>, Bytes>);
 
-#[derive(Debug, Default)]
-struct Entries {
-    /// Each entry with the number of its last use.
-    by_key: BTreeMap<Key, (u64, Arc<Entry>)>,
-    by_use: BTreeMap<u64, Key>,
-    n_bytes: usize,
+#[derive(Clone)]
+struct Bytes;
+
+impl Weighter<Key, Arc<Entry>> for Bytes {
+    fn weight(&self, _: &Key, entry: &Arc<Entry>) -> u64 {
+        entry.n_bytes as u64
+    }
 }
 
 impl Cache {
-    pub(crate) fn new(max_bytes: usize) -> Self {
-        Self {
+    pub(crate) fn new(max_bytes: u64) -> Self {
+        // With so few expected entries, the cache is not divided, and has room for the largest.
+        Self(quick_cache::sync::Cache::with_weighter(
+            PARTS as usize,
             max_bytes,
-            entries: Mutex::default(),
-        }
+            Bytes,
+        ))
     }
 
     pub(crate) fn is_enabled(&self) -> bool {
-        self.max_bytes > 0
+        self.0.capacity() > 0
     }
 
     pub(crate) fn get(&self, key: &Key) -> Option<Arc<Entry>> {
-        let mut entries = self.entries.lock();
-        let entry = entries.remove(key)?;
-        entries.insert(key.clone(), Arc::clone(&entry));
-        Some(entry)
+        self.0.get(key)
     }
 
     /// Stores the result at `steps`, which was evaluated after the data had `state`, unless it is too large.
     pub(crate) fn insert(&self, key: Key, state: DataState, steps: Steps, series: &[Series]) {
         let n_bytes = ENTRY_BYTES + key.text.len() + series.iter().map(n_bytes).sum::<usize>();
-        if n_bytes > self.max_bytes / PARTS {
+        if n_bytes as u64 > self.0.capacity() / PARTS {
             return;
         }
         let entry = Arc::new(Entry {
@@ -168,30 +165,7 @@ impl Cache {
             series: series.to_vec(),
             n_bytes,
         });
-        let mut entries = self.entries.lock();
-        entries.remove(&key);
-        entries.insert(key, entry);
-        while entries.n_bytes > self.max_bytes
-            && let Some((_, oldest)) = entries.by_use.pop_first()
-        {
-            entries.remove(&oldest);
-        }
-    }
-}
-
-impl Entries {
-    fn insert(&mut self, key: Key, entry: Arc<Entry>) {
-        let number = self.by_use.last_key_value().map_or(0, |(last, _)| last + 1);
-        self.n_bytes += entry.n_bytes;
-        self.by_use.insert(number, key.clone());
-        self.by_key.insert(key, (number, entry));
-    }
-
-    fn remove(&mut self, key: &Key) -> Option<Arc<Entry>> {
-        let (number, entry) = self.by_key.remove(key)?;
-        self.by_use.remove(&number);
-        self.n_bytes -= entry.n_bytes;
-        Some(entry)
+        self.0.insert(key, entry);
     }
 }
 
@@ -209,8 +183,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_least_recently_used_entry_is_evicted() {
-        let cache = Cache::new(PARTS * ENTRY_BYTES);
+    fn a_full_cache_keeps_the_entry_that_is_used() {
+        let cache = Cache::new(PARTS * ENTRY_BYTES as u64);
         let key = |phase| Key {
             text: "".into(),
             step: NonZeroU64::MAX,
@@ -225,15 +199,13 @@ mod tests {
             };
             cache.insert(key(phase), state, Steps::Instant(Timestamp::MIN), series);
         };
-        for phase in 0..=PARTS as i64 {
+        for phase in 0..4 * PARTS as i64 {
             insert(phase, &[]);
             assert!(cache.get(&key(0)).is_some());
         }
         let too_large = Series::from_samples(model::Labels::empty(), Vec::new());
         insert(-1, &[too_large]);
-        assert_eq!(
-            [-1, 1, 2].map(|phase| cache.get(&key(phase)).is_some()),
-            [false, false, true]
-        );
+        assert!(cache.get(&key(-1)).is_none());
+        assert!(cache.0.len() as u64 <= PARTS);
     }
 }

@@ -18,7 +18,6 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     time::Instant,
 };
-
 use tracing::Instrument as _;
 
 use self::execution::Execution;
@@ -182,7 +181,7 @@ impl Engine {
             settings,
             permits: Arc::new(Semaphore::new(settings.max_concurrency)),
             parsers: Arc::new(Semaphore::new(threads.get().div_ceil(4))),
-            cache: Arc::new(Cache::new(cache_size as usize)),
+            cache: Arc::new(Cache::new(cache_size)),
             threads,
             metrics,
         }

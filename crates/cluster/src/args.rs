@@ -7,9 +7,25 @@ use runtime::{ClusterTlsArgs, Components, TlsArgsError};
 
 use crate::{Identity, MemberSettings};
 
-/// The name of a member, its addresses, and the discoverers that it joins.
+/// A member, and the discoverers that it joins.
 #[derive(Clone, Debug, Args)]
 pub struct MemberArgs {
+    /// The name and the addresses.
+    #[command(flatten)]
+    pub own: IdentityArgs,
+    /// gRPC addresses of the discoverers.
+    #[arg(
+        long,
+        env = "PLEIADES_DISCOVERERS",
+        value_delimiter = ',',
+        required = true
+    )]
+    pub discoverers: Vec<String>,
+}
+
+/// The name and the addresses of a member of any role.
+#[derive(Clone, Debug, Args)]
+pub struct IdentityArgs {
     /// Name of this member, unique within its role, such as ingester-0.
     #[arg(long, env = "PLEIADES_ID")]
     pub id: String,
@@ -33,20 +49,12 @@ pub struct MemberArgs {
     /// HTTP address under which others reach this member. Default: the address it listens on.
     #[arg(long = "web.advertise-address", env = "PLEIADES_WEB_ADVERTISE_ADDRESS", value_parser = address)]
     pub web_advertise_address: Option<String>,
-    /// gRPC address under which others reach this member. Default: the address it listens on.
+    /// gRPC address under which others reach this member. Default: the address it listens on, or for a discoverer the one in --raft.peers.
     #[arg(
         long = "grpc.advertise-address",
         env = "PLEIADES_GRPC_ADVERTISE_ADDRESS", value_parser = address
     )]
     pub grpc_advertise_address: Option<String>,
-    /// gRPC addresses of the discoverers.
-    #[arg(
-        long,
-        env = "PLEIADES_DISCOVERERS",
-        value_delimiter = ',',
-        required = true
-    )]
-    pub discoverers: Vec<String>,
     /// Topology zone of this member. Replicas are placed in different zones.
     #[arg(long, env = "PLEIADES_ZONE", default_value = "")]
     pub zone: String,
@@ -73,16 +81,31 @@ impl MemberArgs {
     /// # Errors
     /// [`TlsArgsError`]
     pub fn components(&self) -> Result<Components, TlsArgsError> {
-        let own = [
-            Some(&self.grpc_listen_address),
-            self.grpc_advertise_address.as_ref(),
-        ];
-        let addresses = own.into_iter().flatten().chain(&self.discoverers);
-        self.tls.components(addresses.map(String::as_str))
+        self.own.components(&self.discoverers)
     }
 
     /// Returns the settings of a member of `role`.
     pub fn settings(&self, role: v1::Role) -> MemberSettings {
+        self.own.settings(role, self.discoverers.clone())
+    }
+}
+
+impl IdentityArgs {
+    /// Returns the components of a process that calls `discoverers`.
+    ///
+    /// # Errors
+    /// [`TlsArgsError`]
+    pub fn components(&self, discoverers: &[String]) -> Result<Components, TlsArgsError> {
+        let own = [
+            Some(&self.grpc_listen_address),
+            self.grpc_advertise_address.as_ref(),
+        ];
+        let addresses = own.into_iter().flatten().chain(discoverers);
+        self.tls.components(addresses.map(String::as_str))
+    }
+
+    /// Returns the settings of a member of `role`.
+    pub fn settings(&self, role: v1::Role, discoverers: Vec<String>) -> MemberSettings {
         let advertised = |advertised: &Option<String>, listened: &str| {
             advertised.clone().unwrap_or_else(|| listened.to_owned())
         };
@@ -97,7 +120,7 @@ impl MemberArgs {
             web_listen_address: self.web_listen_address.clone(),
             web: self.web.clone().into(),
             grpc_listen_address: self.grpc_listen_address.clone(),
-            discoverers: self.discoverers.clone(),
+            discoverers,
             ingesters: Vec::new(),
         }
     }

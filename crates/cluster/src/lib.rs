@@ -28,7 +28,7 @@ mod watch;
 mod write;
 
 pub use alertmanagers::{current_alertmanagers, follow_alertmanagers};
-pub use args::{FallbackArgs, MemberArgs};
+pub use args::{FallbackArgs, IdentityArgs, MemberArgs};
 pub use cache::ClusterCache;
 pub use configuration::{
     Committed, Configurations, bundle_of, parse_context, read_config, readable_config,

@@ -1,4 +1,4 @@
-//! Lossless encodings for columns of numbers, on disk, between processes and in memory.
+//! Lossless encodings for columns of numbers, on disk, between processes and in memory, and a reader of protobuf.
 //!
 //! Decoders never panic. They allocate at most a small multiple of their input, or what a bound of the caller allows.
 mod bits;
@@ -7,6 +7,7 @@ mod entropy;
 pub mod floats;
 mod ints;
 mod predicted;
+pub mod protobuf;
 pub mod relative;
 pub mod times;
 mod unpack;

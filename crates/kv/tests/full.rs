@@ -167,7 +167,7 @@ fn fill(disk: &Path, room: u64) {
         accepted.iter().all(|slot| again.contains(slot)),
         "{accepted:?} {again:?}"
     );
-    assert_eq!(db.stats().damaged_total, 0);
+    assert_eq!(db.stats().totals.damaged, 0);
 }
 
 #[test]

@@ -89,7 +89,7 @@ fn nothing_is_lost_when_the_process_is_killed() {
     let whole = open(Arc::new(MemoryStore::new()), 0);
     run(&whole, 0, now);
     assert_eq!(all(&recovered), all(&whole));
-    assert_eq!(recovered.stats().damaged_total, 0);
+    assert_eq!(recovered.stats().totals.damaged, 0);
     // The recovered database accepts rows.
     run(&recovered, now, now + 3 * HOUR);
     run(&whole, now, now + 3 * HOUR);

@@ -3,12 +3,11 @@
 //! Source: Prometheus, `prompb/types.proto`, `prompb/codec.go`, and `Validate` in `model/histogram`.
 use std::ops::RangeInclusive;
 
+use column::protobuf::{FieldError, Fields};
 use model::{
     Histogram, ResetHint, Timestamp,
     histogram::{Buckets, EXPONENTIAL_SCHEMAS, HistogramError, Span},
 };
-
-use super::fields::{FieldError, Fields, Value};
 
 /// Schemas that are reserved for finer exponential buckets. Such a histogram is reduced to the finest supported schema.
 ///
@@ -44,25 +43,25 @@ struct Side {
 /// Decodes a message.
 pub(super) fn read(message: &[u8]) -> Result<DecodedHistogram, FieldError> {
     let mut read = Message::default();
-    let mut fields = Fields::new(message);
-    while let Some((number, value)) = fields.next()? {
+    for field in Fields::new(message) {
+        let (number, value) = field?;
         match number {
             1 => (read.is_float, read.count) = (false, value.varint("CountInt")? as f64),
             2 => (read.is_float, read.count) = (true, value.double("CountFloat")?),
             3 => read.sum = value.double("Sum")?,
-            4 => read.schema = zigzag(value.varint("Schema")?) as i32,
+            4 => read.schema = column::unzigzag(value.varint("Schema")?) as i32,
             5 => read.zero_threshold = value.double("ZeroThreshold")?,
             6 => read.zero_count = value.varint("ZeroCountInt")? as f64,
             7 => read.zero_count = value.double("ZeroCountFloat")?,
             8 => (read.negative.spans).push(span(value.bytes("NegativeSpans")?)?),
-            9 => deltas(value, "NegativeDeltas", &mut read.negative.deltas)?,
-            10 => doubles(value, "NegativeCounts", &mut read.negative.counts)?,
+            9 => value.signed_into(&mut read.negative.deltas, "NegativeDeltas")?,
+            10 => value.doubles_into(&mut read.negative.counts, "NegativeCounts")?,
             11 => (read.positive.spans).push(span(value.bytes("PositiveSpans")?)?),
-            12 => deltas(value, "PositiveDeltas", &mut read.positive.deltas)?,
-            13 => doubles(value, "PositiveCounts", &mut read.positive.counts)?,
+            12 => value.signed_into(&mut read.positive.deltas, "PositiveDeltas")?,
+            13 => value.doubles_into(&mut read.positive.counts, "PositiveCounts")?,
             14 => read.reset_hint = value.varint("ResetHint")?,
             15 => read.millis = value.varint("Timestamp")? as i64,
-            16 => doubles(value, "CustomValues", &mut read.custom_values)?,
+            16 => value.doubles_into(&mut read.custom_values, "CustomValues")?,
             _ => {}
         }
     }
@@ -123,48 +122,15 @@ fn whole(deltas: &[i64]) -> Vec<f64> {
 
 fn span(message: &[u8]) -> Result<Span, FieldError> {
     let (mut offset, mut length) = (0, 0);
-    let mut fields = Fields::new(message);
-    while let Some((number, value)) = fields.next()? {
+    for field in Fields::new(message) {
+        let (number, value) = field?;
         match number {
-            1 => offset = zigzag(value.varint("Offset")?) as i32,
+            1 => offset = column::unzigzag(value.varint("Offset")?) as i32,
             2 => length = value.varint("Length")? as u32,
             _ => {}
         }
     }
     Ok(Span { offset, length })
-}
-
-/// Appends one signed integer, or several packed ones.
-fn deltas(value: Value<'_>, field: &'static str, dst: &mut Vec<i64>) -> Result<(), FieldError> {
-    match value {
-        Value::Varint(number) => dst.push(zigzag(number)),
-        packed => {
-            let mut packed = Fields::new(packed.bytes(field)?);
-            while let Some(number) = packed.packed_varint()? {
-                dst.push(zigzag(number));
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Appends one double, or several packed ones.
-fn doubles(value: Value<'_>, field: &'static str, dst: &mut Vec<f64>) -> Result<(), FieldError> {
-    match value {
-        Value::Fixed64(bits) => dst.push(f64::from_bits(bits)),
-        packed => {
-            let (words, rest) = packed.bytes(field)?.as_chunks::<8>();
-            if !rest.is_empty() {
-                return Err(FieldError::Truncated);
-            }
-            dst.extend(words.iter().map(|word| f64::from_le_bytes(*word)));
-        }
-    }
-    Ok(())
-}
-
-const fn zigzag(number: u64) -> i64 {
-    (number >> 1) as i64 ^ -((number & 1) as i64)
 }
 
 #[cfg(test)]
@@ -270,19 +236,22 @@ mod tests {
         let mut expected = Message::default();
         for number in [1_u8, 2] {
             message.extend([12 << 3, number]);
-            expected.positive.deltas.push(zigzag(u64::from(number)));
+            expected
+                .positive
+                .deltas
+                .push(column::unzigzag(u64::from(number)));
             floats.push(13 << 3 | 1);
             floats.extend(f64::from(number).to_le_bytes());
             expected.positive.counts.push(f64::from(number));
         }
         let (mut read_deltas, mut read_floats) = (Vec::new(), Vec::new());
-        let mut fields = Fields::new(&message);
-        while let Some((_, value)) = fields.next().unwrap() {
-            deltas(value, "", &mut read_deltas).unwrap();
+        for field in Fields::new(&message) {
+            let (_, value) = field.unwrap();
+            value.signed_into(&mut read_deltas, "").unwrap();
         }
-        let mut fields = Fields::new(&floats);
-        while let Some((_, value)) = fields.next().unwrap() {
-            doubles(value, "", &mut read_floats).unwrap();
+        for field in Fields::new(&floats) {
+            let (_, value) = field.unwrap();
+            value.doubles_into(&mut read_floats, "").unwrap();
         }
         assert_eq!(read_deltas, expected.positive.deltas);
         assert_eq!(read_floats, expected.positive.counts);

@@ -1,7 +1,6 @@
 //! The labels of a series. Most requests repeat known label sets, so they are decoded only on demand.
+use column::protobuf::{FieldError, Fields};
 use model::{Labels, METRIC_NAME};
-
-use crate::fields::{FieldError, Fields};
 
 /// The maximum size of the labels of a series, which have to fit into the messages of ingesters.
 const MAX_BYTES: usize = 1 << 20;
@@ -34,7 +33,7 @@ type Pair<'a> = (&'a [u8], &'a [u8]);
 
 pub(crate) fn pairs(encoded: &[u8]) -> Result<Vec<Pair<'_>>, FieldError> {
     let (mut fields, mut pairs) = (Fields::new(encoded), Vec::new());
-    while let Some((number, value)) = fields.next()? {
+    while let Some((number, value)) = fields.next().transpose()? {
         if number == 1 {
             pairs.push(label(value.bytes("Labels")?)?);
         }
@@ -44,8 +43,8 @@ pub(crate) fn pairs(encoded: &[u8]) -> Result<Vec<Pair<'_>>, FieldError> {
 
 pub(crate) fn label(message: &[u8]) -> Result<Pair<'_>, FieldError> {
     let (mut name, mut text): (&[u8], &[u8]) = (&[], &[]);
-    let mut fields = Fields::new(message);
-    while let Some((number, value)) = fields.next()? {
+    for field in Fields::new(message) {
+        let (number, value) = field?;
         match number {
             1 => name = value.bytes("Name")?,
             2 => text = value.bytes("Value")?,

@@ -5,12 +5,11 @@
 //! ```
 //!
 //! Two bytes of a request can take hundreds when they are decoded, so memory is reserved before it is allocated.
-mod fields;
 mod histogram;
 mod labels;
 mod request;
 
-pub use fields::FieldError;
+pub use column::protobuf::FieldError;
 pub use histogram::DecodedHistogram;
 pub use labels::{LabelsError, decode_labels};
 pub use request::{DecodeError, Reserve, TimeSeries, decompress, read};

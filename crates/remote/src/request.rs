@@ -1,13 +1,10 @@
 //! Decodes `prometheus.WriteRequest` series by series, borrowing from the decompressed body.
 use std::ops::Range;
 
+use column::protobuf::{FieldError, Fields, Value};
 use model::{Exemplar, Labels, Metadata, MetricType, Sample, Timestamp};
 
-use super::{
-    fields::{FieldError, Fields, Value},
-    histogram,
-    labels::label,
-};
+use super::{histogram, labels::label};
 
 /// The memory of a decoded series, histogram, exemplar or metadata entry, without the parts of variable length.
 const BYTES_PER_ITEM: usize = 512;
@@ -113,7 +110,7 @@ pub fn read(
     };
     let mut fields = Fields::new(request);
     let (mut series, mut metadata) = (TimeSeries::default(), Vec::new());
-    while let Some((number, value)) = fields.next()? {
+    while let Some((number, value)) = fields.next().transpose()? {
         match number {
             1 => {
                 series.labels = 0..0;
@@ -121,7 +118,7 @@ pub fn read(
                 series.exemplars.clear();
                 series.histograms.clear();
                 let message = value.bytes("Timeseries")?;
-                let end = request.len() - fields.n_remaining();
+                let end = request.len() - fields.rest().len();
                 read_series(message, end, &mut budget, &mut series)?;
                 each(&mut series)?;
             }
@@ -139,8 +136,8 @@ pub fn read(
 /// Decodes the metadata of a metric; `None` if it has no name or is not valid UTF-8.
 fn read_metadata(message: &[u8]) -> Result<Option<(String, Metadata)>, FieldError> {
     let (mut kind, mut texts) = (MetricType::Unknown, [&[][..]; 3]);
-    let mut fields = Fields::new(message);
-    while let Some((number, value)) = fields.next()? {
+    for field in Fields::new(message) {
+        let (number, value) = field?;
         match number {
             1 => {
                 let number = usize::try_from(value.varint("Type")?).ok();
@@ -176,12 +173,12 @@ fn read_series(
     budget.take(BYTES_PER_ITEM + 2 * message.len())?;
     let mut fields = Fields::new(message);
     let mut start = end - message.len();
-    while let Some((number, value)) = fields.next()? {
+    while let Some((number, value)) = fields.next().transpose()? {
         budget.take(match (number, value) {
             (3 | 4, Value::Bytes(item)) => BYTES_PER_ITEM + MAX_EXPANSION * item.len(),
             _ => BYTES_PER_PAIR,
         })?;
-        let field = start..end - fields.n_remaining();
+        let field = start..end - fields.rest().len();
         start = field.end;
         match number {
             1 if series.labels.is_empty() => series.labels = field,
@@ -204,8 +201,8 @@ fn read_series(
 /// Decodes an exemplar; `None` if its labels are not valid UTF-8.
 fn exemplar(message: &[u8]) -> Result<Option<Exemplar>, FieldError> {
     let (mut pairs, mut value_of, mut millis) = (Some(Vec::new()), 0.0, 0);
-    let mut fields = Fields::new(message);
-    while let Some((number, value)) = fields.next()? {
+    for field in Fields::new(message) {
+        let (number, value) = field?;
         match number {
             1 => {
                 let (name, text) = label(value.bytes("Labels")?)?;
@@ -234,8 +231,8 @@ fn sample(message: &[u8]) -> Result<Sample, FieldError> {
         at: Timestamp::from_millis(0),
         value: 0.0,
     };
-    let mut fields = Fields::new(message);
-    while let Some((number, value)) = fields.next()? {
+    for field in Fields::new(message) {
+        let (number, value) = field?;
         match number {
             1 => sample.value = value.double("Value")?,
             2 => sample.at = Timestamp::from_millis(value.varint("Timestamp")? as i64),
@@ -386,7 +383,7 @@ mod tests {
         assert_eq!(error(&[0x0a, 5, 1]), "unexpected EOF");
         assert_eq!(
             error(&[0x08, 5]),
-            "proto: wrong wireType for field Timeseries"
+            "proto: wrong wireType = 0 for field Timeseries"
         );
         assert_eq!(error(&[0x0f]), "proto: illegal wireType 7");
         assert_eq!(error(&[0x00]), "proto: illegal tag 0");

@@ -4,8 +4,9 @@ use std::{
     sync::atomic::{AtomicI64, Ordering::Relaxed},
 };
 
-use crate::RequestMemory;
 use tikv_jemalloc_ctl::thread::{ThreadLocal, allocatedp, deallocatedp};
+
+use crate::RequestMemory;
 
 /// What a thread has allocated is added to the memory of its request when it exceeds this.
 const GRANULARITY: i64 = 1 << 20;
@@ -56,7 +57,7 @@ impl Drop for AllocationCounter<'_> {
 }
 
 thread_local! {
-    /// The part of [`allocated_by_thread`] that was added to a request. A new thread has allocated nothing.
+    /// The part of [`allocated_by_thread`] that was added to a request. A thread of the pool counts for the request that checks next.
     static COUNTED: Cell<i64> = const { Cell::new(0) };
     /// The bytes that this thread has allocated, and those that it has freed. `None` without jemalloc.
     static COUNTERS: Option<(ThreadLocal<u64>, ThreadLocal<u64>)> =
@@ -75,9 +76,8 @@ fn allocated_by_thread() -> i64 {
 mod tests {
     use std::hint::black_box;
 
-    use crate::MemoryLimits;
-
     use super::*;
+    use crate::MemoryLimits;
 
     #[test]
     fn the_memory_of_a_thread_is_counted_until_it_is_freed() {

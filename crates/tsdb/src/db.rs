@@ -9,6 +9,7 @@
 //! 6. the names of the [`Families`], and then one of their caches.
 //!
 //! Damage, arrivals and changes have locks under which no other one is taken.
+mod api;
 mod append;
 mod arrivals;
 mod backlog;
@@ -53,15 +54,6 @@ mod verify;
 
 use std::sync::{Arc, atomic::Ordering};
 
-use model::{Millis, TimeRange, Timestamp};
-use parking_lot::Mutex;
-use store::{Batch, Store};
-
-use crate::{
-    error::TsdbError,
-    keys::{FORMAT_KEY, FamilyKind, META},
-};
-
 pub use append::{AppendOutcome, SeriesOrdinals};
 pub use arrivals::Arrival;
 use arrivals::Arrivals;
@@ -78,6 +70,8 @@ use head::Head;
 pub use import::ImportOutcome;
 use maintain::Maintenance;
 pub use maintain::MaintenanceStats;
+use model::{Millis, TimeRange, Timestamp};
+use parking_lot::Mutex;
 pub use pinned::PinnedSelection;
 pub use pushed::{PushOutcome, PushedSamples, RejectReason, RejectedSample, SeriesName};
 pub use relay::RelayGroup;
@@ -85,9 +79,15 @@ pub use repair::DamagedRange;
 pub use select::Selection;
 pub use ship::{EncodedRow, OutgoingRow, ReceivedSeries, SentSeries};
 use stats::Counters;
-pub use stats::Stats;
+pub use stats::{Stats, Totals};
+use store::{Batch, Store};
 use time_bounds::TimeBounds;
 pub use verify::VerifyReport;
+
+use crate::{
+    error::TsdbError,
+    keys::{FORMAT_KEY, FamilyKind, META},
+};
 
 /// The version of the storage format that this release writes.
 const FORMAT: u64 = 4;
@@ -248,18 +248,6 @@ impl Tsdb {
     /// An error of the store; rows since the last successful call may then be lost in a crash.
     pub fn sync(&self) -> Result<(), TsdbError> {
         Ok(self.inner.store.sync()?)
-    }
-}
-
-impl Database {
-    /// Like [`Families::spans_in`], but without blocks and their indexes if `range` is newer than all of them, as it is for most rules.
-    fn spans_with_samples(&self, kind: FamilyKind, range: TimeRange) -> Vec<i64> {
-        if matches!(kind, FamilyKind::Blocks | FamilyKind::Index)
-            && !self.times.has_inactive_data(range)
-        {
-            return Vec::new();
-        }
-        self.families.spans_in(kind, range)
     }
 }
 

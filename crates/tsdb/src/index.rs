@@ -1,18 +1,15 @@
 //! Inverted indexes: postings by label, and the selection of series by matchers.
 mod active_index;
 mod cardinality;
-mod day_cache;
 mod day_index;
 
+pub(crate) use active_index::{ActiveIndex, SeriesRef};
+pub use cardinality::{CardinalityStats, LabelCardinality, LabelUsage};
+pub(crate) use day_index::{DayIndex, SeriesSet};
 use model::{MatchOp, Matcher};
 use roaring::RoaringBitmap;
 
 use crate::error::TsdbError;
-
-pub(crate) use active_index::{ActiveIndex, SeriesRef};
-pub use cardinality::{CardinalityStats, LabelCardinality, LabelUsage};
-pub(crate) use day_cache::DayCache;
-pub(crate) use day_index::{DayIndex, SeriesSet};
 
 /// The postings of an index: of the active series, in memory, or of one day, in the store.
 pub(crate) trait Postings {

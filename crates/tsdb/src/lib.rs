@@ -36,7 +36,7 @@ pub use db::{
     AppendOutcome, Arrival, DamagedRange, EncodedRow, Export, ImportOutcome, MaintenanceStats,
     Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries,
     RejectReason, RejectedSample, RelayGroup, Retention, Selection, SentSeries, SeriesName,
-    SeriesOrdinals, Stats, StoredDay, Tsdb, VerifyReport, explicit_times,
+    SeriesOrdinals, Stats, StoredDay, Totals, Tsdb, VerifyReport, explicit_times,
 };
 pub use error::{ErrorKind, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

@@ -37,7 +37,7 @@ pub(super) async fn stats(
         n_series: stats.n_series,
         n_groups: stats.n_groups,
         n_targets: serving.targets.len() as u64,
-        n_appended_samples: stats.samples_total,
+        n_appended_samples: stats.totals.samples,
         min_time_millis: times.map_or(0, |range| range.start().as_millis()),
         max_time_millis: times.map_or(0, |range| range.end().as_millis()),
         index: cardinality.map(index_stats),

@@ -7,6 +7,8 @@ use std::{
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
+use crate::table::{Align, table};
+
 /// The state of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -104,18 +106,18 @@ impl Roster {
 
     /// Returns a table of the members.
     pub(super) fn table(&self) -> String {
-        let mut table = format!(
-            "{:<14} {:<9} {:>8}  {:<21} {:<21}",
-            "ID", "STATE", "PID", "HTTP", "GRPC"
-        );
-        for m in &self.members {
+        let columns = ["ID", "STATE", "PID", "HTTP", "GRPC"].map(|name| (name, Align::Left));
+        let row = |m: &Member| {
             let state = format!("{:?}", m.state).to_lowercase();
-            table.push_str(&format!(
-                "\n{:<14} {state:<9} {:>8}  {:<21} {:<21}",
-                m.id, m.pid, m.http, m.grpc
-            ));
-        }
-        table
+            [
+                m.id.clone(),
+                state,
+                m.pid.to_string(),
+                m.http.clone(),
+                m.grpc.clone(),
+            ]
+        };
+        table(columns, &Vec::from_iter(self.members.iter().map(row)))
     }
 }
 

@@ -151,22 +151,10 @@ pub(super) fn duration(span: Millis) -> String {
 /// Formats a table as Go's `tabwriter` does with promtool's settings: columns of at least 13 characters that end with
 /// two blanks, and no padding after the last column.
 fn table<const N: usize>(rows: &[[String; N]]) -> String {
-    let width = |i: usize| {
-        rows.iter()
-            .map(|row| row[i].len() + 2)
-            .max()
-            .unwrap_or(0)
-            .max(13)
-    };
-    let mut text = String::new();
-    for row in rows {
-        for (i, cell) in row[..N - 1].iter().enumerate() {
-            let _ = write!(text, "{cell:<0$}", width(i));
-        }
-        text.push_str(&row[N - 1]);
-        text.push('\n');
-    }
-    text
+    crate::table::like_promtool(
+        rows,
+        |i, widest| if i + 1 == N { 0 } else { (widest + 2).max(13) },
+    )
 }
 
 #[cfg(test)]

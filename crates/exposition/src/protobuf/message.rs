@@ -14,9 +14,10 @@
 //! ```
 //!
 //! A missing field is zero or empty. If a field that is not repeated occurs twice, the last one counts.
+use column::{protobuf::Fields, unzigzag};
 use model::{MetricType, Timestamp, histogram::Span};
 
-use super::wire::{Fields, WireError, decode_zigzag};
+use super::wire::WireError;
 
 /// A `MetricFamily`: the metrics with one name.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,7 +40,7 @@ impl<'a> Family<'a> {
             match field? {
                 (1, value) => family.name = value.bytes("Name")?,
                 (2, value) => family.help = value.bytes("Help")?,
-                (3, value) => family.kind = value.number("Type")?,
+                (3, value) => family.kind = value.varint("Type")?,
                 (4, value) => {
                     value.bytes("Metric")?;
                 }
@@ -94,7 +95,7 @@ impl<'a> Metric<'a> {
                 }
                 (6, value) => {
                     // As in Prometheus, zero means that the field is missing.
-                    let millis = value.number("TimestampMs")? as i64;
+                    let millis = value.varint("TimestampMs")? as i64;
                     metric.timestamp = (millis != 0).then(|| Timestamp::from_millis(millis));
                 }
                 (number @ (2..=5 | 7), value) => {
@@ -109,7 +110,7 @@ impl<'a> Metric<'a> {
     /// Returns the names and values of the labels.
     pub(super) fn labels(self) -> impl Iterator<Item = Result<(&'a str, &'a str), WireError>> {
         Fields::new(self.body).filter_map(|field| match field {
-            Ok((1, value)) => Some(value.bytes("Label").and_then(label)),
+            Ok((1, value)) => Some(value.bytes("Label").map_err(Into::into).and_then(label)),
             _ => None,
         })
     }
@@ -189,7 +190,7 @@ impl Summary {
         let mut summary = Self::default();
         for field in Fields::new(body) {
             match field? {
-                (1, value) => summary.count = value.number("SampleCount")?,
+                (1, value) => summary.count = value.varint("SampleCount")?,
                 (2, value) => summary.sum = value.double("SampleSum")?,
                 (3, value) => {
                     let mut quantile = (0.0, 0.0);
@@ -223,7 +224,7 @@ impl<'a> Bucket<'a> {
         let (mut bucket, mut integer_count) = (Self::default(), 0);
         for field in Fields::new(body) {
             match field? {
-                (1, value) => integer_count = value.number("CumulativeCount")?,
+                (1, value) => integer_count = value.varint("CumulativeCount")?,
                 (2, value) => bucket.bound = value.double("UpperBound")?,
                 (3, value) => bucket.exemplar = Some(value.bytes("Exemplar")?),
                 (4, value) => bucket.count = value.double("CumulativeCountFloat")?,
@@ -265,13 +266,13 @@ impl<'a> HistogramMessage<'a> {
         let mut h = Self::default();
         for field in Fields::new(body) {
             match field? {
-                (1, value) => h.integer_count = value.number("SampleCount")?,
+                (1, value) => h.integer_count = value.varint("SampleCount")?,
                 (2, value) => h.sum = value.double("SampleSum")?,
                 (3, value) => h.buckets.push(Bucket::read(value.bytes("Bucket")?)?),
                 (4, value) => h.float_count = value.double("SampleCountFloat")?,
-                (5, value) => h.schema = decode_zigzag(value.number("Schema")?) as i32,
+                (5, value) => h.schema = unzigzag(value.varint("Schema")?) as i32,
                 (6, value) => h.zero_threshold = value.double("ZeroThreshold")?,
-                (7, value) => h.integer_zero_count = value.number("ZeroCount")?,
+                (7, value) => h.integer_zero_count = value.varint("ZeroCount")?,
                 (8, value) => h.float_zero_count = value.double("ZeroCountFloat")?,
                 (9, value) => h.negative.spans.push(span(value.bytes("NegativeSpan")?)?),
                 (10, value) => value.signed_into(&mut h.negative.deltas, "NegativeDelta")?,
@@ -319,8 +320,8 @@ fn span(body: &[u8]) -> Result<Span, WireError> {
     };
     for field in Fields::new(body) {
         match field? {
-            (1, value) => span.offset = decode_zigzag(value.number("Offset")?) as i32,
-            (2, value) => span.length = value.number("Length")? as u32,
+            (1, value) => span.offset = unzigzag(value.varint("Offset")?) as i32,
+            (2, value) => span.length = value.varint("Length")? as u32,
             _ => {}
         }
     }
@@ -338,8 +339,8 @@ fn timestamp(body: &[u8]) -> Result<Timestamp, WireError> {
     let (mut seconds, mut nanos) = (0_i64, 0_i64);
     for field in Fields::new(body) {
         match field? {
-            (1, value) => seconds = value.number("Seconds")? as i64,
-            (2, value) => nanos = i64::from(value.number("Nanos")? as i32),
+            (1, value) => seconds = value.varint("Seconds")? as i64,
+            (2, value) => nanos = i64::from(value.varint("Nanos")? as i32),
             _ => {}
         }
     }

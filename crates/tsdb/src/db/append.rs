@@ -2,9 +2,13 @@
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use model::{GroupKey, Labels, ResetHint, RowHeader, Timestamp, histogram::reset_hint_after};
+use parking_lot::Mutex;
 use store::Batch;
 
-use super::{Database, Tsdb, explicit_times};
+use super::{
+    Database, changes::ChangeLog, delete::Tombstones, explicit_times, families::Families,
+    flush::Flusher, head::Head, stats::Counters, time_bounds::TimeBounds,
+};
 use crate::{
     dictionary::PendingLabels,
     error::TsdbError,
@@ -23,7 +27,7 @@ pub struct SeriesOrdinals {
     pub ordinals: Vec<Ordinal>,
 }
 
-/// What [`Tsdb::append`] did with a row.
+/// What [`Tsdb::append`](super::Tsdb::append) did with a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppendOutcome {
     /// The row was appended as the newest of its group.
@@ -32,69 +36,6 @@ pub enum AppendOutcome {
     Replaced,
     /// The row was ignored, since the existing row of its slot is as good or better.
     Ignored,
-}
-
-impl Tsdb {
-    /// Returns the ordinals of `labels` in the current dictionary of `group`, which gets the series that it lacks.
-    ///
-    /// If there are new series and most of the dictionary is unused, a new dictionary replaces it. The caller then sees
-    /// another [`SeriesOrdinals::dictionary`] and must define all its series again. New series become durable with the
-    /// next row.
-    pub fn define(&self, group: GroupKey, labels: &[Labels]) -> SeriesOrdinals {
-        self.with_group(group, |group| self.inner.define(group, labels))
-    }
-
-    /// Like [`Tsdb::define`], but calls `admit` for each series that no dictionary of the group in memory contains.
-    /// Series that are not admitted get [`Ordinal::REJECTED`].
-    pub fn define_admitted(
-        &self,
-        group: GroupKey,
-        labels: &[Labels],
-        admit: impl FnMut(&Labels) -> bool,
-    ) -> SeriesOrdinals {
-        self.with_group(group, |group| {
-            define_admitted(group, labels, admit, |group, labels| {
-                self.inner.define(group, labels)
-            })
-        })
-    }
-
-    /// Appends one row to `group`: writes its record, which is durable after [`Tsdb::sync`], and keeps a copy in the
-    /// head.
-    ///
-    /// # Errors
-    /// [`TsdbError::ReplacedDictionary`] if the ordinals of `values` do not belong to the group's current dictionary;
-    /// [`TsdbError::OutOfOrder`] and [`TsdbError::OutOfBounds`] if the row's slot is not accepted; an error of the
-    /// store. In all cases the head is unchanged.
-    pub fn append(
-        &self,
-        group: GroupKey,
-        header: RowHeader,
-        values: &RowValues,
-    ) -> Result<AppendOutcome, TsdbError> {
-        self.append_packed(group, header, PackedRow::pack(values))
-    }
-
-    pub(super) fn append_packed(
-        &self,
-        group: GroupKey,
-        header: RowHeader,
-        values: PackedRow,
-    ) -> Result<AppendOutcome, TsdbError> {
-        self.with_group(group, |group| self.inner.append(group, header, values))
-    }
-
-    /// Calls `f` with the group `key` under its lock. Creates the group if it is not in memory.
-    fn with_group<T>(&self, key: GroupKey, f: impl FnOnce(&mut Group) -> T) -> T {
-        loop {
-            let group = self.inner.head.group_or_new(key);
-            let mut group = group.lock();
-            // The group may have been evicted between the look-up and the lock.
-            if !group.evicted {
-                return f(&mut group);
-            }
-        }
-    }
 }
 
 /// Calls `define` with the series that exist in `group` or that `admit` accepts.
@@ -140,8 +81,78 @@ struct StagedRow {
     labels: Option<PendingLabels>,
 }
 
-impl Database {
-    fn define(&self, group: &mut Group, labels: &[Labels]) -> SeriesOrdinals {
+/// Appends scraped and shipped rows to the log and the head.
+pub(super) struct Appender<'d> {
+    pub(super) head: &'d Head,
+    pub(super) families: &'d Families,
+    pub(super) times: &'d TimeBounds,
+    pub(super) tombstones: &'d Tombstones,
+    pub(super) changes: &'d Mutex<ChangeLog>,
+    pub(super) counters: &'d Counters,
+    pub(super) flusher: Flusher<'d>,
+}
+
+impl<'d> Appender<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            head: &db.head,
+            families: &db.families,
+            times: &db.times,
+            tombstones: &db.tombstones,
+            changes: &db.changes,
+            counters: &db.counters,
+            flusher: Flusher::new(db),
+        }
+    }
+
+    pub(super) fn define(&self, group: GroupKey, labels: &[Labels]) -> SeriesOrdinals {
+        self.with_group(group, |group| self.define_in(group, labels))
+    }
+
+    pub(super) fn define_admitted(
+        &self,
+        group: GroupKey,
+        labels: &[Labels],
+        admit: impl FnMut(&Labels) -> bool,
+    ) -> SeriesOrdinals {
+        self.with_group(group, |group| {
+            define_admitted(group, labels, admit, |group, labels| {
+                self.define_in(group, labels)
+            })
+        })
+    }
+
+    pub(super) fn append(
+        &self,
+        group: GroupKey,
+        header: RowHeader,
+        values: &RowValues,
+    ) -> Result<AppendOutcome, TsdbError> {
+        self.append_packed(group, header, PackedRow::pack(values))
+    }
+
+    pub(super) fn append_packed(
+        &self,
+        group: GroupKey,
+        header: RowHeader,
+        values: PackedRow,
+    ) -> Result<AppendOutcome, TsdbError> {
+        self.with_group(group, |group| self.append_to(group, header, values))
+    }
+
+    /// Calls `f` with the group `key` under its lock. Creates the group if it is not in memory.
+    fn with_group<T>(&self, key: GroupKey, f: impl FnOnce(&mut Group) -> T) -> T {
+        loop {
+            let group = self.head.group_or_new(key);
+            let mut group = group.lock();
+            // The group may have been evicted between the look-up and the lock.
+            if !group.evicted {
+                return f(&mut group);
+            }
+        }
+    }
+
+    fn define_in(&self, group: &mut Group, labels: &[Labels]) -> SeriesOrdinals {
         self.tombstones.define(|may_add| {
             let next_id = || self.head.dictionary_ids.lock().allocate();
             let ordinals = group.define(labels, may_add, next_id);
@@ -157,13 +168,13 @@ impl Database {
     }
 
     /// Appends one row to `group` with a write batch of its own.
-    fn append(
+    fn append_to(
         &self,
         group: &mut Group,
         header: RowHeader,
         values: PackedRow,
     ) -> Result<AppendOutcome, TsdbError> {
-        self.leave_future(group, &header)?;
+        self.flusher.leave_future(group, &header)?;
         let mut batch = Batch::new();
         let staged = self.stage_row(group, header, values, &mut batch);
         let staged = staged.inspect_err(|_| {
@@ -185,7 +196,7 @@ impl Database {
     /// Checks a row and puts its record into `batch`. Returns `None` if the existing row of its slot is as good or
     /// better.
     ///
-    /// The caller writes the batch and then calls [`Database::insert_row`], all under the lock of `group`. One batch may
+    /// The caller writes the batch and then calls [`Self::insert_row`], all under the lock of `group`. One batch may
     /// contain rows of many groups, but only one of each.
     fn stage_row(
         &self,

@@ -205,20 +205,13 @@ impl BlockReader {
         // No block is longer than a span of segments, so the blocks after one that begins this late lie after the range.
         let last_start = range.end() + EXPLICIT_BEFORE + FamilyKind::Segments.span_length();
         let is_far_ahead = |head: &BlockHead| head.rows[0].slot > last_start;
-        let miss = match (
-            purpose,
-            self.families.head_cache.get(family, group, range.start()),
-        ) {
-            (ReadPurpose::Query, Ok(heads)) => {
-                let heads = heads.iter().filter(|(id, _)| id.end >= range.start());
-                return Ok(heads
-                    .take_while(|(_, head)| !is_far_ahead(head))
-                    .cloned()
-                    .collect());
-            }
-            (ReadPurpose::Query, Err(miss)) => Some(miss),
-            (ReadPurpose::Maintenance, _) => None,
-        };
+        let is_query = matches!(purpose, ReadPurpose::Query);
+        let cached = is_query.then(|| self.families.head_cache.get(family, group, range.start()));
+        if let Some(Ok(heads)) = &cached {
+            let heads = heads.iter().filter(|(id, _)| id.end >= range.start());
+            let heads = heads.take_while(|(_, head)| !is_far_ahead(head));
+            return Ok(heads.cloned().collect());
+        }
         let key = |part| Key::tag(DATA).group(group).byte(part);
         let from = key(HEAD).time(range.start()).bytes();
         let keys = KeyRange::between(from, key(CHUNK).bytes());
@@ -252,10 +245,8 @@ impl BlockReader {
             }
             heads.push((id, head));
         }
-        if let Some(miss) = miss.filter(|_| is_intact) {
-            self.families
-                .head_cache
-                .insert(miss, family, group, range.start(), &heads);
+        if let Some(Err(insert)) = cached.filter(|_| is_intact) {
+            insert(&heads);
         }
         Ok(heads)
     }

@@ -3,29 +3,22 @@ use std::collections::BTreeSet;
 
 use model::{Catalog, TimeRange};
 
-use super::{Database, Tsdb};
+use super::label_queries::LabelReader;
 use crate::{error::TsdbError, keys::FamilyKind};
 
-impl Tsdb {
-    /// Returns the catalog, or `None` if damage may hide names. The first call reads the indexes of all days.
-    ///
-    /// # Errors
-    /// An error of the store, or a damaged index.
-    pub fn catalog(&self) -> Result<Option<Catalog>, TsdbError> {
-        let inner = &self.inner;
-        if !inner.damage.damaged_indexes().is_empty()
-            || !inner.damage.losses(TimeRange::ALL, |_| false).is_empty()
+impl LabelReader<'_> {
+    pub(super) fn catalog(&self) -> Result<Option<Catalog>, TsdbError> {
+        if !self.damage.damaged_indexes().is_empty()
+            || !self.damage.losses(TimeRange::ALL, |_| false).is_empty()
         {
             return Ok(None);
         }
-        if !inner.head.index.read().is_catalog_loaded {
-            inner.load_catalog()?;
+        if !self.head.index.read().is_catalog_loaded {
+            self.load_catalog()?;
         }
-        Ok(Some(inner.head.index.read().catalog.clone()))
+        Ok(Some(self.head.index.read().catalog.clone()))
     }
-}
 
-impl Database {
     fn load_catalog(&self) -> Result<(), TsdbError> {
         for day in self.families.spans(FamilyKind::Index) {
             self.load_catalog_of(day)?;
@@ -55,7 +48,10 @@ mod tests {
     use store::MemoryStore;
 
     use super::*;
-    use crate::db::tests::{append, head, open, select, series};
+    use crate::{
+        Tsdb,
+        db::tests::{append, head, open, select, series},
+    };
 
     /// Returns which of the metrics `a` and `b` the catalog has.
     fn names(db: &Tsdb) -> String {

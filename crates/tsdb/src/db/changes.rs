@@ -3,7 +3,6 @@ use std::collections::VecDeque;
 
 use model::{Changes, DataVersion, Millis, Outcome, Timestamp};
 
-use super::Tsdb;
 use crate::group::HeadRow;
 
 /// Slots are rounded down to multiples of this many milliseconds.
@@ -63,7 +62,7 @@ impl ChangeLog {
         self.entries.push_back((self.version.n_writes, slot));
     }
 
-    fn since(&self, version: DataVersion) -> Changes {
+    pub(super) fn since(&self, version: DataVersion) -> Changes {
         let first_slot = if version.opened == self.version.opened {
             let next = self
                 .entries
@@ -79,15 +78,6 @@ impl ChangeLog {
             first_slot,
             max_lag: self.max_lag,
         }
-    }
-}
-
-impl Tsdb {
-    /// Returns what was appended, imported or dropped since `version`. Deletions are not included.
-    ///
-    /// A later selection has all writes up to the version in the result.
-    pub fn changes_since(&self, version: DataVersion) -> Changes {
-        self.inner.changes.lock().since(version)
     }
 }
 

@@ -6,7 +6,7 @@
 
 use model::{Millis, RowHeader, Timestamp};
 
-use super::{Database, MAX_AHEAD};
+use super::{MAX_AHEAD, flush::Flusher};
 use crate::{error::TsdbError, group::Group};
 
 /// Time does not pass faster between two checks of retention, unless the process was down or the clock has jumped.
@@ -43,7 +43,7 @@ impl RetentionClock {
     }
 }
 
-impl Database {
+impl Flusher<'_> {
     /// Prepares `group` for a row that is older than one from the future. The existing rows are flushed, and new ones get a new
     /// dictionary, since the flushed position of the old one would hide them after a restart.
     pub(super) fn leave_future(

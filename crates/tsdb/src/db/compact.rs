@@ -10,9 +10,16 @@ use store::{Entry, MemoryStore, StoreError, StoreErrorKind};
 
 use super::{
     Database,
-    blocks::{BlockId, ReadPurpose, StoredBlock},
-    delete::{TombstoneSet, hide_deleted},
+    blocks::{BlockId, BlockReader, ReadPurpose, StoredBlock},
+    damage::Damage,
+    delete::{TombstoneSet, Tombstones, hide_deleted},
+    families::Families,
+    head::Head,
+    label_queries::LabelReader,
+    select::SeriesReader,
     series_labels::SeriesLabels,
+    stats::Counters,
+    time_bounds::TimeBounds,
 };
 use crate::{
     block::{BlockBuilder, BlockHead, Compression, EncodedBlock, compacted_order},
@@ -43,7 +50,34 @@ pub(super) struct SkippedEntry {
 /// The segments of one group and dictionary.
 type Segments = Vec<(BlockId, BlockHead)>;
 
-impl Database {
+/// Turns segments into blocks, and builds the indexes of days.
+pub(super) struct Compactor<'d> {
+    head: &'d Head,
+    families: &'d Families,
+    blocks: &'d BlockReader,
+    times: &'d TimeBounds,
+    damage: &'d Damage,
+    tombstones: &'d Tombstones,
+    counters: &'d Counters,
+    reader: SeriesReader<'d>,
+    labels: LabelReader<'d>,
+}
+
+impl<'d> Compactor<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            head: &db.head,
+            families: &db.families,
+            blocks: &db.blocks,
+            times: &db.times,
+            damage: &db.damage,
+            tombstones: &db.tombstones,
+            counters: &db.counters,
+            reader: SeriesReader::new(db),
+            labels: LabelReader::new(db),
+        }
+    }
+
     /// Compacts the segments of `period`, whose rows must be flushed and synced. Returns the number of blocks.
     ///
     /// Writes the blocks, adds their series to the day's index, releases the dictionaries that only the segments
@@ -55,7 +89,7 @@ impl Database {
         let groups: BTreeSet<GroupKey> = marks.iter().map(|mark| mark.group).collect();
         self.families.ensure(&FamilyKind::Index.family(day))?;
         let mut entries = BlockEntries {
-            inner: self,
+            compactor: self,
             indexed: self.indexed_series(day)?,
             family: &family,
             groups: groups.iter().copied().collect(),
@@ -177,7 +211,7 @@ impl Database {
         self.families.remove(&family)?;
         self.families.ensure(&family)?;
         self.families.ingest(&family, entries.into_iter().map(Ok))?;
-        self.load_catalog_of(day)?;
+        self.labels.load_catalog_of(day)?;
         self.damage.mark_index_intact(day);
         Ok(())
     }
@@ -258,7 +292,7 @@ impl Database {
                 let selection = BTreeMap::from([(dictionary, ordinals)]);
                 let bounds = segments.iter().map(|(_, head)| head.bounds);
                 let bounds = bounds.reduce(TimeRange::union).unwrap_or(TimeRange::ALL);
-                self.series_labels(group, &selection, bounds)?
+                self.reader.series_labels(group, &selection, bounds)?
             };
             let key = (group, dictionary);
             let deletions = Deletions {
@@ -427,7 +461,7 @@ impl Deletions<'_> {
 
 /// Compacts a family of segments group by group and returns the entries of all blocks in the order of their keys.
 struct BlockEntries<'a> {
-    inner: &'a Database,
+    compactor: &'a Compactor<'a>,
     /// The series in the day's index.
     indexed: SeriesSet,
     family: &'a str,
@@ -452,7 +486,7 @@ impl Iterator for BlockEntries<'_> {
                 return Some(Ok(entry));
             }
             let group = self.groups.pop_front()?;
-            match self.inner.compact_group(
+            match self.compactor.compact_group(
                 self.family,
                 group,
                 &self.indexed,

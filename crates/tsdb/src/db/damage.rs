@@ -9,10 +9,7 @@ use model::{GroupKey, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use store::{Batch, Entry, KeyRange, Store, StoreError};
 
-use super::{
-    Tsdb,
-    repair::{DamagedPlaces, Place},
-};
+use super::repair::{DamagedPlaces, Place};
 use crate::{
     codec::{DecodeError, Reader, open, put_bytes, put_varint, seal},
     error::{ErrorKind, TsdbError},
@@ -37,7 +34,7 @@ struct DamageState {
     /// Descriptions of all damaged entries.
     reported: BTreeSet<String>,
     n_entries: u64,
-    /// The descriptions that [`Tsdb::take_damage`] has not returned yet.
+    /// The descriptions that [`Tsdb::take_damage`](super::Tsdb::take_damage) has not returned yet.
     new: Vec<String>,
     losses: Vec<(u32, Loss)>,
     places: DamagedPlaces,
@@ -54,13 +51,6 @@ struct Loss {
     what: String,
 }
 
-impl Tsdb {
-    /// Returns descriptions of the damaged entries that were found since the last call.
-    pub fn take_damage(&self) -> Vec<String> {
-        std::mem::take(&mut self.inner.damage.state.lock().new)
-    }
-}
-
 impl Damage {
     pub(super) fn new(store: Arc<dyn Store>) -> Self {
         let state = Mutex::default();
@@ -70,6 +60,11 @@ impl Damage {
     /// Returns the number of damaged entries that were found.
     pub(super) fn n_entries(&self) -> u64 {
         self.state.lock().n_entries
+    }
+
+    /// Returns the descriptions of the damage that was found since the last call.
+    pub(super) fn take_new(&self) -> Vec<String> {
+        std::mem::take(&mut self.state.lock().new)
     }
 
     /// Returns the places of damage that were found since the last call.

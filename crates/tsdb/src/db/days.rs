@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use model::TimeRange;
 use store::KeyRange;
 
-use super::Tsdb;
+use super::verify::Inspector;
 use crate::{
     error::TsdbError,
     keys::{DATA, FamilyKind},
@@ -21,13 +21,8 @@ pub struct StoredDay {
     pub n_bytes: u64,
 }
 
-impl Tsdb {
-    /// Returns the days that may have data, oldest first. Reads every block but decodes none.
-    ///
-    /// # Errors
-    /// An error of the store.
-    pub fn days(&self) -> Result<Vec<StoredDay>, TsdbError> {
-        let inner = &self.inner;
+impl Inspector<'_> {
+    pub(super) fn days(&self) -> Result<Vec<StoredDay>, TsdbError> {
         let day_of = |kind: FamilyKind, span: i64| FamilyKind::Blocks.span_at(kind.start(span));
         let kinds = [
             FamilyKind::Segments,
@@ -37,21 +32,21 @@ impl Tsdb {
         ];
         let mut days: BTreeSet<i64> = BTreeSet::new();
         for kind in kinds {
-            let spans = inner.families.spans(kind).into_iter();
+            let spans = self.families.spans(kind).into_iter();
             days.extend(spans.map(|span| day_of(kind, span)));
         }
         let mut stored = Vec::new();
         for day in days {
             let (mut n_blocks, mut n_bytes) = (0, 0);
             for kind in kinds {
-                for span in inner.families.spans(kind) {
+                for span in self.families.spans(kind) {
                     if day_of(kind, span) != day {
                         continue;
                     }
                     let family = kind.family(span);
-                    n_bytes += inner.store.size_bytes(&family)?;
+                    n_bytes += self.store.size_bytes(&family)?;
                     if matches!(kind, FamilyKind::Segments | FamilyKind::Blocks) {
-                        for entry in inner.store.scan_once(&family, KeyRange::prefix(&[DATA]))? {
+                        for entry in self.store.scan_once(&family, KeyRange::prefix(&[DATA]))? {
                             entry?;
                             n_blocks += 1;
                         }

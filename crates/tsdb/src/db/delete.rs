@@ -1,4 +1,4 @@
-//! Deletion: a tombstone hides the samples at once; compaction and [`Tsdb::clean_tombstones`] remove them from disk.
+//! Deletion: a tombstone hides the samples at once; compaction and [`Tsdb::clean_tombstones`](super::Tsdb::clean_tombstones) remove them from disk.
 //!
 //! The discoverers number all deletions. A database stores the number of the last one with its tombstone, so that each is applied
 //! once, and applies them to what it imports.
@@ -14,15 +14,21 @@ use std::{
 };
 
 use model::{Deletion, GroupKey, Labels, TimeRange};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use roaring::RoaringBitmap;
 use store::{Batch, KeyRange, Store};
 
 use super::{
-    Database, Tsdb,
-    blocks::{ReadPurpose, StoredBlock},
-    select::GroupSelection,
+    Database,
+    blocks::{BlockReader, ReadPurpose, StoredBlock},
+    damage::Damage,
+    families::Families,
+    flush::Flusher,
+    head::Head,
+    maintain::Maintenance,
+    select::{GroupSelection, SeriesReader},
     series_labels::SeriesLabels,
+    time_bounds::TimeBounds,
 };
 use crate::{
     block::BlockHead,
@@ -46,7 +52,7 @@ pub(super) struct Tombstones {
     /// Whether there are any, so that readers need no lock if there are none.
     any: AtomicBool,
     /// The number of the last deletion that was applied.
-    last_deletion: AtomicU64,
+    pub(super) last_deletion: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -94,7 +100,7 @@ impl Tombstones {
         Ok((tombstones, errors))
     }
 
-    /// Returns the deletions that were passed to [`Tsdb::apply_deletions`] last.
+    /// Returns the deletions that were passed to [`Tsdb::apply_deletions`](super::Tsdb::apply_deletions) last.
     pub(super) fn deletions(&self) -> Arc<Vec<Deletion>> {
         Arc::clone(&self.state.read().deletions)
     }
@@ -129,40 +135,50 @@ fn key(number: u64) -> Vec<u8> {
     [PREFIX, &number.to_be_bytes()].concat()
 }
 
-impl Tsdb {
-    /// Applies those of `deletions` that are newer than [`Tsdb::last_deletion`]. They are sorted by number, and replace those of the
-    /// last call.
-    ///
-    /// Readers that begin afterwards do not see the deleted samples. Samples that are pushed later are visible, whatever their time.
-    /// The deletions are durable on return.
-    ///
-    /// # Errors
-    /// An error of the store. The call can be repeated.
-    pub fn apply_deletions(&self, deletions: &Arc<Vec<Deletion>>) -> Result<(), TsdbError> {
-        let inner = &self.inner;
-        // Nothing else may flush, compact or import meanwhile.
-        let _maintenance = inner.maintenance.lock();
-        let last = self.last_deletion();
-        for deletion in deletions.iter().filter(|deletion| deletion.number > last) {
-            inner.delete(deletion)?;
+/// Applies deletions, and rewrites what they cover.
+pub(super) struct Deleter<'d> {
+    store: &'d dyn Store,
+    head: &'d Head,
+    families: &'d Families,
+    blocks: &'d BlockReader,
+    times: &'d TimeBounds,
+    damage: &'d Damage,
+    tombstones: &'d Tombstones,
+    maintenance: &'d Mutex<Maintenance>,
+    reader: SeriesReader<'d>,
+    flusher: Flusher<'d>,
+}
+
+impl<'d> Deleter<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            store: &*db.store,
+            head: &db.head,
+            families: &db.families,
+            blocks: &db.blocks,
+            times: &db.times,
+            damage: &db.damage,
+            tombstones: &db.tombstones,
+            maintenance: &db.maintenance,
+            reader: SeriesReader::new(db),
+            flusher: Flusher::new(db),
         }
-        inner.tombstones.state.write().deletions = Arc::clone(deletions);
+    }
+
+    pub(super) fn apply_deletions(&self, deletions: &Arc<Vec<Deletion>>) -> Result<(), TsdbError> {
+        // Nothing else may flush, compact or import meanwhile.
+        let _maintenance = self.maintenance.lock();
+        let last = self.tombstones.last_deletion.load(Acquire);
+        for deletion in deletions.iter().filter(|deletion| deletion.number > last) {
+            self.delete(deletion)?;
+        }
+        self.tombstones.state.write().deletions = Arc::clone(deletions);
         Ok(())
     }
 
-    /// Returns the number of the last deletion that was applied, or 0.
-    pub fn last_deletion(&self) -> u64 {
-        self.inner.tombstones.last_deletion.load(Acquire)
-    }
-
-    /// Removes the deleted samples from disk, and then the tombstones.
-    ///
-    /// # Errors
-    /// An error of the store. The tombstones then remain, and the call can be repeated.
-    pub fn clean_tombstones(&self) -> Result<(), TsdbError> {
-        let inner = &self.inner;
-        let _maintenance = inner.maintenance.lock();
-        let tombstones = inner.tombstones.current();
+    pub(super) fn clean_tombstones(&self) -> Result<(), TsdbError> {
+        let _maintenance = self.maintenance.lock();
+        let tombstones = self.tombstones.current();
         let ranges = tombstones.values().map(|tombstone| tombstone.range);
         let Some(range) = ranges.reduce(TimeRange::union) else {
             return Ok(());
@@ -172,7 +188,8 @@ impl Tsdb {
         for tombstone in tombstones.values() {
             for matchers in &tombstone.selectors {
                 let on_damage = &mut |error| damage = Some(error);
-                inner.find_series(matchers, tombstone.range, true, &mut groups, on_damage)?;
+                self.reader
+                    .find_series(matchers, tombstone.range, true, &mut groups, on_damage)?;
             }
         }
         if let Some(error) = damage {
@@ -181,29 +198,27 @@ impl Tsdb {
         }
         let mut changed_families = BTreeSet::new();
         for (group, selection) in &groups {
-            inner.flush_group(*group)?;
-            let labels = inner.series_labels(*group, selection, range)?;
+            self.flush_group(*group)?;
+            let labels = self.reader.series_labels(*group, selection, range)?;
             for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
-                for span in inner.families.spans_in(kind, range) {
+                for span in self.families.spans_in(kind, range) {
                     let family = kind.family(span);
-                    if inner.clean_group(&family, *group, selection, &labels, &tombstones)? {
+                    if self.clean_group(&family, *group, selection, &labels, &tombstones)? {
                         changed_families.insert(family);
                     }
                 }
             }
         }
-        inner.store.sync()?;
+        self.store.sync()?;
         for family in changed_families {
-            inner.store.compact(&family)?;
+            self.store.compact(&family)?;
         }
-        inner.forget_tombstones(|number, _| tombstones.contains_key(&number))
+        self.forget_tombstones(|number, _| tombstones.contains_key(&number))
     }
-}
 
-impl Database {
     /// Applies one deletion. The caller must hold the lock of maintenance.
     fn delete(&self, deletion: &Deletion) -> Result<(), TsdbError> {
-        self.head.dictionary_ids.lock().reserve(&*self.store)?;
+        self.head.dictionary_ids.lock().reserve(self.store)?;
         let tombstone = Tombstone {
             selectors: deletion.selectors.clone(),
             range: deletion.range,
@@ -252,7 +267,8 @@ impl Database {
                     continue;
                 };
                 let mut group = group.lock();
-                self.flush_pushed(&mut group, |page| page.dictionary.id == id)?;
+                self.flusher
+                    .flush_pushed(&mut group, |page| page.dictionary.id == id)?;
                 group.forget_newest(id, |labels, at| {
                     tombstone.range.contains(at) && tombstone.selects(labels)
                 });
@@ -268,13 +284,13 @@ impl Database {
     /// Flushes the whole head of a group.
     fn flush_group(&self, key: GroupKey) -> Result<(), TsdbError> {
         if let Some(group) = self.head.pushed_group(key) {
-            self.flush_pushed(&mut group.lock(), |_| true)?;
+            self.flusher.flush_pushed(&mut group.lock(), |_| true)?;
         }
         if let Some(group) = self.head.group(key) {
             let mut group = group.lock();
             let n_rows = group.rows.len();
             if n_rows > 0 {
-                self.flush(&mut group, n_rows)?;
+                self.flusher.flush(&mut group, n_rows)?;
             }
         }
         Ok(())

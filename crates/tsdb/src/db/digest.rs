@@ -4,36 +4,25 @@
 //! scraped groups, and the series and timestamps of pushed ones. It does not depend on how the rows are stored.
 use std::collections::BTreeMap;
 
-use model::{GroupSlice, Shard, TimeRange, Timestamp, is_deleted_nan};
+use model::{GroupSlice, Shard, Timestamp, is_deleted_nan};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::Tsdb;
+use super::export::Export;
 use crate::error::{ErrorKind, TsdbError};
 
-impl Tsdb {
-    /// Returns the digest of each of `shards` that has rows with slots in `range`.
-    ///
-    /// Reads all of these rows and thereby verifies their checksums. Corrupt blocks are reported as damage and skipped.
-    ///
-    /// # Errors
-    /// An error of the store.
-    pub fn digests(
-        &self,
-        shards: impl IntoIterator<Item = Shard>,
-        range: TimeRange,
-    ) -> Result<BTreeMap<Shard, u64>, TsdbError> {
-        let mut digests = BTreeMap::new();
-        for slice in self.read_shards(shards, range, range, Vec::new())? {
-            match slice {
-                Ok(slice) => *digests.entry(slice.group.shard()).or_default() ^= digest(&slice),
-                Err(error) if error.kind() == ErrorKind::Corrupt => {}
-                Err(error) => return Err(error),
-            }
+/// Returns the digests of the shards of `export`, without its corrupt data.
+pub(super) fn by_shard(export: Export) -> Result<BTreeMap<Shard, u64>, TsdbError> {
+    let mut digests = BTreeMap::new();
+    for slice in export {
+        match slice {
+            Ok(slice) => *digests.entry(slice.group.shard()).or_default() ^= digest(&slice),
+            Err(error) if error.kind() == ErrorKind::Corrupt => {}
+            Err(error) => return Err(error),
         }
-        // Deleted samples count the same before and after a compaction.
-        digests.retain(|_, digest| *digest != 0);
-        Ok(digests)
     }
+    // Deleted samples count the same before and after a compaction.
+    digests.retain(|_, digest| *digest != 0);
+    Ok(digests)
 }
 
 fn digest(slice: &GroupSlice) -> u64 {
@@ -58,12 +47,12 @@ fn digest(slice: &GroupSlice) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use model::Sample;
+    use model::{Sample, TimeRange};
     use store::MemoryStore;
 
     use super::*;
     use crate::{
-        PushedSamples,
+        PushedSamples, Tsdb,
         db::tests::{append, at, head, open, series},
     };
 

@@ -4,8 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::{GroupKey, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
+use store::Store;
 
-use super::{Database, blocks::ReadPurpose, compact::SkippedEntry};
+use super::{
+    Database,
+    blocks::{BlockReader, ReadPurpose},
+    compact::{Compactor, SkippedEntry},
+    damage::Damage,
+    families::Families,
+    flush::Flusher,
+    head::Head,
+    time_bounds::TimeBounds,
+};
 use crate::{
     error::{ErrorKind, TsdbError},
     index::SeriesSet,
@@ -16,7 +26,32 @@ use crate::{
 /// The dictionaries to evict, by group.
 type IdleDictionaries = BTreeMap<GroupKey, BTreeSet<DictionaryId>>;
 
-impl Database {
+/// Removes idle series and groups from memory.
+pub(super) struct Evictor<'d> {
+    store: &'d dyn Store,
+    head: &'d Head,
+    families: &'d Families,
+    blocks: &'d BlockReader,
+    times: &'d TimeBounds,
+    damage: &'d Damage,
+    flusher: Flusher<'d>,
+    compactor: Compactor<'d>,
+}
+
+impl<'d> Evictor<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            store: &*db.store,
+            head: &db.head,
+            families: &db.families,
+            blocks: &db.blocks,
+            times: &db.times,
+            damage: &db.damage,
+            flusher: Flusher::new(db),
+            compactor: Compactor::new(db),
+        }
+    }
+
     /// Evicts the dictionaries that no later row is expected to use, and the groups that have no others. Returns the
     /// number of segments that were flushed for it.
     ///
@@ -28,7 +63,7 @@ impl Database {
             return Ok(0);
         }
         let now = self.times.now();
-        let n_segments = self.flush_all(|group| {
+        let n_segments = self.flusher.flush_all(|group| {
             if group.is_inactive(now) {
                 return group.rows.len();
             }
@@ -115,7 +150,8 @@ impl Database {
         let mut skipped: Vec<SkippedEntry> = Vec::new();
         let start = FamilyKind::Index.start(day);
         let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
-            self.find_labels(start, group, dictionary, ordinals, &mut skipped)
+            self.compactor
+                .find_labels(start, group, dictionary, ordinals, &mut skipped)
         };
         let entries = self.families.day_index(day).additions(series, &mut labels);
         match entries {

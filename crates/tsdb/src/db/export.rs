@@ -7,64 +7,14 @@ use std::{
 use model::{GroupKey, GroupSlice, Shard, TimeRange};
 
 use super::{
-    Database, Tsdb,
+    Database,
     arrivals::{Arrival, sampled_range, with_spread},
     delete::TombstoneSet,
+    select::SeriesReader,
 };
 use crate::{error::TsdbError, keys::FamilyKind};
 
-impl Tsdb {
-    /// Returns all that is stored for the groups in `shards` in `range`, by ascending group and then by UTC day.
-    ///
-    /// For a scraped group, these are all rows with a slot in the range, also those without a sample. A deleted sample
-    /// has the value [`model::DELETED_NAN`]. For a pushed group, these are at least the samples that arrived in the
-    /// range or within 6 s of it, whatever their timestamps; [`Export::arrivals`] must be imported with them.
-    ///
-    /// Each slice has the rows of one group and day. An error of the iterator names damaged data; the intact rows of the
-    /// same day come before it, and other slices follow.
-    ///
-    /// # Errors
-    /// An error of the store.
-    pub fn export(
-        &self,
-        shards: impl IntoIterator<Item = Shard>,
-        range: TimeRange,
-    ) -> Result<Export, TsdbError> {
-        let arrived = with_spread(range);
-        let arrivals = self.inner.arrivals.in_range(arrived);
-        let sampled = sampled_range(arrived, &arrivals);
-        self.read_shards(shards, range, sampled, arrivals)
-    }
-
-    /// Returns the scraped rows of `shards` in `range`, and their pushed samples in `sampled`, which must include `range`.
-    pub(super) fn read_shards(
-        &self,
-        shards: impl IntoIterator<Item = Shard>,
-        range: TimeRange,
-        sampled: TimeRange,
-        arrivals: Vec<Arrival>,
-    ) -> Result<Export, TsdbError> {
-        let inner = &self.inner;
-        let shards: BTreeSet<Shard> = shards.into_iter().collect();
-        // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
-        let tombstones = inner.tombstones.current();
-        let mut errors = inner
-            .damage
-            .losses(range, |group| shards.contains(&group.shard()));
-        let parts = inner.stored_parts(&shards, sampled, &mut |error| errors.push(error))?;
-        Ok(Export {
-            inner: Arc::clone(inner),
-            parts: parts.into_iter(),
-            range,
-            sampled,
-            arrivals,
-            tombstones,
-            errors,
-        })
-    }
-}
-
-/// The data selected by [`Tsdb::export`]. It is read during the iteration.
+/// The data selected by [`Tsdb::export`](super::Tsdb::export). It is read during the iteration.
 #[derive(Debug)]
 pub struct Export {
     inner: Arc<Database>,
@@ -80,7 +30,46 @@ pub struct Export {
 }
 
 impl Export {
-    /// Returns when pushed samples arrived that are much older or newer than their arrival. [`Tsdb::import`] needs it, so
+    /// Returns the rows of `range`, and the pushed samples that arrived in or around it.
+    pub(super) fn of_arrivals(
+        inner: &Arc<Database>,
+        shards: impl IntoIterator<Item = Shard>,
+        range: TimeRange,
+    ) -> Result<Self, TsdbError> {
+        let arrived = with_spread(range);
+        let arrivals = inner.arrivals.in_range(arrived);
+        let sampled = sampled_range(arrived, &arrivals);
+        Self::new(inner, shards, range, sampled, arrivals)
+    }
+
+    /// Returns the scraped rows of `shards` in `range`, and their pushed samples in `sampled`, which must include `range`.
+    pub(super) fn new(
+        inner: &Arc<Database>,
+        shards: impl IntoIterator<Item = Shard>,
+        range: TimeRange,
+        sampled: TimeRange,
+        arrivals: Vec<Arrival>,
+    ) -> Result<Self, TsdbError> {
+        let shards: BTreeSet<Shard> = shards.into_iter().collect();
+        // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
+        let tombstones = inner.tombstones.current();
+        let mut errors = inner
+            .damage
+            .losses(range, |group| shards.contains(&group.shard()));
+        let parts = SeriesReader::new(inner)
+            .stored_parts(&shards, sampled, &mut |error| errors.push(error))?;
+        Ok(Self {
+            inner: Arc::clone(inner),
+            parts: parts.into_iter(),
+            range,
+            sampled,
+            arrivals,
+            tombstones,
+            errors,
+        })
+    }
+
+    /// Returns when pushed samples arrived that are much older or newer than their arrival. [`Tsdb::import`](super::Tsdb::import) needs it, so
     /// that the importer can export them in turn.
     pub fn arrivals(&self) -> &[Arrival] {
         &self.arrivals
@@ -109,9 +98,12 @@ impl Iterator for Export {
                 self.inner.damage.report(&error);
                 errors.push(error.for_group(group));
             };
-            let read = self
-                .inner
-                .read_all_series(group, slots, &self.tombstones, &mut on_damage);
+            let read = SeriesReader::new(&self.inner).read_all_series(
+                group,
+                slots,
+                &self.tombstones,
+                &mut on_damage,
+            );
             match read {
                 Ok(Some(slice)) => return Some(Ok(slice)),
                 Ok(None) => {}
@@ -125,11 +117,11 @@ fn common_range(a: TimeRange, b: TimeRange) -> Option<TimeRange> {
     TimeRange::new(a.start().max(b.start()), a.end().min(b.end())).ok()
 }
 
-impl Database {
+impl SeriesReader<'_> {
     /// Returns the groups in `shards` that may have data with slots in `range`, each with the days of that data.
     ///
     /// Memory comes first, then segments, then blocks: data moves in this order, so that none is missed.
-    fn stored_parts(
+    pub(super) fn stored_parts(
         &self,
         shards: &BTreeSet<Shard>,
         range: TimeRange,

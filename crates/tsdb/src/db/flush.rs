@@ -4,13 +4,17 @@ use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
 use model::{GroupKey, RowHeader, Timestamp};
 use store::Batch;
 
-use super::{Database, blocks::BlockId, flush_marks};
+use super::{
+    Database, blocks::BlockId, families::Families, flush_marks, head::Head, stats::Counters,
+    time_bounds::TimeBounds,
+};
 use crate::{
     block::{BlockBuilder, Compression},
     dictionary::{Dictionary, PendingLabels},
     error::TsdbError,
     group::{Group, HeadRow},
     keys::FamilyKind,
+    pushed::Page,
     row::PackedRow,
     table::Table,
 };
@@ -18,7 +22,91 @@ use crate::{
 /// The largest segment. Segments mostly have 32 rows, but the head may grow while maintenance is delayed.
 const MAX_ROWS: usize = 1024;
 
-impl Database {
+/// Writes rows and pages of the head as segments.
+pub(super) struct Flusher<'d> {
+    pub(super) head: &'d Head,
+    pub(super) families: &'d Families,
+    pub(super) times: &'d TimeBounds,
+    pub(super) counters: &'d Counters,
+}
+
+impl<'d> Flusher<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            head: &db.head,
+            families: &db.families,
+            times: &db.times,
+            counters: &db.counters,
+        }
+    }
+
+    /// Flushes the groups that have enough rows. Returns the number of segments, as do the other methods that flush.
+    pub(super) fn flush_due(&self) -> Result<usize, TsdbError> {
+        let due = std::mem::take(&mut *self.head.flush_queue.lock());
+        let mut n_segments = 0;
+        for (i, key) in due.iter().enumerate() {
+            match self.flush_if_due(*key) {
+                Ok(n) => n_segments += n,
+                Err(error) => {
+                    self.head.flush_queue.lock().extend_from_slice(&due[i..]);
+                    return Err(error);
+                }
+            }
+        }
+        Ok(n_segments)
+    }
+
+    fn flush_if_due(&self, key: GroupKey) -> Result<usize, TsdbError> {
+        if let Some(group) = self.head.pushed_group(key) {
+            return self.flush_pushed(&mut group.lock(), Page::is_due);
+        }
+        let Some(group) = self.head.group(key) else {
+            return Ok(0);
+        };
+        let mut group = group.lock();
+        let n_rows = group.rows.len();
+        if n_rows < group.flush_threshold {
+            return Ok(0);
+        }
+        self.flush(&mut group, n_rows)
+    }
+
+    /// Flushes the rows whose record belongs to `generation` or an older one.
+    pub(super) fn flush_generations_until(&self, generation: i64) -> Result<usize, TsdbError> {
+        let n_segments = self.flush_all(|group| {
+            let mut rows = group.rows.iter();
+            let last = rows.rposition(|row| row.generation <= generation);
+            last.map_or(0, |last| last + 1)
+        })?;
+        let is_old = |page: &Page| page.records.keys().next().is_some_and(|g| *g <= generation);
+        Ok(n_segments + self.flush_all_pushed(is_old)?)
+    }
+
+    /// Flushes the first `n_rows(group)` rows of each scraped group.
+    pub(super) fn flush_all(&self, n_rows: impl Fn(&Group) -> usize) -> Result<usize, TsdbError> {
+        let mut n_segments = 0;
+        for group in self.head.all_groups() {
+            let mut group = group.lock();
+            let n_rows = n_rows(&group);
+            if n_rows > 0 {
+                n_segments += self.flush(&mut group, n_rows)?;
+            }
+        }
+        Ok(n_segments)
+    }
+
+    /// Flushes the pages of pushed groups for which `is_due` returns true.
+    pub(super) fn flush_all_pushed(
+        &self,
+        is_due: impl Fn(&Page) -> bool,
+    ) -> Result<usize, TsdbError> {
+        let mut n_segments = 0;
+        for group in self.head.all_pushed_groups() {
+            n_segments += self.flush_pushed(&mut group.lock(), &is_due)?;
+        }
+        Ok(n_segments)
+    }
+
     /// Writes the first `n_rows` rows of the head as segments and removes them from the head. Returns the number of
     /// segments.
     ///

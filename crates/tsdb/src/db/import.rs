@@ -8,11 +8,24 @@ mod dictionary;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, Stamp, TimeRange, Timestamp};
+use parking_lot::Mutex;
 use roaring::RoaringBitmap;
-use store::Batch;
+use store::{Batch, Store};
 
 use super::{
-    Database, EXPLICIT_BEFORE, Tsdb, arrivals::Arrival, blocks::BlockId, compact::MAX_ROWS,
+    Database, EXPLICIT_BEFORE,
+    arrivals::{Arrival, Arrivals},
+    blocks::{BlockId, BlockReader},
+    changes::ChangeLog,
+    compact::MAX_ROWS,
+    damage::Damage,
+    delete::Tombstones,
+    families::Families,
+    head::Head,
+    maintain::Maintenance,
+    retention::store_time_range,
+    select::SeriesReader,
+    time_bounds::TimeBounds,
 };
 use crate::{
     block::{BlockBuilder, Compression, compacted_order},
@@ -24,59 +37,13 @@ use crate::{
     table::Column,
 };
 
-/// What [`Tsdb::import`] stored.
+/// What [`Tsdb::import`](super::Tsdb::import) stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ImportOutcome {
     /// The number of rows.
     pub n_rows: u64,
     /// The number of samples.
     pub n_samples: u64,
-}
-
-impl Tsdb {
-    /// Stores what [`Tsdb::export`] of another database returned, with its [`Arrival`]s.
-    ///
-    /// The rows are visible and durable on return. Of two rows of a scraped group for one slot, the one with the better
-    /// stamp wins. A pushed group gets the samples that it lacks. Rows outside of retention and data that is stored
-    /// already are skipped, so that an import can be repeated.
-    /// A row of a scraped group counts as stored only if all its series can be read.
-    ///
-    /// Samples that were deleted in the other database stay deleted. `deletion` is the last one that it had applied before the
-    /// export began; later ones that this database knows are applied to the slices.
-    ///
-    /// A call writes one batch, syncs once, and keeps maintenance waiting. Callers pass many groups at once, but only
-    /// some megabytes.
-    ///
-    /// # Errors
-    /// An error of the store. The call can be repeated.
-    pub fn import(
-        &self,
-        slices: Vec<GroupSlice>,
-        arrivals: &[Arrival],
-        deletion: u64,
-    ) -> Result<ImportOutcome, TsdbError> {
-        let inner = &self.inner;
-        let outcome = {
-            // Nothing else may add to an index, delete samples or drop days meanwhile.
-            let _maintenance = inner.maintenance.lock();
-            let slots = slices.iter().filter_map(|slice| slice.rows.first());
-            let first = slots.map(|row| row.slot).min();
-            let pushed = slices.iter().filter(|slice| slice.group.is_pushed());
-            let last_pushed = pushed.filter_map(|slice| Some(slice.rows.last()?.at)).max();
-            let outcome = inner.import(slices, arrivals, deletion);
-            if let Some(last) = last_pushed {
-                inner.head.hide_until(last);
-            }
-            inner.head.dictionary_ids.lock().end_import();
-            if let Some(first) = first {
-                inner.changes.lock().record(first - EXPLICIT_BEFORE);
-            }
-            outcome?
-        };
-        // Rows that were skipped must be durable, too.
-        inner.store.sync()?;
-        Ok(outcome)
-    }
 }
 
 /// An import that is not written yet.
@@ -102,9 +69,68 @@ struct ImportedRows {
     columns: Vec<(Labels, Column)>,
 }
 
-impl Database {
+/// Stores the rows of other replicas, and removes the corrupt blocks that they replace.
+pub(super) struct Importer<'d> {
+    pub(super) store: &'d dyn Store,
+    pub(super) head: &'d Head,
+    pub(super) families: &'d Families,
+    pub(super) blocks: &'d BlockReader,
+    pub(super) times: &'d TimeBounds,
+    pub(super) damage: &'d Damage,
+    pub(super) tombstones: &'d Tombstones,
+    pub(super) arrivals: &'d Arrivals,
+    pub(super) changes: &'d Mutex<ChangeLog>,
+    pub(super) maintenance: &'d Mutex<Maintenance>,
+    pub(super) reader: SeriesReader<'d>,
+}
+
+impl<'d> Importer<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            store: &*db.store,
+            head: &db.head,
+            families: &db.families,
+            blocks: &db.blocks,
+            times: &db.times,
+            damage: &db.damage,
+            tombstones: &db.tombstones,
+            arrivals: &db.arrivals,
+            changes: &db.changes,
+            maintenance: &db.maintenance,
+            reader: SeriesReader::new(db),
+        }
+    }
+
+    pub(super) fn import(
+        &self,
+        slices: Vec<GroupSlice>,
+        arrivals: &[Arrival],
+        deletion: u64,
+    ) -> Result<ImportOutcome, TsdbError> {
+        let outcome = {
+            // Nothing else may add to an index, delete samples or drop days meanwhile.
+            let _maintenance = self.maintenance.lock();
+            let slots = slices.iter().filter_map(|slice| slice.rows.first());
+            let first = slots.map(|row| row.slot).min();
+            let pushed = slices.iter().filter(|slice| slice.group.is_pushed());
+            let last_pushed = pushed.filter_map(|slice| Some(slice.rows.last()?.at)).max();
+            let outcome = self.store_slices(slices, arrivals, deletion);
+            if let Some(last) = last_pushed {
+                self.head.hide_until(last);
+            }
+            self.head.dictionary_ids.lock().end_import();
+            if let Some(first) = first {
+                self.changes.lock().record(first - EXPLICIT_BEFORE);
+            }
+            outcome?
+        };
+        // Rows that were skipped must be durable, too.
+        self.store.sync()?;
+        Ok(outcome)
+    }
+
     /// Stores the new rows and samples of `slices`. The caller must hold the lock of maintenance.
-    fn import(
+    fn store_slices(
         &self,
         slices: Vec<GroupSlice>,
         arrivals: &[Arrival],
@@ -114,7 +140,7 @@ impl Database {
             .head
             .dictionary_ids
             .lock()
-            .allocate_for_import(&*self.store)?;
+            .allocate_for_import(self.store)?;
         let mut import = PendingImport {
             batch: Batch::new(),
             next_position: i64::from(number) << 32,
@@ -145,7 +171,7 @@ impl Database {
             self.times.extend(slots.start());
             self.times.extend(slots.end());
             // Before the rows, so that a crash leaves none outside of the range.
-            self.store_time_range()?;
+            store_time_range(self.store, self.times)?;
         }
         self.families.write(import.batch)?;
         self.arrivals.confirm(staged);
@@ -195,7 +221,9 @@ impl Database {
     ) -> Result<HashMap<Timestamp, Stamp>, TsdbError> {
         let on_damage = &mut |error| self.damage.report(&error);
         let tombstones = self.tombstones.current();
-        let stored = self.read_all_series(group, slots, &tombstones, on_damage)?;
+        let stored = self
+            .reader
+            .read_all_series(group, slots, &tombstones, on_damage)?;
         let rows = stored.into_iter().flat_map(|slice| slice.rows);
         Ok(rows.map(|row| (row.slot, row.stamp)).collect())
     }
@@ -213,7 +241,10 @@ impl Database {
         }
         let on_damage = &mut |error| self.damage.report(&error);
         let tombstones = self.tombstones.current();
-        let Some(stored) = self.read_all_series(group, slots, &tombstones, on_damage)? else {
+        let Some(stored) = self
+            .reader
+            .read_all_series(group, slots, &tombstones, on_damage)?
+        else {
             return Ok(());
         };
         let by_labels = stored.series.iter().map(|series| (&series.labels, series));
@@ -381,7 +412,9 @@ mod tests {
         };
         let db = open(&store, 0);
         db.sync().unwrap();
-        db.inner.import(export(), &[], 0).unwrap();
+        Importer::new(&db.inner)
+            .store_slices(export(), &[], 0)
+            .unwrap();
         db.inner.head.dictionary_ids.lock().end_import();
         let expected = ["10: a/1=1", "20: a/1=1"];
         assert_eq!(text(&select(&db, &[], TimeRange::ALL)), expected);

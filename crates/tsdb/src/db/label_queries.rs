@@ -4,60 +4,80 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{Labels, Matcher, SeriesQuery, TimeRange};
 use roaring::RoaringBitmap;
 
-use super::{Database, Tsdb};
+use super::{
+    Database, damage::Damage, families::Families, head::Head, select::SeriesReader,
+    time_bounds::TimeBounds,
+};
 use crate::{
     error::TsdbError,
     index::{Postings, matching},
     keys::FamilyKind,
 };
 
-impl Tsdb {
-    /// Returns the label names of the series, sorted.
-    ///
-    /// # Errors
-    /// An error of the store, or a damaged index.
-    pub fn label_names(&self, query: &SeriesQuery) -> Result<Vec<String>, TsdbError> {
+/// Returns the `limit` least of `items`, sorted. The sort is fast for items that consist of a few sorted runs.
+fn first_distinct<T: Ord>(mut items: Vec<T>, limit: usize) -> Vec<T> {
+    items.sort();
+    items.dedup();
+    items.truncate(limit);
+    items
+}
+
+/// Looks up label names, values and sets in the indexes, without reading samples.
+pub(super) struct LabelReader<'d> {
+    pub(super) head: &'d Head,
+    pub(super) families: &'d Families,
+    pub(super) times: &'d TimeBounds,
+    pub(super) damage: &'d Damage,
+    pub(super) reader: SeriesReader<'d>,
+}
+
+impl<'d> LabelReader<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            head: &db.head,
+            families: &db.families,
+            times: &db.times,
+            damage: &db.damage,
+            reader: SeriesReader::new(db),
+        }
+    }
+
+    pub(super) fn label_names(&self, query: &SeriesQuery) -> Result<Vec<String>, TsdbError> {
         let limit = query.limit.unwrap_or(usize::MAX);
         let mut names = BTreeSet::new();
-        if self.inner.times.has_active_data(query.range) {
-            let index = self.inner.head.index.read();
+        if self.times.has_active_data(query.range) {
+            let index = self.head.index.read();
             let ids = selected_ids(&*index, &query.selectors)?;
             names.extend(index.names(ids.as_ref()).map(str::to_owned));
         }
-        self.inner.for_each_day(query.range, |day| {
-            let index = self.inner.families.day_index(day);
+        self.for_each_day(query.range, |day| {
+            let index = self.families.day_index(day);
             let ids = selected_ids(&index, &query.selectors)?;
             index.names(ids.as_ref(), &mut names)
         })?;
         Ok(names.into_iter().take(limit).collect())
     }
 
-    /// Returns the values of the label `name` of the series, sorted.
-    ///
-    /// # Errors
-    /// An error of the store, or a damaged index.
-    pub fn label_values(&self, name: &str, query: &SeriesQuery) -> Result<Vec<String>, TsdbError> {
+    pub(super) fn label_values(
+        &self,
+        name: &str,
+        query: &SeriesQuery,
+    ) -> Result<Vec<String>, TsdbError> {
         let limit = query.limit.unwrap_or(usize::MAX);
         // The first `limit` values of the union are among the first `limit` values of each index.
         let (mut values, mut stored) = (Vec::new(), BTreeSet::new());
-        if self.inner.times.has_active_data(query.range) {
-            let index = self.inner.head.index.read();
+        if self.times.has_active_data(query.range) {
+            let index = self.head.index.read();
             let ids = selected_ids(&*index, &query.selectors)?;
             let first = index.values(name, ids.as_ref()).take(limit);
             values.extend(first.map(str::to_owned));
         }
-        self.inner.for_each_day(query.range, |day| {
+        self.for_each_day(query.range, |day| {
             if query.selectors.is_empty() && query.limit.is_none() {
-                stored.extend(
-                    self.inner
-                        .families
-                        .values_of_day(day, name)?
-                        .iter()
-                        .cloned(),
-                );
+                stored.extend(self.families.values_of_day(day, name)?.iter().cloned());
                 return Ok(());
             }
-            let index = self.inner.families.day_index(day);
+            let index = self.families.day_index(day);
             let ids = selected_ids(&index, &query.selectors)?;
             index.values(name, ids.as_ref(), limit, &mut stored)
         })?;
@@ -65,14 +85,10 @@ impl Tsdb {
         Ok(first_distinct(values, limit))
     }
 
-    /// Returns the label sets of the series, sorted and without duplicates.
-    ///
-    /// # Errors
-    /// An error of the store, or a damaged index.
-    pub fn series(&self, query: &SeriesQuery) -> Result<Vec<Labels>, TsdbError> {
+    pub(super) fn series(&self, query: &SeriesQuery) -> Result<Vec<Labels>, TsdbError> {
         let limit = query.limit.unwrap_or(usize::MAX);
         let (mut groups, mut series) = (BTreeMap::new(), Vec::new());
-        let include_active = self.inner.times.has_active_data(query.range);
+        let include_active = self.times.has_active_data(query.range);
         let all_series = [Vec::new()];
         let selectors = if query.selectors.is_empty() {
             &all_series[..]
@@ -82,7 +98,7 @@ impl Tsdb {
         let mut damage = None;
         for matchers in selectors {
             let on_damage = &mut |error| damage = Some(error);
-            self.inner.find_series(
+            self.reader.find_series(
                 matchers,
                 query.range,
                 include_active,
@@ -94,7 +110,7 @@ impl Tsdb {
             return Err(error);
         }
         for (group, selection) in groups {
-            let labels = self.inner.series_labels(group, &selection, query.range)?;
+            let labels = self.reader.series_labels(group, &selection, query.range)?;
             series.extend(labels.into_sets());
             // Keeps the list small while groups are added.
             if series.len() / 2 > limit {
@@ -103,24 +119,14 @@ impl Tsdb {
         }
         Ok(first_distinct(series, limit))
     }
-}
 
-/// Returns the `limit` least of `items`, sorted. The sort is fast for items that consist of a few sorted runs.
-fn first_distinct<T: Ord>(mut items: Vec<T>, limit: usize) -> Vec<T> {
-    items.sort();
-    items.dedup();
-    items.truncate(limit);
-    items
-}
-
-impl Database {
     /// Calls `f` with each day in `range` that has an index. An index that turns out to be corrupt is marked as damaged.
     fn for_each_day(
         &self,
         range: TimeRange,
         mut f: impl FnMut(i64) -> Result<(), TsdbError>,
     ) -> Result<(), TsdbError> {
-        for day in self.spans_with_samples(FamilyKind::Index, range) {
+        for day in self.reader.spans_with_samples(FamilyKind::Index, range) {
             f(day).inspect_err(|error| self.damage.mark_index_damaged(day, error))?;
         }
         Ok(())

@@ -1,13 +1,12 @@
 //! Restores the head, the dictionaries and the active index from the store when the database is opened.
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
-    num::NonZero,
     sync::Arc,
-    thread,
 };
 
 use model::{GroupKey, TimeRange, Timestamp};
 use parking_lot::Mutex;
+use rayon::prelude::*;
 
 use super::{
     Database,
@@ -26,7 +25,7 @@ use crate::{
 
 /// Loads all groups, on all cores: each thread loads those in one range of keys.
 pub(super) fn load(inner: &Database) -> Result<(), TsdbError> {
-    inner.load_time_range()?;
+    super::retention::load_time_range(&*inner.store, &inner.times, &inner.damage)?;
     inner.damage.load_losses()?;
     let families = inner.store.families()?;
     record_store_damage(inner, &families)?;
@@ -38,18 +37,10 @@ pub(super) fn load(inner: &Database) -> Result<(), TsdbError> {
     for generation in FamilyKind::Rows.spans(&families) {
         inner.head.generations.lock().load(generation, 0);
     }
-    let n_cores = thread::available_parallelism().map_or(1, NonZero::get);
-    thread::scope(|scope| {
-        let families = &families;
-        let start = |range| scope.spawn(move || load_groups(inner, families, range));
-        let workers: Vec<_> = GroupKeyRange::split(n_cores).map(start).collect();
-        let results = workers.into_iter().map(|worker| {
-            let result = worker.join();
-            result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-        });
-        // Joins every thread, so that an error of one does not hide the panic of another.
-        results.fold(Ok(()), Result::and)
-    })
+    let ranges = Vec::from_iter(GroupKeyRange::split(rayon::current_num_threads()));
+    ranges
+        .into_par_iter()
+        .try_for_each(|range| load_groups(inner, &families, range))
 }
 
 /// Records the damage that the store repaired when it was opened: log records that were not flushed are lost.

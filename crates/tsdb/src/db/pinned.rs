@@ -14,7 +14,7 @@ use roaring::RoaringBitmap;
 use super::{
     Database, EXPLICIT_AFTER, EXPLICIT_BEFORE, Selection,
     blocks::ReadPurpose,
-    select::{GroupSelection, ReadView},
+    select::{GroupSelection, ReadView, SeriesReader},
 };
 use crate::{error::TsdbError, keys::FamilyKind, pushed::digest};
 
@@ -141,8 +141,7 @@ impl PinnedSelection {
             return Ok(Some(Cow::Borrowed(slice)));
         }
         let slice = intact(|errors| {
-            self.inner
-                .read_group(key, series, self.range, &self.view, errors)
+            SeriesReader::new(&self.inner).read_group(key, series, self.range, &self.view, errors)
         })?;
         Ok(slice.map(Cow::Owned))
     }
@@ -150,9 +149,8 @@ impl PinnedSelection {
     /// Returns what is intact of a group, and adds the errors of the rest to `errors`.
     pub fn read_intact(&self, key: GroupKey, errors: &mut Vec<TsdbError>) -> Option<GroupSlice> {
         let series = &self.groups.get(&key)?.series;
-        let read = self
-            .inner
-            .read_group(key, series, self.range, &self.view, errors);
+        let read =
+            SeriesReader::new(&self.inner).read_group(key, series, self.range, &self.view, errors);
         read.map_err(|error| errors.push(error.for_group(key)))
             .ok()?
     }

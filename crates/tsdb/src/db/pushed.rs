@@ -13,7 +13,7 @@
 //!
 //! A second sample of the same series and time changes nothing: it is ignored if the values are identical and rejected otherwise.
 //!
-//! [`Tsdb::backfill`] accepts samples anywhere within retention, and compares them with memory alone. If the first of two samples is
+//! [`Tsdb::backfill`](super::Tsdb::backfill) accepts samples anywhere within retention, and compares them with memory alone. If the first of two samples is
 //! in a segment already, both are stored, and readers return the first.
 mod append;
 mod check;
@@ -23,15 +23,20 @@ mod recall;
 
 use std::sync::Arc;
 
+pub(super) use load::LoadedPushedGroup;
 use model::{
     GroupKey, Histogram, HistogramSample, Labels, ResetHint, Sample, SeriesId, Stamp,
     StartTimestamp,
 };
+use parking_lot::Mutex;
+use store::Store;
 
-use super::Tsdb;
+use super::{
+    Database, arrivals::Arrivals, changes::ChangeLog, damage::Damage, delete::Tombstones,
+    families::Families, flush::Flusher, head::Head, maintain::Maintenance, select::SeriesReader,
+    stats::Counters, time_bounds::TimeBounds,
+};
 use crate::{error::TsdbError, pushed::Point};
-
-pub(super) use load::LoadedPushedGroup;
 
 /// How a pushed series is named.
 #[derive(Clone, Copy, Debug)]
@@ -68,7 +73,7 @@ pub struct PushedSamples<'a> {
     pub starts: &'a [StartTimestamp],
 }
 
-/// What [`Tsdb::append_pushed`] did with the samples.
+/// What [`Tsdb::append_pushed`](super::Tsdb::append_pushed) did with the samples.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PushOutcome {
     /// The number of stored samples.
@@ -172,39 +177,61 @@ impl<'a> PushedSamples<'a> {
     }
 }
 
-impl Tsdb {
-    /// Appends samples of pushed series in one write. Creates groups and dictionaries as necessary.
-    ///
-    /// `stamp` returns the stamp of the samples of a group.
-    ///
-    /// # Errors
-    /// [`TsdbError::UnknownSeries`] or an error of the store; no sample is stored then. Rejected samples are part of the outcome.
-    pub fn append_pushed(
+/// Checks pushed samples, and appends them to the log and the head.
+pub(super) struct Pusher<'d> {
+    pub(super) store: &'d dyn Store,
+    pub(super) head: &'d Head,
+    pub(super) families: &'d Families,
+    pub(super) times: &'d TimeBounds,
+    pub(super) damage: &'d Damage,
+    pub(super) tombstones: &'d Tombstones,
+    pub(super) arrivals: &'d Arrivals,
+    pub(super) changes: &'d Mutex<ChangeLog>,
+    pub(super) counters: &'d Counters,
+    pub(super) maintenance: &'d Mutex<Maintenance>,
+    pub(super) reader: SeriesReader<'d>,
+    pub(super) flusher: Flusher<'d>,
+}
+
+impl<'d> Pusher<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            store: &*db.store,
+            head: &db.head,
+            families: &db.families,
+            times: &db.times,
+            damage: &db.damage,
+            tombstones: &db.tombstones,
+            arrivals: &db.arrivals,
+            changes: &db.changes,
+            counters: &db.counters,
+            maintenance: &db.maintenance,
+            reader: SeriesReader::new(db),
+            flusher: Flusher::new(db),
+        }
+    }
+
+    pub(super) fn append_pushed(
         &self,
         series: &[PushedSamples<'_>],
         stamp: &dyn Fn(GroupKey) -> Stamp,
     ) -> Result<PushOutcome, TsdbError> {
-        self.inner.push(series, stamp, false)
+        self.push(series, stamp, false)
     }
 
-    /// Like [`Tsdb::append_pushed`], but accepts out-of-order samples of any age within retention.
-    ///
-    /// # Errors
-    /// As [`Tsdb::append_pushed`].
-    pub fn backfill(
+    pub(super) fn backfill(
         &self,
         series: &[PushedSamples<'_>],
         stamp: &dyn Fn(GroupKey) -> Stamp,
     ) -> Result<PushOutcome, TsdbError> {
-        self.inner.push(series, stamp, true)
+        self.push(series, stamp, true)
     }
 
-    /// Returns the samples that conflict with a sample in the head: same series and time, but another value. Nothing is stored.
-    pub fn find_conflicts(&self, series: &[PushedSamples<'_>]) -> Vec<RejectedSample> {
+    pub(super) fn find_conflicts(&self, series: &[PushedSamples<'_>]) -> Vec<RejectedSample> {
         let mut conflicts = Vec::new();
         for (index, pushed) in series.iter().enumerate() {
             let id = pushed.series.id();
-            let Some(group) = self.inner.head.pushed_group(id.group) else {
+            let Some(group) = self.head.pushed_group(id.group) else {
                 continue;
             };
             let group = group.lock();
@@ -223,18 +250,15 @@ impl Tsdb {
         conflicts
     }
 
-    /// Returns true if a pushed series is in memory.
-    pub fn has_pushed_series(&self, id: SeriesId) -> bool {
-        let group = self.inner.head.pushed_group(id.group);
+    pub(super) fn has_pushed_series(&self, id: SeriesId) -> bool {
+        let group = self.head.pushed_group(id.group);
         group.is_some_and(|group| group.lock().has(id.fingerprint))
     }
 
-    /// Returns the labels of a pushed series, unless its ID is unknown.
-    pub fn pushed_labels(&self, series: SeriesName<'_>) -> Option<Labels> {
+    pub(super) fn pushed_labels(&self, series: SeriesName<'_>) -> Option<Labels> {
         match series {
             SeriesName::Labels(labels) => Some(labels.clone()),
             SeriesName::Id(id) => self
-                .inner
                 .head
                 .pushed_group(id.group)?
                 .lock()

@@ -4,17 +4,17 @@ use model::{GroupKey, GroupSlice, RowHeader, TimeRange};
 use roaring::RoaringBitmap;
 
 use super::{
-    Database, MAX_SLOT_DISTANCE,
+    MAX_SLOT_DISTANCE,
     blocks::{ReadPurpose, StoredBlock},
     delete::{TombstoneSet, hide_deleted},
-    select::GroupSelection,
+    select::{GroupSelection, SeriesReader},
 };
 use crate::{
     error::TsdbError,
     table::{RowRange, Table, slice, union},
 };
 
-impl Database {
+impl SeriesReader<'_> {
     /// Returns all rows and series of `group` with slots in `slots`, or `None` if there is no such row.
     pub(super) fn read_all_series(
         &self,

@@ -18,18 +18,13 @@ pub struct RelayGroup {
     group: Arc<Mutex<Group>>,
 }
 
-impl Tsdb {
-    /// Returns a group outside of the database. The IDs of its dictionaries differ from all others.
-    pub fn relay_group(&self, key: GroupKey) -> RelayGroup {
-        let id = self.inner.head.dictionary_ids.lock().allocate();
-        RelayGroup {
-            db: self.clone(),
-            group: Arc::new(Mutex::new(Group::new(key, id, 1))),
-        }
-    }
-}
-
 impl RelayGroup {
+    pub(super) fn new(db: Tsdb, key: GroupKey) -> Self {
+        let id = db.inner.head.dictionary_ids.lock().allocate();
+        let group = Arc::new(Mutex::new(Group::new(key, id, 1)));
+        Self { db, group }
+    }
+
     /// Like [`Tsdb::define_admitted`].
     pub fn define_admitted(
         &self,

@@ -6,8 +6,8 @@ use roaring::RoaringBitmap;
 use store::Batch;
 
 use super::{
-    Database, Tsdb,
     blocks::{ReadPurpose, StoredBlock},
+    import::Importer,
     select::GroupSelection,
 };
 use crate::{error::TsdbError, keys::FamilyKind};
@@ -32,7 +32,7 @@ pub(super) struct DamagedPlaces(BTreeMap<Place, PlaceState>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PlaceState {
-    /// [`Tsdb::take_damaged_ranges`] has not returned it yet.
+    /// [`Tsdb::take_damaged_ranges`](super::Tsdb::take_damaged_ranges) has not returned it yet.
     New,
     Reported,
     /// All rows were imported again. Entries that cannot be read may remain in the files.
@@ -64,19 +64,16 @@ impl DamagedPlaces {
     }
 }
 
-impl Tsdb {
-    /// Returns where damaged data was found since the last call. Each range is returned once.
-    ///
-    /// Another database may have the rows. Once they are imported, [`Tsdb::finish_repair`] must be called.
-    pub fn take_damaged_ranges(&self) -> Vec<DamagedRange> {
-        let new = self.inner.damage.take_new_places();
+impl Importer<'_> {
+    pub(super) fn take_damaged_ranges(&self) -> Vec<DamagedRange> {
+        let new = self.damage.take_new_places();
         let new = new.into_iter().map(|(group, first, last)| {
             let stored = TimeRange::at(first).union(TimeRange::at(last));
             let is_scraped = group.is_some_and(|group| !group.is_pushed());
             let range = if is_scraped {
                 stored
             } else {
-                self.inner.arrivals.arrived_range(stored)
+                self.arrivals.arrived_range(stored)
             };
             DamagedRange {
                 group,
@@ -87,35 +84,28 @@ impl Tsdb {
         new.collect()
     }
 
-    /// Ends the repair of `damaged`, of which all rows were imported again: removes the damaged blocks, and reports the
-    /// damage no longer. A damaged block with a row that is not stored elsewhere remains.
-    ///
-    /// # Errors
-    /// An error of the store. The call can be repeated.
-    pub fn finish_repair(&self, damaged: &DamagedRange) -> Result<(), TsdbError> {
-        let inner = &self.inner;
+    pub(super) fn finish_repair(&self, damaged: &DamagedRange) -> Result<(), TsdbError> {
         let DamagedRange { group, stored, .. } = *damaged;
-        let _maintenance = inner.maintenance.lock();
+        let _maintenance = self.maintenance.lock();
         let scraped = group.filter(|group| !group.is_pushed());
         if let Some(group) = scraped
-            && !inner.remove_replaced_blocks(group, stored)?
+            && !self.remove_replaced_blocks(group, stored)?
         {
             return Ok(());
         }
-        inner.damage.forget_lost(group, stored)?;
-        inner
-            .damage
+        self.damage.forget_lost(group, stored)?;
+        self.damage
             .set_repaired((group, stored.start(), stored.end()));
         Ok(())
     }
-}
 
-impl Database {
     /// Deletes the damaged blocks of a scraped group with slots in `slots` whose rows are all stored in intact blocks, too.
     /// Returns false if another damaged block remains.
     fn remove_replaced_blocks(&self, group: GroupKey, slots: TimeRange) -> Result<bool, TsdbError> {
         let on_damage = &mut |error| self.damage.report(&error);
-        let intact = self.read_all_series(group, slots, &self.tombstones.current(), on_damage)?;
+        let intact =
+            self.reader
+                .read_all_series(group, slots, &self.tombstones.current(), on_damage)?;
         let intact = intact.iter().flat_map(|slice| &slice.rows);
         let intact: HashSet<Timestamp> = intact.map(|row| row.slot).collect();
         let (mut batch, mut days, mut are_all_replaced) = (Batch::new(), HashSet::new(), true);
@@ -162,7 +152,9 @@ impl Database {
             .read_block(ReadPurpose::Maintenance, block, &ordinals, on_damage)?;
         let dictionary = block.id.dictionary;
         let selection = GroupSelection::from([(dictionary, ordinals)]);
-        let labels = self.series_labels_or(block.id.group, &selection, head.bounds, &mut |_| {})?;
+        let labels =
+            self.reader
+                .series_labels_or(block.id.group, &selection, head.bounds, &mut |_| {})?;
         let mut ordinals = head.ordinals.iter().copied().map(crate::row::Ordinal);
         Ok(is_intact && ordinals.all(|ordinal| labels.get(dictionary, ordinal).is_some()))
     }

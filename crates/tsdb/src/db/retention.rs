@@ -2,9 +2,13 @@
 use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
 
 use model::Timestamp;
+use parking_lot::Mutex;
 use store::{Batch, Store};
 
-use super::{Database, MAX_AHEAD, Tsdb};
+use super::{
+    Database, MAX_AHEAD, arrivals::Arrivals, changes::ChangeLog, damage::Damage, delete::Deleter,
+    families::Families, head::Head, time_bounds::TimeBounds,
+};
 use crate::{
     codec::{DecodeError, Reader, open, put_varint, seal},
     error::TsdbError,
@@ -13,7 +17,7 @@ use crate::{
 
 /// The key of the time range of the stored samples, which maintenance updates.
 const TIME_RANGE_KEY: &[u8] = b"time range";
-/// The key of [`Tsdb::dropped_until`].
+/// The key of [`Tsdb::dropped_until`](super::Tsdb::dropped_until).
 const DROPPED_KEY: &[u8] = b"dropped until";
 const VERSION: u8 = 1;
 
@@ -25,32 +29,44 @@ const KINDS: [FamilyKind; 4] = [
     FamilyKind::Index,
 ];
 
-/// Reads [`Tsdb::dropped_until`] in milliseconds.
+/// Reads [`Tsdb::dropped_until`](super::Tsdb::dropped_until) in milliseconds.
 pub(super) fn load_dropped(store: &dyn Store) -> Result<i64, TsdbError> {
     let bytes = store.get(META, DROPPED_KEY)?.unwrap_or_default();
     Ok(bytes.try_into().map_or(0, i64::from_be_bytes))
 }
 
-impl Tsdb {
-    /// Returns the end of the last day that was dropped because of the size limit; 0 if there is none.
-    pub fn dropped_until(&self) -> Timestamp {
-        Timestamp::from_millis(self.inner.times.dropped_until.load(Relaxed))
-    }
-
-    /// Returns the start of the first day with samples.
-    pub fn first_day(&self) -> Option<Timestamp> {
-        let day = FamilyKind::Blocks.span_at(self.inner.times.range()?.start());
-        Some(FamilyKind::Blocks.start(day))
-    }
+/// Drops what is beyond the retention by time or size.
+pub(super) struct Expirer<'d> {
+    store: &'d dyn Store,
+    head: &'d Head,
+    families: &'d Families,
+    times: &'d TimeBounds,
+    damage: &'d Damage,
+    arrivals: &'d Arrivals,
+    changes: &'d Mutex<ChangeLog>,
+    deleter: Deleter<'d>,
 }
 
-impl Database {
+impl<'d> Expirer<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            store: &*db.store,
+            head: &db.head,
+            families: &db.families,
+            times: &db.times,
+            damage: &db.damage,
+            arrivals: &db.arrivals,
+            changes: &db.changes,
+            deleter: Deleter::new(db),
+        }
+    }
+
     /// Drops the families that are older than the retention time, and then the oldest days until the size limit is met.
     /// Returns the number of dropped families.
     pub(super) fn apply_retention(&self) -> Result<usize, TsdbError> {
         let oldest = self.times.retention_start();
         self.damage.forget_losses(oldest)?;
-        self.arrivals.forget(&*self.store, oldest)?;
+        self.arrivals.forget(self.store, oldest)?;
         let mut n_dropped = 0;
         for kind in KINDS {
             for span in self.families.spans(kind) {
@@ -64,7 +80,8 @@ impl Database {
         if let Some(max_bytes) = max_bytes {
             n_dropped += self.limit_size(max_bytes)?;
         }
-        self.forget_tombstones(|_, tombstone| tombstone.end(MAX_AHEAD) < oldest)?;
+        self.deleter
+            .forget_tombstones(|_, tombstone| tombstone.end(MAX_AHEAD) < oldest)?;
         let first = [FamilyKind::Segments, FamilyKind::Blocks]
             .into_iter()
             .filter_map(|kind| Some(kind.start(*self.families.spans(kind).first()?)))
@@ -117,40 +134,43 @@ impl Database {
         self.changes.lock().record(Timestamp::MIN);
         Ok(())
     }
+}
 
-    /// Stores the time range of the stored samples for the next start.
-    pub(super) fn store_time_range(&self) -> Result<(), TsdbError> {
-        let Some(range) = self.times.range() else {
-            return Ok(());
-        };
-        let mut body = vec![VERSION];
-        put_varint(&mut body, range.start().as_millis());
-        put_varint(&mut body, range.end().as_millis());
-        let mut batch = Batch::new();
-        batch.put(META, TIME_RANGE_KEY, seal(body));
-        Ok(self.store.write(batch)?)
-    }
+/// Stores the time range of the stored samples for the next start.
+pub(super) fn store_time_range(store: &dyn Store, times: &TimeBounds) -> Result<(), TsdbError> {
+    let Some(range) = times.range() else {
+        return Ok(());
+    };
+    let mut body = vec![VERSION];
+    put_varint(&mut body, range.start().as_millis());
+    put_varint(&mut body, range.end().as_millis());
+    let mut batch = Batch::new();
+    batch.put(META, TIME_RANGE_KEY, seal(body));
+    Ok(store.write(batch)?)
+}
 
-    /// Loads the time range that [`Database::store_time_range`] wrote.
-    pub(super) fn load_time_range(&self) -> Result<(), TsdbError> {
-        let Some(stored) = self.store.get(META, TIME_RANGE_KEY)? else {
-            return Ok(());
-        };
-        let times = |stored: &[u8]| -> Result<[i64; 2], DecodeError> {
-            let mut reader = Reader::new(open(stored, VERSION)?);
-            Ok([reader.varint()?, reader.varint()?])
-        };
-        match times(&stored) {
-            Ok(times) => {
-                for millis in times {
-                    self.times.extend(Timestamp::from_millis(millis));
-                }
-            }
-            Err(source) => {
-                self.damage
-                    .report(&TsdbError::corrupt(META, "the time range", source));
+/// Loads the time range that [`store_time_range`] wrote.
+pub(super) fn load_time_range(
+    store: &dyn Store,
+    times: &TimeBounds,
+    damage: &Damage,
+) -> Result<(), TsdbError> {
+    let Some(stored) = store.get(META, TIME_RANGE_KEY)? else {
+        return Ok(());
+    };
+    let decode = |stored: &[u8]| -> Result<[i64; 2], DecodeError> {
+        let mut reader = Reader::new(open(stored, VERSION)?);
+        Ok([reader.varint()?, reader.varint()?])
+    };
+    match decode(&stored) {
+        Ok(bounds) => {
+            for millis in bounds {
+                times.extend(Timestamp::from_millis(millis));
             }
         }
-        Ok(())
+        Err(source) => {
+            damage.report(&TsdbError::corrupt(META, "the time range", source));
+        }
     }
+    Ok(())
 }

@@ -5,10 +5,15 @@ use model::{GroupKey, GroupSlice, Matcher, TimeRange};
 use roaring::RoaringBitmap;
 
 use super::{
-    Database, Tsdb,
+    Database,
+    blocks::BlockReader,
+    damage::Damage,
     delete::{TombstoneSet, hide_deleted},
     dictionary_ids::KnownDictionaries,
+    families::Families,
+    head::Head,
     series_labels::SeriesLabels,
+    time_bounds::TimeBounds,
 };
 use crate::{
     dictionary::Dictionary,
@@ -22,49 +27,7 @@ use crate::{
 /// The selected series of one group, as ordinals by dictionary.
 pub(super) type GroupSelection = BTreeMap<DictionaryId, RoaringBitmap>;
 
-impl Tsdb {
-    /// Selects the series that match all of `matchers` and returns their data in `range`, one group at a time.
-    ///
-    /// Groups come in the order of their keys; those without a selected sample in the range are left out. A row is in
-    /// range if its own time is, or the explicit timestamp of a selected sample.
-    ///
-    /// The slice of a scraped group contains all its rows in range, also those without a selected series, so that the
-    /// caller sees when a series is absent after it was present. A deleted sample is present with the value
-    /// [`model::DELETED_NAN`]. The slice of a pushed group contains only rows with a selected sample.
-    ///
-    /// A row that is appended during the iteration may or may not be returned. An error of the iterator names damaged
-    /// data; the intact data of the same group comes before it, and that of other groups follows.
-    ///
-    /// # Errors
-    /// An error of the store, or a damaged index.
-    pub fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<Selection, TsdbError> {
-        let index_version = self.inner.head.index.read().version;
-        // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
-        let view = ReadView {
-            tombstones: self.inner.tombstones.current(),
-            dictionaries: self.inner.head.dictionary_ids.lock().known(),
-            index_version,
-        };
-        let (mut groups, mut errors) = (BTreeMap::new(), Vec::new());
-        let on_damage = &mut |error| errors.push(error);
-        self.inner
-            .find_series(matchers, range, true, &mut groups, on_damage)?;
-        let losses = self
-            .inner
-            .damage
-            .losses(range, |group| groups.contains_key(&group));
-        errors.extend(losses);
-        Ok(Selection {
-            inner: self.inner.clone(),
-            groups: groups.into_iter().collect::<Vec<_>>().into_iter(),
-            range,
-            view,
-            errors,
-        })
-    }
-}
-
-/// The groups selected by [`Tsdb::select`]. They are read during the iteration.
+/// The groups selected by [`Tsdb::select`](super::Tsdb::select). They are read during the iteration.
 #[derive(Debug)]
 pub struct Selection {
     pub(super) inner: Arc<Database>,
@@ -90,6 +53,36 @@ impl ReadView {
     }
 }
 
+impl Selection {
+    pub(super) fn new(
+        inner: &Arc<Database>,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> Result<Self, TsdbError> {
+        let index_version = inner.head.index.read().version;
+        // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
+        let view = ReadView {
+            tombstones: inner.tombstones.current(),
+            dictionaries: inner.head.dictionary_ids.lock().known(),
+            index_version,
+        };
+        let (mut groups, mut errors) = (BTreeMap::new(), Vec::new());
+        let on_damage = &mut |error| errors.push(error);
+        SeriesReader::new(inner).find_series(matchers, range, true, &mut groups, on_damage)?;
+        let losses = inner
+            .damage
+            .losses(range, |group| groups.contains_key(&group));
+        errors.extend(losses);
+        Ok(Self {
+            inner: Arc::clone(inner),
+            groups: groups.into_iter().collect::<Vec<_>>().into_iter(),
+            range,
+            view,
+            errors,
+        })
+    }
+}
+
 impl Iterator for Selection {
     type Item = Result<GroupSlice, TsdbError>;
 
@@ -100,8 +93,7 @@ impl Iterator for Selection {
             }
             let (group, selection) = self.groups.next()?;
             let (range, errors) = (self.range, &mut self.errors);
-            let read = self
-                .inner
+            let read = SeriesReader::new(&self.inner)
                 .read_group(group, &selection, range, &self.view, errors);
             match read {
                 Ok(Some(slice)) => return Some(Ok(slice)),
@@ -112,7 +104,36 @@ impl Iterator for Selection {
     }
 }
 
-impl Database {
+/// Reads series and their labels from the head, the segments and the blocks.
+pub(super) struct SeriesReader<'d> {
+    pub(super) head: &'d Head,
+    pub(super) families: &'d Families,
+    pub(super) blocks: &'d BlockReader,
+    pub(super) times: &'d TimeBounds,
+    pub(super) damage: &'d Damage,
+}
+
+impl<'d> SeriesReader<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            head: &db.head,
+            families: &db.families,
+            blocks: &db.blocks,
+            times: &db.times,
+            damage: &db.damage,
+        }
+    }
+
+    /// Like [`Families::spans_in`], but without blocks and their indexes if `range` is newer than all of them, as it is for most rules.
+    pub(super) fn spans_with_samples(&self, kind: FamilyKind, range: TimeRange) -> Vec<i64> {
+        if matches!(kind, FamilyKind::Blocks | FamilyKind::Index)
+            && !self.times.has_inactive_data(range)
+        {
+            return Vec::new();
+        }
+        self.families.spans_in(kind, range)
+    }
+
     /// Adds the series that match all of `matchers` to `groups`: the active ones if `include_active` is set, and those
     /// in blocks of the days of `range`. Skips the days whose index is damaged and reports them to `on_damage`.
     ///

@@ -5,7 +5,11 @@ use model::{GroupKey, Labels, TimeRange};
 use roaring::RoaringBitmap;
 use store::KeyRange;
 
-use super::{Database, blocks::BlockReader, damage::skip_damaged, select::GroupSelection};
+use super::{
+    blocks::BlockReader,
+    damage::skip_damaged,
+    select::{GroupSelection, SeriesReader},
+};
 use crate::{
     codec::DecodeError,
     dictionary::{self, Dictionary},
@@ -47,7 +51,7 @@ impl SeriesLabels {
     }
 }
 
-impl Database {
+impl SeriesReader<'_> {
     /// Returns the labels of the selected series of `group`.
     pub(super) fn series_labels(
         &self,
@@ -59,7 +63,7 @@ impl Database {
         self.series_labels_or(group, selection, range, on_damage)
     }
 
-    /// Like [`Database::series_labels`], but passes the errors of damaged entries to `on_damage`.
+    /// Like [`Self::series_labels`], but passes the errors of damaged entries to `on_damage`.
     pub(super) fn series_labels_or(
         &self,
         group: GroupKey,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use model::{GroupKey, RowHeader, Timestamp};
 use parking_lot::Mutex;
 
-use super::Tsdb;
+use super::append::Appender;
 use crate::{
     dictionary,
     error::TsdbError,
@@ -97,12 +97,8 @@ impl OutgoingRow {
     }
 }
 
-impl Tsdb {
-    /// Like [`Tsdb::append`], but returns a copy of the row, to send it to other databases.
-    ///
-    /// # Errors
-    /// As [`Tsdb::append`].
-    pub fn append_outgoing(
+impl Appender<'_> {
+    pub(super) fn append_outgoing(
         &self,
         group: GroupKey,
         header: RowHeader,
@@ -111,18 +107,13 @@ impl Tsdb {
         let values = PackedRow::pack(values);
         self.append_packed(group, header, values.clone())?;
         Ok(OutgoingRow {
-            group: self.inner.head.group_or_new(group),
+            group: self.head.group_or_new(group),
             header,
             values,
         })
     }
 
-    /// Appends a row that another database has encoded, and returns the number of its samples.
-    ///
-    /// # Errors
-    /// [`TsdbError::ReplacedDictionary`] if the sender must encode the row again with all labels; [`TsdbError::Corrupt`] if it cannot
-    /// be decoded; the errors of [`Tsdb::append`].
-    pub fn append_shipped(
+    pub(super) fn append_shipped(
         &self,
         group: GroupKey,
         row: &EncodedRow,
@@ -179,8 +170,11 @@ mod tests {
 
     use super::*;
     use crate::{
-        SeriesOrdinals,
-        db::tests::{GROUP, at, head, open, select, series},
+        SeriesOrdinals, Tsdb,
+        db::{
+            flush::Flusher,
+            tests::{GROUP, at, head, open, select, series},
+        },
     };
 
     /// Returns a row with every kind of sample.
@@ -252,7 +246,7 @@ mod tests {
                         continue;
                     }
                     1 => (receiver, received) = (open(&store, 0), Default::default()),
-                    2 => drop(receiver.inner.flush_all(|group| group.rows.len()).unwrap()),
+                    2 => drop(Flusher::new(&receiver.inner).flush_all(|group| group.rows.len()).unwrap()),
                     _ => {}
                 }
                 if let Err(error) = receiver.append_shipped(GROUP, &encoded, &mut received) {

@@ -3,7 +3,7 @@
 use model::{MatchOp, Matcher, Millis, SeriesQuery, TimeRange};
 use roaring::RoaringBitmap;
 
-use super::Tsdb;
+use super::label_queries::LabelReader;
 use crate::{index::matching, keys::FamilyKind};
 
 /// The largest number of series of a small select, and of dictionaries that a small query may read from the store.
@@ -13,16 +13,13 @@ const MAX_ITEMS: usize = 256;
 /// The longest time range of a small select. A longer one reads many segments.
 const MAX_RANGE: Millis = Millis::from_seconds(2 * 3600);
 
-impl Tsdb {
-    /// Returns true if [`Tsdb::select`] is cheap for these arguments: the matchers need no scan of label values, they
-    /// select few active and few older series, and the time range is short.
-    pub fn is_small_select(&self, matchers: &[Matcher], range: TimeRange) -> bool {
+impl LabelReader<'_> {
+    pub(super) fn is_small_select(&self, matchers: &[Matcher], range: TimeRange) -> bool {
         range.end() - range.start() <= MAX_RANGE
             && self.selects_at_most(MAX_SERIES, matchers, range)
     }
 
-    /// Returns true if [`Tsdb::series`] is cheap for `query`.
-    pub fn has_few_series(&self, query: &SeriesQuery) -> bool {
+    pub(super) fn has_few_series(&self, query: &SeriesQuery) -> bool {
         let [matchers] = &query.selectors[..] else {
             return false;
         };
@@ -32,39 +29,37 @@ impl Tsdb {
 
     /// Returns true if `matchers` need no scan of label values, and select at most `n` series in each index.
     fn selects_at_most(&self, n: u64, matchers: &[Matcher], range: TimeRange) -> bool {
-        let inner = &self.inner;
         let is_look_up = |m: &Matcher| m.op() == MatchOp::Equal && !m.value().is_empty();
-        let has_few = |day| match inner.families.day_lookups.cached_series(day, matchers) {
+        let has_few = |day| match self.families.day_lookups.cached_series(day, matchers) {
             Some(series) => {
                 series.len() as u64 <= MAX_SERIES
                     && series.values().map(RoaringBitmap::len).sum::<u64>() <= n
             }
-            None => matching(&inner.families.day_index(day), matchers)
+            None => matching(&self.families.day_index(day), matchers)
                 .is_ok_and(|ids| ids.len() <= MAX_SERIES),
         };
         !matchers.is_empty()
             && matchers.iter().all(is_look_up)
-            && matching(&*inner.head.index.read(), matchers).is_ok_and(|ids| ids.len() <= n)
-            && inner
+            && matching(&*self.head.index.read(), matchers).is_ok_and(|ids| ids.len() <= n)
+            && self
+                .reader
                 .spans_with_samples(FamilyKind::Index, range)
                 .into_iter()
                 .all(has_few)
     }
 
-    /// Returns true if [`Tsdb::label_values`] is cheap for these arguments: the label has few values, and no index of a
-    /// day must be read.
-    pub fn has_few_label_values(&self, name: &str, query: &SeriesQuery) -> bool {
-        let inner = &self.inner;
+    pub(super) fn has_few_label_values(&self, name: &str, query: &SeriesQuery) -> bool {
         let has_few = |day| {
-            let values = inner.families.day_lookups.cached_values(day, name);
+            let values = self.families.day_lookups.cached_values(day, name);
             query.limit.is_none() && values.is_some_and(|values| values.len() <= MAX_ITEMS)
         };
         query.selectors.is_empty()
-            && inner
+            && self
+                .reader
                 .spans_with_samples(FamilyKind::Index, query.range)
                 .into_iter()
                 .all(has_few)
-            && inner
+            && self
                 .head
                 .index
                 .read()

@@ -7,8 +7,7 @@ use std::{
 use model::{Millis, Shard, TimeRange};
 use store::StoreUsage;
 
-use super::{RejectReason, Tsdb};
-use crate::index::{CardinalityStats, LabelUsage};
+use super::{RejectReason, verify::Inspector};
 
 /// How long after its last sample a pushed series counts as active.
 const ACTIVE: Millis = Millis::from_seconds(15 * 60);
@@ -32,7 +31,7 @@ impl Counters {
     }
 }
 
-/// The state of a database at one moment. Totals count from when it was opened.
+/// The state of a database at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
     /// Groups in memory.
@@ -47,58 +46,65 @@ pub struct Stats {
     pub n_head_rows: u64,
     /// The time range of all stored samples.
     pub time_range: Option<TimeRange>,
-    /// Rows that were appended.
-    pub rows_total: u64,
-    /// Samples that were appended.
-    pub samples_total: u64,
-    /// Rows that were rejected: out of order, out of bounds or with a replaced dictionary.
-    pub rows_rejected_total: u64,
-    /// Scraped samples that were dropped since their explicit timestamp was too far from their row.
-    pub samples_out_of_window_total: u64,
-    /// Pushed samples that were already stored with the same value.
-    pub samples_identical_total: u64,
-    /// Pushed samples that were rejected, by reason.
-    pub samples_rejected_total: BTreeMap<RejectReason, u64>,
-    /// Segments that were flushed.
-    pub segments_total: u64,
-    /// Blocks that were written by compactions.
-    pub blocks_total: u64,
-    /// Damaged entries that were found.
-    pub damaged_total: u64,
+    /// The counts since the database was opened.
+    pub totals: Totals,
     /// The memory and disk usage of the store.
     pub store: StoreUsage,
 }
 
-impl Tsdb {
-    /// Returns the current statistics.
-    pub fn stats(&self) -> Stats {
-        let inner = &self.inner;
-        let counters = &inner.counters;
+/// What a database has counted since it was opened.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Totals {
+    /// Rows that were appended.
+    pub rows: u64,
+    /// Samples that were appended.
+    pub samples: u64,
+    /// Rows that were rejected: out of order, out of bounds or with a replaced dictionary.
+    pub rows_rejected: u64,
+    /// Scraped samples that were dropped since their explicit timestamp was too far from their row.
+    pub samples_out_of_window: u64,
+    /// Pushed samples that were already stored with the same value.
+    pub samples_identical: u64,
+    /// Pushed samples that were rejected, by reason.
+    pub samples_rejected: BTreeMap<RejectReason, u64>,
+    /// Segments that were flushed.
+    pub segments: u64,
+    /// Blocks that were written by compactions.
+    pub blocks: u64,
+    /// Damaged entries that were found.
+    pub damaged: u64,
+}
+
+impl Inspector<'_> {
+    pub(super) fn stats(&self) -> Stats {
+        let counters = &self.counters;
         let rejected = |reason| (reason, counters.rejected_samples(reason).load(Relaxed));
         let mut stats = Stats {
-            n_series: inner.head.index.read().len(),
-            time_range: inner.times.range(),
-            rows_total: counters.rows.load(Relaxed),
-            samples_total: counters.samples.load(Relaxed),
-            rows_rejected_total: counters.rejected_rows.load(Relaxed),
-            samples_out_of_window_total: counters.samples_out_of_window.load(Relaxed),
-            samples_identical_total: counters.identical_samples.load(Relaxed),
-            samples_rejected_total: RejectReason::ALL.map(rejected).into(),
-            segments_total: counters.segments.load(Relaxed),
-            blocks_total: counters.blocks.load(Relaxed),
-            damaged_total: inner.damage.n_entries(),
+            n_series: self.head.index.read().len(),
+            time_range: self.times.range(),
+            totals: Totals {
+                rows: counters.rows.load(Relaxed),
+                samples: counters.samples.load(Relaxed),
+                rows_rejected: counters.rejected_rows.load(Relaxed),
+                samples_out_of_window: counters.samples_out_of_window.load(Relaxed),
+                samples_identical: counters.identical_samples.load(Relaxed),
+                samples_rejected: RejectReason::ALL.map(rejected).into(),
+                segments: counters.segments.load(Relaxed),
+                blocks: counters.blocks.load(Relaxed),
+                damaged: self.damage.n_entries(),
+            },
             // A store that cannot report its usage fails elsewhere too, where the error is handled.
-            store: inner.store.usage().unwrap_or_default(),
+            store: self.store.usage().unwrap_or_default(),
             ..Stats::default()
         };
-        for group in inner.head.all_groups() {
+        for group in self.head.all_groups() {
             let group = group.lock();
             stats.n_groups += 1;
             stats.n_head_rows += group.rows.len() as u64;
             stats.add_active_series(group.key.shard(), group.n_active);
         }
-        let since = inner.times.now() - ACTIVE;
-        for group in inner.head.all_pushed_groups() {
+        let since = self.times.now() - ACTIVE;
+        for group in self.head.all_pushed_groups() {
             let group = group.lock();
             stats.n_groups += 1;
             for page in &group.pages {
@@ -107,27 +113,6 @@ impl Tsdb {
             }
         }
         stats
-    }
-
-    /// Returns the cardinality of the active series in the shards that `wanted` accepts, with the `n_pairs` label pairs
-    /// that have the most series.
-    pub fn cardinality_stats(
-        &self,
-        wanted: impl Fn(Shard) -> bool,
-        n_pairs: usize,
-    ) -> CardinalityStats {
-        self.inner.head.index.read().cardinality(wanted, n_pairs)
-    }
-
-    /// Returns the active series in the shards that `wanted` accepts by the values of `label`, or by label name if it is
-    /// empty.
-    pub fn label_usage(&self, wanted: impl Fn(Shard) -> bool, label: &str) -> Vec<LabelUsage> {
-        let index = self.inner.head.index.read();
-        if label.is_empty() {
-            index.usage_by_name(wanted)
-        } else {
-            index.usage_by_value(wanted, label)
-        }
     }
 }
 

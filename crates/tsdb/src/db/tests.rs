@@ -5,10 +5,10 @@ use model::{
     Deletion, GroupKey, GroupSlice, Labels, Matcher, Millis, NodeId, Outcome, RowHeader,
     SeriesQuery, Stamp, TimeRange, Timestamp,
 };
+use store::MemoryStore;
 
 use super::*;
 use crate::{DictionaryId, ErrorKind, Ordinal, RowValues};
-use store::MemoryStore;
 
 pub(super) const GROUP: GroupKey = GroupKey(0x0001_0000_0000_0007);
 
@@ -167,7 +167,7 @@ fn the_better_row_of_a_slot_replaces_the_other() {
         text(&select(&open(&store, 0), &[], TimeRange::ALL)),
         expected
     );
-    assert_eq!(db.stats().rows_rejected_total, 1);
+    assert_eq!(db.stats().totals.rows_rejected, 1);
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn a_sample_is_in_range_by_its_explicit_timestamp() {
     values.set(defined.ordinals[0], 1.0, Some(at(-4_000_000)));
     values.set(defined.ordinals[1], 2.0, None);
     db.append(GROUP, head(300_000), &values).unwrap();
-    assert_eq!(db.stats().samples_out_of_window_total, 1);
+    assert_eq!(db.stats().totals.samples_out_of_window, 1);
 }
 
 #[test]

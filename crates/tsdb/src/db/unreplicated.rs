@@ -1,13 +1,14 @@
 //! Remembers that samples were imported from files. No replica has them, whatever its coverage says.
 use model::Timestamp;
+use parking_lot::Mutex;
 use store::{Batch, Store};
 
-use super::Tsdb;
+use super::families::Families;
 use crate::{error::TsdbError, keys::META};
 
 const KEY: &[u8] = b"unreplicated";
 
-/// Reads the time that [`Tsdb::record_unreplicated`] has stored.
+/// Reads the time that [`Tsdb::record_unreplicated`](super::Tsdb::record_unreplicated) has stored.
 pub(super) fn load(store: &dyn Store) -> Result<Option<Timestamp>, TsdbError> {
     let decode = |bytes: Vec<u8>| bytes.try_into().map_or(i64::MAX, i64::from_be_bytes);
     Ok(store
@@ -16,28 +17,21 @@ pub(super) fn load(store: &dyn Store) -> Result<Option<Timestamp>, TsdbError> {
         .map(Timestamp::from_millis))
 }
 
-impl Tsdb {
-    /// Records that this database alone has some samples up to `until`.
-    ///
-    /// # Errors
-    /// An error of the store.
-    pub fn record_unreplicated(&self, until: Timestamp) -> Result<(), TsdbError> {
-        let mut recorded = self.inner.unreplicated.lock();
-        if *recorded < Some(until) {
-            let mut batch = Batch::new();
-            batch.put(META, KEY, until.as_millis().to_be_bytes());
-            self.inner.families.write(batch)?;
-            *recorded = Some(until);
-        }
-        Ok(())
+/// Raises the `recorded` time to `until`.
+pub(super) fn record(
+    recorded: &Mutex<Option<Timestamp>>,
+    families: &Families,
+    until: Timestamp,
+) -> Result<(), TsdbError> {
+    let mut recorded = recorded.lock();
+    if *recorded < Some(until) {
+        let mut batch = Batch::new();
+        batch.put(META, KEY, until.as_millis().to_be_bytes());
+        families.write(batch)?;
+        *recorded = Some(until);
     }
-
-    /// Returns the time of the newest sample that this database alone has.
-    pub fn unreplicated_until(&self) -> Option<Timestamp> {
-        *self.inner.unreplicated.lock()
-    }
+    Ok(())
 }
-
 #[cfg(test)]
 mod tests {
     use store::MemoryStore;

@@ -3,13 +3,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::{GroupKey, Labels, TimeRange};
 use roaring::RoaringBitmap;
-use store::KeyRange;
+use store::{KeyRange, Store};
 
 use super::{
-    Database, Tsdb,
-    blocks::{ReadPurpose, StoredBlock},
-    damage::skip_damaged,
+    Database,
+    blocks::{BlockReader, ReadPurpose, StoredBlock},
+    damage::{Damage, skip_damaged},
+    families::Families,
+    head::Head,
     series_labels::SeriesLabels,
+    stats::Counters,
+    time_bounds::TimeBounds,
 };
 use crate::{
     codec::DecodeError,
@@ -20,7 +24,7 @@ use crate::{
     row::{DictionaryId, Ordinal},
 };
 
-/// What [`Tsdb::verify`] checked and found.
+/// What [`Tsdb::verify`](super::Tsdb::verify) checked and found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VerifyReport {
     /// The number of records in the log.
@@ -37,52 +41,69 @@ pub struct VerifyReport {
     pub problems: Vec<String>,
 }
 
-impl Tsdb {
-    /// Reads the whole database and checks its consistency. Nothing may be appended meanwhile.
-    ///
-    /// # Errors
-    /// An error of the store. Corruption is not an error but part of the report.
-    pub fn verify(&self) -> Result<VerifyReport, TsdbError> {
-        let (inner, mut report) = (&*self.inner, VerifyReport::default());
-        for generation in inner.families.spans(FamilyKind::Rows) {
-            inner.verify_rows(&FamilyKind::Rows.family(generation), &mut report)?;
-        }
-        let mut segments: BTreeMap<i64, SeriesSet> = BTreeMap::new();
-        for period in inner.families.spans(FamilyKind::Segments) {
-            let start = FamilyKind::Segments.start(period);
-            let day = segments.entry(FamilyKind::Index.span_at(start));
-            let day = day.or_default();
-            let series = inner.verify_blocks(FamilyKind::Segments, period, &mut report)?;
-            for (dictionary, ordinals) in series {
-                *day.entry(dictionary).or_default() |= ordinals;
-            }
-        }
-        let mut blocks: BTreeMap<i64, SeriesSet> = BTreeMap::new();
-        for day in inner.families.spans(FamilyKind::Blocks) {
-            let series = inner.verify_blocks(FamilyKind::Blocks, day, &mut report)?;
-            blocks.insert(day, series);
-        }
-        for day in inner.families.spans(FamilyKind::Index) {
-            blocks.entry(day).or_default();
-        }
-        for (day, blocks) in blocks {
-            let segments = segments.remove(&day).unwrap_or_default();
-            inner.verify_index(day, &blocks, &segments, &mut report)?;
-        }
-        inner.verify_active_index(&mut report);
-        let losses = inner.damage.losses(TimeRange::ALL, |_| true);
-        report.problems.extend(losses.iter().map(TsdbError::chain));
-        Ok(report)
-    }
-}
-
 impl VerifyReport {
     fn add_error(&mut self, error: &TsdbError) {
         self.problems.push(error.chain());
     }
 }
 
-impl Database {
+/// Describes and checks what is stored, without changing it.
+pub(super) struct Inspector<'d> {
+    pub(super) store: &'d dyn Store,
+    pub(super) head: &'d Head,
+    pub(super) families: &'d Families,
+    pub(super) blocks: &'d BlockReader,
+    pub(super) times: &'d TimeBounds,
+    pub(super) damage: &'d Damage,
+    pub(super) counters: &'d Counters,
+}
+
+impl<'d> Inspector<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            store: &*db.store,
+            head: &db.head,
+            families: &db.families,
+            blocks: &db.blocks,
+            times: &db.times,
+            damage: &db.damage,
+            counters: &db.counters,
+        }
+    }
+
+    pub(super) fn verify(&self) -> Result<VerifyReport, TsdbError> {
+        let mut report = VerifyReport::default();
+        for generation in self.families.spans(FamilyKind::Rows) {
+            self.verify_rows(&FamilyKind::Rows.family(generation), &mut report)?;
+        }
+        let mut segments: BTreeMap<i64, SeriesSet> = BTreeMap::new();
+        for period in self.families.spans(FamilyKind::Segments) {
+            let start = FamilyKind::Segments.start(period);
+            let day = segments.entry(FamilyKind::Index.span_at(start));
+            let day = day.or_default();
+            let series = self.verify_blocks(FamilyKind::Segments, period, &mut report)?;
+            for (dictionary, ordinals) in series {
+                *day.entry(dictionary).or_default() |= ordinals;
+            }
+        }
+        let mut blocks: BTreeMap<i64, SeriesSet> = BTreeMap::new();
+        for day in self.families.spans(FamilyKind::Blocks) {
+            let series = self.verify_blocks(FamilyKind::Blocks, day, &mut report)?;
+            blocks.insert(day, series);
+        }
+        for day in self.families.spans(FamilyKind::Index) {
+            blocks.entry(day).or_default();
+        }
+        for (day, blocks) in blocks {
+            let segments = segments.remove(&day).unwrap_or_default();
+            self.verify_index(day, &blocks, &segments, &mut report)?;
+        }
+        self.verify_active_index(&mut report);
+        let losses = self.damage.losses(TimeRange::ALL, |_| true);
+        report.problems.extend(losses.iter().map(TsdbError::chain));
+        Ok(report)
+    }
+
     fn verify_rows(&self, family: &str, report: &mut VerifyReport) -> Result<(), TsdbError> {
         for entry in self.store.scan_once(family, KeyRange::prefix(&[DATA]))? {
             let on_damage = &mut |error: TsdbError| report.add_error(&error);
@@ -165,7 +186,7 @@ impl Database {
         report: &mut VerifyReport,
     ) -> Result<(), TsdbError> {
         let family = FamilyKind::Index.family(day);
-        let contents = match DayIndex::new(&*self.store, family.clone()).contents() {
+        let contents = match DayIndex::new(self.store, family.clone()).contents() {
             Ok(contents) => contents,
             Err(error) => {
                 report.add_error(&error);

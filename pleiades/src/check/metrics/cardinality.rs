@@ -1,6 +1,4 @@
 //! The table of series per metric that `--extended` prints.
-use std::fmt::Write as _;
-
 use model::MetricType;
 
 use super::family::Family;
@@ -23,18 +21,7 @@ pub(super) fn table(families: &[Family]) -> String {
     });
     let last = ["Total".to_owned(), total.to_string(), "100%".to_owned()];
     let rows: Vec<[String; 3]> = [header].into_iter().chain(rows).chain([last]).collect();
-    let widths = [0, 1, 2].map(|column| {
-        let widths = rows.iter().map(|row| row[column].chars().count());
-        widths.max().unwrap_or(0) + PADDING
-    });
-    let mut table = String::new();
-    for row in &rows {
-        for (cell, width) in row.iter().zip(widths) {
-            let _ = write!(table, "{cell:width$}");
-        }
-        table.push('\n');
-    }
-    table
+    crate::table::like_promtool(&rows, |_, widest| widest + PADDING)
 }
 
 /// Returns the number of series of `family`. Like promtool, it assumes that all metrics of a histogram or summary have

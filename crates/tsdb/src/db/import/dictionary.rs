@@ -2,9 +2,9 @@
 use model::{GroupKey, Labels, TimeRange};
 use store::Batch;
 
-use super::super::Database;
 use crate::{
     codec::{DecodeError, Reader, open, put_uvarint, seal},
+    db::import::Importer,
     dictionary::Dictionary,
     error::TsdbError,
     keys::{FamilyKind, Key, MARK},
@@ -13,7 +13,7 @@ use crate::{
 
 const VERSION: u8 = 1;
 
-impl Database {
+impl Importer<'_> {
     /// Returns a dictionary for rows of `group` that are imported on `day`: the last one if it contains all of `labels`,
     /// or else a new one, which is put into `batch`.
     ///
@@ -34,7 +34,7 @@ impl Database {
             .head
             .dictionary_ids
             .lock()
-            .allocate_for_import(&*self.store)?;
+            .allocate_for_import(self.store)?;
         let mut dictionary = Dictionary::new(id);
         dictionary.extend(labels);
         let stored = dictionary.store(group, day, batch);

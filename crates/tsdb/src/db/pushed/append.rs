@@ -7,12 +7,12 @@ use parking_lot::MutexGuard;
 use store::Batch;
 
 use super::{
-    super::Database,
     PushOutcome, PushedSamples, RejectReason, RejectedSample, SeriesName,
     check::{Bounds, SampleStatus, Stored, with_reset_hint},
     recall::Recalled,
 };
 use crate::{
+    db::pushed::Pusher,
     dictionary::PendingLabels,
     error::TsdbError,
     keys::FamilyKind,
@@ -43,7 +43,7 @@ struct GroupBatch<'g> {
     is_unsure: bool,
 }
 
-impl Database {
+impl Pusher<'_> {
     /// See [`super::super::Tsdb::append_pushed`]; `is_backfill` accepts out-of-order samples of any age.
     pub(super) fn push(
         &self,
@@ -51,8 +51,8 @@ impl Database {
         stamp: &dyn Fn(GroupKey) -> Stamp,
         is_backfill: bool,
     ) -> Result<PushOutcome, TsdbError> {
-        self.head.dictionary_ids.lock().reserve(&*self.store)?;
-        let bounds = Bounds::new(self, is_backfill);
+        self.head.dictionary_ids.lock().reserve(self.store)?;
+        let bounds = Bounds::new(self.times, is_backfill);
         let mut outcome = PushOutcome::default();
         let mut by_group: Vec<(GroupKey, usize)> = Vec::with_capacity(series.len());
         for (i, pushed) in series.iter().enumerate() {
@@ -263,7 +263,7 @@ impl Database {
         // A sender that is faster than the maintenance timer flushes its group itself, unless maintenance is running: a
         // period must not get segments while it is compacted. The timer repeats what fails.
         if is_large && let Some(_maintenance) = self.maintenance.try_lock() {
-            is_due |= self.flush_pushed(group, Page::is_due).is_err();
+            is_due |= self.flusher.flush_pushed(group, Page::is_due).is_err();
         }
         if is_due {
             self.head.flush_queue.lock().push(group.key);
@@ -291,7 +291,7 @@ impl PageBatch {
     }
 
     /// Adds a new sample of `page`.
-    fn push(&mut self, page: &mut Page, mut point: Point) {
+    pub(super) fn push(&mut self, page: &mut Page, mut point: Point) {
         let (at, ordinal) = (point.at, point.ordinal);
         self.extend_times(at);
         if let Some(histogram) = point.histogram.take() {

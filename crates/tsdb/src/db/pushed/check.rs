@@ -4,7 +4,7 @@ use std::sync::Arc;
 use model::{Histogram, ResetHint, Sample, Timestamp, histogram::reset_hint_after};
 
 use super::{
-    super::{Database, MAX_AHEAD},
+    super::{MAX_AHEAD, time_bounds::TimeBounds},
     RejectReason,
     append::PageBatch,
 };
@@ -45,13 +45,13 @@ pub(super) enum Stored<'a> {
 
 impl Bounds {
     /// Returns the current bounds. `is_backfill` accepts out-of-order samples of any age.
-    pub(super) fn new(inner: &Database, is_backfill: bool) -> Self {
-        let newest = inner.times.newest().unwrap_or(Timestamp::MIN);
-        let window = inner.times.out_of_order_window();
+    pub(super) fn new(times: &TimeBounds, is_backfill: bool) -> Self {
+        let newest = times.newest().unwrap_or(Timestamp::MIN);
+        let window = times.out_of_order_window();
         let has_window = window.as_millis() > 0;
         Self {
-            oldest: inner.times.retention_start(),
-            newest: inner.times.now() + MAX_AHEAD,
+            oldest: times.retention_start(),
+            newest: times.now() + MAX_AHEAD,
             out_of_order_since: if is_backfill {
                 Timestamp::MIN
             } else if has_window {

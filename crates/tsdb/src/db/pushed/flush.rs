@@ -4,8 +4,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use model::{GroupKey, TimeRange, Timestamp};
 use store::Batch;
 
-use super::super::{Database, flush::stage_segment, flush_marks};
+use super::super::{flush::stage_segment, flush_marks};
 use crate::{
+    db::flush::Flusher,
     error::TsdbError,
     keys::FamilyKind,
     pushed::{Page, PushedGroup, record},
@@ -14,7 +15,7 @@ use crate::{
 /// Log records with this many samples on average are much larger than the entries that delete them.
 const LARGE_RECORD: usize = 32;
 
-impl Database {
+impl Flusher<'_> {
     /// Flushes the pages for which `is_due` returns true. Returns the number of segments. The caller must hold the lock
     /// of maintenance.
     ///

@@ -6,8 +6,7 @@ use std::collections::HashMap;
 
 use model::{Fingerprint, GroupKey, Millis, Sample, TimeRange};
 
-use super::super::Database;
-use crate::{error::TsdbError, pushed::Hidden};
+use crate::{db::pushed::Pusher, error::TsdbError, pushed::Hidden};
 
 /// A series that was silent for this long after a pushed sample is treated like a new one.
 const LOOK_AHEAD: Millis = Millis::from_seconds(2 * 3600);
@@ -27,7 +26,7 @@ impl Recalled {
     }
 }
 
-impl Database {
+impl Pusher<'_> {
     /// Reads what `group` has in and after `pushed`. `hidden` is what memory lacks of the database.
     pub(super) fn recall(
         &self,
@@ -37,7 +36,9 @@ impl Database {
     ) -> Result<Recalled, TsdbError> {
         let range = pushed.union(TimeRange::at(pushed.end() + LOOK_AHEAD));
         let on_damage = &mut |error| self.damage.report(&error);
-        let slice = self.read_all_series(group, range, &self.tombstones.current(), on_damage)?;
+        let slice =
+            self.reader
+                .read_all_series(group, range, &self.tombstones.current(), on_damage)?;
         let (mut recalled, mut until) = (Recalled::default(), range.start() - Millis::new(1));
         for (slice, series) in slice
             .iter()

@@ -1,8 +1,9 @@
 //! Series churn: vanished series leave memory long before their data is in blocks, and queries still return them.
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::*;
 use model::SeriesQuery;
+
+use super::*;
 
 const MINUTE: i64 = 60_000;
 const INTERVAL: i64 = 30_000;
@@ -155,7 +156,7 @@ fn a_rebuilt_index_lists_evicted_series() {
     let db = open(&store, 0);
     let end = 40 * MINUTE;
     run(&db, 0, end, |_, _| ());
-    db.inner.rebuild_index(0).unwrap();
+    compact::Compactor::new(&db.inner).rebuild_index(0).unwrap();
     check(&db, end);
 }
 

@@ -1,8 +1,8 @@
 //! Damaged data is skipped and named in the errors of every query that needs it, also after it was compacted away.
-use super::*;
 use model::{SeriesQuery, Shard};
 use store::KeyRange;
 
+use super::*;
 use crate::keys::FamilyKind;
 
 const MINUTE: i64 = 60_000;
@@ -75,7 +75,7 @@ fn a_damaged_segment_is_reported_before_and_after_its_compaction() {
     assert!(errors.iter().all(|e| e.kind() == ErrorKind::Corrupt));
     // Damage is counted once, however often it is found.
     assert_eq!(found(&db, "a", TimeRange::ALL).1.len(), n_damaged);
-    assert_eq!(db.stats().damaged_total, n_damaged as u64);
+    assert_eq!(db.stats().totals.damaged, n_damaged as u64);
     let names = db.take_damage();
     assert_eq!(names.len(), n_damaged);
     assert!(
@@ -94,7 +94,7 @@ fn a_damaged_segment_is_reported_before_and_after_its_compaction() {
         assert!(errors.iter().all(|e| e.group() == Some(GROUP)));
         assert_eq!(whole(&db, "a", after), 180);
         assert_eq!(whole(&db, "b", TimeRange::ALL), 300);
-        assert_eq!(db.stats().damaged_total, n_damaged as u64);
+        assert_eq!(db.stats().totals.damaged, n_damaged as u64);
     }
     // After retention, no loss is reported.
     db.maintain(at(16 * 24 * HOUR)).unwrap();

@@ -1,9 +1,9 @@
 //! Deletions: what they hide, what stays visible, and how the data is removed.
 use model::{Sample, SeriesQuery, is_deleted_nan};
+use store::Store;
 
 use super::*;
 use crate::PushedSamples;
-use store::Store;
 
 const MINUTE: i64 = 60_000;
 const HOUR: i64 = 60 * MINUTE;
@@ -131,7 +131,7 @@ fn compaction_and_cleaning_remove_deleted_samples() {
             (expected.clone(), expected.clone())
         );
         assert_eq!(values(&db, "b").len(), 12 * 60);
-        assert_eq!(db.stats().damaged_total, 0);
+        assert_eq!(db.stats().totals.damaged, 0);
     }
 }
 

@@ -11,10 +11,10 @@ use model::{
     is_deleted_nan,
 };
 use proptest::prelude::*;
+use store::Store;
 
 use super::*;
 use crate::{PushedSamples, RejectReason};
-use store::Store;
 
 const SCRAPED: [u64; 3] = [1, 2 << 48, 3 << 50];
 const MINUTE: i64 = 60_000;
@@ -318,7 +318,7 @@ impl Harness {
             Step::Restart => self.db = Self::open(&self.store, self.now),
             Step::Crash => self.crash(),
         }
-        assert_eq!(self.db.stats().damaged_total, 0);
+        assert_eq!(self.db.stats().totals.damaged, 0);
     }
 
     fn scrape(&mut self, group: GroupKey, ahead: i64, epoch: u64, series: &[(u8, u32)]) {

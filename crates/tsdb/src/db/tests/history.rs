@@ -1,7 +1,8 @@
 //! Rows over time: segments, blocks, retention and damage.
+use model::SeriesQuery;
+
 use super::*;
 use crate::keys::FamilyKind;
-use model::SeriesQuery;
 
 const MINUTE: i64 = 60_000;
 const HOUR: i64 = 60 * MINUTE;
@@ -49,7 +50,7 @@ fn rows_are_flushed_and_compacted_and_read_as_one() {
         let stats = db.stats();
         let range = TimeRange::new(at(0), at(26 * HOUR - MINUTE)).unwrap();
         assert_eq!(stats.time_range, Some(range));
-        assert_eq!(stats.damaged_total, 0);
+        assert_eq!(stats.totals.damaged, 0);
     }
 }
 
@@ -165,7 +166,7 @@ fn damaged_data_is_reported_and_the_rest_is_returned() {
     assert_eq!(error.kind(), ErrorKind::Corrupt);
     expect_test::expect!["read the group 0001000000000007: decode the block of group 0001000000000007 up to 7140.000 with dictionary 0 in the family blocks-0: checksum does not match at byte 47"].assert_eq(&error.chain());
     assert!(select.next().is_none());
-    assert_eq!(db.stats().damaged_total, 1);
+    assert_eq!(db.stats().totals.damaged, 1);
 }
 
 #[test]

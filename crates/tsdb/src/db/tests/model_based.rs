@@ -2,9 +2,9 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use store::Store;
 
 use super::*;
-use store::Store;
 
 const GROUPS: [u64; 3] = [1, 2 << 48, 3 << 50];
 const MINUTE: i64 = 60_000;
@@ -161,7 +161,7 @@ fn run(steps: Vec<Step>) {
                 store.sync().unwrap();
             }
         }
-        assert_eq!(db.stats().damaged_total, 0);
+        assert_eq!(db.stats().totals.damaged, 0);
         assert_eq!(db.verify().unwrap().problems, [""; 0]);
     }
     assert_eq!(

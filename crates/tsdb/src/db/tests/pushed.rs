@@ -3,10 +3,10 @@ use std::collections::BTreeMap;
 
 use model::Sample;
 use proptest::prelude::*;
+use store::Store;
 
 use super::*;
 use crate::{PushOutcome, PushedSamples, RejectReason};
-use store::Store;
 
 const MINUTE: i64 = 60_000;
 const HOUR: i64 = 60 * MINUTE;
@@ -98,9 +98,9 @@ fn series_of_one_source_share_a_group_with_partial_rows() {
         assert_eq!(db.stats().n_groups, 1);
         assert_eq!(db.stats().n_active_series, 3);
     }
-    assert_eq!(db.stats().samples_identical_total, 2);
+    assert_eq!(db.stats().totals.samples_identical, 2);
     assert_eq!(
-        db.stats().samples_rejected_total[&RejectReason::OutOfOrder],
+        db.stats().totals.samples_rejected[&RejectReason::OutOfOrder],
         1
     );
 }
@@ -215,7 +215,7 @@ fn a_group_spans_several_pages_and_silent_series_leave_memory() {
         assert_eq!(lasting[0].series[0].values, values.into());
         let all = select(&db, &[], TimeRange::ALL);
         assert_eq!(all[0].series.len(), 12_501);
-        assert_eq!(db.stats().damaged_total, 0);
+        assert_eq!(db.stats().totals.damaged, 0);
     }
 }
 
@@ -450,7 +450,7 @@ fn run(steps: Vec<Step>) {
                 store.sync().unwrap();
             }
         }
-        assert_eq!(db.stats().damaged_total, 0);
+        assert_eq!(db.stats().totals.damaged, 0);
     }
     let expected: BTreeMap<_, _> = stored
         .into_iter()

@@ -111,7 +111,9 @@ fn apply(operation: &Operation, db: &mut Tsdb, store: &MemoryStore) {
                 time: None,
                 bytes: Some(1),
             });
-            db.inner.apply_retention().unwrap();
+            retention::Expirer::new(&db.inner)
+                .apply_retention()
+                .unwrap();
         }
         Operation::Restart => *db = open(store, NOW),
     }
