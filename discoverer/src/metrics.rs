@@ -7,6 +7,7 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
+use runtime::Register as _;
 
 use crate::{
     discovery::{self, kube::KindState},
@@ -40,14 +41,10 @@ pub(crate) struct Metrics {
     epoch: Gauge,
     config_version: Gauge,
     targets: Gauge,
-    /// Number of discovery mechanisms of the configuration that are skipped.
     pub(crate) skipped: Gauge,
-    /// Number of generated jobs and rule files that conflict with the user's configuration.
     pub(crate) skipped_parts: Gauge,
     reload_successful: Gauge<f64, AtomicU64>,
-    /// Number of assignment messages sent to ingesters.
     pub(crate) assignments: Counter,
-    /// Metrics of discovery, which are set while this discoverer leads.
     pub(crate) discovery: Arc<discovery::Metrics>,
     watched: Family<KindLabel, Gauge>,
     selected: Family<KindLabel, Gauge>,
@@ -56,97 +53,25 @@ pub(crate) struct Metrics {
 
 impl Metrics {
     /// Creates and registers the metrics.
-    pub(crate) fn new(registry: &mut Registry) -> Self {
-        let metrics = Self {
-            discovery: Arc::new(discovery::Metrics::new(registry)),
-            ..Self::default()
-        };
-        let gauges = [
-            (
-                "pleiades_discoverer_leader",
-                "1 if this discoverer leads",
-                &metrics.leader,
-            ),
-            (
-                "pleiades_discoverer_members",
-                "Members of the cluster, whatever their role and state",
-                &metrics.members,
-            ),
-            (
-                "pleiades_discoverer_missing_ingesters",
-                "Ingesters that did not leave the cluster and have no lease",
-                &metrics.missing_ingesters,
-            ),
-            (
-                "pleiades_discoverer_underreplicated_shards",
-                "Shards with fewer complete copies than the replication factor; 0 unless this discoverer leads",
-                &metrics.underreplicated_shards,
-            ),
-            (
-                "pleiades_discoverer_crowded_shards",
-                "Shards whose copies share a zone although there are enough zones; 0 unless this discoverer leads",
-                &metrics.crowded_shards,
-            ),
-            (
-                "pleiades_discoverer_epoch",
-                "The epoch of the current shard map",
-                &metrics.epoch,
-            ),
-            (
-                "pleiades_discoverer_config_version",
-                "The version of the current configuration",
-                &metrics.config_version,
-            ),
-            (
-                "pleiades_discoverer_targets",
-                "Targets to scrape that the leader has discovered",
-                &metrics.targets,
-            ),
-            (
-                "pleiades_discoverer_skipped_discovery_configs",
-                "Discovery mechanisms of the configuration that are skipped because they are not supported",
-                &metrics.skipped,
-            ),
-            (
-                "pleiades_operator_skipped",
-                "Jobs and rule files of valid objects that are skipped because they conflict with prometheus.yml",
-                &metrics.skipped_parts,
-            ),
-        ];
-        for (name, help, gauge) in gauges {
-            registry.register(name, help, gauge.clone());
-        }
-        registry.register(
-            "prometheus_config_last_reload_successful",
-            "1 if the configuration files were valid when they were last read",
-            metrics.reload_successful.clone(),
-        );
-        registry.register(
-            "pleiades_discoverer_assignment_messages",
-            "Assignment messages sent to ingesters",
-            metrics.assignments.clone(),
-        );
-        let kind_gauges = [
-            (
-                "pleiades_operator_watched",
-                "1 if all objects of the kind are known, 0 if the kind is not installed or may not be read",
-                &metrics.watched,
-            ),
-            (
-                "pleiades_operator_selected",
-                "Objects of the kind that the manifest selects, including rejected ones",
-                &metrics.selected,
-            ),
-            (
-                "pleiades_operator_refused",
-                "Objects of the kind that the manifest selects and that were rejected",
-                &metrics.rejected,
-            ),
-        ];
-        for (name, help, family) in kind_gauges {
-            registry.register(name, help, family.clone());
-        }
-        metrics
+    pub(crate) fn new(r: &mut Registry) -> Self {
+        Self {
+leader: r.add("pleiades_discoverer_leader", "1 if this discoverer leads"),
+members: r.add("pleiades_discoverer_members", "Members of the cluster, whatever their role and state"),
+missing_ingesters: r.add("pleiades_discoverer_missing_ingesters", "Ingesters that did not leave the cluster and have no lease"),
+underreplicated_shards: r.add("pleiades_discoverer_underreplicated_shards", "Shards with fewer complete copies than the replication factor; 0 unless this discoverer leads"),
+crowded_shards: r.add("pleiades_discoverer_crowded_shards", "Shards whose copies share a zone although there are enough zones; 0 unless this discoverer leads"),
+epoch: r.add("pleiades_discoverer_epoch", "The epoch of the current shard map"),
+config_version: r.add("pleiades_discoverer_config_version", "The version of the current configuration"),
+targets: r.add("pleiades_discoverer_targets", "Targets to scrape that the leader has discovered"),
+skipped: r.add("pleiades_discoverer_skipped_discovery_configs", "Discovery mechanisms of the configuration that are skipped because they are not supported"),
+skipped_parts: r.add("pleiades_operator_skipped", "Jobs and rule files of valid objects that are skipped because they conflict with prometheus.yml"),
+reload_successful: r.add("prometheus_config_last_reload_successful", "1 if the configuration files were valid when they were last read"),
+assignments: r.add("pleiades_discoverer_assignment_messages", "Assignment messages sent to ingesters"),
+watched: r.add("pleiades_operator_watched", "1 if all objects of the kind are known, 0 if the kind is not installed or may not be read"),
+selected: r.add("pleiades_operator_selected", "Objects of the kind that the manifest selects, including rejected ones"),
+rejected: r.add("pleiades_operator_refused", "Objects of the kind that the manifest selects and that were rejected"),
+discovery: Arc::new(discovery::Metrics::new(r)),
+}
     }
 
     /// Records which kinds of objects are known.

@@ -22,7 +22,7 @@ pub struct Args {
     /// Join although the data directory belongs to another cluster. Its samples stay, and get no further copies.
     #[arg(long = "cluster.adopt-disk", env = "PLEIADES_CLUSTER_ADOPT_DISK")]
     pub adopt_disk: bool,
-    /// Retention and durability.
+    /// How long samples are kept, and when they are synced to disk.
     #[command(flatten)]
     pub storage: StorageSettings,
     /// How often two hours of samples are verified and compared with other replicas; 0s turns this off.

@@ -6,6 +6,7 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family, histogram::Histogram},
     registry::{Metric, Registry, Unit},
 };
+use runtime::Register as _;
 
 const PREFIX: &str = "pleiades_ingester_";
 
@@ -41,8 +42,7 @@ impl Registrar {
 
     /// Registers `metric` under its whole `name`, and returns it.
     pub(crate) fn add_as<M: Metric + Clone>(&mut self, name: &str, help: &str, metric: M) -> M {
-        self.0.register(name, help, metric.clone());
-        metric
+        self.0.add_with(name, help, metric)
     }
 
     /// Returns a new counter of bytes.

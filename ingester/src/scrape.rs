@@ -54,7 +54,7 @@ use crate::{
 /// Batches of target changes that may wait for the pool. The assignment stream waits when the channel is full.
 const MAX_PENDING_CHANGES: usize = 16;
 
-/// What all scrape loops use.
+/// The state that all scrape loops of an ingester share.
 pub(crate) struct Scraping {
     node: Arc<Node>,
     storage: Arc<Storage>,

@@ -3,10 +3,10 @@ mod batches;
 mod chunks;
 mod exemplars;
 mod export;
+mod local;
 mod metadata;
 mod pinned;
 mod pushdown;
-mod reader;
 mod sample_messages;
 mod scrapes;
 mod service;
@@ -30,8 +30,8 @@ use proto::{
 use runtime::{Listener, Tasks, serve_grpc};
 use tonic::{Request, Status, service::interceptor::InterceptedService};
 
+use self::{local::Local, service::Service, write::Declined};
 pub(crate) use self::{pinned::QueryResources, status::StatusPages};
-use self::{reader::Reader, service::Service, write::Declined};
 use crate::{
     limits::SeriesLimiter,
     metrics::{ByReason, Registrar},
@@ -41,7 +41,7 @@ use crate::{
     targets::Targets,
 };
 
-/// What all calls use.
+/// The state that the handlers of all calls share.
 pub(crate) struct Serving {
     pub(crate) node: Arc<Node>,
     pub(crate) storage: Arc<Storage>,
@@ -56,7 +56,7 @@ pub(crate) struct Serving {
 impl Serving {
     /// Returns the interface for callers in this process.
     pub(crate) fn local(self: &Arc<Self>) -> Arc<dyn LocalIngester> {
-        Arc::new(Reader(Arc::clone(self)))
+        Arc::new(Local(Arc::clone(self)))
     }
 
     /// Returns the version of the coverage. Rows that are read afterwards include all that it claims.

@@ -17,7 +17,7 @@ pub struct Settings {
     pub is_only_ingester: bool,
     /// Whether a disk that belongs to another cluster joins this one. Otherwise the ingester ends with an error.
     pub adopt_disk: bool,
-    /// Retention and durability.
+    /// How long samples are kept, and when they are synced to disk.
     pub storage: StorageSettings,
     /// How often two hours of rows are compared with other replicas; `None` never compares them.
     pub scrub_interval: Option<Duration>,

@@ -13,6 +13,7 @@ use prometheus_client::{
     registry::Registry,
 };
 use rules::Group;
+use runtime::Register as _;
 
 /// The label with the file and the name of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -39,185 +40,112 @@ pub(crate) struct AlertmanagerLabel {
 /// The metrics of one ruler. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct Metrics {
-    /// Number of group evaluations.
     iterations: Counter,
-    /// Number of group evaluations that were skipped because the previous one took too long.
     pub(crate) iterations_missed: Counter,
-    /// Number of rule evaluations.
     pub(crate) evaluations: Counter,
-    /// Number of failed rule evaluations.
     pub(crate) evaluation_failures: Counter,
-    /// Duration of group evaluations in seconds.
     iteration_seconds: Histogram,
-    /// Number of written samples.
     pub(crate) samples: Counter,
-    /// Number of samples that were dropped because too many were waiting.
     pub(crate) samples_dropped: Counter,
-    /// Number of retried writes.
     pub(crate) write_retries: Counter,
-    /// Number of groups that this ruler evaluates.
     pub(crate) groups: Gauge,
-    /// Number of rules of each group.
     rules: Family<RuleGroup, Gauge>,
-    /// The interval of each group, and the end, the duration and the samples of its last evaluation.
     interval: GroupGauge,
     last_time: GroupGauge,
     last_duration: GroupGauge,
     last_samples: GroupGauge,
-    /// Number of rules that wait for data.
     pub(crate) waiting_rules: Gauge,
-    /// Number of alerts sent to each Alertmanager.
     pub(crate) alerts_sent: Family<AlertmanagerLabel, Counter>,
-    /// Number of alerts dropped because the queue was full or the Alertmanager did not accept them.
     pub(crate) alerts_dropped: Family<AlertmanagerLabel, Counter>,
-    /// Number of alerts in failed requests.
     pub(crate) notification_errors: Family<AlertmanagerLabel, Counter>,
-    /// Number of alerts in the queue of each Alertmanager.
     pub(crate) queued: Family<AlertmanagerLabel, Gauge>,
-    /// Maximum number of alerts in a queue.
     pub(crate) queue_capacity: Gauge,
-    /// Number of Alertmanagers.
     pub(crate) alertmanagers: Gauge,
 }
 
 impl Metrics {
     /// Creates and registers the metrics.
-    pub(crate) fn new(registry: &mut Registry) -> Self {
-        let mut counter = |name: &str, help: &str| {
-            let counter = Counter::default();
-            registry.register(name, help, counter.clone());
-            counter
-        };
-        let iterations = counter(
-            "prometheus_rule_group_iterations",
-            "Evaluations of rule groups",
-        );
-        let iterations_missed = counter(
-            "prometheus_rule_group_iterations_missed",
-            "Evaluations of groups that were skipped because the previous one still ran",
-        );
-        let evaluations = counter("prometheus_rule_evaluations", "Rule evaluations");
-        let evaluation_failures = counter(
-            "prometheus_rule_evaluation_failures",
-            "Rule evaluation failures",
-        );
-        let samples = counter(
-            "pleiades_ruler_samples_written",
-            "Samples of rules written to ingesters",
-        );
-        let samples_dropped = counter(
-            "pleiades_ruler_samples_dropped",
-            "Samples of rules dropped because ingesters could not be reached for long",
-        );
-        let write_retries = counter(
-            "pleiades_ruler_write_retries",
-            "Failed writes that were retried",
-        );
-        let mut by_alertmanager = |name: &str, help: &str| {
-            let counters = Family::<AlertmanagerLabel, Counter>::default();
-            registry.register(name, help, counters.clone());
-            counters
-        };
-        let alerts_sent = by_alertmanager(
-            "prometheus_notifications_sent",
-            "Total number of alerts sent",
-        );
-        let alerts_dropped = by_alertmanager(
-            "prometheus_notifications_dropped",
-            "Total number of alerts dropped due to errors when sending to Alertmanager",
-        );
-        let notification_errors = by_alertmanager(
-            "prometheus_notifications_errors",
-            "Total number of sent alerts affected by errors",
-        );
-        let queued = Family::default();
-        registry.register(
-            "prometheus_notifications_queue_length",
-            "The number of alert notifications in the queue",
-            queued.clone(),
-        );
-        let iteration_seconds = Histogram::new(exponential_buckets(0.001, 4.0, 8));
-        registry.register(
-            "prometheus_rule_group_duration_seconds",
-            "How long rule group evaluations took",
-            iteration_seconds.clone(),
-        );
-        let groups = Gauge::default();
-        registry.register(
-            "pleiades_ruler_groups",
-            "Rule groups that this ruler evaluates",
-            groups.clone(),
-        );
-        let rules = Family::default();
-        registry.register(
-            "prometheus_rule_group_rules",
-            "The number of rules",
-            rules.clone(),
-        );
-        let mut by_group = |name: &str, help: &str| {
-            let gauges = GroupGauge::default();
-            registry.register(
-                format!("prometheus_rule_group_{name}"),
-                help,
-                gauges.clone(),
-            );
-            gauges
-        };
-        let interval = by_group(
-            "interval_seconds",
-            "Time between two evaluations of a group",
-        );
-        let last_time = by_group(
-            "last_evaluation_timestamp_seconds",
-            "When a group was last evaluated",
-        );
-        let last_duration = by_group(
-            "last_duration_seconds",
-            "How long the last evaluation of a group took",
-        );
-        let last_samples = by_group(
-            "last_evaluation_samples",
-            "Samples and staleness markers of the last evaluation of a group",
-        );
-        let mut gauge = |name: &str, help: &str| {
-            let gauge = Gauge::default();
-            registry.register(name, help, gauge.clone());
-            gauge
-        };
-        let alertmanagers = gauge(
-            "prometheus_notifications_alertmanagers_discovered",
-            "The number of alertmanagers discovered and active",
-        );
-        let waiting_rules = gauge(
-            "pleiades_ruler_waiting_rules",
-            "Rules that are not evaluated because data is missing",
-        );
-        let queue_capacity = gauge(
-            "prometheus_notifications_queue_capacity",
-            "The capacity of the alert notifications queue",
-        );
+    pub(crate) fn new(r: &mut Registry) -> Self {
         Self {
-            iterations,
-            iterations_missed,
-            evaluations,
-            evaluation_failures,
-            iteration_seconds,
-            samples,
-            samples_dropped,
-            write_retries,
-            groups,
-            rules,
-            interval,
-            last_time,
-            last_duration,
-            last_samples,
-            waiting_rules,
-            alerts_sent,
-            alerts_dropped,
-            notification_errors,
-            queued,
-            queue_capacity,
-            alertmanagers,
+            iterations: r.add(
+                "prometheus_rule_group_iterations",
+                "Evaluations of rule groups",
+            ),
+            iterations_missed: r.add(
+                "prometheus_rule_group_iterations_missed",
+                "Evaluations of groups that were skipped because the previous one still ran",
+            ),
+            evaluations: r.add("prometheus_rule_evaluations", "Evaluations of rules"),
+            evaluation_failures: r.add(
+                "prometheus_rule_evaluation_failures",
+                "Evaluations of rules that failed",
+            ),
+            iteration_seconds: r.add_with(
+                "prometheus_rule_group_duration_seconds",
+                "How long evaluations of groups took",
+                Histogram::new(exponential_buckets(0.001, 4.0, 8)),
+            ),
+            samples: r.add(
+                "pleiades_ruler_samples_written",
+                "Samples of rules written to ingesters",
+            ),
+            samples_dropped: r.add(
+                "pleiades_ruler_samples_dropped",
+                "Samples of rules dropped because ingesters could not be reached for long",
+            ),
+            write_retries: r.add(
+                "pleiades_ruler_write_retries",
+                "Failed writes that were retried",
+            ),
+            groups: r.add(
+                "pleiades_ruler_groups",
+                "Rule groups that this ruler evaluates",
+            ),
+            rules: r.add("prometheus_rule_group_rules", "Rules of a group"),
+            interval: r.add(
+                "prometheus_rule_group_interval_seconds",
+                "Time between two evaluations of a group",
+            ),
+            last_time: r.add(
+                "prometheus_rule_group_last_evaluation_timestamp_seconds",
+                "When a group was last evaluated",
+            ),
+            last_duration: r.add(
+                "prometheus_rule_group_last_duration_seconds",
+                "How long the last evaluation of a group took",
+            ),
+            last_samples: r.add(
+                "prometheus_rule_group_last_evaluation_samples",
+                "Samples and staleness markers of the last evaluation of a group",
+            ),
+            waiting_rules: r.add(
+                "pleiades_ruler_waiting_rules",
+                "Rules that are not evaluated because data is missing",
+            ),
+            alerts_sent: r.add(
+                "prometheus_notifications_sent",
+                "Alerts sent to an Alertmanager",
+            ),
+            alerts_dropped: r.add(
+                "prometheus_notifications_dropped",
+                "Alerts that did not fit into a queue or were not accepted",
+            ),
+            notification_errors: r.add(
+                "prometheus_notifications_errors",
+                "Alerts in failed requests",
+            ),
+            queued: r.add(
+                "prometheus_notifications_queue_length",
+                "Alerts that wait for an Alertmanager",
+            ),
+            queue_capacity: r.add(
+                "prometheus_notifications_queue_capacity",
+                "Alerts that fit into a queue",
+            ),
+            alertmanagers: r.add(
+                "prometheus_notifications_alertmanagers_discovered",
+                "Alertmanagers that get the alerts",
+            ),
         }
     }
 

@@ -9,7 +9,7 @@ use std::sync::{
 use coverage::Coverage;
 use model::{Labels, NodeId, SeriesQuery};
 use proto::{DELETION_KEY, MAX_MESSAGE_BYTES, NODE_KEY, v1};
-use runtime::{Components, Offload, TracedChannel};
+use runtime::{Components, TracedChannel};
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use crate::{CoverageCache, LocalIngester};
@@ -27,7 +27,6 @@ pub struct IngesterClient {
     channel: TracedChannel,
     n_received: Arc<AtomicU64>,
     local: Option<Arc<dyn LocalIngester>>,
-    offload: Offload,
     node: NodeId,
     address: String,
     coverages: CoverageCache,
@@ -78,7 +77,6 @@ impl IngesterClient {
             n_received: Arc::default(),
             rpc: rpc.max_decoding_message_size(MAX_MESSAGE_BYTES),
             local: components.local.get(address),
-            offload: components.offload,
             node,
             address: address.to_owned(),
             coverages: coverages.clone(),
@@ -145,53 +143,31 @@ impl IngesterClient {
         coverage.await
     }
 
-    /// Calls `take` with the label names of the selected series, in sorted batches, until `take` returns false.
-    /// Returns the coverage of the ingester.
+    /// Calls `take` with the values of the label `name` of the selected series, or with their label names if there is no `name`, in sorted
+    /// batches, until `take` returns false. Returns the coverage of the ingester.
     ///
     /// # Errors
     /// [`IngesterError`]
-    pub async fn label_names(
+    pub async fn labels(
         mut self,
+        name: Option<String>,
         query: SeriesQuery,
-        take: impl FnMut(Vec<String>) -> bool,
+        mut take: impl FnMut(Vec<String>) -> bool,
     ) -> Result<Arc<Coverage>, IngesterError> {
         if let Some(local) = self.local().await? {
-            return read(self.offload, take, local, move |local| {
-                local.label_names(&query)
-            })
-            .await;
+            let coverage = local.coverage();
+            take(local.labels(name, query).await?);
+            return Ok(coverage);
         }
-        let request = self.request(v1::LabelsRequest::from(&query));
-        let answer = self.rpc.label_names(request).await?;
-        let coverage = self.coverage_of(&answer).await?;
-        receive(answer, take, |batch| Ok(batch.values)).await?;
-        Ok(coverage)
-    }
-
-    /// Calls `take` with the values of the label `name` of the selected series, in sorted batches, until `take` returns
-    /// false. Returns the coverage of the ingester.
-    ///
-    /// # Errors
-    /// [`IngesterError`]
-    pub async fn label_values(
-        mut self,
-        name: String,
-        query: SeriesQuery,
-        take: impl FnMut(Vec<String>) -> bool,
-    ) -> Result<Arc<Coverage>, IngesterError> {
-        if let Some(local) = self.local().await? {
-            let offload = self
-                .offload
-                .unless(local.has_few_label_values(&name, &query));
-            let read_values = move |local: &dyn LocalIngester| local.label_values(&name, &query);
-            return read(offload, take, local, read_values).await;
-        }
-        let request = v1::LabelValuesRequest {
-            name,
-            within: Some((&query).into()),
+        let within = v1::LabelsRequest::from(&query);
+        let answer = if let Some(name) = name {
+            let within = Some(within);
+            let request = self.request(v1::LabelValuesRequest { name, within });
+            self.rpc.label_values(request).await?
+        } else {
+            let request = self.request(within);
+            self.rpc.label_names(request).await?
         };
-        let request = self.request(request);
-        let answer = self.rpc.label_values(request).await?;
         let coverage = self.coverage_of(&answer).await?;
         receive(answer, take, |batch| Ok(batch.values)).await?;
         Ok(coverage)
@@ -205,11 +181,12 @@ impl IngesterClient {
     pub async fn series(
         mut self,
         query: SeriesQuery,
-        take: impl FnMut(Vec<Labels>) -> bool,
+        mut take: impl FnMut(Vec<Labels>) -> bool,
     ) -> Result<Arc<Coverage>, IngesterError> {
         if let Some(local) = self.local().await? {
-            let offload = self.offload.unless(local.has_few_series(&query));
-            return read(offload, take, local, move |local| local.series(&query)).await;
+            let coverage = local.coverage();
+            take(local.series(query).await?);
+            return Ok(coverage);
         }
         let request = self.request(v1::LabelsRequest::from(&query));
         let answer = self.rpc.series(request).await?;
@@ -257,18 +234,6 @@ pub fn request_for<T>(node: NodeId, last_deletion: u64, message: T) -> Request<T
     metadata.insert(NODE_KEY, node.0.into());
     metadata.insert(DELETION_KEY, last_deletion.into());
     request
-}
-
-/// Reads from a local ingester and passes the result to `take`. Returns the coverage of the ingester.
-async fn read<T: Send + 'static>(
-    offload: Offload,
-    mut take: impl FnMut(Vec<T>) -> bool,
-    ingester: Arc<dyn LocalIngester>,
-    read: impl FnOnce(&dyn LocalIngester) -> Result<Vec<T>, IngesterError> + Send + 'static,
-) -> Result<Arc<Coverage>, IngesterError> {
-    let coverage = ingester.coverage();
-    take(offload.run(move || read(&*ingester)).await?);
-    Ok(coverage)
 }
 
 fn label_sets(batch: v1::SeriesResponse) -> Result<Vec<Labels>, Status> {

@@ -40,7 +40,7 @@ pub use disk::{Disk, Past};
 pub use features::{Feature, FeatureArgs};
 pub use identity::{Identity, Listeners, MemberSettings};
 pub use ingester_client::{IngesterClient, IngesterError, IngesterRpc, request_for};
-pub use local_ingester::{LocalIngester, Summaries};
+pub use local_ingester::LocalIngester;
 pub use membership::{Load, Membership};
 pub use reads::{Aggregation, Pin, ReadBatch, ReadBatches, SummaryRequest};
 pub use role::{check_role, role_name};

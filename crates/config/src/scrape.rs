@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use exposition::ScrapeProtocol;
-use model::{Labels, Millis, NameValidation, RelabelRule, quote::quote};
+use model::{Millis, NameValidation, RelabelRule, quote::quote};
 
 use crate::{
     Bytes, Discovery, Error, Global, HttpClient,
@@ -257,16 +257,6 @@ impl ScrapeJob {
         self.discovery
             .iter_mut()
             .for_each(|discovery| discovery.resolve_paths(directory));
-    }
-
-    /// Returns whether a target with these labels may produce the same series as another target: because scraped labels
-    /// take precedence, or because a metric relabeling rule may change a label of the target.
-    pub fn may_collide(&self, labels: &Labels) -> bool {
-        self.honor_labels
-            || self
-                .metric_relabel
-                .iter()
-                .any(|rule| labels.iter().any(|(name, _)| rule.may_change(name)))
     }
 
     /// Returns the maximum size of a response body in bytes, if it is limited.

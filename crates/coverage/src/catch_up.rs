@@ -41,7 +41,7 @@ pub struct Holdings<'a> {
 /// The other ingesters, as far as they answer.
 #[derive(Clone, Debug)]
 pub struct Peers {
-    /// Those that have answered.
+    /// The ingesters that have sent their coverage.
     pub answered: Vec<Peer>,
     /// The number of other ingesters, including those that did not answer.
     pub n_asked: usize,

@@ -6,7 +6,7 @@ use model::{Millis, Timestamp, protocol::CLOCK_MARGIN};
 
 use crate::{Peer, ShardSet, ShardTimes};
 
-/// A handover that takes longer waits for an ingester that is down or cut off.
+/// The time after which a handover counts as stalled by an ingester that is down or cut off.
 pub const STALLED_AFTER: Millis = Millis::from_seconds(20);
 
 /// The shards that an ingester has gained, but for which writers may still skip it.

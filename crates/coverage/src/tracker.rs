@@ -178,7 +178,7 @@ impl Tracker {
     /// Sets the shards of which this ingester is a replica by the shard map of `epoch`.
     pub fn set_owned(&mut self, epoch: u64, shards: ShardSet, now: Timestamp) {
         if epoch > self.known.epoch + 1 {
-            // In the maps that were missed, any shard may have moved away and back.
+            // This ingester has missed shard maps, in which any of its shards may have moved away and back.
             self.assign(self.scraped.clone(), ShardSet::EMPTY, now);
         }
         self.known.epoch = epoch;
@@ -307,7 +307,7 @@ impl Tracker {
         self.handovers.begin(&added, now);
     }
 
-    /// Returns true if others may have begun to skip this ingester.
+    /// Returns true if the lease may have expired, so that writers may be skipping this ingester.
     fn is_overdue(&self, now: Timestamp) -> bool {
         now > self.known.confirmed + CERTAIN_LEASE
     }

@@ -203,23 +203,6 @@ impl RelabelRule {
         Ok(())
     }
 
-    /// Returns true if the rule may set or remove the label `name`.
-    pub fn may_change(&self, name: &str) -> bool {
-        match self.action {
-            RelabelAction::Keep
-            | RelabelAction::Drop
-            | RelabelAction::KeepEqual
-            | RelabelAction::DropEqual => false,
-            RelabelAction::Replace => self.target_label.contains('$') || self.target_label == name,
-            RelabelAction::HashMod | RelabelAction::Lowercase | RelabelAction::Uppercase => {
-                self.target_label == name
-            }
-            RelabelAction::LabelMap => self.replacement.contains('$') || self.replacement == name,
-            RelabelAction::LabelDrop => self.regex.is_match(name),
-            RelabelAction::LabelKeep => !self.regex.is_match(name),
-        }
-    }
-
     /// Returns true if `template` can expand to a valid name.
     fn is_name_template(&self, template: &str) -> bool {
         match self.names {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::text::{encode_eof, encode_registry},
-    registry::Registry,
+    registry::{Metric, Registry},
 };
 
 use crate::process;
@@ -26,6 +26,24 @@ impl Default for Exposed {
             process: Arc::new(process::registry()),
             roles: Arc::default(),
         }
+    }
+}
+
+/// Creates metrics in a registry.
+pub trait Register {
+    /// Registers `metric`, and returns it.
+    fn add_with<M: Metric + Clone>(&mut self, name: &str, help: &str, metric: M) -> M;
+
+    /// Returns a new, registered metric.
+    fn add<M: Metric + Clone + Default>(&mut self, name: &str, help: &str) -> M {
+        self.add_with(name, help, M::default())
+    }
+}
+
+impl Register for Registry {
+    fn add_with<M: Metric + Clone>(&mut self, name: &str, help: &str, metric: M) -> M {
+        self.register(name, help, metric.clone());
+        metric
     }
 }
 

@@ -36,7 +36,7 @@ pub use chain::Chain;
 pub use channel::{Channels, TracedChannel};
 pub use clock::{Clock, SystemClock, TokioClock};
 pub use components::{Components, ListenError};
-pub use exposed::Exposed;
+pub use exposed::{Exposed, Register};
 pub use free_port::{free_listener, free_listener_on};
 pub use http::{Health, Readiness, base_router};
 pub use in_process::InProcess;

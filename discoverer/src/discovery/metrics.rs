@@ -11,6 +11,7 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
     registry::Registry,
 };
+use runtime::Register as _;
 
 use super::Groups;
 
@@ -76,117 +77,90 @@ pub(crate) struct Metrics {
 
 impl Default for Metrics {
     fn default() -> Self {
-        Self {
-            discovered: Family::default(),
-            updated: Family::default(),
-            received: Family::default(),
-            sent: Family::default(),
-            refresh_failures: Family::default(),
-            refresh_seconds: Family::new_with_constructor(seconds),
-            file_read_errors: Counter::default(),
-            kubernetes_events: Family::default(),
-            kubernetes_failures: Counter::default(),
-            pools: Counter::default(),
-            pool_reloads: Counter::default(),
-            pool_targets: Family::default(),
-            pool_limits: Family::default(),
-            exceeded_limits: Counter::default(),
-            syncs: Family::default(),
-            sync_failures: Family::default(),
-            sync_seconds: Family::new_with_constructor(seconds),
-        }
+        Self::new(&mut Registry::default())
     }
 }
 
 impl Metrics {
     /// Creates and registers the metrics.
-    pub(crate) fn new(registry: &mut Registry) -> Self {
-        let metrics = Self::default();
-        let m = metrics.clone();
+    pub(crate) fn new(r: &mut Registry) -> Self {
+        let metrics = Self {
+            discovered: r.add(
+                "prometheus_sd_discovered_targets",
+                "Targets that discovery has found, before relabeling",
+            ),
+            updated: r.add(
+                "prometheus_sd_last_update_timestamp_seconds",
+                "When discovery last passed targets on",
+            ),
+            received: r.add(
+                "prometheus_sd_received_updates",
+                "Changes that providers of targets have reported",
+            ),
+            sent: r.add(
+                "prometheus_sd_updates",
+                "Times that discovery has passed targets on",
+            ),
+            refresh_failures: r.add(
+                "prometheus_sd_refresh_failures",
+                "Failed attempts to fetch the targets of a provider, by mechanism",
+            ),
+            refresh_seconds: r.add_with(
+                "prometheus_sd_refresh_duration_seconds",
+                "Time to fetch the targets of a provider, by mechanism",
+                Family::new_with_constructor(seconds),
+            ),
+            file_read_errors: r.add(
+                "prometheus_sd_file_read_errors",
+                "Target files that could not be read",
+            ),
+            kubernetes_events: r.add(
+                "prometheus_sd_kubernetes_events",
+                "Changes of objects that Kubernetes has reported",
+            ),
+            kubernetes_failures: r.add(
+                "prometheus_sd_kubernetes_failures",
+                "Lists and watches of Kubernetes objects that failed",
+            ),
+            pools: r.add("prometheus_target_scrape_pools", "Jobs that were set up"),
+            pool_reloads: r.add(
+                "prometheus_target_scrape_pool_reloads",
+                "Changes of the settings of jobs",
+            ),
+            pool_targets: r.add(
+                "prometheus_target_scrape_pool_targets",
+                "Targets of the job",
+            ),
+            pool_limits: r.add(
+                "prometheus_target_scrape_pool_target_limit",
+                "The target_limit of the job",
+            ),
+            exceeded_limits: r.add(
+                "prometheus_target_scrape_pool_exceeded_target_limit",
+                "Times that a job had more targets than its target_limit",
+            ),
+            syncs: r.add(
+                "prometheus_target_scrape_pool_sync",
+                "Times that the targets of the job were relabeled",
+            ),
+            sync_failures: r.add(
+                "prometheus_target_sync_failed",
+                "Discovered targets of the job that were invalid",
+            ),
+            sync_seconds: r.add_with(
+                "prometheus_target_sync_length_seconds",
+                "Time to relabel the targets of the job",
+                Family::new_with_constructor(seconds),
+            ),
+        };
         // Failure counters start at 0, so that `increase` includes the first failure.
         for mechanism in ["consul", "dns", "docker", "http"] {
-            m.refresh_failures
-                .get_or_create(&Mechanism { mechanism })
-                .inc_by(0);
+            drop(
+                metrics
+                    .refresh_failures
+                    .get_or_create(&Mechanism { mechanism }),
+            );
         }
-        registry.register(
-            "prometheus_sd_discovered_targets",
-            "Targets that discovery has found, before relabeling",
-            m.discovered,
-        );
-        registry.register(
-            "prometheus_sd_last_update_timestamp_seconds",
-            "When discovery last passed targets on",
-            m.updated,
-        );
-        registry.register(
-            "prometheus_sd_received_updates",
-            "Changes that providers of targets have reported",
-            m.received,
-        );
-        registry.register(
-            "prometheus_sd_updates",
-            "Times that discovery has passed targets on",
-            m.sent,
-        );
-        registry.register(
-            "prometheus_sd_refresh_failures",
-            "Failed attempts to fetch the targets of a provider, by mechanism",
-            m.refresh_failures,
-        );
-        registry.register(
-            "prometheus_sd_refresh_duration_seconds",
-            "Time to fetch the targets of a provider, by mechanism",
-            m.refresh_seconds,
-        );
-        registry.register(
-            "prometheus_sd_file_read_errors",
-            "Target files that could not be read",
-            m.file_read_errors,
-        );
-        registry.register(
-            "prometheus_sd_kubernetes_events",
-            "Changes of objects that Kubernetes has reported",
-            m.kubernetes_events,
-        );
-        registry.register(
-            "prometheus_sd_kubernetes_failures",
-            "Lists and watches of Kubernetes objects that failed",
-            m.kubernetes_failures,
-        );
-        let pools = registry.sub_registry_with_prefix("prometheus_target");
-        pools.register("scrape_pools", "Jobs that were set up", m.pools);
-        pools.register(
-            "scrape_pool_reloads",
-            "Changes of the settings of jobs",
-            m.pool_reloads,
-        );
-        pools.register("scrape_pool_targets", "Targets of the job", m.pool_targets);
-        pools.register(
-            "scrape_pool_target_limit",
-            "The target_limit of the job",
-            m.pool_limits,
-        );
-        pools.register(
-            "scrape_pool_exceeded_target_limit",
-            "Times that a job had more targets than its target_limit",
-            m.exceeded_limits,
-        );
-        pools.register(
-            "scrape_pool_sync",
-            "Times that the targets of the job were relabeled",
-            m.syncs,
-        );
-        pools.register(
-            "sync_failed",
-            "Discovered targets of the job that were invalid",
-            m.sync_failures,
-        );
-        pools.register(
-            "sync_length_seconds",
-            "Time to relabel the targets of the job",
-            m.sync_seconds,
-        );
         metrics
     }
 

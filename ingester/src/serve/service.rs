@@ -11,14 +11,13 @@ use proto::{
     v1::{self, ingester_server::Ingester, target_status},
 };
 use tonic::{Request, Response, Status, metadata::MetadataMap};
-use tsdb::{Tsdb, TsdbError};
+use tsdb::Tsdb;
 
 use super::{
     Serving,
     batches::{self, Messages},
     exemplars, export, is_plain, metadata,
     pinned::Encode,
-    reader::Reader,
     sample_messages, stats,
     summarize::{Summarized, summarize},
     time_range,
@@ -89,26 +88,16 @@ impl Service {
         messages.inspect_ok(count).boxed()
     }
 
-    /// Runs `read` with the query of `request`, off the reactor unless it `is_small`. Returns `answer` of the result, with the version of the
-    /// coverage that was valid before.
-    async fn read<T: Send + 'static, A>(
+    /// Returns the query of a request for a list, and the version of the coverage that is valid before the list is read.
+    async fn query(
         &self,
-        request: v1::LabelsRequest,
-        is_small: impl FnOnce(&Tsdb, &SeriesQuery) -> bool,
-        read: impl FnOnce(&Reader, &SeriesQuery) -> Result<T, TsdbError> + Send + 'static,
-        answer: impl FnOnce(T) -> A,
-    ) -> Result<Response<A>, Status> {
-        let version = self.0.coverage_version();
-        let reader = Reader(Arc::clone(&self.0));
-        let is_small = request.selectors.iter().all(is_plain)
-            && SeriesQuery::try_from(request.clone())
-                .is_ok_and(|query| is_small(&self.0.storage.db, &query));
-        let read = move || {
-            let query = SeriesQuery::try_from(request)?;
-            read(&reader, &query).map_err(|error| status(&error))
-        };
-        let result = self.0.node.offload().unless(is_small).run(read).await?;
-        Ok(self.with_version(answer(result), version))
+        request: Request<v1::LabelsRequest>,
+    ) -> Result<(SeriesQuery, u64), Status> {
+        self.wait_for_deletion(request.metadata()).await?;
+        let (version, request) = (self.0.coverage_version(), request.into_inner());
+        let is_plain = request.selectors.iter().all(is_plain);
+        let offload = self.0.node.offload().unless(is_plain);
+        Ok((offload.run(|| request.try_into()).await?, version))
     }
 }
 
@@ -144,43 +133,31 @@ impl Ingester for Service {
         &self,
         request: Request<v1::LabelsRequest>,
     ) -> Result<Response<Self::LabelNamesStream>, Status> {
-        self.wait_for_deletion(request.metadata()).await?;
-        self.read(
-            request.into_inner(),
-            |_, _| false,
-            Reader::label_names,
-            batches::strings,
-        )
-        .await
+        let (query, version) = self.query(request).await?;
+        let names = self.0.local().labels(None, query).await?;
+        Ok(self.with_version(batches::strings(names), version))
     }
 
     async fn label_values(
         &self,
         request: Request<v1::LabelValuesRequest>,
     ) -> Result<Response<Self::LabelValuesStream>, Status> {
-        self.wait_for_deletion(request.metadata()).await?;
-        let v1::LabelValuesRequest { name, within } = request.into_inner();
+        let name = request.get_ref().name.clone();
+        let within = request.get_ref().within.clone();
         let within = within.ok_or(WireError::Missing("a request's bounds"))?;
-        let is_small = |db: &Tsdb, query: &_| db.has_few_label_values(&name, query);
-        let owned = name.clone();
-        let read = move |reader: &Reader, query: &_| reader.label_values(&owned, query);
-        self.read(within, is_small, read, batches::strings).await
+        let (query, version) = self.query(request.map(|_| within)).await?;
+        let values = self.0.local().labels(Some(name), query).await?;
+        Ok(self.with_version(batches::strings(values), version))
     }
 
     async fn series(
         &self,
         request: Request<v1::LabelsRequest>,
     ) -> Result<Response<Self::SeriesStream>, Status> {
-        self.wait_for_deletion(request.metadata()).await?;
         let accepts_encoded = request.get_ref().accepts_encoded;
-        let answer = |series| batches::series(series, accepts_encoded);
-        self.read(
-            request.into_inner(),
-            Tsdb::has_few_series,
-            Reader::series,
-            answer,
-        )
-        .await
+        let (query, version) = self.query(request).await?;
+        let series = self.0.local().series(query).await?;
+        Ok(self.with_version(batches::series(series, accepts_encoded), version))
     }
 
     async fn write(

@@ -17,7 +17,7 @@ use crate::{
 /// `/api/v1/labels`
 pub(super) async fn names(State(api): State<Arc<Api>>, params: Params) -> Answered {
     let names = |ingester: IngesterClient, query, union: Arc<Union<String>>| {
-        ingester.label_names(query, move |batch| union.add(batch))
+        ingester.labels(None, query, move |batch| union.add(batch))
     };
     let query = series_query(&api, &params, ApiError::bad_data).await?;
     union(&api, query, names, |json, name| json.string(&name)).await
@@ -34,7 +34,7 @@ pub(super) async fn values(
         return Err(ApiError::bad_data("invalid label name: \"\""));
     }
     let values = |ingester: IngesterClient, query, union: Arc<Union<String>>| {
-        ingester.label_values(name.clone(), query, move |batch| union.add(batch))
+        ingester.labels(Some(name.clone()), query, move |batch| union.add(batch))
     };
     let query = series_query(&api, &params, ApiError::bad_data).await?;
     union(&api, query, values, |json, value| json.string(&value)).await

@@ -8,6 +8,7 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
     registry::Registry,
 };
+use runtime::Register as _;
 
 /// A phase of a query.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -25,34 +26,28 @@ pub(crate) struct EngineMetrics {
 
 impl EngineMetrics {
     /// Creates and registers the metrics; `active` is the number of running queries.
-    pub(super) fn new(registry: &mut Registry, active: &Gauge) -> Self {
+    pub(super) fn new(r: &mut Registry, active: &Gauge) -> Self {
         let seconds = || Histogram::new([0.001, 0.01, 0.1, 1.0, 10.0, 60.0]);
-        let metrics = Self {
-            seconds: Family::new_with_constructor(seconds),
-            samples: Counter::default(),
-            concurrent_max: Gauge::default(),
-        };
-        registry.register(
-            "prometheus_engine_query_duration_seconds",
-            "Query timings",
-            metrics.seconds.clone(),
-        );
-        registry.register(
-            "prometheus_engine_query_samples",
-            "Samples that queries have read",
-            metrics.samples.clone(),
-        );
-        registry.register(
+        r.add_with(
             "prometheus_engine_queries",
             "Queries that run or wait",
             active.clone(),
         );
-        registry.register(
-            "prometheus_engine_queries_concurrent_max",
-            "The value of --query.max-concurrency",
-            metrics.concurrent_max.clone(),
-        );
-        metrics
+        Self {
+            seconds: r.add_with(
+                "prometheus_engine_query_duration_seconds",
+                "Duration of the phases of queries",
+                Family::new_with_constructor(seconds),
+            ),
+            samples: r.add(
+                "prometheus_engine_query_samples",
+                "Samples that queries have read",
+            ),
+            concurrent_max: r.add(
+                "prometheus_engine_queries_concurrent_max",
+                "The value of --query.max-concurrency",
+            ),
+        }
     }
 
     /// Sets the maximum number of concurrent queries.

@@ -213,14 +213,15 @@ impl Distribution<'_> {
         explanation.strategy = self.request.strategy;
         let answers = answers.map(|pinned| pinned.damage);
         // A catalog lacks the names of the last second, so queries warn where rules go on.
-        let is_rule = self.request.purpose == Purpose::Rule;
+        let catalogs = match self.request.purpose {
+            Purpose::Rule => self.ingesters.last_catalogs(self.cluster),
+            Purpose::Query | Purpose::State => Vec::new(),
+        };
         let gaps = Gaps {
             cluster: Arc::clone(self.cluster),
             damage: damage::warning(self.cluster, needed.range, &answers),
             answers: answers.map(drop),
-            catalogs: is_rule
-                .then(|| self.ingesters.last_catalogs(self.cluster))
-                .unwrap_or_default(),
+            catalogs,
             now: self.ingesters.now(),
         };
         Response {

@@ -98,7 +98,8 @@ async fn call(
 ) -> Result<v1::WriteResponse, Status> {
     request.version = cluster.version;
     if let Some(local) = components.local.get::<dyn LocalIngester>(&member.grpc) {
-        return local.write(request, cluster.last_deletion).await;
+        local.wait_for_deletion(cluster.last_deletion).await?;
+        return local.write(request).await;
     }
     let client = IngesterClient::new(components.channels.to(&member.grpc)?);
     let mut client = client.max_decoding_message_size(MAX_MESSAGE_BYTES);

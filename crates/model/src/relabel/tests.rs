@@ -305,14 +305,3 @@ fn actions_are_parsed_from_their_names() {
     }
     assert_eq!(RelabelAction::from_name("explode"), None);
 }
-
-#[test]
-fn may_change_depends_on_the_action() {
-    assert!(replace(&["a"], "(.*)", "job", "$1").may_change("job"));
-    assert!(!replace(&["a"], "(.*)", "job", "$1").may_change("instance"));
-    assert!(replace(&["a"], "(.*)", "$1", "x").may_change("job"));
-    assert!(names("in.*", RelabelAction::LabelDrop).may_change("instance"));
-    assert!(!names("in.*", RelabelAction::LabelKeep).may_change("instance"));
-    assert!(names("x(.*)", RelabelAction::LabelMap).may_change("job"));
-    assert!(!from(&["job"], "a", RelabelAction::Drop).may_change("job"));
-}

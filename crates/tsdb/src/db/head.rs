@@ -128,7 +128,7 @@ impl Head {
 
     /// Removes the dictionaries of a group from memory that have data only in blocks, now that `period` is compacted.
     ///
-    /// The current dictionary stays as long as another one does.
+    /// The current dictionary is removed only together with all others.
     pub(super) fn release_compacted(&self, key: GroupKey, period: i64) {
         self.remove_dictionaries(key, |group| {
             let is_in_head = |id| group.rows.iter().any(|row| row.values.dictionary() == id);

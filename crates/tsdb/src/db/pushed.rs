@@ -24,10 +24,7 @@ mod recall;
 use std::sync::Arc;
 
 pub(super) use load::LoadedPushedGroup;
-use model::{
-    GroupKey, Histogram, HistogramSample, Labels, ResetHint, Sample, SeriesId, Stamp,
-    StartTimestamp,
-};
+use model::{Histogram, HistogramSample, Labels, ResetHint, Sample, SeriesId, StartTimestamp};
 use parking_lot::Mutex;
 use store::Store;
 
@@ -36,7 +33,7 @@ use super::{
     families::Families, flush::Flusher, head::Head, maintain::Maintenance, select::SeriesReader,
     stats::Counters, time_bounds::TimeBounds,
 };
-use crate::{error::TsdbError, pushed::Point};
+use crate::pushed::Point;
 
 /// How a pushed series is named.
 #[derive(Clone, Copy, Debug)]
@@ -209,22 +206,6 @@ impl<'d> Pusher<'d> {
             reader: SeriesReader::new(db),
             flusher: Flusher::new(db),
         }
-    }
-
-    pub(super) fn append_pushed(
-        &self,
-        series: &[PushedSamples<'_>],
-        stamp: &dyn Fn(GroupKey) -> Stamp,
-    ) -> Result<PushOutcome, TsdbError> {
-        self.push(series, stamp, false)
-    }
-
-    pub(super) fn backfill(
-        &self,
-        series: &[PushedSamples<'_>],
-        stamp: &dyn Fn(GroupKey) -> Stamp,
-    ) -> Result<PushOutcome, TsdbError> {
-        self.push(series, stamp, true)
     }
 
     pub(super) fn find_conflicts(&self, series: &[PushedSamples<'_>]) -> Vec<RejectedSample> {

@@ -100,7 +100,7 @@ impl Tsdb {
         series: &[PushedSamples<'_>],
         stamp: &dyn Fn(GroupKey) -> Stamp,
     ) -> Result<PushOutcome, TsdbError> {
-        Pusher::new(&self.inner).append_pushed(series, stamp)
+        Pusher::new(&self.inner).push(series, stamp, false)
     }
 
     /// Like [`Tsdb::append_pushed`], but accepts out-of-order samples of any age within retention.
@@ -112,7 +112,7 @@ impl Tsdb {
         series: &[PushedSamples<'_>],
         stamp: &dyn Fn(GroupKey) -> Stamp,
     ) -> Result<PushOutcome, TsdbError> {
-        Pusher::new(&self.inner).backfill(series, stamp)
+        Pusher::new(&self.inner).push(series, stamp, true)
     }
 
     /// Returns the samples that conflict with a sample in the head: same series and time, but another value. Nothing is stored.

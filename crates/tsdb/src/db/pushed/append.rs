@@ -45,7 +45,7 @@ struct GroupBatch<'g> {
 
 impl Pusher<'_> {
     /// See [`super::super::Tsdb::append_pushed`]; `is_backfill` accepts out-of-order samples of any age.
-    pub(super) fn push(
+    pub(in crate::db) fn push(
         &self,
         series: &[PushedSamples<'_>],
         stamp: &dyn Fn(GroupKey) -> Stamp,
