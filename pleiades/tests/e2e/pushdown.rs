@@ -1,7 +1,7 @@
 //! Ingesters aggregate their series, and `pleiades query explain` shows it.
 use std::time::Duration;
 
-use crate::support::{Cluster, Pages, equal, pleiades, turn, until};
+use crate::support::{Api, Cluster, Pages, equal, pleiades, start_all, turn, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
@@ -12,13 +12,16 @@ async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
     let config = format!(
         "scrape_configs: [{{job_name: a, scrape_interval: 2s, static_configs: [{{targets: {targets:?}}}]}}]"
     );
-    std::fs::write(dir.path().join("prometheus.yml"), config).unwrap();
-    let cluster = Cluster::up(
-        dir.path(),
-        &["--discoverers=1", "--ingesters=2", "--rulers=0"],
-    )
-    .await;
-    let api = cluster.api();
+    let file = dir.path().join("prometheus.yml");
+    std::fs::write(&file, config).unwrap();
+    let members = ["--discoverers=1", "--ingesters=2", "--rulers=0"];
+    let cluster = Cluster::up(dir.path(), &members).await;
+    let (_process, of_one_process) = start_all(&file, &dir.path().join("all"), &[]).await;
+    check_strategies(&cluster.api()).await;
+    check_strategies(&of_one_process).await;
+}
+
+async fn check_strategies(api: &Api) {
     for (expr, value, lines) in [
         (
             "count(up{job=~'a'})",

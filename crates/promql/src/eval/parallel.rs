@@ -50,6 +50,7 @@ impl Evaluator<'_> {
             });
         }
         let map_part = |state: &mut S, part: usize| -> PartResult<T> {
+            check(0)?;
             let mut results = Vec::new();
             source.visit_part(selection, part, &mut |series| {
                 results.push((series.labels.clone(), map(state, series)));
