@@ -1,6 +1,6 @@
 //! `pleiades size`: estimates the pods, CPU time, memory and volumes of a cluster.
 //!
-//! The costs per series and sample were measured with recorded pages of exporters: see `docs/benchmarks.md`.
+//! CPU time and memory lie above those of scraping recorded pages of exporters in `docs/benchmarks.md`, which also has the size on disk.
 use std::num::NonZeroUsize;
 
 use clap::{Args, value_parser};
@@ -16,7 +16,7 @@ const CPU_PER_SAMPLE: f64 = 1.74e-6;
 /// Resident memory for an active series.
 const MEMORY_PER_SERIES: f64 = 781.0;
 /// Size of a sample on disk, if many values have full precision. Most data takes less.
-const DISK_PER_SAMPLE: f64 = 1.53;
+const DISK_PER_SAMPLE: f64 = 1.4;
 /// Memory of the leading discoverer for a target with its labels.
 const MEMORY_PER_TARGET: f64 = 16_384.0;
 /// Number of series of a target, on average.
@@ -204,11 +204,11 @@ mod tests {
             expect![[r#"
                 ROLE        PODS  CPU REQUEST  MEMORY REQUEST  MEMORY LIMIT  VOLUME
                 discoverer     3          50m           896Mi        3584Mi     1Gi
-                ingester      12         650m          4224Mi        9216Mi  2780Gi
+                ingester      12         650m          4224Mi        9216Mi  2540Gi
                 querier        2         100m           128Mi        5120Mi       -
                 ruler          2          50m            64Mi         512Mi       -
 
-                total: 8.2 CPUs, 52.5 GiB of memory, 33363 GiB of volumes"#]],
+                total: 8.2 CPUs, 52.5 GiB of memory, 30483 GiB of volumes"#]],
         );
     }
 }
