@@ -11,7 +11,7 @@ use crate::{
     discovery::check_static_addresses,
     http::HttpFields,
     relabel::Rules,
-    yaml::{Node, Value},
+    yaml::Node,
 };
 
 /// The `alerting` section.
@@ -60,15 +60,12 @@ struct AlertmanagersFields {
 impl Decode for AlertingFields {
     fn decode(node: &Node) -> Result<Self, Error> {
         let mut fields = Fields::new(node, "config.plain")?;
-        let relabel = Rules::take(
-            &mut fields,
-            "alert_relabel_configs",
-            "empty or null alert relabeling rule",
-        )?;
+        let relabel: Rules = fields.or_default("alert_relabel_configs")?;
         let alertmanagers = fields.or_default("alertmanagers")?;
         fields.finish()?;
+        relabel.reject_null(&fields, "alert relabeling rule")?;
         Ok(Self {
-            relabel: relabel.reject_null()?,
+            relabel,
             alertmanagers,
         })
     }
@@ -107,25 +104,15 @@ impl Decode for AlertmanagersFields {
     fn decode(node: &Node) -> Result<Self, Error> {
         let mut fields = Fields::new(node, "config.AlertmanagerConfig")?;
         let http = HttpFields::take(&mut fields, true)?;
-        let relabel = Rules::take(
-            &mut fields,
-            "relabel_configs",
-            "empty or null Alertmanager target relabeling rule",
-        )?;
-        let alert_relabel = Rules::take(
-            &mut fields,
-            "alert_relabel_configs",
-            "empty or null Alertmanager alert relabeling rule",
-        )?;
+        let relabel: Rules = fields.or_default("relabel_configs")?;
+        let alert_relabel: Rules = fields.or_default("alert_relabel_configs")?;
         fields.get::<ApiVersion>("api_version")?;
         let rest = Alertmanagers {
             scheme: fields.or("scheme", "http".to_owned())?,
             path_prefix: fields.or_default("path_prefix")?,
             timeout: fields.or("timeout", Millis::from_seconds(10))?,
             discovery: Discovery::take(&mut fields)?,
-            sigv4: fields
-                .node("sigv4")
-                .is_some_and(|node| !matches!(node.value, Value::Null)),
+            sigv4: fields.node("sigv4").is_some_and(|node| !node.is_null()),
             http: HttpClient::default(),
             relabel: Vec::new(),
             alert_relabel: Vec::new(),
@@ -137,14 +124,15 @@ impl Decode for AlertmanagersFields {
             ));
         }
         let http = http.validate().map_err(|message| fields.invalid(message))?;
-        let relabel = relabel.reject_null()?;
+        relabel.reject_null(&fields, "Alertmanager target relabeling rule")?;
         if relabel.is_empty() {
             check_static_addresses(&rest.discovery).map_err(|message| fields.invalid(message))?;
         }
+        alert_relabel.reject_null(&fields, "Alertmanager alert relabeling rule")?;
         Ok(Self {
             rest: Alertmanagers { http, ..rest },
             relabel,
-            alert_relabel: alert_relabel.reject_null()?,
+            alert_relabel,
         })
     }
 }
@@ -156,10 +144,9 @@ impl Decode for ApiVersion {
     fn decode(node: &Node) -> Result<Self, Error> {
         match String::decode(node)?.as_str() {
             "v2" => Ok(Self),
-            other => Err(Error::invalid(
-                node.position.line,
-                format!("expected Alertmanager api version to be one of [v2] but got {other}"),
-            )),
+            other => Err(node.invalid(format!(
+                "expected Alertmanager api version to be one of [v2] but got {other}"
+            ))),
         }
     }
 }

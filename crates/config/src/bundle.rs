@@ -84,7 +84,7 @@ pub enum LoadError {
         cause: Error,
     },
     /// A rule file is invalid.
-    #[error("{}", Listed(path, errors))]
+    #[error("{}", listed(path, errors))]
     Rules {
         /// The path of the file.
         path: String,
@@ -93,16 +93,9 @@ pub enum LoadError {
     },
 }
 
-struct Listed<'e>(&'e str, &'e [RuleError]);
-
-impl std::fmt::Display for Listed<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self(path, errors) = self;
-        for (i, error) in errors.iter().enumerate() {
-            write!(f, "{}{path}: {error}", if i == 0 { "" } else { "\n" })?;
-        }
-        Ok(())
-    }
+/// Returns the errors of the rule file `path`, one in each line.
+fn listed(path: &str, errors: &[RuleError]) -> String {
+    Vec::from_iter(errors.iter().map(|error| format!("{path}: {error}"))).join("\n")
 }
 
 impl Bundle {

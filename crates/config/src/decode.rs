@@ -28,26 +28,23 @@ pub(crate) fn type_mismatch<T>(node: &Node, wanted: &str) -> Result<T, Error> {
     Err(Error::field(node.position.line, message))
 }
 
-fn scalar<T>(
-    node: &Node,
-    wanted: &str,
-    read: impl FnOnce(&str, bool) -> Option<T>,
-) -> Result<T, Error> {
+fn plain_scalar<T: Decode>(node: &Node, read: impl FnOnce(&str) -> Option<T>) -> Result<T, Error> {
     let value = match &node.value {
-        Value::Scalar { text, plain } => read(text, *plain),
+        Value::Scalar { text, plain: true } => read(text),
         _ => None,
     };
-    value.map_or_else(|| type_mismatch(node, wanted), Ok)
+    value.map_or_else(|| type_mismatch(node, T::GO_TYPE), Ok)
 }
 
 impl Decode for String {
     const GO_TYPE: &'static str = "string";
 
     fn decode(node: &Node) -> Result<Self, Error> {
-        match node.value {
+        match &node.value {
             // Null is an empty string within a list.
             Value::Null => Ok(Self::new()),
-            _ => scalar(node, "string", |text, _| Some(text.to_owned())),
+            Value::Scalar { text, .. } => Ok(text.clone()),
+            _ => type_mismatch(node, Self::GO_TYPE),
         }
     }
 
@@ -60,7 +57,7 @@ impl Decode for bool {
     const GO_TYPE: &'static str = "bool";
 
     fn decode(node: &Node) -> Result<Self, Error> {
-        scalar(node, "bool", |text, plain| as_bool(text).filter(|_| plain))
+        plain_scalar(node, as_bool)
     }
 
     fn of_null() -> Option<Self> {
@@ -72,11 +69,7 @@ impl Decode for u64 {
     const GO_TYPE: &'static str = "uint";
 
     fn decode(node: &Node) -> Result<Self, Error> {
-        scalar(node, "uint", |text, plain| {
-            integer(text)
-                .and_then(|n| n.try_into().ok())
-                .filter(|_| plain)
-        })
+        plain_scalar(node, |text| integer(text)?.try_into().ok())
     }
 }
 
@@ -84,11 +77,7 @@ impl Decode for i64 {
     const GO_TYPE: &'static str = "int";
 
     fn decode(node: &Node) -> Result<Self, Error> {
-        scalar(node, "int", |text, plain| {
-            integer(text)
-                .and_then(|n| n.try_into().ok())
-                .filter(|_| plain)
-        })
+        plain_scalar(node, |text| integer(text)?.try_into().ok())
     }
 }
 
@@ -96,9 +85,7 @@ impl Decode for f64 {
     const GO_TYPE: &'static str = "float64";
 
     fn decode(node: &Node) -> Result<Self, Error> {
-        scalar(node, "float64", |text, plain| {
-            text.replace('_', "").parse().ok().filter(|_| plain)
-        })
+        plain_scalar(node, |text| text.replace('_', "").parse().ok())
     }
 }
 
@@ -129,7 +116,7 @@ impl Decode for Millis {
 
     fn decode(node: &Node) -> Result<Self, Error> {
         let text = String::decode(node)?;
-        parse_duration(&text).map_err(|error| Error::invalid(node.position.line, error))
+        parse_duration(&text).map_err(|error| node.invalid(error))
     }
 }
 
@@ -141,6 +128,14 @@ impl<T: Decode> Decode for Option<T> {
             Value::Null => Ok(None),
             _ => T::decode(node).map(Some),
         }
+    }
+}
+
+impl<T: Decode> Decode for Box<T> {
+    const GO_TYPE: &'static str = T::GO_TYPE;
+
+    fn decode(node: &Node) -> Result<Self, Error> {
+        T::decode(node).map(Self::new)
     }
 }
 
@@ -194,7 +189,7 @@ fn collect_items<T>(values: impl Iterator<Item = Result<T, Error>>) -> Result<Ve
 ///
 /// Field errors are collected until [`Fields::finish`], which reports all of them, as Go's YAML library does.
 pub(crate) struct Fields<'n> {
-    type_name: &'static str,
+    type_name: &'n str,
     line: usize,
     remaining: Vec<(&'n str, usize, &'n Node)>,
     field_errors: Vec<FieldError>,
@@ -202,7 +197,7 @@ pub(crate) struct Fields<'n> {
 
 impl<'n> Fields<'n> {
     /// Returns the fields of `node`, which Prometheus decodes into the Go struct `type_name`.
-    pub(crate) fn new(node: &'n Node, type_name: &'static str) -> Result<Self, Error> {
+    pub(crate) fn new(node: &'n Node, type_name: &'n str) -> Result<Self, Error> {
         let Value::Mapping(pairs) = &node.value else {
             return type_mismatch(node, type_name);
         };
@@ -282,6 +277,22 @@ impl<'n> Fields<'n> {
     /// Decodes the field `name`, which defaults to the default of its type.
     pub(crate) fn or_default<T: Decode + Default>(&mut self, name: &str) -> Result<T, Error> {
         Ok(self.get(name)?.unwrap_or_default())
+    }
+
+    /// Like [`Self::get`], for a mapping of the Go type `type_name` whose fields `read` takes.
+    pub(crate) fn section<T>(
+        &mut self,
+        name: &str,
+        type_name: &'n str,
+        read: impl FnOnce(&mut Self) -> Result<T, Error>,
+    ) -> Result<Option<T>, Error> {
+        let Some(node) = self.node(name).filter(|node| !node.is_null()) else {
+            return Ok(None);
+        };
+        self.defer_errors(Self::new(node, type_name).and_then(|mut fields| {
+            let value = read(&mut fields)?;
+            fields.finish().map(|()| value)
+        }))
     }
 
     /// Keeps field errors for [`Fields::finish`] and returns `None` in their place. Other errors are returned at once.

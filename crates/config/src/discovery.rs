@@ -14,7 +14,7 @@ pub use self::{
     target_file::{JsonGroups, TargetFileError, read_target_file},
 };
 
-use std::path::Path;
+use std::{convert::identity, path::Path};
 
 use model::{Labels, Millis, quote::quote};
 
@@ -95,7 +95,7 @@ impl Discovery {
     pub(crate) fn take(fields: &mut Fields<'_>) -> Result<Vec<Self>, Error> {
         let mut found = Vec::new();
         for (field, line, node) in fields.take_matching(is_mechanism) {
-            if matches!(node.value, Value::Null) {
+            if node.is_null() {
                 continue;
             }
             let sections = fields
@@ -103,42 +103,25 @@ impl Discovery {
                 .unwrap_or_default();
             match field {
                 "static_configs" => {
-                    let groups = decode_sections::<TargetGroup>(fields, sections)?;
-                    let numbered = groups
-                        .into_iter()
-                        .enumerate()
-                        .map(|(i, group)| TargetGroup {
-                            source: i.to_string(),
-                            ..group
-                        });
-                    let groups: Vec<_> = numbered.collect();
+                    let mut groups: Vec<TargetGroup> = decode_sections(fields, sections, identity)?;
+                    for (i, group) in groups.iter_mut().enumerate() {
+                        group.source = i.to_string();
+                    }
                     if !groups.is_empty() {
                         found.push(Self::Static(groups));
                     }
                 }
-                "file_sd_configs" => {
-                    let all = decode_sections::<FileDiscovery>(fields, sections)?;
-                    found.extend(all.into_iter().map(Self::File));
-                }
+                "file_sd_configs" => found.extend(decode_sections(fields, sections, Self::File)?),
                 "kubernetes_sd_configs" => {
-                    let all = decode_sections::<KubernetesDiscovery>(fields, sections)?;
-                    found.extend(all.into_iter().map(|one| Self::Kubernetes(Box::new(one))));
+                    found.extend(decode_sections(fields, sections, Self::Kubernetes)?)
                 }
-                "http_sd_configs" => {
-                    let all = decode_sections::<HttpDiscovery>(fields, sections)?;
-                    found.extend(all.into_iter().map(|one| Self::Http(Box::new(one))));
-                }
-                "dns_sd_configs" => {
-                    let all = decode_sections::<DnsDiscovery>(fields, sections)?;
-                    found.extend(all.into_iter().map(Self::Dns));
-                }
+                "http_sd_configs" => found.extend(decode_sections(fields, sections, Self::Http)?),
+                "dns_sd_configs" => found.extend(decode_sections(fields, sections, Self::Dns)?),
                 "consul_sd_configs" => {
-                    let all = decode_sections::<ConsulDiscovery>(fields, sections)?;
-                    found.extend(all.into_iter().map(|one| Self::Consul(Box::new(one))));
+                    found.extend(decode_sections(fields, sections, Self::Consul)?)
                 }
                 "docker_sd_configs" => {
-                    let all = decode_sections::<DockerDiscovery>(fields, sections)?;
-                    found.extend(all.into_iter().map(|one| Self::Docker(Box::new(one))));
+                    found.extend(decode_sections(fields, sections, Self::Docker)?)
                 }
                 _ => {
                     let name = field.trim_end_matches("_sd_configs");
@@ -182,26 +165,24 @@ impl Discovery {
 }
 
 /// Returns the items of a list of sections. Null items are an error.
-fn sections<'n>(field: &str, node: &'n Node) -> Result<Vec<&'n Node>, Error> {
+fn sections<'n>(field: &str, node: &'n Node) -> Result<&'n [Node], Error> {
     let Value::Sequence(items) = &node.value else {
         return crate::decode::type_mismatch(node, "[]*discovery.Config");
     };
-    match items.iter().find(|item| matches!(item.value, Value::Null)) {
-        Some(null) => {
-            let message = format!("empty or null section in {field}");
-            Err(Error::invalid(null.position.line, message))
-        }
-        None => Ok(items.iter().collect()),
+    match items.iter().find(|item| item.is_null()) {
+        Some(null) => Err(null.invalid(format!("empty or null section in {field}"))),
+        None => Ok(items),
     }
 }
 
-fn decode_sections<T: Decode>(
+fn decode_sections<T: Decode, U>(
     fields: &mut Fields<'_>,
-    sections: Vec<&Node>,
-) -> Result<Vec<T>, Error> {
+    sections: &[Node],
+    wrap: fn(T) -> U,
+) -> Result<Vec<U>, Error> {
     let mut all = Vec::with_capacity(sections.len());
     for section in sections {
-        all.extend(fields.defer_errors(T::decode(section))?);
+        all.extend(fields.defer_errors(T::decode(section))?.map(wrap));
     }
     Ok(all)
 }
@@ -271,21 +252,12 @@ fn is_target_file(path: &str) -> bool {
 pub fn parse_target_groups(text: &str) -> Result<Vec<TargetGroup>, Error> {
     let root = yaml::parse(text)?;
     let groups = Option::<Vec<Option<TargetGroup>>>::decode(&root)?.unwrap_or_default();
-    groups
-        .into_iter()
-        .enumerate()
-        .map(|(i, group)| {
-            let source = i.to_string();
-            group
-                .map(|group| TargetGroup { source, ..group })
-                .ok_or_else(|| {
-                    Error::invalid(
-                        root.position.line,
-                        format!("nil target group item found (index {i})"),
-                    )
-                })
-        })
-        .collect()
+    let number = |(i, group): (usize, Option<TargetGroup>)| {
+        let nil = || root.invalid(format!("nil target group item found (index {i})"));
+        let (group, source) = (group.ok_or_else(nil)?, i.to_string());
+        Ok(TargetGroup { source, ..group })
+    };
+    groups.into_iter().enumerate().map(number).collect()
 }
 
 /// Checks that `address` is a host with an optional port rather than a URL.

@@ -13,7 +13,7 @@ pub enum Error {
         message: String,
     },
     /// Unknown fields and values of the wrong type.
-    #[error("yaml: unmarshal errors:{}", Listed(.0))]
+    #[error("yaml: unmarshal errors:{}", listed(.0))]
     Fields(Vec<FieldError>),
     /// A section is invalid as a whole.
     #[error("{message}")]
@@ -54,14 +54,9 @@ impl UnreadDocument {
     }
 }
 
-struct Listed<'e>(&'e [FieldError]);
-
-impl fmt::Display for Listed<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|field_error| {
-            write!(f, "\n  line {}: {}", field_error.line, field_error.message)
-        })
-    }
+fn listed(errors: &[FieldError]) -> String {
+    let line = |FieldError { line, message }: &FieldError| format!("\n  line {line}: {message}");
+    errors.iter().map(line).collect()
 }
 
 impl Error {

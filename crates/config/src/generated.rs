@@ -11,7 +11,7 @@ use std::{
 use model::quote::quote;
 
 use crate::{
-    Config, Error, ParseContext, ScrapeJob,
+    Config, Error, ParseContext,
     decode::{Decode, Fields},
     parse_rules,
     scrape::JobFields,
@@ -45,6 +45,13 @@ pub struct SkippedPart {
     pub reason: String,
 }
 
+impl GeneratedSummary {
+    fn skip(&mut self, part: &str, reason: impl fmt::Display) {
+        let (part, reason) = (part.to_owned(), reason.to_string());
+        self.skipped.push(SkippedPart { part, reason });
+    }
+}
+
 impl fmt::Display for SkippedPart {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.part, self.reason)
@@ -71,39 +78,24 @@ pub(crate) fn merge(
 
 fn add_jobs(config: &mut Config, text: &str, directory: &Path) {
     let file = format!("{ORIGIN}{GENERATED_JOBS}");
-    let skipped_part = |part: String, reason: String| SkippedPart { part, reason };
     let nodes = match job_nodes(text) {
         Ok(nodes) => nodes,
-        Err(error) => {
-            let skipped = skipped_part(file, error.to_string());
-            return config.generated.skipped.push(skipped);
-        }
+        Err(error) => return config.generated.skip(&file, error),
     };
     let own = config.jobs.iter().map(|job| job.name.clone());
     let mut names: BTreeSet<String> = own.collect();
     for node in nodes {
-        let part = || {
-            format!(
-                "{file}: scrape job {}",
-                quote(job_name(&node).unwrap_or_default())
-            )
-        };
-        let read = |node| -> Result<ScrapeJob, Error> {
-            JobFields::decode(node)?.validate(&config.global, directory)
-        };
-        match read(&node) {
+        let name = job_name(&node).unwrap_or_default();
+        let part = || format!("{file}: scrape job {}", quote(name));
+        match JobFields::decode(&node).and_then(|job| job.validate(&config.global, directory)) {
             Ok(job) if names.insert(job.name.clone()) => {
                 config.generated.jobs.insert(job.name.clone());
                 config.jobs.push(job);
             }
-            Ok(_) => {
-                let reason = "another scrape job has the same name".to_owned();
-                config.generated.skipped.push(skipped_part(part(), reason));
-            }
-            Err(error) => {
-                let skipped = skipped_part(part(), error.to_string());
-                config.generated.skipped.push(skipped);
-            }
+            Ok(_) => config
+                .generated
+                .skip(&part(), "another scrape job has the same name"),
+            Err(error) => config.generated.skip(&part(), error),
         }
     }
 }
@@ -114,10 +106,9 @@ fn add_alertmanagers(config: &mut Config, text: &str, directory: &Path) {
             let alertmanagers = generated.alerting.alertmanagers;
             config.alerting.alertmanagers.extend(alertmanagers);
         }
-        Err(error) => config.generated.skipped.push(SkippedPart {
-            part: format!("{ORIGIN}{GENERATED_ALERTING}"),
-            reason: error.to_string(),
-        }),
+        Err(error) => config
+            .generated
+            .skip(&format!("{ORIGIN}{GENERATED_ALERTING}"), error),
     }
 }
 
@@ -126,10 +117,7 @@ fn add_rules(config: &mut Config, file: &str, text: &str, context: &ParseContext
         Ok(mut groups) => config.rule_groups.append(&mut groups),
         Err(errors) => {
             let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
-            config.generated.skipped.push(SkippedPart {
-                part: file.to_owned(),
-                reason: errors.join("; "),
-            });
+            config.generated.skip(file, errors.join("; "));
         }
     }
 }
@@ -137,7 +125,7 @@ fn add_rules(config: &mut Config, file: &str, text: &str, context: &ParseContext
 /// Returns the YAML nodes of the jobs in a generated file.
 pub(crate) fn job_nodes(text: &str) -> Result<Vec<Node>, Error> {
     let root = yaml::parse(text)?;
-    if matches!(root.value, Value::Null) {
+    if root.is_null() {
         return Ok(Vec::new());
     }
     let mut fields = Fields::new(&root, "config.ScrapeConfigs")?;

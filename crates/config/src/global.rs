@@ -7,10 +7,10 @@ use exposition::ScrapeProtocol;
 use model::{Labels, Millis, NameValidation, quote::quote};
 
 use crate::{
-    Bytes, Error,
+    Bytes, Error, Escaping,
     decode::{Decode, Fields, StringMap},
     path::join,
-    protocol::Protocols,
+    protocol,
     yaml::Node,
 };
 
@@ -121,44 +121,18 @@ impl Limits {
     }
 }
 
-/// The scheme by which a target escapes names that are not valid in the legacy character set.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Escaping {
-    /// Names are not escaped.
-    AllowUtf8,
-    /// Invalid characters are replaced with underscores.
-    Underscores,
-    /// Dots become `_dot_` and underscores are doubled.
-    Dots,
-    /// Invalid characters are replaced with their code points.
-    Values,
+fn parse_escaping(name: &str, scope: &str) -> Result<Escaping, String> {
+    name.parse().map_err(|_| {
+        format!(
+            "unknown {scope} name escaping method specified, must be one of 'allow-utf-8', 'underscores', 'dots', or 'values', got {}", quote(name)
+        )
+    })
 }
 
-impl Escaping {
-    /// Returns the name of the scheme in the configuration and in the `Accept` header.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::AllowUtf8 => "allow-utf-8",
-            Self::Underscores => "underscores",
-            Self::Dots => "dots",
-            Self::Values => "values",
-        }
-    }
-
-    fn from_name(name: &str, scope: &str) -> Result<Self, String> {
-        let all = [Self::AllowUtf8, Self::Underscores, Self::Dots, Self::Values];
-        all.into_iter().find(|scheme| scheme.as_str() == name).ok_or_else(|| {
-            format!(
-                "unknown {scope} name escaping method specified, must be one of 'allow-utf-8', 'underscores', 'dots', or 'values', got {}", quote(name)
-            )
-        })
-    }
-
-    const fn of(names: NameValidation) -> Self {
-        match names {
-            NameValidation::Utf8 => Self::AllowUtf8,
-            NameValidation::Legacy => Self::Underscores,
-        }
+const fn default_escaping(names: NameValidation) -> Escaping {
+    match names {
+        NameValidation::Utf8 => Escaping::AllowUtf8,
+        NameValidation::Legacy => Escaping::Underscores,
     }
 }
 
@@ -183,13 +157,13 @@ impl NameSchemes {
     pub(crate) fn resolve(&self, global: &Global) -> Result<(NameValidation, Escaping), String> {
         let names = self.validation.unwrap_or(global.names);
         let global_escaping = match global.escaping.as_str() {
-            "" => Escaping::of(global.names),
-            name => Escaping::from_name(name, "global")?,
+            "" => default_escaping(global.names),
+            name => parse_escaping(name, "global")?,
         };
         let escaping = match (self.escaping.as_str(), self.validation) {
             ("", None) => global_escaping,
-            ("", Some(own)) => Escaping::of(own),
-            (name, _) => Escaping::from_name(name, "scrape config")?,
+            ("", Some(own)) => default_escaping(own),
+            (name, _) => parse_escaping(name, "scrape config")?,
         };
         if escaping == Escaping::AllowUtf8 && names == NameValidation::Legacy {
             return Err(
@@ -209,10 +183,7 @@ impl Decode for Validation {
             "" => Ok(Self(None)),
             "utf8" => Ok(Self(Some(NameValidation::Utf8))),
             "legacy" => Ok(Self(Some(NameValidation::Legacy))),
-            other => Err(Error::invalid(
-                node.position.line,
-                format!("unrecognized ValidationScheme: {}", quote(other)),
-            )),
+            other => Err(node.invalid(format!("unrecognized ValidationScheme: {}", quote(other)))),
         }
     }
 }
@@ -223,7 +194,7 @@ impl Decode for Global {
         let mut fields = Fields::new(node, "config.plain")?;
         let names = NameSchemes::take(&mut fields)?;
         let external: StringMap = fields.or_default("external_labels")?;
-        let protocols: Option<Protocols> = fields.get("scrape_protocols")?;
+        let protocols: Option<Vec<String>> = fields.get("scrape_protocols")?;
         let global = Self {
             scrape_interval: fields.or_default("scrape_interval")?,
             scrape_timeout: fields.or_default("scrape_timeout")?,
@@ -248,7 +219,7 @@ impl Decode for Global {
         {
             return Err(fields.invalid(format!("{} is not a valid label name", quote(name))));
         }
-        let protocols = protocols.map(|protocols| protocols.validate()).transpose();
+        let protocols = protocols.as_deref().map(protocol::parse).transpose();
         let protocols =
             protocols.map_err(|message| fields.invalid(format!("{message} for global config")))?;
         let or = |own: Millis, default: Millis| if own == Millis::ZERO { default } else { own };

@@ -19,6 +19,7 @@ pub use header::Header;
 use header::canonical;
 pub(crate) use header::is_reserved;
 pub use proxy::Proxy;
+pub(crate) use tls::PemFields;
 pub use tls::{Pem, TlsConfig, TlsVersion};
 pub(crate) use url::{Url, check_url};
 

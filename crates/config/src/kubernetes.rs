@@ -140,12 +140,7 @@ impl Decode for KubernetesRole {
         Self::ALL
             .into_iter()
             .find(|role| role.as_str() == name)
-            .ok_or_else(|| {
-                Error::invalid(
-                    node.position.line,
-                    format!("unknown Kubernetes SD role {}", quote(&name)),
-                )
-            })
+            .ok_or_else(|| node.invalid(format!("unknown Kubernetes SD role {}", quote(&name))))
     }
 }
 
@@ -212,14 +207,9 @@ fn validate_selectors(
     fields: Vec<SelectorFields>,
 ) -> Result<Vec<ObjectSelector>, String> {
     let mut selectors: Vec<ObjectSelector> = Vec::with_capacity(fields.len());
-    for SelectorFields {
-        role: kind,
-        label,
-        field,
-    } in fields
-    {
+    for section in fields {
         let allowed = role.selectable_kinds();
-        let Some(kind) = kind.filter(|kind| allowed.contains(kind)) else {
+        let Some(kind) = section.role.filter(|kind| allowed.contains(kind)) else {
             let names: Vec<_> = allowed.iter().map(|role| role.as_str()).collect();
             return Err(format!(
                 "{role} role supports only {} selectors",
@@ -229,12 +219,12 @@ fn validate_selectors(
         if selectors.iter().any(|known| known.role == kind) {
             return Err(format!("duplicated selector role: {kind}"));
         }
-        selector::check_fields(&field)?;
-        selector::check_labels(&label)?;
+        selector::check_fields(&section.field)?;
+        selector::check_labels(&section.label)?;
         selectors.push(ObjectSelector {
             role: kind,
-            label,
-            field,
+            label: section.label,
+            field: section.field,
         });
     }
     Ok(selectors)

@@ -50,10 +50,11 @@ pub use discovery::{
     read_target_file,
 };
 pub use error::{Error, FieldError, UnreadDocument};
+pub use exposition::EscapingScheme as Escaping;
 pub use generated::{
     GENERATED_ALERTING, GENERATED_JOBS, GENERATED_RULES, GeneratedSummary, SkippedPart,
 };
-pub use global::{Escaping, Global, Limits};
+pub use global::{Global, Limits};
 pub use http::{
     Auth, Grant, Header, HttpClient, JwtBearer, JwtClaims, OAuth2, Pem, Proxy, SecretSource,
     SignatureAlgorithm, TlsConfig, TlsVersion,
@@ -71,6 +72,7 @@ pub use resolve::{
 pub use rules::{PartialResponse, Rule, RuleError, RuleGroup, RuleKind, parse_rules};
 pub use scrape::ScrapeJob;
 pub use secret::Secret;
+pub use selector::{is_dns_subdomain, is_kubernetes_name};
 pub use size::{Bytes, parse_bytes, parse_size};
 pub use storage::{Retention, Storage};
 pub use text::{decode_text, read_text};

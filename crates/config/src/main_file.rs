@@ -9,12 +9,12 @@ use crate::{
     Alerting, Discovery, Error, GeneratedSummary, Global, Otlp, RemoteRead, RemoteWrite, RuleGroup,
     ScrapeJob, Storage, Tracing, UnreadDocument,
     alerting::AlertingFields,
-    decode::{Decode, Fields},
+    decode::Fields,
     otlp::OtlpFields,
     path::joined,
     remote::{self, RemoteWriteFields},
     scrape::JobFields,
-    yaml::{self, Node, Value},
+    yaml::{self, Node},
 };
 
 /// A validated configuration, with defaults applied and relative paths resolved.
@@ -61,7 +61,7 @@ impl Config {
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, Error> {
         let root = yaml::parse(text)?;
-        if matches!(root.value, Value::Null) {
+        if root.is_null() {
             return Ok(Self::default());
         }
         let mut fields = Fields::new(&root, "config.plain")?;
@@ -75,7 +75,10 @@ impl Config {
         let writes: Vec<Option<RemoteWriteFields>> = fields.or_default("remote_write")?;
         let reads: Vec<Option<RemoteRead>> = fields.or_default("remote_read")?;
         let otlp: Option<OtlpFields> = fields.get("otlp")?;
-        fields.get::<Runtime>("runtime")?;
+        // The settings of Go's runtime are only validated.
+        fields.section("runtime", "config.RuntimeConfig", |runtime| {
+            runtime.get::<i64>("gogc")
+        })?;
         fields.finish()?;
 
         let pattern = |kind: &str, files: Vec<String>| {
@@ -114,7 +117,7 @@ impl Config {
             .unwrap_or_default();
         global.expand(variable);
         if let Some(tracing) = &mut tracing {
-            tracing.resolve_paths(directory);
+            tracing.tls.resolve_paths(directory);
         }
         Ok(Self {
             global,
@@ -127,10 +130,7 @@ impl Config {
             storage,
             otlp,
             tracing,
-            rule_groups: Vec::new(),
-            missing_rule_files: Vec::new(),
-            unread_documents: Vec::new(),
-            generated: GeneratedSummary::default(),
+            ..Self::default()
         })
     }
 
@@ -141,7 +141,7 @@ impl Config {
         directory: &Path,
     ) -> Result<Vec<ScrapeJob>, Error> {
         let root = yaml::parse(text)?;
-        if matches!(root.value, Value::Null) {
+        if root.is_null() {
             return Ok(Vec::new());
         }
         let mut fields = Fields::new(&root, "config.ScrapeConfigs")?;
@@ -230,7 +230,7 @@ fn validate_job(
     directory: &Path,
     root: &Node,
 ) -> Result<ScrapeJob, Error> {
-    job.ok_or_else(|| Error::invalid(root.position.line, "empty or null scrape config section"))?
+    job.ok_or_else(|| root.invalid("empty or null scrape config section"))?
         .validate(global, directory)
 }
 
@@ -238,18 +238,6 @@ fn validate_job(
 fn is_pattern(path: &str) -> bool {
     path.split_once('*')
         .is_none_or(|(_, after)| !after.contains('/'))
-}
-
-/// The `runtime` section, which configures Go's garbage collector. It is validated and ignored.
-struct Runtime;
-
-impl Decode for Runtime {
-    fn decode(node: &Node) -> Result<Self, Error> {
-        let mut fields = Fields::new(node, "config.RuntimeConfig")?;
-        fields.get::<i64>("gogc")?;
-        fields.finish()?;
-        Ok(Self)
-    }
 }
 
 #[cfg(test)]

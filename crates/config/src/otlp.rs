@@ -51,24 +51,6 @@ pub enum TranslationStrategy {
     NoTranslation,
 }
 
-impl TranslationStrategy {
-    const ALL: [(&'static str, Self); 4] = [
-        (
-            "UnderscoreEscapingWithSuffixes",
-            Self::UnderscoreEscapingWithSuffixes,
-        ),
-        (
-            "UnderscoreEscapingWithoutSuffixes",
-            Self::UnderscoreEscapingWithoutSuffixes,
-        ),
-        (
-            "NoUTF8EscapingWithSuffixes",
-            Self::NoUtf8EscapingWithSuffixes,
-        ),
-        ("NoTranslation", Self::NoTranslation),
-    ];
-}
-
 impl Default for Otlp {
     fn default() -> Self {
         Self {
@@ -142,26 +124,28 @@ impl OtlpFields {
     /// Validates the translation strategy against `names`, the validation scheme of the configuration.
     pub(crate) fn validate(self, names: NameValidation) -> Result<Otlp, Error> {
         let name = &self.translation;
-        let known = TranslationStrategy::ALL
-            .into_iter()
-            .find_map(|(n, t)| (n == name).then_some(t));
-        let translation = match known {
-            None if name.is_empty() => TranslationStrategy::default(),
-            None => {
-                let message = format!("unsupported OTLP translation strategy {}", quote(name));
-                return Err(Error::invalid(self.line, message));
+        let invalid = |message: String| Err(Error::invalid(self.line, message));
+        let translation = match name.as_str() {
+            "" | "UnderscoreEscapingWithSuffixes" => {
+                TranslationStrategy::UnderscoreEscapingWithSuffixes
             }
-            Some(
-                TranslationStrategy::NoTranslation
-                | TranslationStrategy::NoUtf8EscapingWithSuffixes,
-            ) if names == NameValidation::Legacy => {
-                let message = format!(
+            "UnderscoreEscapingWithoutSuffixes" => {
+                TranslationStrategy::UnderscoreEscapingWithoutSuffixes
+            }
+            "NoUTF8EscapingWithSuffixes" | "NoTranslation" if names == NameValidation::Legacy => {
+                return invalid(format!(
                     "OTLP translation strategy {} is not allowed when UTF8 is disabled",
                     quote(name)
-                );
-                return Err(Error::invalid(self.line, message));
+                ));
             }
-            Some(known) => known,
+            "NoUTF8EscapingWithSuffixes" => TranslationStrategy::NoUtf8EscapingWithSuffixes,
+            "NoTranslation" => TranslationStrategy::NoTranslation,
+            _ => {
+                return invalid(format!(
+                    "unsupported OTLP translation strategy {}",
+                    quote(name)
+                ));
+            }
         };
         Ok(Otlp {
             translation,

@@ -46,7 +46,7 @@ fn pattern(node: &Node) -> Result<Regex, Error> {
     let pattern = String::decode(node)?;
     Regex::with_groups(&pattern).map_err(|error| {
         let message = format!("error parsing regexp: {}", error.with_anchors());
-        Error::invalid(node.position.line, message)
+        node.invalid(message)
     })
 }
 
@@ -57,26 +57,27 @@ fn action(node: &Node) -> Result<RelabelAction, Error> {
             "" => "relabel action cannot be empty".to_owned(),
             name => format!("unknown relabel action {}", quote(name)),
         };
-        Error::invalid(node.position.line, message)
+        node.invalid(message)
     })
 }
 
-/// Decoded rules, none of which is null.
+/// Decoded rules. They may include null, since Prometheus reports a null rule only after all field errors.
 #[derive(Default)]
-pub(crate) struct Rules(Vec<RuleFields>);
+pub(crate) struct Rules(Vec<Option<RuleFields>>);
+
+impl Decode for Rules {
+    fn decode(node: &Node) -> Result<Self, Error> {
+        Vec::decode(node).map(Self)
+    }
+}
 
 impl Rules {
-    /// Decodes the rules in field `name`. `null` is the error message for a null rule.
-    pub(crate) fn take(
-        fields: &mut Fields<'_>,
-        name: &str,
-        null: &str,
-    ) -> Result<UncheckedRules, Error> {
-        Ok(UncheckedRules {
-            rules: fields.or_default(name)?,
-            null: null.to_owned(),
-            line: fields.line(),
-        })
+    /// Fails if a rule is null. `description` names a rule of the section `fields` in the error.
+    pub(crate) fn reject_null(&self, fields: &Fields<'_>, description: &str) -> Result<(), Error> {
+        if self.0.iter().any(Option::is_none) {
+            return Err(fields.invalid(format!("empty or null {description}")));
+        }
+        Ok(())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -87,6 +88,7 @@ impl Rules {
     pub(crate) fn validate(self, names: NameValidation) -> Result<Vec<RelabelRule>, Error> {
         self.0
             .into_iter()
+            .flatten()
             .map(|RuleFields { line, rule }| {
                 let rule = RelabelRule { names, ..rule };
                 rule.validate()
@@ -94,20 +96,5 @@ impl Rules {
                 Ok(rule)
             })
             .collect()
-    }
-}
-
-/// Decoded rules that may include null. Prometheus reports a null rule only after all field errors.
-pub(crate) struct UncheckedRules {
-    rules: Vec<Option<RuleFields>>,
-    null: String,
-    line: usize,
-}
-
-impl UncheckedRules {
-    pub(crate) fn reject_null(self) -> Result<Rules, Error> {
-        let Self { rules, null, line } = self;
-        let rules: Option<Vec<_>> = rules.into_iter().collect();
-        rules.map(Rules).ok_or_else(|| Error::invalid(line, null))
     }
 }

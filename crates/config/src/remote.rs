@@ -10,7 +10,7 @@ use crate::{
     decode::{Decode, Fields, StringMap},
     http::{HttpFields, Url, is_reserved},
     relabel::Rules,
-    yaml::{Node, Value},
+    yaml::Node,
 };
 
 /// A remote write endpoint.
@@ -116,17 +116,6 @@ pub(crate) struct RemoteWriteFields {
     relabel: Rules,
 }
 
-impl RemoteWriteFields {
-    fn validate(self, names: NameValidation, directory: &Path) -> Result<RemoteWrite, Error> {
-        let mut write = RemoteWrite {
-            relabel: self.relabel.validate(names)?,
-            ..self.rest
-        };
-        write.http.resolve_paths(directory);
-        Ok(write)
-    }
-}
-
 /// Validates the remote write sections. Null sections and duplicate names are errors.
 pub(crate) fn writes(
     all: Vec<Option<RemoteWriteFields>>,
@@ -146,7 +135,10 @@ pub(crate) fn writes(
             );
             return Err(Error::invalid(line, message));
         }
-        writes.push(fields.validate(names, directory)?);
+        let mut write = fields.rest;
+        write.relabel = fields.relabel.validate(names)?;
+        write.http.resolve_paths(directory);
+        writes.push(write);
     }
     Ok(writes)
 }
@@ -180,11 +172,7 @@ impl Decode for RemoteWriteFields {
     fn decode(node: &Node) -> Result<Self, Error> {
         let mut fields = Fields::new(node, "config.plain")?;
         let http = HttpFields::take(&mut fields, false)?;
-        let relabel = Rules::take(
-            &mut fields,
-            "write_relabel_configs",
-            "empty or null relabeling rule in remote write config",
-        )?;
+        let relabel: Rules = fields.or_default("write_relabel_configs")?;
         let url: Option<Url> = fields.get("url")?;
         let message: String = fields.or_default("protobuf_message")?;
         let queue = fields.or("queue_config", QueueConfig::default())?;
@@ -195,10 +183,7 @@ impl Decode for RemoteWriteFields {
             *way = "authorization";
         }
         for way in ["sigv4", "azuread", "google_iam"] {
-            if fields
-                .node(way)
-                .is_some_and(|node| !matches!(node.value, Value::Null))
-            {
+            if fields.node(way).is_some_and(|node| !node.is_null()) {
                 ways.push(way);
             }
         }
@@ -219,7 +204,7 @@ impl Decode for RemoteWriteFields {
         fields.finish()?;
         let invalid = |message: String| Error::invalid(fields.line(), message);
         let url = url.ok_or_else(|| invalid("url for remote_write is empty".to_owned()))?;
-        let relabel = relabel.reject_null()?;
+        relabel.reject_null(&fields, "relabeling rule in remote write config")?;
         check_headers(&rest.headers).map_err(invalid)?;
         let message = match message.as_str() {
             "" | "prometheus.WriteRequest" => WriteMessage::V1,

@@ -140,21 +140,12 @@ pub(crate) fn parse(
         let invalid_labels = group.labels.keys().filter(|name| !is_label(names, name));
         errors.extend(invalid_labels.map(|name| format!("invalid label name: {name}")));
         for (i, rule) in group.rules.iter().enumerate() {
-            let problems = rule.validate(names, context).into_iter().map(
-                |RuleProblem { positions, message }| {
-                    let positions: String = positions
-                        .iter()
-                        .map(|p| format!("{}:{}: ", p.line, p.column))
-                        .collect();
-                    format!(
-                        "{positions}group {}, rule {}, {}: {message}",
-                        quote(&group.name),
-                        i + 1,
-                        quote(rule.name())
-                    )
-                },
-            );
-            errors.extend(problems);
+            for RuleProblem { positions, message } in rule.validate(names, context) {
+                let (group, n, name) = (quote(&group.name), i + 1, quote(rule.name()));
+                errors.push(format!(
+                    "{positions}group {group}, rule {n}, {name}: {message}"
+                ));
+            }
         }
     }
     if !errors.is_empty() {
@@ -171,7 +162,7 @@ fn decode(text: &str, unknown: UnknownFields) -> Result<Vec<GroupFields>, Error>
     if unknown == UnknownFields::Ignore {
         remove_unknown_fields(&mut root, &[&["groups"], GROUP, RULE]);
     }
-    if matches!(root.value, Value::Null) {
+    if root.is_null() {
         return Ok(Vec::new());
     }
     let mut fields = Fields::new(&root, "rulefmt.RuleGroups")?;
@@ -261,13 +252,10 @@ impl Decode for PartialResponse {
         match String::decode(node)?.to_lowercase().as_str() {
             "" | "abort" => Ok(Self::Abort),
             "warn" => Ok(Self::Warn),
-            other => Err(Error::invalid(
-                node.position.line,
-                format!(
-                    "partial_response_strategy must be abort or warn, found {}",
-                    quote(other)
-                ),
-            )),
+            other => Err(node.invalid(format!(
+                "partial_response_strategy must be abort or warn, found {}",
+                quote(other)
+            ))),
         }
     }
 }
@@ -335,7 +323,8 @@ struct RuleFields {
 
 /// An error in a rule, with the positions of the fields involved.
 struct RuleProblem {
-    positions: Vec<Position>,
+    /// Each position as `line:column: `.
+    positions: String,
     message: String,
 }
 
@@ -368,25 +357,21 @@ impl RuleFields {
 
     fn validate(&self, names: NameValidation, context: &ParseContext<'_>) -> Vec<RuleProblem> {
         let mut errors = Vec::new();
-        let mut report = |positions: &[&PositionedText], message: String| {
-            let positions = positions.iter().map(|field| field.position).collect();
+        let mut report = |fields: &[&PositionedText], message: String| {
+            let positions = fields.iter().map(|field| field.position);
+            let positions = positions
+                .map(|at| format!("{}:{}: ", at.line, at.column))
+                .collect();
             errors.push(RuleProblem { positions, message });
         };
         let (record, alert, expr) = (&self.record, &self.alert, &self.expr);
-        match (record.text.is_empty(), alert.text.is_empty()) {
-            (false, false) => {
-                report(
-                    &[record, alert],
-                    "only one of 'record' and 'alert' must be set".to_owned(),
-                );
-            }
-            (true, true) => {
-                report(
-                    &[record, alert],
-                    "one of 'record' or 'alert' must be set".to_owned(),
-                );
-            }
-            _ => {}
+        let wrong_kind = match (record.text.is_empty(), alert.text.is_empty()) {
+            (false, false) => Some("only one of 'record' and 'alert' must be set"),
+            (true, true) => Some("one of 'record' or 'alert' must be set"),
+            _ => None,
+        };
+        if let Some(message) = wrong_kind {
+            report(&[record, alert], message.to_owned());
         }
         if expr.text.is_empty() {
             report(&[expr], "field 'expr' must be set in rule".to_owned());

@@ -7,13 +7,13 @@ use exposition::ScrapeProtocol;
 use model::{Millis, NameValidation, RelabelRule, quote::quote};
 
 use crate::{
-    Bytes, Discovery, Error, Global, HttpClient,
+    Bytes, Discovery, Error, Escaping, Global, HttpClient,
     decode::{Decode, Fields},
     discovery::check_static_addresses,
-    global::{Escaping, Limits, NameSchemes},
+    global::{Limits, NameSchemes},
     http::HttpFields,
     path::join,
-    protocol::{self, Protocols},
+    protocol,
     relabel::Rules,
     yaml::Node,
 };
@@ -85,7 +85,7 @@ pub(crate) struct JobFields {
     honor_timestamps: bool,
     track_timestamps_staleness: bool,
     params: Vec<(String, Vec<String>)>,
-    protocols: Option<Protocols>,
+    protocols: Option<Vec<String>>,
     fallback_protocol: String,
     native_histograms: Option<bool>,
     always_classic_histograms: Option<bool>,
@@ -112,16 +112,8 @@ impl Decode for JobFields {
         let mut fields = Fields::new(node, "config.ScrapeConfig")?;
         let name: String = fields.or_default("job_name")?;
         let http = HttpFields::take(&mut fields, true)?;
-        let relabel = Rules::take(
-            &mut fields,
-            "relabel_configs",
-            "empty or null target relabeling rule in scrape config",
-        )?;
-        let metric_relabel = Rules::take(
-            &mut fields,
-            "metric_relabel_configs",
-            "empty or null metric relabeling rule in scrape config",
-        )?;
+        let relabel = fields.or_default("relabel_configs")?;
+        let metric_relabel = fields.or_default("metric_relabel_configs")?;
         let params: Params = fields.or_default("params")?;
         let job = Self {
             line: fields.line(),
@@ -149,24 +141,21 @@ impl Decode for JobFields {
             names: NameSchemes::take(&mut fields)?,
             discovery: Discovery::take(&mut fields)?,
             http: HttpClient::default(),
-            relabel: Rules::default(),
-            metric_relabel: Rules::default(),
+            relabel,
+            metric_relabel,
         };
         fields.finish()?;
         if job.name.is_empty() {
             return Err(fields.invalid("job_name is empty"));
         }
         let http = http.validate().map_err(|message| fields.invalid(message))?;
-        let relabel = relabel.reject_null()?;
+        let (relabel, metric_relabel) = (&job.relabel, &job.metric_relabel);
+        relabel.reject_null(&fields, "target relabeling rule in scrape config")?;
         if relabel.is_empty() {
             check_static_addresses(&job.discovery).map_err(|message| fields.invalid(message))?;
         }
-        Ok(Self {
-            http,
-            relabel,
-            metric_relabel: metric_relabel.reject_null()?,
-            ..job
-        })
+        metric_relabel.reject_null(&fields, "metric relabeling rule in scrape config")?;
+        Ok(Self { http, ..job })
     }
 }
 
@@ -178,14 +167,14 @@ impl JobFields {
     pub(crate) fn validate(self, global: &Global, directory: &Path) -> Result<ScrapeJob, Error> {
         let (line, name) = (self.line, self.name);
         let invalid = |message: String| Error::invalid(line, message);
+        let for_job = format!("for scrape config with job name {}", quote(&name));
         let interval = match self.interval {
             Millis::ZERO => global.scrape_interval,
             own => own,
         };
         if self.timeout > interval {
             return Err(invalid(format!(
-                "scrape timeout greater than scrape interval for scrape config with job name {}",
-                quote(&name)
+                "scrape timeout greater than scrape interval {for_job}"
             )));
         }
         let timeout = match self.timeout {
@@ -194,12 +183,9 @@ impl JobFields {
         };
         let native_histograms = self.native_histograms.unwrap_or(global.native_histograms);
         let protocols = match (self.protocols, &global.protocols) {
-            (Some(own), _) => own.validate().map_err(|message| {
-                invalid(format!(
-                    "{message} for scrape config with job name {}",
-                    quote(&name)
-                ))
-            })?,
+            (Some(own), _) => {
+                protocol::parse(&own).map_err(|message| invalid(format!("{message} {for_job}")))?
+            }
             (None, Some(global)) => global.clone(),
             (None, None) => protocol::defaults(native_histograms),
         };
@@ -207,7 +193,7 @@ impl JobFields {
             "" => None,
             protocol => Some(protocol.parse().map_err(|message| {
                 invalid(format!(
-                    "invalid fallback_scrape_protocol for scrape config with job name {}: {message}", quote(&name)
+                    "invalid fallback_scrape_protocol {for_job}: {message}"
                 ))
             })?),
         };

@@ -103,17 +103,7 @@ fn check_key(key: &str) -> Result<(), String> {
         Some((prefix, name)) => (Some(prefix), name),
         None => (None, key),
     };
-    let dns = |prefix: &str| {
-        prefix.len() <= 253
-            && prefix.split('.').all(|part| {
-                is_framed(
-                    part,
-                    |c| c.is_ascii_lowercase() || c.is_ascii_digit(),
-                    |c| c == '-',
-                )
-            })
-    };
-    if is_name(name) && prefix.is_none_or(dns) {
+    if is_kubernetes_name(name) && prefix.is_none_or(is_dns_subdomain) {
         Ok(())
     } else {
         Err(format!("key: Invalid value: {}", quote(key)))
@@ -121,25 +111,28 @@ fn check_key(key: &str) -> Result<(), String> {
 }
 
 fn check_value(value: &str) -> Result<(), String> {
-    if value.is_empty() || is_name(value) {
+    if value.is_empty() || is_kubernetes_name(value) {
         Ok(())
     } else {
         Err(format!("values: Invalid value: {}", quote(value)))
     }
 }
 
-fn is_name(name: &str) -> bool {
-    name.len() <= 63
-        && is_framed(
-            name,
-            |c| c.is_ascii_alphanumeric(),
-            |c| matches!(c, '-' | '_' | '.'),
-        )
+/// Returns whether `name` is valid in Kubernetes as the value of a label, and as its key without the prefix.
+pub fn is_kubernetes_name(name: &str) -> bool {
+    name.len() <= 63 && is_framed(name, |c| c.is_ascii_alphanumeric(), "-_.")
+}
+
+/// Returns whether `text` is valid in Kubernetes as the prefix of a label's key.
+pub fn is_dns_subdomain(text: &str) -> bool {
+    let frame = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+    text.len() <= 253 && text.split('.').all(|part| is_framed(part, frame, "-"))
 }
 
 /// Returns whether `text` consists of `frame` and `inner` characters and has `frame` characters at both ends.
-fn is_framed(text: &str, frame: impl Fn(char) -> bool, inner: impl Fn(char) -> bool) -> bool {
-    text.starts_with(&frame) && text.ends_with(&frame) && text.chars().all(|c| frame(c) || inner(c))
+fn is_framed(text: &str, frame: impl Fn(char) -> bool, inner: &str) -> bool {
+    let is_allowed = |c| frame(c) || inner.contains(c);
+    text.starts_with(&frame) && text.ends_with(&frame) && text.chars().all(is_allowed)
 }
 
 #[cfg(test)]

@@ -100,7 +100,7 @@ impl fmt::Display for Bytes {
 impl Decode for Bytes {
     fn decode(node: &Node) -> Result<Self, Error> {
         let text = String::decode(node)?;
-        parse_bytes(&text).map_err(|error| Error::invalid(node.position.line, error))
+        parse_bytes(&text).map_err(|error| node.invalid(error))
     }
 }
 

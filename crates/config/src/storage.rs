@@ -48,11 +48,13 @@ impl Decode for Storage {
     fn decode(node: &Node) -> Result<Self, Error> {
         let mut fields = Fields::new(node, "config.StorageConfig")?;
         let tsdb: Option<Tsdb> = fields.get("tsdb")?;
-        let exemplars: Option<Exemplars> = fields.get("exemplars")?;
+        let max_exemplars = fields.section("exemplars", "config.ExemplarsConfig", |exemplars| {
+            exemplars.or_default("max_exemplars")
+        })?;
         fields.finish()?;
         let storage = tsdb.map_or_else(Self::default, |tsdb| tsdb.0);
         Ok(Self {
-            max_exemplars: exemplars.map_or(storage.max_exemplars, |exemplars| exemplars.0),
+            max_exemplars: max_exemplars.unwrap_or(storage.max_exemplars),
             ..storage
         })
     }
@@ -63,7 +65,11 @@ struct Tsdb(Storage);
 impl Decode for Tsdb {
     fn decode(node: &Node) -> Result<Self, Error> {
         let mut fields = Fields::new(node, "config.plain")?;
-        let ChunkEncoding(floats) = fields.or_default("chunk_encoding")?;
+        // The chunk encoding of floats is only validated.
+        let floats =
+            fields.section("chunk_encoding", "config.ChunkEncodingConfig", |encoding| {
+                encoding.or_default::<String>("floats")
+            })?;
         let storage = Storage {
             out_of_order_time_window: fields.or_default("out_of_order_time_window")?,
             stale_series_compaction_threshold: fields
@@ -72,7 +78,7 @@ impl Decode for Tsdb {
             ..Storage::default()
         };
         fields.finish()?;
-        match floats.as_str() {
+        match floats.unwrap_or_default().as_str() {
             "" | "xor" | "xor2" => Ok(Self(storage)),
             other => Err(fields.invalid(format!(
                 "'storage.tsdb.chunk_encoding.floats' must be 'xor' or 'xor2', or the field must be omitted entirely, got {}", quote(other)
@@ -103,29 +109,5 @@ impl Decode for Retention {
             )));
         }
         Ok(retention)
-    }
-}
-
-/// The chunk encoding of floats. It is validated and ignored.
-#[derive(Default)]
-struct ChunkEncoding(String);
-
-impl Decode for ChunkEncoding {
-    fn decode(node: &Node) -> Result<Self, Error> {
-        let mut fields = Fields::new(node, "config.ChunkEncodingConfig")?;
-        let floats = fields.or_default("floats")?;
-        fields.finish()?;
-        Ok(Self(floats))
-    }
-}
-
-struct Exemplars(i64);
-
-impl Decode for Exemplars {
-    fn decode(node: &Node) -> Result<Self, Error> {
-        let mut fields = Fields::new(node, "config.ExemplarsConfig")?;
-        let max = fields.or_default("max_exemplars")?;
-        fields.finish()?;
-        Ok(Self(max))
     }
 }

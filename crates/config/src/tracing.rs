@@ -1,7 +1,7 @@
 //! The `tracing` section: export of this process' traces.
 //!
 //! Source: `TracingConfig` in Prometheus, `config/config.go`.
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
 
 use model::Millis;
 
@@ -48,10 +48,9 @@ impl Decode for TracingClient {
         match String::decode(node)?.as_str() {
             "grpc" => Ok(Self::Grpc),
             "http" => Ok(Self::Http),
-            other => Err(Error::invalid(
-                node.position.line,
-                format!("expected tracing client type to be to be http or grpc, but got {other}"),
-            )),
+            other => Err(node.invalid(format!(
+                "expected tracing client type to be to be http or grpc, but got {other}"
+            ))),
         }
     }
 }
@@ -91,12 +90,5 @@ impl Decode for Tracing {
             )));
         }
         Ok(tracing)
-    }
-}
-
-impl Tracing {
-    /// Resolves relative paths against `directory`.
-    pub(crate) fn resolve_paths(&mut self, directory: &Path) {
-        self.tls.resolve_paths(directory);
     }
 }

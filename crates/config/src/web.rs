@@ -8,8 +8,9 @@ use model::quote::quote;
 use crate::{
     Error, Pem, Secret, TlsVersion,
     decode::{Decode, Fields, StringMap},
+    http::PemFields,
     path::join,
-    yaml::{self, Node, Value},
+    yaml::{self, Node},
 };
 
 /// The settings of an HTTP server.
@@ -124,12 +125,15 @@ impl WebConfig {
     /// [`Error`] if the file is invalid.
     pub fn parse(text: &str, directory: &Path) -> Result<Self, Error> {
         let root = yaml::parse(text)?;
-        if matches!(root.value, Value::Null) {
+        if root.is_null() {
             return Ok(Self::default());
         }
         let mut fields = Fields::new(&root, "web.Config")?;
         let tls: Option<TlsFields> = fields.get("tls_server_config")?;
-        let Http { http2, headers } = fields.or("http_server_config", Http::default())?;
+        let http = fields.section("http_server_config", "web.HTTPConfig", |http| {
+            Ok((http.or("http2", true)?, http.or_default("headers")?))
+        })?;
+        let (http2, headers) = http.unwrap_or((true, StringMap::new()));
         let rate_limit: Option<RateLimit> = fields.get("rate_limit")?;
         let users = fields.or_default("basic_auth_users")?;
         fields.finish()?;
@@ -155,32 +159,6 @@ fn is_allowed(header: &str) -> bool {
     HEADERS
         .iter()
         .any(|known| known.eq_ignore_ascii_case(header))
-}
-
-struct Http {
-    http2: bool,
-    headers: StringMap,
-}
-
-impl Default for Http {
-    fn default() -> Self {
-        Self {
-            http2: true,
-            headers: StringMap::new(),
-        }
-    }
-}
-
-impl Decode for Http {
-    fn decode(node: &Node) -> Result<Self, Error> {
-        let mut fields = Fields::new(node, "web.HTTPConfig")?;
-        let http = Self {
-            http2: fields.or("http2", true)?,
-            headers: fields.or_default("headers")?,
-        };
-        fields.finish()?;
-        Ok(http)
-    }
 }
 
 impl Decode for RateLimit {
@@ -237,9 +215,9 @@ fn go_duration(text: &str) -> Option<u64> {
 /// The decoded TLS section, before validation.
 struct TlsFields {
     line: usize,
-    cert: (Secret, String),
-    key: (Secret, String),
-    client_ca: (Secret, String),
+    cert: PemFields,
+    key: PemFields,
+    client_ca: PemFields,
     client_auth: String,
     client_allowed_sans: Option<Vec<String>>,
     cipher_suites: Vec<String>,
@@ -251,11 +229,7 @@ struct TlsFields {
 impl Decode for TlsFields {
     fn decode(node: &Node) -> Result<Self, Error> {
         let mut fields = Fields::new(node, "web.TLSConfig")?;
-        let mut pem = |name: &str| -> Result<_, Error> {
-            let inline: Secret = fields.or_default(name)?;
-            let file: String = fields.or_default(&format!("{name}_file"))?;
-            Ok((inline, file))
-        };
+        let mut pem = |name| PemFields::take(&mut fields, name);
         let (cert, key, client_ca) = (pem("cert")?, pem("key")?, pem("client_ca")?);
         fields.get::<bool>("prefer_server_cipher_suites")?;
         let tls = Self {
@@ -286,22 +260,15 @@ impl Decode for TlsFields {
 impl TlsFields {
     /// Returns whether a field is set that enables TLS.
     fn is_enabled(&self) -> bool {
-        let is_set = |(inline, file): &(Secret, String)| !inline.is_empty() || !file.is_empty();
-        [&self.cert, &self.key, &self.client_ca]
-            .into_iter()
-            .any(is_set)
-            || !self.client_auth.is_empty()
+        let pems = [&self.cert, &self.key, &self.client_ca];
+        pems.iter().any(|fields| fields.pem().is_some()) || !self.client_auth.is_empty()
     }
 
     fn validate(self, directory: &Path) -> Result<ServerTls, Error> {
         let invalid = |message: &str| Error::invalid(self.line, message);
-        let pem = |(inline, mut file): (Secret, String)| {
-            join(directory, &mut file);
-            match (inline.is_empty(), file.is_empty()) {
-                (_, false) => Some(Pem::File(file)),
-                (false, true) => Some(Pem::Inline(inline)),
-                (true, true) => None,
-            }
+        let pem = |mut fields: PemFields| {
+            join(directory, &mut fields.file);
+            fields.pem()
         };
         let cert = pem(self.cert).ok_or_else(|| invalid("missing one of cert or cert_file"))?;
         let key = pem(self.key).ok_or_else(|| invalid("missing one of key or key_file"))?;

@@ -69,6 +69,15 @@ pub(crate) struct Key {
 }
 
 impl Node {
+    pub(crate) fn is_null(&self) -> bool {
+        matches!(self.value, Value::Null)
+    }
+
+    /// Returns the error that the value of this node is invalid.
+    pub(crate) fn invalid(&self, message: impl std::fmt::Display) -> Error {
+        Error::invalid(self.position.line, message)
+    }
+
     /// Returns the type that Go's YAML library infers, followed by the text of a scalar: ``!!str `abc` ``.
     pub(crate) fn describe(&self) -> String {
         match &self.value {

@@ -66,10 +66,31 @@ impl Decode for TlsVersion {
             "TLS11" => Ok(Self::Tls11),
             "TLS12" => Ok(Self::Tls12),
             "TLS13" => Ok(Self::Tls13),
-            other => Err(Error::invalid(
-                node.position.line,
-                format!("unknown TLS version: {other}"),
-            )),
+            other => Err(node.invalid(format!("unknown TLS version: {other}"))),
+        }
+    }
+}
+
+/// The two fields that can hold a certificate or a key: one for the text, and one for its file.
+pub(crate) struct PemFields {
+    inline: Secret,
+    pub(crate) file: String,
+}
+
+impl PemFields {
+    pub(crate) fn take(fields: &mut Fields<'_>, name: &str) -> Result<Self, Error> {
+        Ok(Self {
+            inline: fields.or_default(name)?,
+            file: fields.or_default(&format!("{name}_file"))?,
+        })
+    }
+
+    /// Returns the file if it is set, or else the text.
+    pub(crate) fn pem(&self) -> Option<Pem> {
+        match (self.inline.is_empty(), self.file.is_empty()) {
+            (_, false) => Some(Pem::File(self.file.clone())),
+            (false, true) => Some(Pem::Inline(self.inline.clone())),
+            (true, true) => None,
         }
     }
 }
@@ -77,27 +98,18 @@ impl Decode for TlsVersion {
 impl Decode for TlsConfig {
     fn decode(node: &Node) -> Result<Self, Error> {
         let mut fields = Fields::new(node, "config.plain")?;
-        let mut pem = |name: &str| -> Result<_, Error> {
-            let inline: Secret = fields.or_default(name)?;
-            let file: String = fields.or_default(&format!("{name}_file"))?;
-            Ok((inline, file))
-        };
+        let mut pem = |name| PemFields::take(&mut fields, name);
         let (ca, cert, key) = (pem("ca")?, pem("cert")?, pem("key")?);
-        let both = |(inline, file): &(Secret, String)| !inline.is_empty() && !file.is_empty();
+        let both = |pem: &PemFields| !pem.inline.is_empty() && !pem.file.is_empty();
         let pairs = [
             (both(&ca), "ca, ca_file & ca_ref"),
             (both(&cert), "cert, cert_file & cert_ref"),
             (both(&key), "key and key_file"),
         ];
-        let one = |(inline, file): (Secret, String)| match (inline.is_empty(), file.is_empty()) {
-            (_, false) => Some(Pem::File(file)),
-            (false, true) => Some(Pem::Inline(inline)),
-            (true, true) => None,
-        };
         let tls = Self {
-            ca: one(ca),
-            cert: one(cert),
-            key: one(key),
+            ca: ca.pem(),
+            cert: cert.pem(),
+            key: key.pem(),
             server_name: fields.or_default("server_name")?,
             insecure_skip_verify: fields.or_default("insecure_skip_verify")?,
             min_version: fields.get("min_version")?,

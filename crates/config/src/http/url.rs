@@ -32,7 +32,7 @@ pub(crate) struct Url(pub(crate) String);
 impl Decode for Url {
     fn decode(node: &Node) -> Result<Self, Error> {
         let text = String::decode(node)?;
-        check_url(&text).map_err(|message| Error::invalid(node.position.line, message))?;
+        check_url(&text).map_err(|message| node.invalid(message))?;
         Ok(Self(text))
     }
 }

@@ -10,28 +10,20 @@ use crate::{
 
 /// Adds the defaults of `global` and of the jobs to the main file `root`, and expands its external labels.
 pub(super) fn with_defaults(mut root: Node, config: &Config) -> Node {
-    if matches!(root.value, Value::Null) {
+    if root.is_null() {
         root.value = Value::Mapping(Vec::new());
     }
     let global = &config.global;
     let Some(section) = section(&mut root, "global") else {
         return root;
     };
-    fill(
-        section,
-        "scrape_interval",
-        &format_duration(global.scrape_interval),
-    );
-    fill(
-        section,
-        "scrape_timeout",
-        &format_duration(global.scrape_timeout),
-    );
-    fill(
-        section,
-        "evaluation_interval",
-        &format_duration(global.evaluation_interval),
-    );
+    for (name, span) in [
+        ("scrape_interval", global.scrape_interval),
+        ("scrape_timeout", global.scrape_timeout),
+        ("evaluation_interval", global.evaluation_interval),
+    ] {
+        fill(section, name, text(&format_duration(span)));
+    }
     let labels = global.external_labels.iter();
     let labels: Vec<_> = labels
         .map(|(name, value)| (key(name), text(value)))
@@ -39,11 +31,7 @@ pub(super) fn with_defaults(mut root: Node, config: &Config) -> Node {
     if !labels.is_empty() {
         set(section, "external_labels", node(Value::Mapping(labels)));
     }
-    if let Some(Node {
-        value: Value::Sequence(jobs),
-        ..
-    }) = get(&mut root, "scrape_configs")
-    {
+    if let Some(jobs) = job_list(&mut root) {
         let configured = config.jobs.iter().map(|job| (job.name.as_str(), job));
         let configured: BTreeMap<&str, &ScrapeJob> = configured.collect();
         for job in jobs {
@@ -64,60 +52,44 @@ pub(super) fn with_jobs(mut root: Node, jobs: Vec<Node>) -> Node {
     if jobs.is_empty() {
         return root;
     }
-    if matches!(root.value, Value::Null) {
+    if root.is_null() {
         root.value = Value::Mapping(Vec::new());
     }
-    if get(&mut root, "scrape_configs").is_none() {
-        set(
-            &mut root,
-            "scrape_configs",
-            node(Value::Sequence(Vec::new())),
-        );
-    }
-    if let Some(Node {
-        value: Value::Sequence(existing),
-        ..
-    }) = get(&mut root, "scrape_configs")
-    {
+    fill(&mut root, "scrape_configs", node(Value::Sequence(vec![])));
+    if let Some(existing) = job_list(&mut root) {
         existing.extend(jobs);
     }
     root
 }
 
 fn fill_job(section: &mut Node, job: &ScrapeJob) {
-    fill(
-        section,
-        "honor_timestamps",
-        &job.honor_timestamps.to_string(),
-    );
-    fill(
-        section,
-        "track_timestamps_staleness",
-        &job.track_timestamps_staleness.to_string(),
-    );
-    fill(section, "scrape_interval", &format_duration(job.interval));
-    fill(section, "scrape_timeout", &format_duration(job.timeout));
-    if get(section, "scrape_protocols").is_none() {
-        let protocols = job.protocols.iter().map(|protocol| text(protocol.as_str()));
-        set(
-            section,
-            "scrape_protocols",
-            node(Value::Sequence(protocols.collect())),
-        );
+    let flag = |is_on: bool| text(&is_on.to_string());
+    let protocols = job.protocols.iter().map(|protocol| text(protocol.as_str()));
+    let protocols = node(Value::Sequence(protocols.collect()));
+    for (name, value) in [
+        ("honor_timestamps", flag(job.honor_timestamps)),
+        (
+            "track_timestamps_staleness",
+            flag(job.track_timestamps_staleness),
+        ),
+        ("scrape_interval", text(&format_duration(job.interval))),
+        ("scrape_timeout", text(&format_duration(job.timeout))),
+        ("scrape_protocols", protocols),
+        ("metrics_path", text(&job.metrics_path)),
+        ("scheme", text(&job.scheme)),
+        ("enable_compression", flag(job.enable_compression)),
+        ("follow_redirects", flag(job.http.follow_redirects)),
+        ("enable_http2", flag(job.http.enable_http2)),
+    ] {
+        fill(section, name, value);
     }
-    fill(section, "metrics_path", &job.metrics_path);
-    fill(section, "scheme", &job.scheme);
-    fill(
-        section,
-        "enable_compression",
-        &job.enable_compression.to_string(),
-    );
-    fill(
-        section,
-        "follow_redirects",
-        &job.http.follow_redirects.to_string(),
-    );
-    fill(section, "enable_http2", &job.http.enable_http2.to_string());
+}
+
+fn job_list(root: &mut Node) -> Option<&mut Vec<Node>> {
+    match &mut get(root, "scrape_configs")?.value {
+        Value::Sequence(jobs) => Some(jobs),
+        _ => None,
+    }
 }
 
 /// Returns the value of field `name` unless it is null.
@@ -141,9 +113,9 @@ fn set(section: &mut Node, name: &str, value: Node) {
 }
 
 /// Sets field `name` if it is absent or null.
-fn fill(section: &mut Node, name: &str, value: &str) {
+fn fill(section: &mut Node, name: &str, value: Node) {
     if get(section, name).is_none() {
-        set(section, name, text(value));
+        set(section, name, value);
     }
 }
 
