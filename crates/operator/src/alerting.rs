@@ -1,16 +1,16 @@
 //! The Alertmanagers in `spec.alerting` of a `Prometheus` object.
 //!
 //! Source: `generateAlertmanagerConfig` in `pkg/prometheus/promcfg.go` of the Prometheus Operator.
-use config::{Bundle, Config, ParseContext};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    client::{Client, put},
+    client::{Client, Put},
     field::{Field, NameOrNumber, Reason, Result},
+    generate::parse_config,
     json_path::describe_error,
     reference::ValueLookup,
     relabel::RelabelRules,
-    service_monitor::discovery_role,
+    service_monitor::{discovery_role, keep_port},
     settings::Settings,
 };
 
@@ -25,15 +25,8 @@ pub(crate) fn file(settings: &Settings, lookup: &ValueLookup<'_>) -> Result<Opti
     let sections = sections.collect::<Result<Vec<_>>>()?;
     let text = serde_json::to_string_pretty(&json!({"alerting": {"alertmanagers": sections}}))
         .expect("a tree of values can be written");
-    let bundle = Bundle {
-        main: text.clone(),
-        ..Bundle::default()
-    };
-    match Config::from_bundle(&bundle, &ParseContext::default()) {
-        Ok(_) => Ok(Some(text)),
-        Err(config::LoadError::Main { cause, .. }) => Err(Reason(describe_error(&cause, &text))),
-        Err(error) => Err(Reason(error.to_string())),
-    }
+    parse_config(&text).map_err(|error| Reason(describe_error(&error, &text)))?;
+    Ok(Some(text))
 }
 
 /// Returns the settings of the Alertmanagers behind one service.
@@ -55,16 +48,12 @@ fn section(
     }
     let mut section = Map::new();
     let scheme = from.get("scheme").text()?.map(str::to_lowercase);
-    put(&mut section, "scheme", scheme);
-    put(&mut section, "path_prefix", from.get("pathPrefix").text()?);
-    put(&mut section, "timeout", from.get("timeout").text()?);
-    put(
-        &mut section,
-        "enable_http2",
-        from.get("enableHttp2").bool()?,
-    );
+    section.put("scheme", scheme);
+    section.put("path_prefix", from.get("pathPrefix").text()?);
+    section.put("timeout", from.get("timeout").text()?);
+    section.put("enable_http2", from.get("enableHttp2").bool()?);
     let token = from.get("bearerTokenFile").text()?;
-    put(&mut section, "bearer_token_file", token);
+    section.put("bearer_token_file", token);
     let client = Client {
         lookup,
         namespace: settings.namespace(),
@@ -77,31 +66,25 @@ fn section(
     let namespace = namespace.unwrap_or_else(|| settings.namespace());
     let role = discovery_role(&settings.spec(), &settings.spec())?;
     let discovery = json!([{"role": role, "namespaces": {"names": [namespace]}}]);
-    section.insert("kubernetes_sd_configs".to_owned(), discovery);
+    section.put("kubernetes_sd_configs", discovery);
     let mut rules = RelabelRules::default();
     let name = from.get("name").text()?.unwrap_or_default();
     rules.keep(&["__meta_kubernetes_service_name"], name);
-    match from.get("port").name_or_number()? {
-        Some(NameOrNumber::Name(name)) => {
-            let prefix = match role {
-                "endpointslice" => "endpointslice",
-                _ => "endpoint",
-            };
-            rules.keep(&[&format!("__meta_kubernetes_{prefix}_port_name")], name);
-        }
-        Some(number) => {
-            let label = "__meta_kubernetes_pod_container_port_number";
-            rules.keep(&[label], &number.to_string());
-        }
-        None => {}
-    }
+    let port = from.get("port").name_or_number()?;
+    let name = match port {
+        Some(NameOrNumber::Name(name)) => Some(name),
+        _ => None,
+    };
+    let label = match role {
+        "endpointslice" => "__meta_kubernetes_endpointslice_port_name",
+        _ => "__meta_kubernetes_endpoint_port_name",
+    };
+    keep_port(&mut rules, name, label, port);
     rules.extend(&from.get("relabelings"))?;
-    section.insert("relabel_configs".to_owned(), rules.into_value());
+    section.put("relabel_configs", rules.into_value());
     let mut of_alerts = RelabelRules::default();
     of_alerts.extend(&from.get("alertRelabelings"))?;
-    if !of_alerts.is_empty() {
-        section.insert("alert_relabel_configs".to_owned(), of_alerts.into_value());
-    }
+    section.put_unless_empty("alert_relabel_configs", of_alerts.into_value());
     Ok(section)
 }
 

@@ -3,8 +3,9 @@
 use serde_json::{Map, Value, json};
 
 use crate::{
-    field::{Field, Reason, Result},
-    reference::ValueLookup,
+    field::{Field, Result},
+    ignored::is_empty,
+    reference::{Store, ValueLookup},
 };
 
 /// Translates client settings. References to secrets are looked up in the namespace of the object.
@@ -14,46 +15,73 @@ pub(crate) struct Client<'c> {
     pub(crate) namespace: &'c str,
 }
 
-/// Sets `name` if there is a value.
-pub(crate) fn put(section: &mut Map<String, Value>, name: &str, value: Option<impl Into<Value>>) {
-    if let Some(value) = value {
-        section.insert(name.to_owned(), value.into());
+/// Sets the fields of a section of the configuration.
+pub(crate) trait Put {
+    /// Sets the field `name`, unless `value` is null, as `None` is.
+    fn put(&mut self, name: &str, value: impl Into<Value>);
+
+    /// Sets the field `name`, unless `items` is an empty list or object.
+    fn put_unless_empty(&mut self, name: &str, items: impl Into<Value>);
+}
+
+impl Put for Map<String, Value> {
+    fn put(&mut self, name: &str, value: impl Into<Value>) {
+        let value = value.into();
+        if !value.is_null() {
+            self.insert(name.to_owned(), value);
+        }
+    }
+
+    fn put_unless_empty(&mut self, name: &str, items: impl Into<Value>) {
+        self.put(name, Some(items.into()).filter(|items| !is_empty(items)));
     }
 }
 
 impl Client<'_> {
+    /// Returns the value of the secret that `field` names.
+    pub(crate) fn secret(&self, field: &Field<'_>) -> Result<Option<String>> {
+        self.lookup.get(self.namespace, Store::Secret, field)
+    }
+
+    /// Returns the value that `field` names, in a secret or in a config map.
+    fn secret_or_config_map(&self, field: &Field<'_>) -> Result<Option<String>> {
+        let (secret, map) = (field.object()?.get("secret"), field.get("configMap"));
+        match (secret.is_present(), map.is_present()) {
+            (true, true) => {
+                Err(field.reason("SecretOrConfigMap can not specify both Secret and ConfigMap"))
+            }
+            (true, false) => self.secret(&secret),
+            (false, _) => self.lookup.get(self.namespace, Store::ConfigMap, &map),
+        }
+    }
+
     /// Translates `basicAuth`, `authorization`, `oauth2` and the deprecated `bearerTokenSecret`.
     pub(crate) fn credentials(
         &self,
         section: &mut Map<String, Value>,
         from: &Field<'_>,
     ) -> Result<()> {
-        let secret = |field: &Field<'_>| self.lookup.secret(self.namespace, field);
         if let Some(basic) = from.get("basicAuth").present() {
             basic.object()?;
             let needed = |name: &str| {
                 let field = basic.get(name);
                 let unnamed = || field.reason("the name of a secret is required");
-                secret(&field)?.ok_or_else(unnamed)
+                self.secret(&field)?.ok_or_else(unnamed)
             };
             let (username, password) = (needed("username")?, needed("password")?);
             let auth = json!({"username": username, "password": password});
-            section.insert("basic_auth".to_owned(), auth);
+            section.put("basic_auth", auth);
         }
         let authorization = from.get("authorization");
         // An empty object has no effect.
         if !authorization.fields()?.is_empty() {
             let auth = self.authorization(&authorization)?;
-            section.insert("authorization".to_owned(), auth.into());
+            section.put("authorization", auth);
         }
-        put(
-            section,
-            "bearer_token",
-            secret(&from.get("bearerTokenSecret"))?,
-        );
+        section.put("bearer_token", self.secret(&from.get("bearerTokenSecret"))?);
         for name in ["oauth2", "oAuth2"] {
             if let Some(oauth2) = from.get(name).present() {
-                section.insert("oauth2".to_owned(), self.oauth2(&oauth2)?);
+                section.put("oauth2", self.oauth2(&oauth2)?);
             }
         }
         Ok(())
@@ -62,42 +90,21 @@ impl Client<'_> {
     pub(crate) fn authorization(&self, from: &Field<'_>) -> Result<Map<String, Value>> {
         let mut auth = Map::new();
         let kind = from.object()?.get("type").text()?.unwrap_or("Bearer");
-        auth.insert("type".to_owned(), kind.trim().into());
-        let credentials = self
-            .lookup
-            .secret(self.namespace, &from.get("credentials"))?;
-        put(&mut auth, "credentials", credentials);
-        put(
-            &mut auth,
-            "credentials_file",
-            from.get("credentialsFile").text()?,
-        );
+        auth.put("type", kind.trim());
+        auth.put("credentials", self.secret(&from.get("credentials"))?);
+        auth.put("credentials_file", from.get("credentialsFile").text()?);
         Ok(auth)
     }
 
     fn oauth2(&self, from: &Field<'_>) -> Result<Value> {
         let mut oauth2 = Map::new();
-        let id = self
-            .lookup
-            .secret_or_config_map(self.namespace, &from.object()?.get("clientId"))?;
-        let secret = self
-            .lookup
-            .secret(self.namespace, &from.get("clientSecret"))?;
-        put(&mut oauth2, "client_id", id);
-        put(&mut oauth2, "client_secret", secret);
-        put(&mut oauth2, "token_url", from.get("tokenUrl").text()?);
-        let scopes = from.get("scopes").strings()?;
-        put(
-            &mut oauth2,
-            "scopes",
-            (!scopes.is_empty()).then(|| json!(scopes)),
-        );
+        let id = from.object()?.get("clientId");
+        oauth2.put("client_id", self.secret_or_config_map(&id)?);
+        oauth2.put("client_secret", self.secret(&from.get("clientSecret"))?);
+        oauth2.put("token_url", from.get("tokenUrl").text()?);
+        oauth2.put_unless_empty("scopes", from.get("scopes").strings()?);
         let params = from.get("endpointParams").labels()?;
-        put(
-            &mut oauth2,
-            "endpoint_params",
-            (!params.is_empty()).then(|| json!(params)),
-        );
+        oauth2.put_unless_empty("endpoint_params", json!(params));
         self.proxy(&mut oauth2, from)?;
         self.tls(&mut oauth2, &from.get("tlsConfig"), None)?;
         Ok(Value::Object(oauth2))
@@ -105,23 +112,19 @@ impl Client<'_> {
 
     /// Translates `proxyUrl`, `noProxy`, `proxyFromEnvironment` and `proxyConnectHeader`.
     pub(crate) fn proxy(&self, section: &mut Map<String, Value>, from: &Field<'_>) -> Result<()> {
-        put(section, "proxy_url", from.get("proxyUrl").text()?);
-        put(section, "no_proxy", from.get("noProxy").text()?);
+        section.put("proxy_url", from.get("proxyUrl").text()?);
+        section.put("no_proxy", from.get("noProxy").text()?);
         let environment = from.get("proxyFromEnvironment").bool()?;
-        put(section, "proxy_from_environment", environment);
+        section.put("proxy_from_environment", environment);
         let mut headers = Map::new();
         for (name, secrets) in from.get("proxyConnectHeader").fields()? {
             let secrets = secrets.items()?.into_iter();
-            let secret = |field| self.lookup.secret(self.namespace, &field);
+            let secret = |field| self.secret(&field);
             let values: Result<Vec<Option<String>>> = secrets.map(secret).collect();
             let values: Vec<String> = values?.into_iter().flatten().collect();
             headers.insert(name.to_owned(), json!(values));
         }
-        put(
-            section,
-            "proxy_connect_header",
-            (!headers.is_empty()).then_some(headers),
-        );
+        section.put_unless_empty("proxy_connect_header", headers);
         Ok(())
     }
 
@@ -143,7 +146,7 @@ impl Client<'_> {
         };
         let mut tls = Map::new();
         let skip = own.get("insecureSkipVerify").bool()?;
-        put(&mut tls, "insecure_skip_verify", skip);
+        tls.put("insecure_skip_verify", skip);
         for (part, secret, file, inline) in [
             ("ca", false, "caFile", "ca"),
             ("cert", false, "certFile", "cert"),
@@ -151,9 +154,9 @@ impl Client<'_> {
         ] {
             let field = own.get(part);
             let text = if secret {
-                self.lookup.secret(self.namespace, &field)?
+                self.secret(&field)?
             } else {
-                self.lookup.secret_or_config_map(self.namespace, &field)?
+                self.secret_or_config_map(&field)?
             };
             let mut path = own.get(file).text()?;
             if path.is_some() && text.is_some() {
@@ -164,13 +167,13 @@ impl Client<'_> {
             if let (None, None, Some(class)) = (path, &text, &class) {
                 path = class.get(file).text()?;
             }
-            put(&mut tls, inline, text);
-            put(&mut tls, &format!("{inline}_file"), path);
+            tls.put(inline, text);
+            tls.put(&format!("{inline}_file"), path);
         }
-        put(&mut tls, "server_name", own.get("serverName").text()?);
-        put(&mut tls, "min_version", own.get("minVersion").text()?);
-        put(&mut tls, "max_version", own.get("maxVersion").text()?);
-        section.insert("tls_config".to_owned(), Value::Object(tls));
+        tls.put("server_name", own.get("serverName").text()?);
+        tls.put("min_version", own.get("minVersion").text()?);
+        tls.put("max_version", own.get("maxVersion").text()?);
+        section.put("tls_config", tls);
         Ok(())
     }
 }
@@ -179,7 +182,7 @@ impl Client<'_> {
 pub(crate) fn reject_file_access(endpoint: &Field<'_>, who_prohibits: &str) -> Result<()> {
     let prohibited = |message: &str| {
         let text = format!("it accesses file system via {message} {who_prohibits}");
-        Err(Reason(endpoint.reason(text).0))
+        Err(endpoint.reason(text))
     };
     if endpoint.get("bearerTokenFile").text()?.is_some() {
         return prohibited("bearer token file");

@@ -7,12 +7,6 @@ use serde_json::Value;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reason(pub(crate) String);
 
-impl Reason {
-    pub(crate) fn new(text: impl Into<String>) -> Self {
-        Self(text.into())
-    }
-}
-
 pub(crate) type Result<T> = std::result::Result<T, Reason>;
 
 /// A value in an object and its path. Null is the same as absent, as in Kubernetes.
@@ -96,6 +90,11 @@ impl<'v> Field<'v> {
             Some(Value::Bool(flag)) => Ok(Some(*flag)),
             Some(_) => self.type_error("true or false"),
         }
+    }
+
+    /// Returns the boolean, which is false if the field is absent.
+    pub(crate) fn is_true(&self) -> Result<bool> {
+        Ok(self.bool()? == Some(true))
     }
 
     /// Returns a non-negative integer, or `None` if the field is absent.

@@ -2,7 +2,6 @@
 use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
 };
 
 use config::{
@@ -146,20 +145,11 @@ fn checked_jobs(
 ) -> Result<Vec<Map<String, Value>>> {
     let jobs = jobs(settings, object, lookup)?;
     let text = jobs_file(&jobs);
-    let bundle = Bundle {
-        path: PathBuf::new(),
-        main: text.clone(),
-        ..Bundle::default()
-    };
-    let config = Config::from_bundle(&bundle, &ParseContext::default());
-    let config = config.map_err(|error| match error {
-        LoadError::Main { cause, .. } => {
-            let class = settings.class(&object.spec()).ok();
-            let fields = [Some(object.spec()), class].into_iter().flatten();
-            let rule = fields.filter_map(|field| invalid_rule(&field)).next();
-            rule.unwrap_or_else(|| Reason(describe_error(&cause, &text)))
-        }
-        other => Reason(other.to_string()),
+    let config = parse_config(&text).map_err(|cause| {
+        let class = settings.class(&object.spec()).ok();
+        let fields = [Some(object.spec()), class].into_iter().flatten();
+        let rule = fields.filter_map(|field| invalid_rule(&field)).next();
+        rule.unwrap_or_else(|| Reason(describe_error(&cause, &text)))
     })?;
     match config.unsupported().first() {
         None => Ok(jobs),
@@ -182,4 +172,19 @@ fn checked_rules(
             Err(Reason(texts.join("; ")))
         }
     }
+}
+
+/// Parses `text` as a main configuration file.
+pub(crate) fn parse_config(text: &str) -> std::result::Result<Config, config::Error> {
+    let bundle = Bundle {
+        main: text.to_owned(),
+        ..Bundle::default()
+    };
+    Config::from_bundle(&bundle, &ParseContext::default()).map_err(|error| match error {
+        LoadError::Main { cause, .. } => cause,
+        other => config::Error::Invalid {
+            line: 0,
+            message: other.to_string(),
+        },
+    })
 }

@@ -65,7 +65,7 @@ pub(crate) fn warnings(spec: &Field<'_>) -> Result<Vec<String>> {
     Ok(warnings)
 }
 
-fn is_empty(value: &Value) -> bool {
+pub(crate) fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::Object(fields) => fields.is_empty(),

@@ -4,7 +4,7 @@ use model::quote::quote;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    client::{Client, put},
+    client::{Client, Put},
     field::{Field, Result},
     object::Object,
     reference::ValueLookup,
@@ -69,45 +69,41 @@ impl<'m> JobBuilder<'m> {
     pub(crate) fn job(&self, name: &str, from: &Field<'_>) -> Result<Map<String, Value>> {
         from.object()?;
         let mut job = Map::new();
-        job.insert("job_name".to_owned(), name.into());
+        job.put("job_name", name);
         let all = self.settings.spec();
-        let overridden =
-            |name: &str| Ok::<_, crate::field::Reason>(all.get(name).bool()? == Some(true));
+        let overridden = |name: &str| all.get(name).is_true();
         if let Some(honor) = from.get("honorLabels").bool()? {
             let honor = honor && !overridden("overrideHonorLabels")?;
-            job.insert("honor_labels".to_owned(), honor.into());
+            job.put("honor_labels", honor);
         }
         let honor = from.get("honorTimestamps").bool()?;
         if overridden("overrideHonorTimestamps")? {
-            job.insert("honor_timestamps".to_owned(), false.into());
+            job.put("honor_timestamps", false);
         } else {
-            put(&mut job, "honor_timestamps", honor);
+            job.put("honor_timestamps", honor);
         }
         let track = from.get("trackTimestampsStaleness").bool()?;
-        put(&mut job, "track_timestamps_staleness", track);
-        put(&mut job, "metrics_path", from.get("path").text()?);
+        job.put("track_timestamps_staleness", track);
+        job.put("metrics_path", from.get("path").text()?);
         let mut params = Map::new();
         for (name, values) in from.get("params").fields()? {
             params.insert(name.to_owned(), json!(values.strings()?));
         }
-        put(&mut job, "params", (!params.is_empty()).then_some(params));
-        self.scheme(&mut job, &from.get("scheme"))?;
+        job.put_unless_empty("params", params);
+        // Newer versions of the resources write the scheme in upper case.
+        job.put("scheme", from.get("scheme").text()?.map(str::to_lowercase));
         self.client.proxy(&mut job, from)?;
         self.http_client(&mut job, from)?;
-        put(
-            &mut job,
-            "bearer_token_file",
-            from.get("bearerTokenFile").text()?,
-        );
+        job.put("bearer_token_file", from.get("bearerTokenFile").text()?);
         Ok(job)
     }
 
     /// Translates the HTTP client settings of `from`. TLS and authorization default to those of the scrape class.
     pub(crate) fn http_client(&self, job: &mut Map<String, Value>, from: &Field<'_>) -> Result<()> {
         let follow = from.get("followRedirects").bool()?;
-        put(job, "follow_redirects", follow);
+        job.put("follow_redirects", follow);
         for name in ["enableHttp2", "enableHTTP2"] {
-            put(job, "enable_http2", from.get(name).bool()?);
+            job.put("enable_http2", from.get(name).bool()?);
         }
         self.client
             .tls(job, &from.get("tlsConfig"), Some(&self.class))?;
@@ -131,20 +127,22 @@ impl<'m> JobBuilder<'m> {
                 if !others.iter().any(|name| job.contains_key(*name))
                     && from.get("bearerTokenFile").text()?.is_none()
                 {
-                    job.insert("authorization".to_owned(), of_class.into());
+                    job.put("authorization", of_class);
                 }
             }
         }
         Ok(())
     }
 
-    /// Sets interval and timeout, which default to those of the `Prometheus` object.
+    /// Sets interval and timeout from the fields `interval` and `scrapeTimeout` of `from`.
+    /// They default to those of the `Prometheus` object.
     pub(crate) fn timing(
         &self,
         job: &mut Map<String, Value>,
-        interval: &Field<'_>,
-        timeout: &Field<'_>,
+        from: &Field<'_>,
+        interval: &str,
     ) -> Result<()> {
+        let (interval, timeout) = (&from.get(interval), &from.get("scrapeTimeout"));
         for field in [interval, timeout] {
             if let Some(text) = field.text()? {
                 model::parse_duration(text).map_err(|message| field.reason(message))?;
@@ -152,12 +150,12 @@ impl<'m> JobBuilder<'m> {
         }
         let interval = interval.text()?;
         let all = self.settings.scrape_interval()?;
-        job.insert("scrape_interval".to_owned(), interval.unwrap_or(all).into());
+        job.put("scrape_interval", interval.unwrap_or(all));
         let timeout = match timeout.text()? {
             Some(timeout) => Some(timeout),
             None => self.shared_timeout(interval.unwrap_or(all))?,
         };
-        put(job, "scrape_timeout", timeout);
+        job.put("scrape_timeout", timeout);
         Ok(())
     }
 
@@ -173,12 +171,6 @@ impl<'m> JobBuilder<'m> {
         Ok(Some(if is_longer { interval } else { timeout }))
     }
 
-    /// Sets the scheme. Newer versions of the resources write it in upper case.
-    pub(crate) fn scheme(&self, job: &mut Map<String, Value>, scheme: &Field<'_>) -> Result<()> {
-        put(job, "scheme", scheme.text()?.map(str::to_lowercase));
-        Ok(())
-    }
-
     /// Sets limits, scrape protocols and the options for histograms. Enforced limits take precedence if they are lower.
     pub(crate) fn limits(&self, job: &mut Map<String, Value>) -> Result<()> {
         let (own, all) = (&self.spec, self.settings.spec());
@@ -189,7 +181,7 @@ impl<'m> JobBuilder<'m> {
                 (Some(own), Some(enforced)) => Some(own.min(enforced)),
                 (own, enforced) => own.or(enforced),
             };
-            put(job, written, limit);
+            job.put(written, limit);
         }
         let size = |field: Field<'m>| {
             let Some(text) = field.text()? else {
@@ -202,19 +194,15 @@ impl<'m> JobBuilder<'m> {
         let sizes = [own_size, size(all.get("enforcedBodySizeLimit"))?];
         // Zero stands for no limit.
         let limits = sizes.into_iter().flatten().filter(|(bytes, _)| bytes.0 > 0);
-        put(job, "body_size_limit", limits.min().map(|(_, text)| text));
+        job.put("body_size_limit", limits.min().map(|(_, text)| text));
         let mut protocols = own.get("scrapeProtocols").strings()?;
         if protocols.is_empty() {
             protocols = all.get("scrapeProtocols").strings()?;
         }
-        put(
-            job,
-            "scrape_protocols",
-            (!protocols.is_empty()).then(|| json!(protocols)),
-        );
+        job.put_unless_empty("scrape_protocols", protocols);
         let fallback = own.get("fallbackScrapeProtocol").text()?;
         let of_class = self.class.get("fallbackScrapeProtocol").text()?;
-        put(job, "fallback_scrape_protocol", fallback.or(of_class));
+        job.put("fallback_scrape_protocol", fallback.or(of_class));
         for (name, written) in [
             ("scrapeNativeHistograms", "scrape_native_histograms"),
             (
@@ -227,15 +215,15 @@ impl<'m> JobBuilder<'m> {
             ),
         ] {
             let flag = own.get(name).bool()?.or(all.get(name).bool()?);
-            put(job, written, flag);
+            job.put(written, flag);
         }
         self.names(job)?;
         let buckets = own.get("nativeHistogramBucketLimit").number()?;
-        put(job, "native_histogram_bucket_limit", buckets);
+        job.put("native_histogram_bucket_limit", buckets);
         let factor = own.get("nativeHistogramMinBucketFactor");
         if factor.is_present() {
-            let quantity = quantity(&factor)?;
-            put(job, "native_histogram_min_bucket_factor", Some(quantity));
+            let name = "native_histogram_min_bucket_factor";
+            job.insert(name.to_owned(), quantity(&factor)?.into());
         }
         Ok(())
     }
@@ -249,12 +237,12 @@ impl<'m> JobBuilder<'m> {
             None => all.get(name).text(),
         };
         let validation = text("nameValidationScheme")?.map(str::to_lowercase);
-        put(job, "metric_name_validation_scheme", validation);
+        job.put("metric_name_validation_scheme", validation);
         let escaping = text("nameEscapingScheme")?.map(|name| match name {
             "AllowUTF8" => "allow-utf-8".to_owned(),
             other => other.to_lowercase(),
         });
-        put(job, "metric_name_escaping_scheme", escaping);
+        job.put("metric_name_escaping_scheme", escaping);
         Ok(())
     }
 
@@ -279,12 +267,7 @@ impl<'m> JobBuilder<'m> {
         own: &Field<'_>,
     ) -> Result<()> {
         rules.extend(&self.class.get("relabelings"))?;
-        rules.extend(own)?;
-        rules.enforce(
-            self.settings.enforced_label(self.object)?,
-            self.object.namespace,
-        );
-        job.insert("relabel_configs".to_owned(), rules.into_value());
+        job.put("relabel_configs", self.complete(rules, own)?);
         Ok(())
     }
 
@@ -296,15 +279,18 @@ impl<'m> JobBuilder<'m> {
     ) -> Result<()> {
         let mut rules = RelabelRules::default();
         rules.extend(&self.class.get("metricRelabelings"))?;
-        rules.extend(own)?;
-        rules.enforce(
-            self.settings.enforced_label(self.object)?,
-            self.object.namespace,
-        );
-        if !rules.is_empty() {
-            job.insert("metric_relabel_configs".to_owned(), rules.into_value());
-        }
+        job.put_unless_empty("metric_relabel_configs", self.complete(rules, own)?);
         Ok(())
+    }
+
+    /// Returns `rules`, followed by the object's `own` rules and the rule that enforces its namespace, if configured.
+    /// That rule must be last, so that no other rule changes the label.
+    pub(crate) fn complete(&self, mut rules: RelabelRules, own: &Field<'_>) -> Result<Value> {
+        rules.extend(own)?;
+        if let Some(label) = self.settings.enforced_label(self.object)? {
+            rules.set(label, self.object.namespace);
+        }
+        Ok(rules.into_value())
     }
 
     /// Copies the labels of pods that `podTargetLabels` lists.
@@ -353,15 +339,11 @@ impl<'m> JobBuilder<'m> {
         selectors: Vec<Value>,
     ) -> Result<()> {
         let mut discovery = Map::new();
-        discovery.insert("role".to_owned(), role.into());
+        discovery.put("role", role);
         let names = selector.object()?.get("matchNames").strings()?;
-        let ignored = self
-            .settings
-            .spec()
-            .get("ignoreNamespaceSelectors")
-            .bool()?
-            == Some(true);
-        let any = selector.get("any").bool()? == Some(true);
+        let all = self.settings.spec();
+        let ignored = all.get("ignoreNamespaceSelectors").is_true()?;
+        let any = selector.get("any").is_true()?;
         let names = match (ignored, any) {
             (true, _) => vec![self.object.namespace],
             (false, true) => Vec::new(),
@@ -369,18 +351,16 @@ impl<'m> JobBuilder<'m> {
             (false, false) => names,
         };
         if !names.is_empty() {
-            discovery.insert("namespaces".to_owned(), json!({"names": names}));
+            discovery.put("namespaces", json!({"names": names}));
         }
         let own = self.spec.get("attachMetadata").present();
         let attach = own.or_else(|| self.class.get("attachMetadata").present());
         if let Some(attach) = attach.filter(|_| attaches) {
-            let node = attach.object()?.get("node").bool()? == Some(true);
-            discovery.insert("attach_metadata".to_owned(), json!({"node": node}));
+            let node = attach.object()?.get("node").is_true()?;
+            discovery.put("attach_metadata", json!({"node": node}));
         }
-        if !selectors.is_empty() {
-            discovery.insert("selectors".to_owned(), selectors.into());
-        }
-        job.insert("kubernetes_sd_configs".to_owned(), json!([discovery]));
+        discovery.put_unless_empty("selectors", selectors);
+        job.put("kubernetes_sd_configs", json!([discovery]));
         Ok(())
     }
 }

@@ -21,11 +21,7 @@ fn job(builder: &JobBuilder<'_>, i: usize, endpoint: &Field<'_>) -> Result<Map<S
     let (object, spec) = (builder.object, &builder.spec);
     let name = format!("podMonitor/{}/{}/{i}", object.namespace, object.name);
     let mut job = builder.job(&name, endpoint)?;
-    builder.timing(
-        &mut job,
-        &endpoint.get("interval"),
-        &endpoint.get("scrapeTimeout"),
-    )?;
+    builder.timing(&mut job, endpoint, "interval")?;
     let mut rules = RelabelRules::new();
     if endpoint.get("filterRunning").bool()? != Some(false) {
         rules.drop_ended_pods();

@@ -3,7 +3,7 @@ use model::quote::quote;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    client::put,
+    client::Put,
     field::{Field, Result},
     job::JobBuilder,
     relabel::RelabelRules,
@@ -20,17 +20,18 @@ pub(crate) fn jobs(builder: &JobBuilder<'_>) -> Result<Vec<Map<String, Value>>> 
     let url = host(&prober.object()?.get("url"))?;
     let mut job = Map::new();
     let name = format!("probe/{}/{}", object.namespace, object.name);
-    job.insert("job_name".to_owned(), name.into());
+    job.put("job_name", name);
     let overridden = builder.settings.spec().get("overrideHonorTimestamps");
     let honor = overridden.bool()? != Some(true);
-    job.insert("honor_timestamps".to_owned(), honor.into());
+    job.put("honor_timestamps", honor);
     let path = prober.get("path").text()?.unwrap_or(PROBE_PATH);
-    job.insert("metrics_path".to_owned(), path.into());
-    builder.timing(&mut job, &spec.get("interval"), &spec.get("scrapeTimeout"))?;
-    builder.scheme(&mut job, &prober.get("scheme"))?;
+    job.put("metrics_path", path);
+    builder.timing(&mut job, spec, "interval")?;
+    let scheme = prober.get("scheme").text()?;
+    job.put("scheme", scheme.map(str::to_lowercase));
     builder.client.proxy(&mut job, &prober)?;
     builder.http_client(&mut job, spec)?;
-    put(&mut job, "params", params(spec)?);
+    job.put_unless_empty("params", params(spec)?);
     builder.limits(&mut job)?;
 
     let mut rules = RelabelRules::new();
@@ -60,7 +61,7 @@ pub(crate) fn jobs(builder: &JobBuilder<'_>) -> Result<Vec<Map<String, Value>>> 
 }
 
 /// Returns the query parameters, including the module.
-fn params(spec: &Field<'_>) -> Result<Option<Value>> {
+fn params(spec: &Field<'_>) -> Result<Map<String, Value>> {
     let mut params = Map::new();
     for param in spec.get("params").items()? {
         let Some(name) = param.get("name").text()? else {
@@ -69,9 +70,9 @@ fn params(spec: &Field<'_>) -> Result<Option<Value>> {
         params.insert(name.to_owned(), json!(param.get("values").strings()?));
     }
     if let Some(module) = spec.get("module").text()? {
-        params.insert("module".to_owned(), json!([module]));
+        params.put("module", json!([module]));
     }
-    Ok((!params.is_empty()).then_some(Value::Object(params)))
+    Ok(params)
 }
 
 /// Returns the address of the prober, `host` or `host:port`.
@@ -110,7 +111,7 @@ fn static_targets(
     let namespace = builder.object.namespace.to_owned();
     labels.entry("namespace".to_owned()).or_insert(namespace);
     let group = json!([{"targets": targets, "labels": labels}]);
-    job.insert("static_configs".to_owned(), group);
+    job.put("static_configs", group);
     rules.copy("__address__", "__param_target");
     rules.copy("__param_target", "instance");
     rules.set("__address__", url);

@@ -6,7 +6,7 @@ use std::{
 
 use model::quote::quote;
 
-use crate::field::{Field, Reason, Result};
+use crate::field::{Field, Result};
 
 /// The kind of object that contains a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -81,28 +81,6 @@ impl ValueLookup<'_> {
                 Some(value) => Ok(Some(value.clone())),
                 None => Err(field.reason(format!("{reference} not found"))),
             },
-        }
-    }
-
-    /// Resolves a key selector for a Secret.
-    pub(crate) fn secret(&self, namespace: &str, field: &Field<'_>) -> Result<Option<String>> {
-        self.get(namespace, Store::Secret, field)
-    }
-
-    /// Resolves `{secret: …}` or `{configMap: …}`.
-    pub(crate) fn secret_or_config_map(
-        &self,
-        namespace: &str,
-        field: &Field<'_>,
-    ) -> Result<Option<String>> {
-        let (secret, map) = (field.object()?.get("secret"), field.get("configMap"));
-        match (secret.is_present(), map.is_present()) {
-            (true, true) => {
-                let message = "SecretOrConfigMap can not specify both Secret and ConfigMap";
-                Err(Reason::new(field.reason(message).0))
-            }
-            (true, false) => self.secret(namespace, &secret),
-            (false, _) => self.get(namespace, Store::ConfigMap, &map),
         }
     }
 }

@@ -2,6 +2,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::{
+    client::Put,
     field::{Field, Result},
     selector::{Operator, Selector},
 };
@@ -91,18 +92,6 @@ impl RelabelRules {
         Ok(())
     }
 
-    /// Appends the rule that enforces the namespace, if configured. It must be last, so that no other rule changes the
-    /// label.
-    pub(crate) fn enforce(&mut self, label: Option<&str>, namespace: &str) {
-        if let Some(label) = label {
-            self.set(label, namespace);
-        }
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     pub(crate) fn into_value(self) -> Value {
         Value::Array(self.0)
     }
@@ -111,32 +100,15 @@ impl RelabelRules {
 /// Translates a relabeling rule of an object to `prometheus.yml`.
 pub(crate) fn translate(rule: &Field<'_>) -> Result<Value> {
     let mut translated = Map::new();
-    let mut put = |name: &str, value: Option<Value>| {
-        if let Some(value) = value {
-            translated.insert(name.to_owned(), value);
-        }
-    };
     let sources = rule.object()?.get("sourceLabels").strings()?;
-    put(
-        "source_labels",
-        (!sources.is_empty()).then(|| json!(sources)),
-    );
-    put("separator", rule.get("separator").str()?.map(Value::from));
-    put(
-        "target_label",
-        rule.get("targetLabel").text()?.map(Value::from),
-    );
-    put("regex", rule.get("regex").text()?.map(Value::from));
-    let modulus = rule
-        .get("modulus")
-        .number()?
-        .filter(|modulus| *modulus != 0);
-    put("modulus", modulus.map(Value::from));
-    put(
-        "replacement",
-        rule.get("replacement").str()?.map(Value::from),
-    );
+    translated.put_unless_empty("source_labels", sources);
+    translated.put("separator", rule.get("separator").str()?);
+    translated.put("target_label", rule.get("targetLabel").text()?);
+    translated.put("regex", rule.get("regex").text()?);
+    let modulus = rule.get("modulus").number()?;
+    translated.put("modulus", modulus.filter(|modulus| *modulus != 0));
+    translated.put("replacement", rule.get("replacement").str()?);
     let action = rule.get("action").text()?.map(str::to_lowercase);
-    put("action", action.map(Value::from));
+    translated.put("action", action);
     Ok(Value::Object(translated))
 }

@@ -1,10 +1,10 @@
 //! Search for the invalid relabeling rule of an object. Errors refer to the rules of the generated job, whose indexes
 //! differ from those in the object.
-use config::{Bundle, Config, LoadError, ParseContext};
 use serde_json::{Value, json};
 
 use crate::{
     field::{Field, Reason},
+    generate::parse_config,
     relabel::translate,
 };
 
@@ -32,19 +32,11 @@ pub(crate) fn invalid_rule(field: &Field<'_>) -> Option<Reason> {
 /// Returns the error of a job that has only this rule.
 fn rejection(rule: &Value) -> Option<String> {
     let jobs = json!({"scrape_configs": [{"job_name": "step", "relabel_configs": [rule]}]});
-    let bundle = Bundle {
-        main: jobs.to_string(),
-        ..Bundle::default()
-    };
-    match Config::from_bundle(&bundle, &ParseContext::default()) {
-        Ok(_) => None,
-        Err(LoadError::Main { cause, .. }) => Some(match cause {
-            config::Error::Fields(errors) => {
-                let errors = errors.into_iter().map(|error| error.message);
-                errors.collect::<Vec<_>>().join("; ")
-            }
-            other => other.to_string(),
-        }),
-        Err(other) => Some(other.to_string()),
-    }
+    Some(match parse_config(&jobs.to_string()).err()? {
+        config::Error::Fields(errors) => {
+            let errors = errors.into_iter().map(|error| error.message);
+            errors.collect::<Vec<_>>().join("; ")
+        }
+        other => other.to_string(),
+    })
 }

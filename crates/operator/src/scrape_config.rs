@@ -2,7 +2,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::{
-    client::put,
+    client::Put,
     field::{Field, Result},
     job::JobBuilder,
     relabel::RelabelRules,
@@ -25,17 +25,9 @@ pub(crate) fn jobs(builder: &JobBuilder<'_>) -> Result<Vec<Map<String, Value>>> 
     let name = format!("scrapeConfig/{}/{}", object.namespace, object.name);
     let mut job = builder.job(&name, spec)?;
     // The fields `interval` and `path` of endpoints have other names in a ScrapeConfig.
-    builder.timing(
-        &mut job,
-        &spec.get("scrapeInterval"),
-        &spec.get("scrapeTimeout"),
-    )?;
-    put(&mut job, "metrics_path", spec.get("metricsPath").text()?);
-    put(
-        &mut job,
-        "enable_compression",
-        spec.get("enableCompression").bool()?,
-    );
+    builder.timing(&mut job, spec, "scrapeInterval")?;
+    job.put("metrics_path", spec.get("metricsPath").text()?);
+    job.put("enable_compression", spec.get("enableCompression").bool()?);
     for (name, field) in spec.fields()? {
         let Some((_, written)) = MECHANISMS.iter().find(|(known, _)| *known == name) else {
             if name.ends_with("SDConfigs") && !field.items()?.is_empty() {
@@ -50,11 +42,7 @@ pub(crate) fn jobs(builder: &JobBuilder<'_>) -> Result<Vec<Map<String, Value>>> 
             .iter()
             .map(|section| mechanism(builder, name, section))
             .collect();
-        put(
-            &mut job,
-            written,
-            Some(sections?).filter(|all| !all.is_empty()),
-        );
+        job.put_unless_empty(written, sections?);
     }
     let mut rules = RelabelRules::new();
     // Like the operator, apply the rules of the scrape class before `jobName`.
@@ -63,12 +51,13 @@ pub(crate) fn jobs(builder: &JobBuilder<'_>) -> Result<Vec<Map<String, Value>>> 
         rules.push(json!({"target_label": "job", "action": "replace", "replacement": name}));
     }
     let own = spec.get("relabelings");
-    if !own.items()?.is_empty() {
-        rules.extend(&own)?;
-        // Like the operator, enforce the label only if the object has rules of its own.
-        rules.enforce(builder.settings.enforced_label(object)?, object.namespace);
-    }
-    job.insert("relabel_configs".to_owned(), rules.into_value());
+    // Like the operator, enforce the label only if the object has rules of its own.
+    let rules = if own.items()?.is_empty() {
+        rules.into_value()
+    } else {
+        builder.complete(rules, &own)?
+    };
+    job.put("relabel_configs", rules);
     builder.limits(&mut job)?;
     builder.metric_relabeling(&mut job, &spec.get("metricRelabelings"))?;
     Ok(vec![job])
@@ -79,31 +68,18 @@ fn mechanism(builder: &JobBuilder<'_>, name: &str, from: &Field<'_>) -> Result<V
     let mut section = Map::new();
     match name {
         "staticConfigs" => {
-            section.insert(
-                "targets".to_owned(),
-                json!(from.object()?.get("targets").strings()?),
-            );
+            section.put("targets", from.object()?.get("targets").strings()?);
             let labels = from.get("labels").labels()?;
-            put(
-                &mut section,
-                "labels",
-                (!labels.is_empty()).then(|| json!(labels)),
-            );
+            section.put_unless_empty("labels", json!(labels));
             return Ok(Value::Object(section));
         }
         "kubernetesSDConfigs" => kubernetes(&mut section, from)?,
-        "consulSDConfigs" => {
-            let token = builder
-                .client
-                .lookup
-                .secret(builder.object.namespace, &from.get("tokenRef"))?;
-            put(&mut section, "token", token);
-        }
+        "consulSDConfigs" => section.put("token", builder.client.secret(&from.get("tokenRef"))?),
         _ => {}
     }
     for (name, field) in from.fields()? {
         if let Some((written, kind)) = common_field(name) {
-            put(&mut section, written, kind.read(&field)?);
+            section.put_unless_empty(written, kind.read(&field)?);
         }
     }
     if name != "fileSDConfigs" && name != "dnsSDConfigs" {
@@ -130,19 +106,15 @@ enum FieldKind {
 }
 
 impl FieldKind {
-    /// Returns the value of the field, or `None` if it is absent or empty.
-    fn read(&self, field: &Field<'_>) -> Result<Option<Value>> {
+    /// Returns the value of the field, which is null or empty if the field is absent.
+    fn read(&self, field: &Field<'_>) -> Result<Value> {
         Ok(match self {
-            Self::Text => field.text()?.map(Value::from),
-            Self::LowercaseText => field.text()?.map(|word| word.to_lowercase().into()),
-            Self::Flag => field.bool()?.map(Value::from),
-            Self::Number => field.number()?.map(Value::from),
-            Self::Texts => Some(field.strings()?)
-                .filter(|texts| !texts.is_empty())
-                .map(Value::from),
-            Self::TextsByName => Some(field.labels()?)
-                .filter(|texts| !texts.is_empty())
-                .map(|texts| json!(texts)),
+            Self::Text => field.text()?.into(),
+            Self::LowercaseText => field.text()?.map(str::to_lowercase).into(),
+            Self::Flag => field.bool()?.into(),
+            Self::Number => field.number()?.into(),
+            Self::Texts => field.strings()?.into(),
+            Self::TextsByName => json!(field.labels()?),
             Self::Filters => {
                 let mut filters = Vec::new();
                 for filter in field.items()? {
@@ -151,9 +123,7 @@ impl FieldKind {
                 }
                 filters.sort_by_key(|(name, _)| *name);
                 let filter = |(name, values)| json!({"name": name, "values": values});
-                Some(filters.into_iter().map(filter).collect::<Vec<Value>>())
-                    .filter(|filters| !filters.is_empty())
-                    .map(Value::from)
+                filters.into_iter().map(filter).collect()
             }
         })
     }
@@ -195,36 +165,29 @@ fn common_field(name: &str) -> Option<(&'static str, FieldKind)> {
 fn kubernetes(section: &mut Map<String, Value>, from: &Field<'_>) -> Result<()> {
     let role = from.get("role").text()?.map(str::to_lowercase);
     let attaches = matches!(role.as_deref(), Some("pod" | "endpoints" | "endpointslice"));
-    put(section, "role", role);
+    section.put("role", role);
     let namespaces = from.get("namespaces");
     if namespaces.is_present() {
         let mut written = Map::new();
-        written.insert(
-            "names".to_owned(),
-            json!(namespaces.object()?.get("names").strings()?),
-        );
+        written.put("names", namespaces.object()?.get("names").strings()?);
         let own = namespaces.get("ownNamespace").bool()?;
-        put(&mut written, "own_namespace", own);
-        section.insert("namespaces".to_owned(), Value::Object(written));
+        written.put("own_namespace", own);
+        section.put("namespaces", written);
     }
     let mut selectors = Vec::new();
     for selector in from.get("selectors").items()? {
         let mut written = Map::new();
         let role = selector.get("role").text()?.map(str::to_lowercase);
-        put(&mut written, "role", role);
-        put(&mut written, "label", selector.get("label").text()?);
-        put(&mut written, "field", selector.get("field").text()?);
+        written.put("role", role);
+        written.put("label", selector.get("label").text()?);
+        written.put("field", selector.get("field").text()?);
         selectors.push(Value::Object(written));
     }
-    put(
-        section,
-        "selectors",
-        (!selectors.is_empty()).then_some(selectors),
-    );
+    section.put_unless_empty("selectors", selectors);
     let attach = from.get("attachMetadata");
     if attaches && attach.is_present() {
-        let node = attach.object()?.get("node").bool()? == Some(true);
-        section.insert("attach_metadata".to_owned(), json!({"node": node}));
+        let node = attach.object()?.get("node").is_true()?;
+        section.put("attach_metadata", json!({"node": node}));
     }
     Ok(())
 }

@@ -13,7 +13,7 @@ use crate::{
 /// Returns the jobs of a ServiceMonitor.
 pub(crate) fn jobs(builder: &JobBuilder<'_>) -> Result<Vec<Map<String, Value>>> {
     let access = builder.settings.spec().get("arbitraryFSAccessThroughSMs");
-    let is_denied = access.get("deny").bool()? == Some(true);
+    let is_denied = access.get("deny").is_true()?;
     // The files of an ingester include its own token, which no other namespace may send to its servers.
     let is_foreign = builder.object.namespace != builder.settings.namespace();
     let who_prohibits = if is_denied {
@@ -45,11 +45,7 @@ fn job(builder: &JobBuilder<'_>, i: usize, endpoint: &Field<'_>) -> Result<Map<S
     let (object, spec) = (builder.object, &builder.spec);
     let name = format!("serviceMonitor/{}/{}/{i}", object.namespace, object.name);
     let mut job = builder.job(&name, endpoint)?;
-    builder.timing(
-        &mut job,
-        &endpoint.get("interval"),
-        &endpoint.get("scrapeTimeout"),
-    )?;
+    builder.timing(&mut job, endpoint, "interval")?;
     if let Some(port) = kubelet::port(builder, endpoint)? {
         let rules = kubelet::discover(builder, &mut job, port)?;
         return builder.finish(job, rules, endpoint);

@@ -145,7 +145,7 @@ impl Settings {
             if class.get("name").text()?.is_none() {
                 return Err(class.get("name").reason("a scrape class must have a name"));
             }
-            n_default += usize::from(class.get("default").bool()? == Some(true));
+            n_default += usize::from(class.get("default").is_true()?);
         }
         match n_default {
             0 | 1 => Ok(()),

@@ -2,53 +2,26 @@
 //!
 //! Source: `IsQualifiedName` and `IsValidLabelValue` in apimachinery's `pkg/util/validation/validation.go`.
 
-/// The maximum length of a value and of the name in a key.
-const MAX_NAME: usize = 63;
-/// The maximum length of the prefix of a key.
-const MAX_PREFIX: usize = 253;
-
 /// Returns the reason why `key` is invalid, or `None` if it is valid.
 pub(super) fn key_error(key: &str) -> Option<&'static str> {
     let (prefix, name) = match key.split_once('/') {
         Some((prefix, name)) => (Some(prefix), name),
         None => (None, key),
     };
-    if prefix.is_some_and(|prefix| !is_domain(prefix)) {
+    if prefix.is_some_and(|prefix| !config::is_dns_subdomain(prefix)) {
         return Some("the prefix of a label's key must be a DNS subdomain");
     }
-    let good = !name.is_empty() && is_name(name);
-    (!good).then_some(
+    (!config::is_kubernetes_name(name)).then_some(
         "the name of a label's key must be 1 to 63 letters, digits, '-', '_' or '.', with a letter or a digit at both ends",
     )
 }
 
 /// Returns the reason why `value` is invalid, or `None` if it is valid.
 pub(super) fn value_error(value: &str) -> Option<&'static str> {
-    let good = value.is_empty() || is_name(value);
+    let good = value.is_empty() || config::is_kubernetes_name(value);
     (!good).then_some(
         "a label's value must be empty or up to 63 letters, digits, '-', '_' or '.', with a letter or a digit at both ends",
     )
-}
-
-fn is_name(text: &str) -> bool {
-    let inner = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
-    let ends = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
-    let bytes = text.as_bytes();
-    bytes.len() <= MAX_NAME
-        && bytes.iter().all(|b| inner(*b))
-        && ends(bytes.first())
-        && ends(bytes.last())
-}
-
-fn is_domain(text: &str) -> bool {
-    let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-    let part = |part: &str| {
-        !part.is_empty()
-            && part.bytes().all(inner)
-            && !part.starts_with('-')
-            && !part.ends_with('-')
-    };
-    text.len() <= MAX_PREFIX && text.split('.').all(part)
 }
 
 #[cfg(test)]

@@ -48,7 +48,7 @@ fn selects_kubelets(selector: &Selector) -> bool {
 pub(super) fn port(builder: &JobBuilder<'_>, endpoint: &Field<'_>) -> Result<Option<Port>> {
     let selector = Selector::read(&builder.spec.get("selector"))?.unwrap_or_default();
     let namespaces = builder.spec.get("namespaceSelector");
-    let any = namespaces.object()?.get("any").bool()? == Some(true);
+    let any = namespaces.object()?.get("any").is_true()?;
     let has_namespace = any
         || namespaces.get("matchNames").strings()?.contains(&NAMESPACE)
         || builder.object.namespace == NAMESPACE;
