@@ -50,6 +50,35 @@ impl Expr {
             _ => self,
         }
     }
+
+    /// Returns the operands and arguments of the expression, in the order of the text.
+    pub fn children(&self) -> Vec<&Self> {
+        match &self.node {
+            Node::Number(_) | Node::Duration(_) | Node::String(_) => Vec::new(),
+            Node::VectorSelector(_) | Node::MatrixSelector(_) => Vec::new(),
+            Node::Subquery(Subquery { expr, .. })
+            | Node::Unary(Unary { expr, .. })
+            | Node::Paren(expr) => vec![expr],
+            Node::Call(call) => call.args.iter().collect(),
+            Node::Aggregate(Aggregate { param, expr, .. }) => {
+                param.as_deref().into_iter().chain([&**expr]).collect()
+            }
+            Node::Binary(binary) => vec![&binary.lhs, &binary.rhs],
+        }
+    }
+
+    /// Returns the matchers of each selector in the expression.
+    pub fn selectors(&self) -> Vec<&[model::Matcher]> {
+        match &self.node {
+            Node::VectorSelector(selector) => vec![&selector.matchers],
+            Node::MatrixSelector(matrix) => vec![&matrix.selector.matchers],
+            _ => self
+                .children()
+                .into_iter()
+                .flat_map(Self::selectors)
+                .collect(),
+        }
+    }
 }
 
 /// The kinds of expressions.

@@ -43,6 +43,9 @@ pub(crate) use grid::Grid;
 use profile::Profile;
 use sample_stats::SampleStats;
 
+use range::NameRemoval;
+use select::SampleField;
+
 pub use aggregate::evaluate_cut;
 pub use profile::{Clock, PartCost};
 pub use sample_stats::SampleCounts;
@@ -158,11 +161,17 @@ impl<'a> Evaluator<'a> {
             sink(series)
         };
         match op {
-            VectorOp::Select(select) => self.select(select, grid, sink),
-            VectorOp::SampleTimestamps(select) => self.sample_times(select, grid, sink),
-            VectorOp::StartTimestamps(select) => self.start_times(select, grid, sink),
+            VectorOp::Select(select) if select.smoothed => self.select_smoothed(select, grid, sink),
+            VectorOp::Select(select) => self.select_latest(select, grid, SampleField::Value, sink),
+            VectorOp::SampleTimestamps(select) => {
+                self.select_unnamed(select, grid, SampleField::Timestamp, sink)
+            }
+            VectorOp::StartTimestamps(_) if !self.options.start_timestamps => Ok(()),
+            VectorOp::StartTimestamps(select) => {
+                self.select_unnamed(select, grid, SampleField::StartTimestamp, sink)
+            }
             VectorOp::StepTimestamps(arg) => self.step_times(arg, grid, sink),
-            VectorOp::Range(call) => self.range_call(call, grid, sink),
+            VectorOp::Range(call) => self.range_call(call, NameRemoval::Required, grid, sink),
             VectorOp::AbsentOverTime(matrix, labels) => {
                 self.absent_over_time(matrix, labels, grid, sink)
             }
@@ -269,11 +278,7 @@ impl<'a> Evaluator<'a> {
         self.vector(arg, grid, &mut |mut series| {
             remove(&mut series);
             result_size += series.column.size();
-            if series.column.is_empty() {
-                Ok(())
-            } else {
-                sink(series)
-            }
+            series.unless_empty(&mut *sink)
         })?;
         self.set_samples(baseline + result_size)
     }

@@ -195,8 +195,8 @@ impl<'a> Parser<'a> {
     fn whole_selector(&mut self) -> ParseResult<'a, Vec<Matcher>> {
         let token = self.next()?;
         let selector = match token.kind {
-            Kind::LeftBrace => self.nameless_selector()?,
-            kind if kind.can_name_metric() => self.selector(token.text)?,
+            Kind::LeftBrace => self.selector(None)?,
+            kind if kind.can_name_metric() => self.selector(Some(token.text))?,
             _ => return Err(Failure::Unexpected(token)),
         };
         self.expect(Kind::EndOfInput)?;

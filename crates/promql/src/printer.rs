@@ -16,14 +16,14 @@ use crate::{
         Aggregate, At, Binary, Cardinality, Duration, Edges, Expr, Fill, Grouping, MatrixSelector,
         Node, Subquery, TimeModifiers, VectorMatching, VectorSelector,
     },
-    number::general,
+    number::{decimal, general},
     quote::quote,
 };
 
 impl Display for Expr {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match &self.node {
-            Node::Number(value) => f.write_str(&number(*value)),
+            Node::Number(value) => f.write_str(&decimal(*value)),
             Node::Duration(seconds) => f.write_str(&duration::duration(*seconds)),
             Node::String(text) => f.write_str(&quote(text)),
             Node::VectorSelector(selector) => {
@@ -47,15 +47,6 @@ impl Display for Expr {
             }
             Node::Paren(inner) => write!(f, "({inner})"),
         }
-    }
-}
-
-/// Formats a number as Go's `FormatFloat(value, 'f', -1, 64)` does: with all digits and no exponent.
-pub(crate) fn number(value: f64) -> String {
-    match value {
-        f64::INFINITY => "+Inf".to_owned(),
-        f64::NEG_INFINITY => "-Inf".to_owned(),
-        value => value.to_string(),
     }
 }
 

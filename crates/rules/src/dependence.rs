@@ -1,5 +1,4 @@
 //! Finds out on which series the results of a query depend.
-use model::Matcher;
 use promql::{
     ast::{BinaryOp, Expr, Node, ValueType},
     functions::Function,
@@ -20,7 +19,7 @@ pub(crate) enum Dependence {
 
 impl Dependence {
     pub(crate) fn of(expr: &Expr) -> Self {
-        let inner = children(expr).into_iter().map(Self::of).collect::<Vec<_>>();
+        let inner = Vec::from_iter(expr.children().into_iter().map(Self::of));
         let most = inner.iter().copied().max().unwrap_or(Self::Nothing);
         match &expr.node {
             Node::VectorSelector(_) | Node::MatrixSelector(_) => Self::SameSeries,
@@ -54,34 +53,6 @@ impl Dependence {
             }
             _ => most,
         }
-    }
-}
-
-/// Returns the matchers of all selectors in `expr`.
-pub(crate) fn selectors(expr: &Expr) -> Vec<&[Matcher]> {
-    match &expr.node {
-        Node::VectorSelector(selector) => vec![&selector.matchers],
-        Node::MatrixSelector(matrix) => vec![&matrix.selector.matchers],
-        _ => children(expr).into_iter().flat_map(selectors).collect(),
-    }
-}
-
-fn children(expr: &Expr) -> Vec<&Expr> {
-    match &expr.node {
-        Node::Number(_)
-        | Node::Duration(_)
-        | Node::String(_)
-        | Node::VectorSelector(_)
-        | Node::MatrixSelector(_) => Vec::new(),
-        Node::Subquery(subquery) => vec![&subquery.expr],
-        Node::Call(call) => call.args.iter().collect(),
-        Node::Aggregate(aggregate) => {
-            let parameter = aggregate.param.as_deref();
-            parameter.into_iter().chain([&*aggregate.expr]).collect()
-        }
-        Node::Binary(binary) => vec![&binary.lhs, &binary.rhs],
-        Node::Unary(unary) => vec![&unary.expr],
-        Node::Paren(inner) => vec![inner],
     }
 }
 

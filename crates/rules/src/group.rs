@@ -5,10 +5,7 @@ use config::{Config, PartialResponse, RuleKind};
 use model::{GroupKey, Labels, Millis, Timestamp};
 use template::{ALERT_DEFINITIONS, Template, TemplateError};
 
-use crate::{
-    Alerting, Completeness, Recordings, Rule,
-    dependence::{Dependence, selectors},
-};
+use crate::{Alerting, Completeness, Recordings, Rule, dependence::Dependence};
 
 /// Rules that are evaluated one after the other, for the same time.
 #[derive(Clone, Debug)]
@@ -148,7 +145,7 @@ fn rule(
     let n_earlier = n_namesakes.entry(identity).or_default();
     *n_earlier += 1;
     let key = key_of(group);
-    let inputs = recordings.inputs(selectors(&expr));
+    let inputs = recordings.inputs(expr.selectors());
     let others = inputs.iter().filter(|input| input.group != key);
     let intervals: BTreeMap<_, _> = others.map(|i| (i.group, i.interval.as_millis())).collect();
     Ok(Rule {

@@ -8,7 +8,7 @@ use config::{Config, PartialResponse, RuleKind};
 use model::{GroupKey, METRIC_NAME, MatchOp, Matcher, Millis};
 use promql::ast::Expr;
 
-use crate::{dependence::selectors, group::key_of};
+use crate::group::key_of;
 
 /// The recording rules of a configuration that missing data affects, by the name of their metric.
 #[derive(Clone, Debug, Default)]
@@ -50,7 +50,7 @@ impl Recordings {
         while let Some(selector) = selected.pop() {
             for (name, rules) in self.named_by(selector) {
                 if seen.insert(name) {
-                    selected.extend(rules.iter().flat_map(|rule| selectors(&rule.expr)));
+                    selected.extend(rules.iter().flat_map(|rule| rule.expr.selectors()));
                     inputs.extend(rules);
                 }
             }

@@ -17,7 +17,7 @@ pub struct Binary {
 }
 
 /// How the series of two vectors match.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct VectorMatching {
     /// The number of series that may match on each side.
     pub cardinality: Cardinality,
@@ -32,9 +32,10 @@ pub struct VectorMatching {
 }
 
 /// The number of series of each side that may have the same matching labels.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Cardinality {
     /// One on each side.
+    #[default]
     OneToOne,
     /// `group_left`: many on the left side.
     ManyToOne,

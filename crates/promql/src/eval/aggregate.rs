@@ -117,7 +117,7 @@ impl Evaluator<'_> {
         };
         self.measure(part, &mut add_series, |add_series| match arg {
             VectorOp::Range(range) if ignores_metadata(&call.grouping) => {
-                self.range_call_with(range, NameRemoval::Optional, grid, add_series)
+                self.range_call(range, NameRemoval::Optional, grid, add_series)
             }
             _ => self.vector(arg, grid, add_series),
         })?;

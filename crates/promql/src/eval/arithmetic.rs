@@ -48,6 +48,20 @@ pub(crate) fn min(a: f64, b: f64) -> f64 {
     -max(-a, -b)
 }
 
+/// Returns true if the relative difference of `a` and `b` is below `tolerance`, or if both are NaN.
+///
+/// Source: `Equal` in Prometheus, `util/almost/almost.go`.
+pub(crate) fn almost_equal(a: f64, b: f64, tolerance: f64) -> bool {
+    if a == b || (a.is_nan() && b.is_nan()) {
+        return true;
+    }
+    let (sum, difference) = (a.abs() + b.abs(), (a - b).abs());
+    if a == 0.0 || b == 0.0 || sum < f64::MIN_POSITIVE {
+        return difference < tolerance * f64::MIN_POSITIVE;
+    }
+    difference / sum.min(f64::MAX) < tolerance
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

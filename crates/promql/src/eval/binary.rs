@@ -67,7 +67,7 @@ impl Evaluator<'_> {
                 Some(result)
             }
         };
-        let mut notes = StepNotes::new();
+        let mut notes = StepNotes::default();
         let mut apply_to_values = |column: &Column| {
             let mut results = Column::empty(grid.len);
             for i in column.steps().iter() {
@@ -124,8 +124,7 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         match call.op {
-            BinaryOp::And => self.intersection(call, grid, sink),
-            BinaryOp::Unless => self.difference(call, grid, sink),
+            BinaryOp::And | BinaryOp::Unless => self.filter_left(call, grid, sink),
             BinaryOp::Or => self.union(call, grid, sink),
             _ => self.join(call, grid, sink),
         }

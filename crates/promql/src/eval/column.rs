@@ -3,7 +3,7 @@ use std::{borrow::Cow, sync::Arc};
 
 use model::{Histogram, Labels, Value};
 
-use super::step_set::StepSet;
+use super::{EvalResult, step_set::StepSet};
 
 /// Grids with more steps than this are charged for steps without a value too, see [`Column::size`].
 const HUGE_GRID: usize = 20_000;
@@ -24,6 +24,15 @@ impl EvalSeries {
             labels,
             drop_name: false,
             column,
+        }
+    }
+
+    /// Passes the series to `send`, unless it has no values.
+    pub(crate) fn unless_empty(self, send: impl FnOnce(Self) -> EvalResult) -> EvalResult {
+        if self.column.is_empty() {
+            Ok(())
+        } else {
+            send(self)
         }
     }
 }

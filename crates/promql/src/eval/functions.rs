@@ -10,5 +10,3 @@ pub(crate) mod native;
 mod natural_order;
 mod sort;
 mod values;
-
-pub(crate) use sort::LabelOrder;

@@ -1,7 +1,7 @@
 //! Drops metric names and makes sure that the label sets of a result are unique.
 use std::hash::BuildHasher;
 
-use foldhash::{HashMap, HashMapExt, HashSet, quality::FixedState};
+use foldhash::{HashMap, HashSet, quality::FixedState};
 use model::{Labels, METRIC_NAME};
 
 use super::{EvalResult, Sink, column::EvalSeries};
@@ -56,20 +56,13 @@ impl UniqueLabels {
 }
 
 /// Collects series and merges those with equal labels.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct SeriesMerger {
     indexes: HashMap<Labels, usize>,
     series: Vec<EvalSeries>,
 }
 
 impl SeriesMerger {
-    pub(crate) fn new() -> Self {
-        Self {
-            indexes: HashMap::new(),
-            series: Vec::new(),
-        }
-    }
-
     /// Adds a series.
     ///
     /// # Errors
@@ -122,7 +115,7 @@ impl NameRemover {
             one_name,
             delayed,
             sent: UniqueLabels::default(),
-            collected: SeriesMerger::new(),
+            collected: SeriesMerger::default(),
         }
     }
 

@@ -128,7 +128,7 @@ impl Evaluator<'_> {
 
 /// Drops the metric names that delayed name removal has marked.
 fn drop_marked_names(list: Vec<EvalSeries>) -> Result<Vec<EvalSeries>, EvalError> {
-    let mut merger = SeriesMerger::new();
+    let mut merger = SeriesMerger::default();
     for mut series in list {
         if series.drop_name {
             series.labels = without_metadata(&series.labels);

@@ -26,45 +26,8 @@ pub(super) enum SampleField {
 }
 
 impl Evaluator<'_> {
-    /// Evaluates an instant selector.
-    pub(super) fn select(
-        &self,
-        select: &InstantSelector,
-        grid: Grid,
-        sink: &mut Sink<'_>,
-    ) -> EvalResult {
-        if select.smoothed {
-            self.select_smoothed(select, grid, sink)
-        } else {
-            self.select_latest(select, grid, SampleField::Value, sink)
-        }
-    }
-
-    /// Evaluates `timestamp` of a selector: the timestamps of the samples.
-    pub(super) fn sample_times(
-        &self,
-        select: &InstantSelector,
-        grid: Grid,
-        sink: &mut Sink<'_>,
-    ) -> EvalResult {
-        self.select_unnamed(select, grid, SampleField::Timestamp, sink)
-    }
-
-    /// Evaluates `start_timestamp` of a selector, which is empty if the query does not use start timestamps.
-    pub(super) fn start_times(
-        &self,
-        select: &InstantSelector,
-        grid: Grid,
-        sink: &mut Sink<'_>,
-    ) -> EvalResult {
-        if self.options.start_timestamps {
-            self.select_unnamed(select, grid, SampleField::StartTimestamp, sink)
-        } else {
-            Ok(())
-        }
-    }
-
-    fn select_unnamed(
+    /// Evaluates `timestamp` or `start_timestamp` of a selector: `field` of the latest samples, without the metric name.
+    pub(super) fn select_unnamed(
         &self,
         select: &InstantSelector,
         grid: Grid,

@@ -61,16 +61,12 @@ impl<'a> Parser<'a> {
     }
 
     fn grouping(&mut self) -> ParseResult<'a, Option<Grouping>> {
-        Ok(match self.peek()? {
-            Kind::Keyword(Keyword::By) => {
-                self.next()?;
-                Some(Grouping::By(self.label_list()?))
-            }
-            Kind::Keyword(Keyword::Without) => {
-                self.next()?;
-                Some(Grouping::Without(self.label_list()?))
-            }
-            _ => None,
-        })
+        let grouping = match self.peek()? {
+            Kind::Keyword(Keyword::By) => Grouping::By,
+            Kind::Keyword(Keyword::Without) => Grouping::Without,
+            _ => return Ok(None),
+        };
+        self.next()?;
+        Ok(Some(grouping(self.label_list()?)))
     }
 }

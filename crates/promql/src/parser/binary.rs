@@ -94,13 +94,7 @@ impl<'a> Parser<'a> {
     /// Parses the clauses after an operator, such as `bool on (a) group_left (b)`.
     fn binary_clauses(&mut self) -> ParseResult<'a, (bool, VectorMatching)> {
         let return_bool = self.take(Kind::Keyword(Keyword::Bool))?.is_some();
-        let mut matching = VectorMatching {
-            cardinality: Cardinality::OneToOne,
-            on: false,
-            labels: Vec::new(),
-            include: Vec::new(),
-            fill: Fill::NONE,
-        };
+        let mut matching = VectorMatching::default();
         if let Kind::Keyword(keyword @ (Keyword::On | Keyword::Ignoring)) = self.peek()? {
             self.next()?;
             matching.on = keyword == Keyword::On;

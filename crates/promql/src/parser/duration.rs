@@ -47,7 +47,7 @@ impl<'a> Parser<'a> {
         }))
     }
 
-    fn sign(&mut self) -> ParseResult<'a, Option<Token<'a>>> {
+    pub(super) fn sign(&mut self) -> ParseResult<'a, Option<Token<'a>>> {
         match self.peek()? {
             Kind::Binary(BinaryOp::Add | BinaryOp::Sub) => Ok(Some(self.next()?)),
             _ => Ok(None),

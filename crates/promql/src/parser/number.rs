@@ -3,7 +3,6 @@ use model::parse_duration;
 
 use super::{Failure, ParseResult, Parser};
 use crate::{
-    ast::BinaryOp,
     lexer::token::{Kind, Token},
     quote::quote,
 };
@@ -32,10 +31,7 @@ impl<'a> Parser<'a> {
 
     /// Parses a number or duration with an optional sign.
     pub(super) fn signed_number(&mut self) -> ParseResult<'a, f64> {
-        let negative = match self.peek()? {
-            Kind::Binary(BinaryOp::Add | BinaryOp::Sub) => self.next()?.text == "-",
-            _ => false,
-        };
+        let negative = self.sign()?.is_some_and(|sign| sign.text == "-");
         let token = self.next()?;
         if !matches!(token.kind, Kind::Number | Kind::Duration) {
             return Err(Failure::Unexpected(token));

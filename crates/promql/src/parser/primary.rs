@@ -39,11 +39,13 @@ impl<'a> Parser<'a> {
 
     fn leaf(&mut self, token: Token<'a>) -> ParseResult<'a, Expr> {
         let node = match token.kind {
-            Kind::LeftBrace => Node::VectorSelector(self.nameless_selector()?),
+            Kind::LeftBrace => Node::VectorSelector(self.selector(None)?),
             Kind::Number => Node::Number(self.number(&token)?),
             Kind::Duration => Node::Duration(self.number(&token)?),
             Kind::String => Node::String(self.unquoted(&token)?),
-            kind if kind.can_name_metric() => Node::VectorSelector(self.selector(token.text)?),
+            kind if kind.can_name_metric() => {
+                Node::VectorSelector(self.selector(Some(token.text))?)
+            }
             _ => return Err(Failure::Unexpected(token)),
         };
         Ok(Expr {

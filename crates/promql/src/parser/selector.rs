@@ -10,28 +10,15 @@ use crate::{
 const CONSTRUCT: &str = "label matching";
 
 impl<'a> Parser<'a> {
-    /// Parses a selector after its metric name.
-    pub(super) fn selector(&mut self, name: &str) -> ParseResult<'a, VectorSelector> {
+    /// Parses a selector after its metric name, or after its opening brace if it has no `name`.
+    pub(super) fn selector(&mut self, name: Option<&str>) -> ParseResult<'a, VectorSelector> {
         self.count_selector()?;
-        let mut matchers = vec![Matcher::equal(METRIC_NAME, name)];
-        if self.take(Kind::LeftBrace)?.is_some() {
+        let mut matchers = Vec::from_iter(name.map(|name| Matcher::equal(METRIC_NAME, name)));
+        if name.is_none() || self.take(Kind::LeftBrace)?.is_some() {
             self.matchers(&mut matchers)?;
         }
         Ok(VectorSelector {
-            name: Some(name.to_owned()),
-            matchers,
-            time: TimeModifiers::default(),
-            edges: Edges::Plain,
-        })
-    }
-
-    /// Parses a selector without a metric name, after its opening brace.
-    pub(super) fn nameless_selector(&mut self) -> ParseResult<'a, VectorSelector> {
-        self.count_selector()?;
-        let mut matchers = Vec::new();
-        self.matchers(&mut matchers)?;
-        Ok(VectorSelector {
-            name: None,
+            name: name.map(str::to_owned),
             matchers,
             time: TimeModifiers::default(),
             edges: Edges::Plain,

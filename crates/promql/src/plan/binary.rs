@@ -5,7 +5,7 @@ use super::{
     tree::{VectorOp, VectorScalarBinary, VectorVectorBinary},
 };
 use crate::{
-    ast::{Binary, Cardinality, Fill, Span, ValueType, VectorMatching},
+    ast::{Binary, Cardinality, Span, ValueType, VectorMatching},
     error::EvalError,
 };
 
@@ -69,9 +69,6 @@ fn default_matching(binary: &Binary) -> VectorMatching {
         } else {
             Cardinality::OneToOne
         },
-        on: false,
-        labels: Vec::new(),
-        include: Vec::new(),
-        fill: Fill::NONE,
+        ..VectorMatching::default()
     }
 }

@@ -3,8 +3,8 @@ use std::fmt::{self, Display, Formatter};
 
 use model::{Millis, format_duration};
 
-use super::number;
 use crate::ast::{Duration, DurationExpr, DurationNode};
+use crate::number::decimal;
 
 impl Display for Duration {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -18,7 +18,7 @@ impl Display for Duration {
 impl Display for DurationExpr {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match &self.node {
-            DurationNode::Number(seconds) => f.write_str(&number(*seconds)),
+            DurationNode::Number(seconds) => f.write_str(&decimal(*seconds)),
             DurationNode::Duration(seconds) => f.write_str(&duration(*seconds)),
             DurationNode::Step => f.write_str("step()"),
             DurationNode::Range => f.write_str("range()"),

@@ -12,7 +12,8 @@ const EPSILON: f64 = 0.000_001;
 pub(super) fn value(eval: &Eval, value: &Value) -> Result<(), String> {
     match (&eval.expected, value) {
         (Expectation::Scalar(expected), Value::Scalar(got)) => {
-            same(*expected, *got, || "the scalar".to_owned())
+            let (expected, got) = (SeriesValue::Float(*expected), SampleValue::Float(*got));
+            same_value(&expected, Some(&got), || "the scalar".to_owned())
         }
         (Expectation::String(expected), Value::String(got)) if expected == got => Ok(()),
         (
@@ -227,13 +228,6 @@ fn same_histogram(expected: &HistogramLiteral, got: &Histogram) -> bool {
         && x.iter().zip(&y).all(|(x, y)| almost_equal(*x, *y))
 }
 
-fn same(expected: f64, got: f64, name: impl FnOnce() -> String) -> Result<(), String> {
-    if almost_equal(expected, got) {
-        return Ok(());
-    }
-    Err(format!("expected {expected} for {}, got {got}", name()))
-}
-
 /// Returns true if the relative difference is below [`EPSILON`], or if both are NaN or both are staleness markers.
 ///
 /// Source: Prometheus, `util/almost/almost.go`.
@@ -241,14 +235,7 @@ fn almost_equal(a: f64, b: f64) -> bool {
     if is_stale_nan(a) || is_stale_nan(b) {
         return is_stale_nan(a) && is_stale_nan(b);
     }
-    if a == b || (a.is_nan() && b.is_nan()) {
-        return true;
-    }
-    let (sum, difference) = (a.abs() + b.abs(), (a - b).abs());
-    if a == 0.0 || b == 0.0 || sum < f64::MIN_POSITIVE {
-        return difference < EPSILON * f64::MIN_POSITIVE;
-    }
-    difference / sum.min(f64::MAX) < EPSILON
+    crate::eval::arithmetic::almost_equal(a, b, EPSILON)
 }
 
 #[cfg(test)]

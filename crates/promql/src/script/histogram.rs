@@ -105,7 +105,7 @@ fn numbers(text: &str) -> Option<Vec<f64>> {
     text.split_whitespace().map(number).collect()
 }
 
-fn number(text: &str) -> Option<f64> {
+pub(super) fn number(text: &str) -> Option<f64> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let value = number_value(unsigned)?;
     Some(if text.starts_with('-') { -value } else { value })

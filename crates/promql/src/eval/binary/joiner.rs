@@ -63,8 +63,8 @@ impl<'c> Joiner<'c> {
             call,
             delayed_name_removal,
             len,
-            merger: SeriesMerger::new(),
-            notes: StepNotes::new(),
+            merger: SeriesMerger::default(),
+            notes: StepNotes::default(),
         }
     }
 

@@ -102,13 +102,10 @@ fn combine(
 }
 
 /// The annotations of an operator: at each step the last one, as in Prometheus.
+#[derive(Default)]
 pub(super) struct StepNotes(Vec<Option<Note>>);
 
 impl StepNotes {
-    pub(super) const fn new() -> Self {
-        Self(Vec::new())
-    }
-
     /// Replaces the annotation of step `i`.
     pub(super) fn set(&mut self, i: usize, note: Note) {
         if self.0.len() <= i {

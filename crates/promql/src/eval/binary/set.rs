@@ -3,6 +3,7 @@
 //! The side that only decides which series are kept is reduced to the steps at which each match group has a value.
 use super::match_groups::MatchGroups;
 use crate::{
+    ast::BinaryOp,
     eval::{
         EvalResult, Evaluator, Sink, column::Column, grid::Grid, merge::SeriesMerger,
         step_set::StepSet,
@@ -11,40 +12,12 @@ use crate::{
 };
 
 impl Evaluator<'_> {
-    /// Evaluates `and`: the left side where the right side has a matching series.
-    pub(super) fn intersection(
+    /// Evaluates `and` and `unless`: the left series at the steps at which the right side has a match, or has none.
+    pub(super) fn filter_left(
         &self,
         call: &VectorVectorBinary,
         grid: Grid,
         sink: &mut Sink<'_>,
-    ) -> EvalResult {
-        self.filter_left(call, grid, sink, |column, right| match right {
-            Some(right) => column.retain(right),
-            None => *column = Column::empty(grid.len),
-        })
-    }
-
-    /// Evaluates `unless`: the left side where the right side has no matching series.
-    pub(super) fn difference(
-        &self,
-        call: &VectorVectorBinary,
-        grid: Grid,
-        sink: &mut Sink<'_>,
-    ) -> EvalResult {
-        self.filter_left(call, grid, sink, |column, right| {
-            if let Some(right) = right {
-                column.remove(right);
-            }
-        })
-    }
-
-    /// Applies `filter` to each series of the left side and the steps at which its match group has a value on the right.
-    fn filter_left(
-        &self,
-        call: &VectorVectorBinary,
-        grid: Grid,
-        sink: &mut Sink<'_>,
-        filter: impl Fn(&mut Column, Option<&StepSet>),
     ) -> EvalResult {
         let [lhs, rhs] = &*call.sides;
         let baseline = self.current_samples.get();
@@ -54,9 +27,14 @@ impl Evaluator<'_> {
             steps.union(&series.column.steps());
             Ok(())
         })?;
-        self.filter(lhs, grid, baseline, sink, &mut |series| {
-            let steps = right.get(&series.labels);
-            filter(&mut series.column, steps.as_deref());
+        self.filter(lhs, grid, baseline, sink, &mut |series| match (
+            call.op,
+            right.get(&series.labels),
+        ) {
+            (BinaryOp::And, Some(steps)) => series.column.retain(steps),
+            (BinaryOp::And, None) => series.column = Column::empty(grid.len),
+            (_, Some(steps)) => series.column.remove(steps),
+            (_, None) => {}
         })
     }
 
@@ -71,7 +49,7 @@ impl Evaluator<'_> {
     ) -> EvalResult {
         let [lhs, rhs] = &*call.sides;
         let mut left: MatchGroups<'_, StepSet> = MatchGroups::new(&call.matching);
-        let mut merger = SeriesMerger::new();
+        let mut merger = SeriesMerger::default();
         self.vector(lhs, grid, &mut |series| {
             let steps = left.get_or_insert_with(&series.labels, || StepSet::empty(grid.len));
             steps.union(&series.column.steps());
@@ -81,11 +59,7 @@ impl Evaluator<'_> {
             if let Some(steps) = left.get(&series.labels) {
                 series.column.remove(steps);
             }
-            if series.column.is_empty() {
-                Ok(())
-            } else {
-                merger.add(series)
-            }
+            series.unless_empty(|series| merger.add(series))
         })?;
         merger.send_to(sink)
     }

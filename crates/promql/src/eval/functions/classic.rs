@@ -1,6 +1,7 @@
 //! Quantiles and fractions of a classic histogram.
 //!
 //! Source: Prometheus, `promql/quantile.go`.
+use crate::eval::arithmetic::almost_equal;
 
 /// A bucket of a classic histogram.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -137,7 +138,7 @@ fn make_monotonic(buckets: &mut [Bucket]) -> Option<MonotonicityFix> {
     let mut previous = buckets[0].count;
     for bucket in &mut buckets[1..] {
         let count = bucket.count;
-        if almost_equal(previous, count) {
+        if almost_equal(previous, count, TOLERANCE) {
             bucket.count = previous;
         } else if count < previous {
             bucket.count = previous;
@@ -152,18 +153,6 @@ fn make_monotonic(buckets: &mut [Bucket]) -> Option<MonotonicityFix> {
         }
     }
     fix
-}
-
-/// Source: `Equal` in Prometheus, `util/almost/almost.go`.
-fn almost_equal(a: f64, b: f64) -> bool {
-    if a == b || (a.is_nan() && b.is_nan()) {
-        return true;
-    }
-    let (sum, difference) = (a.abs() + b.abs(), (a - b).abs());
-    if a == 0.0 || b == 0.0 || sum < f64::MIN_POSITIVE {
-        return difference < TOLERANCE * f64::MIN_POSITIVE;
-    }
-    difference / sum.min(f64::MAX) < TOLERANCE
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
-        let mut merger = SeriesMerger::new();
+        let mut merger = SeriesMerger::default();
         let mut add_result = |labels: Labels, column: Column| {
             if column.is_empty() {
                 return Ok(());

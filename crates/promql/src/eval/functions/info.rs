@@ -104,7 +104,7 @@ impl Evaluator<'_> {
             Ok(())
         })?;
         let infos = self.collect_infos(call, &base, grid)?;
-        let mut merger = SeriesMerger::new();
+        let mut merger = SeriesMerger::default();
         for series in base {
             if is_info_metric(call, &series.labels) {
                 merger.add(series)?;

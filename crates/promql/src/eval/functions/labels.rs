@@ -16,7 +16,7 @@ impl Evaluator<'_> {
         grid: Grid,
         sink: &mut Sink<'_>,
     ) -> EvalResult {
-        let mut merger = SeriesMerger::new();
+        let mut merger = SeriesMerger::default();
         self.vector(arg, grid, &mut |mut series| {
             if let Some((label, value)) = rule.apply(&series.labels, self.check)? {
                 series.labels = series.labels.with(label, &value);

@@ -13,23 +13,13 @@ use crate::{
     plan::tree::{SortKey, VectorOp},
 };
 
-/// Orders label sets by the values of some labels, then by all labels.
-#[derive(Clone, Debug)]
-pub(crate) struct LabelOrder(Vec<String>);
-
-impl LabelOrder {
-    /// Returns an order by the labels called `names`, the first being the most significant.
-    pub(crate) fn new(names: Vec<String>) -> Self {
-        Self(names)
-    }
-
-    fn compare(&self, a: &Labels, b: &Labels) -> Ordering {
-        self.0
-            .iter()
-            .map(|name| natural_order::compare(a.value(name), b.value(name)))
-            .find(|order| order.is_ne())
-            .unwrap_or_else(|| a.cmp(b))
-    }
+/// Compares the values of the labels `names` in natural order, and then all labels.
+fn compare_labels(names: &[String], a: &Labels, b: &Labels) -> Ordering {
+    names
+        .iter()
+        .map(|name| natural_order::compare(a.value(name), b.value(name)))
+        .find(|order| order.is_ne())
+        .unwrap_or_else(|| a.cmp(b))
 }
 
 /// Compares two series by their floats at the only step. NaN comes last in both directions.
@@ -58,11 +48,7 @@ impl Evaluator<'_> {
             if matches!(key, SortKey::Value) {
                 series.column.remove_histograms();
             }
-            if series.column.is_empty() {
-                Ok(())
-            } else {
-                sink(series)
-            }
+            series.unless_empty(sink)
         };
         if grid.len > 1 {
             self.annotate(Note::SortInRangeQuery, span);
@@ -76,8 +62,8 @@ impl Evaluator<'_> {
             })
         })?;
         list.sort_by(|a, b| match key {
-            SortKey::Labels(order) if descending => order.compare(&b.labels, &a.labels),
-            SortKey::Labels(order) => order.compare(&a.labels, &b.labels),
+            SortKey::Labels(names) if descending => compare_labels(names, &b.labels, &a.labels),
+            SortKey::Labels(names) => compare_labels(names, &a.labels, &b.labels),
             SortKey::Value => compare_values(a, b, descending),
         });
         list.into_iter().try_for_each(sink)

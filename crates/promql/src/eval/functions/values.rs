@@ -25,11 +25,7 @@ impl Evaluator<'_> {
         let mut names = NameRemover::new(arg.has_one_name(), self.options.delayed_name_removal);
         self.vector(arg, grid, &mut |mut series| {
             f(&mut series.column);
-            if series.column.is_empty() {
-                Ok(())
-            } else {
-                names.add(series, sink)
-            }
+            series.unless_empty(|series| names.add(series, sink))
         })?;
         names.finish(sink)
     }

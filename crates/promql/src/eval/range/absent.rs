@@ -74,10 +74,6 @@ impl Evaluator<'_> {
     ) -> EvalResult {
         let column = Column::new(vec![1.0; grid.len], present.complement());
         self.set_samples(baseline + column.size())?;
-        if column.is_empty() {
-            Ok(())
-        } else {
-            sink(EvalSeries::new(labels.clone(), column))
-        }
+        EvalSeries::new(labels.clone(), column).unless_empty(sink)
     }
 }

@@ -38,18 +38,8 @@ struct CallOutput {
 }
 
 impl Evaluator<'_> {
-    /// Evaluates a range function.
-    pub(in crate::eval) fn range_call(
-        &self,
-        call: &RangeCall,
-        grid: Grid,
-        sink: &mut Sink<'_>,
-    ) -> EvalResult {
-        self.range_call_with(call, NameRemoval::Required, grid, sink)
-    }
-
     /// Evaluates a range function for a consumer that may not need metric names to be removed.
-    pub(in crate::eval) fn range_call_with(
+    pub(in crate::eval) fn range_call(
         &self,
         call: &RangeCall,
         name_removal: NameRemoval,

@@ -100,12 +100,14 @@ pub(super) fn value(
             change.map(|h| Value::Histogram(Arc::new(h)))
         }
         MixedFunction::Extrapolated(_) => of_floats.value(window)?.map(Value::Float),
-        MixedFunction::InstantRate => instant::rate(&window, notes),
-        MixedFunction::InstantDelta => instant::delta(&window, notes),
+        MixedFunction::InstantRate | MixedFunction::InstantDelta => {
+            instant::change(function == MixedFunction::InstantRate, &window, notes)
+        }
         MixedFunction::Resets => resets::resets(edges, &window),
         MixedFunction::Changes => resets::changes(edges, &window),
-        MixedFunction::Sum => sum::sum(&window, notes),
-        MixedFunction::Avg => sum::avg(&window, notes),
+        MixedFunction::Sum | MixedFunction::Avg => {
+            sum::accumulate(function == MixedFunction::Avg, &window, notes)
+        }
         MixedFunction::Count => {
             let n_samples = window.floats.len() + window.histograms.len();
             Some(Value::Float(n_samples as f64))

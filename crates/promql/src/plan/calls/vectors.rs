@@ -3,7 +3,6 @@ use super::Arguments;
 use crate::{
     ast::Node,
     error::EvalError,
-    eval::functions::LabelOrder,
     plan::tree::{ScalarOp, SortKey, VectorOp},
 };
 
@@ -78,12 +77,12 @@ pub(crate) fn sort_desc(args: &mut Arguments<'_, '_>) -> PlanResult {
 }
 
 pub(crate) fn sort_by_label(args: &mut Arguments<'_, '_>) -> PlanResult {
-    let labels = LabelOrder::new(args.strings_from(1)?);
+    let labels = args.strings_from(1)?;
     sorted(args, SortKey::Labels(labels), false)
 }
 
 pub(crate) fn sort_by_label_desc(args: &mut Arguments<'_, '_>) -> PlanResult {
-    let labels = LabelOrder::new(args.strings_from(1)?);
+    let labels = args.strings_from(1)?;
     sorted(args, SortKey::Labels(labels), true)
 }
 

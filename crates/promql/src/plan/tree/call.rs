@@ -4,10 +4,7 @@ use model::{Matcher, regex::Regex};
 use super::{InstantSelector, MatrixOp, ScalarOp, VectorOp};
 use crate::{
     ast::Span,
-    eval::{
-        functions::LabelOrder,
-        range::{MixedFunction, RangeFunction},
-    },
+    eval::range::{MixedFunction, RangeFunction},
 };
 
 /// A function over a range vector.
@@ -44,7 +41,7 @@ pub(crate) enum LabelRule {
 #[derive(Clone, Debug)]
 pub(crate) enum SortKey {
     Value,
-    Labels(LabelOrder),
+    Labels(Vec<String>),
 }
 
 /// A function of the buckets of histograms, classic or native.

@@ -85,7 +85,7 @@ impl EvalParser {
             self.text = Some(text.ok_or("expected string literal not valid")?);
         } else if line == "expect" || line.starts_with("expect ") {
             self.expectation(word(line).1)?;
-        } else if let Some(value) = bare_number(line) {
+        } else if let Some(value) = crate::script::histogram::number(line) {
             self.scalar = Some(value);
             return Ok(false);
         } else {
@@ -191,11 +191,4 @@ fn regex(pattern: &str) -> ParseResult<Pattern> {
     Regex::new(&format!(".*(?:{pattern}).*"))
         .map(Pattern::Regex)
         .map_err(|e| format!("invalid regex {pattern}: {e}"))
-}
-
-/// Parses a line that consists of a number.
-fn bare_number(line: &str) -> Option<f64> {
-    let unsigned = line.strip_prefix(['+', '-']).unwrap_or(line);
-    let value = crate::parser::number_value(unsigned)?;
-    Some(if line.starts_with('-') { -value } else { value })
 }

@@ -11,17 +11,8 @@ use crate::{
     eval::range::window::Window,
 };
 
-/// Returns the per-second rate between the last two samples.
-pub(super) fn rate(window: &Window<'_>, notes: &mut Notes) -> Option<Value> {
-    change(true, window, notes)
-}
-
-/// Returns the difference between the last two samples.
-pub(super) fn delta(window: &Window<'_>, notes: &mut Notes) -> Option<Value> {
-    change(false, window, notes)
-}
-
-fn change(is_rate: bool, window: &Window<'_>, notes: &mut Notes) -> Option<Value> {
+/// Returns the difference between the last two samples, as a per-second rate if `is_rate`.
+pub(super) fn change(is_rate: bool, window: &Window<'_>, notes: &mut Notes) -> Option<Value> {
     let mut newest_first = points(window).rev();
     let (last, previous) = (newest_first.next()?, newest_first.next()?);
     let interval = (last.at - previous.at).as_millis();

@@ -8,17 +8,8 @@ use crate::{
     eval::{histogram_accumulator::HistogramAccumulator, range::window::Window},
 };
 
-/// Returns the sum of the histograms in a window without floats.
-pub(super) fn sum(window: &Window<'_>, notes: &mut Notes) -> Option<Value> {
-    accumulate(false, window, notes)
-}
-
-/// Returns the mean of the histograms in a window without floats.
-pub(super) fn avg(window: &Window<'_>, notes: &mut Notes) -> Option<Value> {
-    accumulate(true, window, notes)
-}
-
-fn accumulate(is_mean: bool, window: &Window<'_>, notes: &mut Notes) -> Option<Value> {
+/// Returns the sum of the histograms in a window without floats, or their mean if `is_mean`.
+pub(super) fn accumulate(is_mean: bool, window: &Window<'_>, notes: &mut Notes) -> Option<Value> {
     let (first, others) = window.histograms.split_first()?;
     let mut accumulator = HistogramAccumulator::new(&first.histogram, is_mean);
     let mut has_reconciled_bounds = false;
