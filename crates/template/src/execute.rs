@@ -5,7 +5,7 @@ use model::quote::quote;
 
 use super::{
     Context, functions,
-    parse::{Command, Node, Operand, Pipeline, Term},
+    parse::{Block, Command, Node, Operand, Pipeline, Term},
     value::Value,
 };
 
@@ -79,41 +79,18 @@ impl<'a> Executor<'a> {
                     self.output.push_str(&value.print());
                 }
             }
-            Node::If {
-                test,
-                then,
-                otherwise,
-            } => {
+            Node::If(block) | Node::With(block) => {
                 let n_outer = self.variables.len();
-                let branch = if self.pipeline(test, dot)?.is_true() {
-                    then
-                } else {
-                    otherwise
-                };
-                let flow = self.block(branch, dot);
-                self.variables.truncate(n_outer);
-                return flow;
-            }
-            Node::With {
-                value,
-                then,
-                otherwise,
-            } => {
-                let n_outer = self.variables.len();
-                let value = self.pipeline(value, dot)?;
-                let flow = if value.is_true() {
-                    self.block(then, &value)
-                } else {
-                    self.block(otherwise, dot)
+                let value = self.pipeline(&block.pipeline, dot)?;
+                let flow = match (value.is_true(), node) {
+                    (true, Node::With(_)) => self.block(&block.body, &value),
+                    (true, _) => self.block(&block.body, dot),
+                    (false, _) => self.block(&block.otherwise, dot),
                 };
                 self.variables.truncate(n_outer);
                 return flow;
             }
-            Node::Range {
-                list,
-                body,
-                otherwise,
-            } => return self.range(list, body, otherwise, dot),
+            Node::Range(block) => return self.range(block, dot),
             Node::Define { name, body } => {
                 self.defined.insert(name, body);
             }
@@ -142,13 +119,8 @@ impl<'a> Executor<'a> {
         Ok(Flow::Next)
     }
 
-    fn range<'n: 'a>(
-        &mut self,
-        list: &'n Pipeline,
-        body: &'n [Node],
-        otherwise: &'n [Node],
-        dot: &Value,
-    ) -> Result<Flow, String> {
+    fn range<'n: 'a>(&mut self, block: &'n Block, dot: &Value) -> Result<Flow, String> {
+        let list = &block.pipeline;
         let n_outer = self.variables.len();
         let entries: Vec<(Value, Value)> = match self.commands(list, dot)? {
             Value::List(list) => (0..).map(Value::Int).zip(list).collect(),
@@ -163,7 +135,7 @@ impl<'a> Executor<'a> {
             other => return Err(format!("range can't iterate over {}", other.print())),
         };
         if entries.is_empty() {
-            return self.block(otherwise, dot);
+            return self.block(&block.otherwise, dot);
         }
         for (key, value) in entries {
             match &list.variables[..] {
@@ -174,7 +146,7 @@ impl<'a> Executor<'a> {
                 }
                 _ => {}
             }
-            let flow = self.block(body, &value)?;
+            let flow = self.block(&block.body, &value)?;
             self.variables.truncate(n_outer);
             if flow == Flow::Break {
                 break;
@@ -189,15 +161,16 @@ impl<'a> Executor<'a> {
             self.variables.push((name.to_owned(), value));
             return Ok(());
         }
-        let variable = self
-            .variables
-            .iter_mut()
-            .rev()
-            .find(|(declared, _)| declared == name);
-        variable
-            .ok_or_else(|| format!("undefined variable {}", quote(name)))?
-            .1 = value;
+        *self.variable(name)? = value;
         Ok(())
+    }
+
+    /// Returns the innermost variable with `name`.
+    fn variable(&mut self, name: &str) -> Result<&mut Value, String> {
+        let mut innermost_first = self.variables.iter_mut().rev();
+        let value =
+            innermost_first.find_map(|(declared, value)| (declared == name).then_some(value));
+        value.ok_or_else(|| format!("undefined variable {}", quote(name)))
     }
 
     /// Evaluates a pipeline and sets its variables.
@@ -253,17 +226,7 @@ impl<'a> Executor<'a> {
         let value = match &term.operand {
             Operand::Dot => dot.clone(),
             Operand::Constant(value) => value.clone(),
-            Operand::Variable(name) => {
-                let variable = self
-                    .variables
-                    .iter()
-                    .rev()
-                    .find(|(declared, _)| declared == name);
-                variable
-                    .ok_or_else(|| format!("undefined variable {}", quote(name)))?
-                    .1
-                    .clone()
-            }
+            Operand::Variable(name) => self.variable(name)?.clone(),
             Operand::Function(name) => functions::call(name, Vec::new(), self.context)?,
             Operand::Pipeline(pipeline) => self.pipeline(pipeline, dot)?,
         };

@@ -14,21 +14,33 @@ pub(super) fn humanize(number: f64) -> String {
     if number == 0.0 || !number.is_finite() {
         return four_digits(number);
     }
-    let (mut number, mut unit) = (number, "");
     if number.abs() >= 1.0 {
-        for larger in ["k", "M", "G", "T", "P", "E", "Z", "Y"] {
-            if number.abs() < 1000.0 {
-                break;
-            }
-            (number, unit) = (number / 1000.0, larger);
-        }
+        scaled_down(number, 1000.0, ["k", "M", "G", "T", "P", "E", "Z", "Y"])
     } else {
-        for smaller in ["m", "u", "n", "p", "f", "a", "z", "y"] {
-            if number.abs() >= 1.0 {
-                break;
-            }
-            (number, unit) = (number * 1000.0, smaller);
+        scaled_up(number)
+    }
+}
+
+/// Formats `number` with the largest of `prefixes` that fits. Each is `base` times the previous one.
+fn scaled_down(number: f64, base: f64, prefixes: [&str; 8]) -> String {
+    let (mut number, mut unit) = (number, "");
+    for larger in prefixes {
+        if number.abs() < base {
+            break;
         }
+        (number, unit) = (number / base, larger);
+    }
+    format!("{}{unit}", four_digits(number))
+}
+
+/// Formats a number below one with an SI prefix.
+fn scaled_up(number: f64) -> String {
+    let (mut number, mut unit) = (number, "");
+    for smaller in ["m", "u", "n", "p", "f", "a", "z", "y"] {
+        if number.abs() >= 1.0 {
+            break;
+        }
+        (number, unit) = (number * 1000.0, smaller);
     }
     format!("{}{unit}", four_digits(number))
 }
@@ -38,14 +50,8 @@ pub(super) fn humanize1024(number: f64) -> String {
     if number.abs() <= 1.0 || !number.is_finite() {
         return four_digits(number);
     }
-    let (mut number, mut unit) = (number, "");
-    for larger in ["ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi"] {
-        if number.abs() < 1024.0 {
-            break;
-        }
-        (number, unit) = (number / 1024.0, larger);
-    }
-    format!("{}{unit}", four_digits(number))
+    let prefixes = ["ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi"];
+    scaled_down(number, 1024.0, prefixes)
 }
 
 /// Returns a duration in days, hours, minutes and seconds, or in a fraction of a second: `1h 1m 1s`.
@@ -76,14 +82,7 @@ pub(super) fn humanize_duration(seconds: f64) -> String {
             _ => format!("{sign}{d}d {h}h {m}m {s}s"),
         };
     }
-    let (mut number, mut unit) = (seconds, "");
-    for smaller in ["m", "u", "n", "p", "f", "a", "z", "y"] {
-        if number.abs() >= 1.0 {
-            break;
-        }
-        (number, unit) = (number * 1000.0, smaller);
-    }
-    format!("{}{unit}s", four_digits(number))
+    scaled_up(seconds) + "s"
 }
 
 /// Returns a ratio as a percentage: `12.35%`.

@@ -15,21 +15,9 @@ pub(super) enum Node {
     Text(String),
     /// Prints the value of the pipeline unless it sets variables.
     Print(Pipeline),
-    If {
-        test: Pipeline,
-        then: Vec<Node>,
-        otherwise: Vec<Node>,
-    },
-    With {
-        value: Pipeline,
-        then: Vec<Node>,
-        otherwise: Vec<Node>,
-    },
-    Range {
-        list: Pipeline,
-        body: Vec<Node>,
-        otherwise: Vec<Node>,
-    },
+    If(Block),
+    With(Block),
+    Range(Block),
     Define {
         name: String,
         body: Vec<Node>,
@@ -40,6 +28,15 @@ pub(super) enum Node {
     },
     Break,
     Continue,
+}
+
+/// The parts of `if`, `with` and `range`.
+#[derive(Clone, Debug)]
+pub(super) struct Block {
+    pub(super) pipeline: Pipeline,
+    pub(super) body: Vec<Node>,
+    /// The nodes after `else`.
+    pub(super) otherwise: Vec<Node>,
 }
 
 /// A chain of commands. Each receives the result of the previous one as its last argument.
@@ -142,30 +139,7 @@ impl Parser {
                     self.depth -= 1;
                     return Ok((nodes, End::Word(word.clone(), rest)));
                 }
-                "if" => {
-                    let (test, then, otherwise) = self.block("if", rest)?;
-                    Node::If {
-                        test,
-                        then,
-                        otherwise,
-                    }
-                }
-                "with" => {
-                    let (value, then, otherwise) = self.block("with", rest)?;
-                    Node::With {
-                        value,
-                        then,
-                        otherwise,
-                    }
-                }
-                "range" => {
-                    let (list, body, otherwise) = self.block("range", rest)?;
-                    Node::Range {
-                        list,
-                        body,
-                        otherwise,
-                    }
-                }
+                "if" | "with" | "range" => self.block(word, rest)?,
                 "define" => {
                     let (name, _) = self.name(rest)?;
                     let outer = std::mem::replace(&mut self.variables, vec![ROOT.to_owned()]);
@@ -191,58 +165,40 @@ impl Parser {
     }
 
     /// Parses the rest of an `if`, `with` or `range`: the pipeline, the body, and the body of `else`.
-    fn block(
-        &mut self,
-        kind: &str,
-        tokens: Vec<Token>,
-    ) -> Result<(Pipeline, Vec<Node>, Vec<Node>), SyntaxError> {
+    fn block(&mut self, kind: &str, tokens: Vec<Token>) -> Result<Node, SyntaxError> {
         let n_outer = self.variables.len();
-        let block = self.block_content(kind, tokens)?;
+        let pipeline = self.pipeline(tokens)?;
+        let (body, end) = self.nodes()?;
+        let otherwise = self.otherwise(kind, end)?;
         self.variables.truncate(n_outer);
-        Ok(block)
+        let block = Block {
+            pipeline,
+            body,
+            otherwise,
+        };
+        Ok(match kind {
+            "if" => Node::If(block),
+            "with" => Node::With(block),
+            _ => Node::Range(block),
+        })
     }
 
-    fn block_content(
-        &mut self,
-        kind: &str,
-        tokens: Vec<Token>,
-    ) -> Result<(Pipeline, Vec<Node>, Vec<Node>), SyntaxError> {
-        let pipeline = self.pipeline(tokens)?;
-        let (then, end) = self.nodes()?;
+    /// Parses the rest of a block of `kind`, whose body ended with `end`.
+    fn otherwise(&mut self, kind: &str, end: End) -> Result<Vec<Node>, SyntaxError> {
         let End::Word(word, rest) = end else {
             return Err(self.error("unexpected EOF"));
         };
         if word == "end" {
-            return Ok((pipeline, then, Vec::new()));
+            return Ok(Vec::new());
         }
-        let mut rest = rest
-            .into_iter()
-            .skip_while(|t| *t == Token::Blank)
-            .peekable();
-        // `else if x` is `else`, `if x`, and one `end` for both.
-        if let Some(Token::Word(chained)) = rest.peek()
-            && chained == kind
-            && matches!(kind, "if" | "with")
-        {
-            rest.next();
-            let (test, nested_then, otherwise) = self.block(kind, rest.collect())?;
-            let nested = match kind {
-                "if" => Node::If {
-                    test,
-                    then: nested_then,
-                    otherwise,
-                },
-                _ => Node::With {
-                    value: test,
-                    then: nested_then,
-                    otherwise,
-                },
-            };
-            return Ok((pipeline, then, vec![nested]));
+        let mut rest = rest.into_iter().skip_while(|t| *t == Token::Blank);
+        // `else if` and `else with` are nested blocks that share one `end`.
+        if kind != "range" && matches!(rest.next(), Some(Token::Word(chained)) if chained == kind) {
+            return Ok(vec![self.block(kind, rest.collect())?]);
         }
         let (otherwise, end) = self.nodes()?;
         self.expect_end(&end, "else")?;
-        Ok((pipeline, then, otherwise))
+        Ok(otherwise)
     }
 
     fn expect_end(&self, end: &End, what: &str) -> Result<(), SyntaxError> {
