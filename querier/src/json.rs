@@ -213,6 +213,23 @@ impl Fields<'_> {
         self
     }
 
+    /// Adds `true` or `false`.
+    pub(crate) fn boolean(&mut self, name: &str, value: bool) -> &mut Self {
+        self.key(name).boolean(value);
+        self
+    }
+
+    /// Adds an array of objects; `fill` writes the fields of each of `items`.
+    pub(crate) fn objects<T>(
+        &mut self,
+        name: &str,
+        items: impl IntoIterator<Item = T>,
+        mut fill: impl FnMut(&mut Fields<'_>, T),
+    ) {
+        let element = |json: &mut Json, item| json.object(|fields| fill(fields, item));
+        self.key(name).array(items, element);
+    }
+
     /// Adds labels.
     pub(crate) fn labels(&mut self, name: &str, labels: &Labels) -> &mut Self {
         self.key(name).labels(labels);

@@ -77,10 +77,8 @@ pub(super) async fn snapshot(State(api): State<Arc<Api>>, params: Params) -> Ans
         async move { ingester.rpc().snapshot(request).await.map(drop) }
     };
     call_all(&api, "create snapshot", copy).await?;
-    Ok(Reply::of(|json| {
-        json.object(|fields| {
-            fields.string("name", &name);
-        });
+    Ok(Reply::object(|fields| {
+        fields.string("name", &name);
     }))
 }
 

@@ -43,33 +43,29 @@ pub(super) async fn cluster(State(api): State<Arc<Api>>) -> Answered {
         )
     };
     let ((shards, n_unavailable), n_short, epochs, state) = offload.run(describe).await;
-    Ok(Reply::of(|json| {
-        json.object(|fields| {
+    Ok(Reply::object(|fields| {
+        fields
+            .integer("epoch", state.epoch as i64)
+            .integer("replicationFactor", i64::from(state.replication_factor))
+            .integer("unavailableShards", n_unavailable)
+            .integer("underreplicatedShards", n_short as i64)
+            .string("leader", &state.leader);
+        fields.key("members").array(&state.members, |json, member| {
+            let load = state.loads.iter().find(|load| load.node == member.node);
+            let shards = shards.get(&NodeId(member.node)).copied();
+            json.object(|fields| {
+                let load = load.cloned().unwrap_or_default();
+                write_member(fields, member, &load, shards.unwrap_or_default());
+            });
+        });
+        let newest_first = epochs.iter().rev();
+        fields.objects("epochs", newest_first, |fields, epoch| {
             fields
-                .integer("epoch", state.epoch as i64)
-                .integer("replicationFactor", i64::from(state.replication_factor))
-                .integer("unavailableShards", n_unavailable)
-                .integer("underreplicatedShards", n_short as i64)
-                .string("leader", &state.leader);
-            fields.key("members").array(&state.members, |json, member| {
-                let load = state.loads.iter().find(|load| load.node == member.node);
-                let shards = shards.get(&NodeId(member.node)).copied();
-                json.object(|fields| {
-                    let load = load.cloned().unwrap_or_default();
-                    write_member(fields, member, &load, shards.unwrap_or_default());
-                });
-            });
-            let newest_first = epochs.iter().rev();
-            fields.key("epochs").array(newest_first, |json, epoch| {
-                json.object(|fields| {
-                    fields
-                        .integer("epoch", epoch.epoch as i64)
-                        .string("from", &rfc3339(epoch.from))
-                        .integer("moved", epoch.n_moved as i64);
-                    fields.key("joined").strings(&epoch.joined);
-                    fields.key("left").strings(&epoch.left);
-                });
-            });
+                .integer("epoch", epoch.epoch as i64)
+                .string("from", &rfc3339(epoch.from))
+                .integer("moved", epoch.n_moved as i64);
+            fields.key("joined").strings(&epoch.joined);
+            fields.key("left").strings(&epoch.left);
         });
     }))
 }

@@ -6,8 +6,7 @@ use std::{
 
 use axum::extract::State;
 use cluster::{IngesterClient, IngesterRpc};
-use model::{Exemplar, Labels, Matcher, TimeRange, Timestamp};
-use promql::ast::{Expr, Node};
+use model::{Exemplar, Labels, TimeRange, Timestamp};
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
@@ -21,8 +20,7 @@ pub(super) async fn query(State(api): State<Arc<Api>>, params: Params) -> Answer
         .map_err(|_| ApiError::bad_data("end timestamp must not be before start timestamp"))?;
     let expr = api.engine.parse(params.get("query")).await?;
     let expr = expr.map_err(|error| ApiError::bad_data(error.to_string()))?;
-    let mut selectors = Vec::new();
-    walk(&expr, &mut |matchers| selectors.push(matchers.into()));
+    let selectors: Vec<_> = expr.selectors().into_iter().map(Into::into).collect();
     if selectors.is_empty() {
         return Ok(Reply::of(|json| json.raw("[]")));
     }
@@ -47,12 +45,10 @@ pub(super) async fn query(State(api): State<Arc<Api>>, params: Params) -> Answer
         json.array(&found, |json, (labels, exemplars)| {
             json.object(|fields| {
                 fields.labels("seriesLabels", labels);
-                fields.key("exemplars").array(exemplars, |json, exemplar| {
-                    json.object(|fields| {
-                        fields.labels("labels", &exemplar.labels);
-                        fields.key("value").value(exemplar.value);
-                        fields.key("timestamp").time(exemplar.at);
-                    });
+                fields.objects("exemplars", exemplars, |fields, exemplar| {
+                    fields.labels("labels", &exemplar.labels);
+                    fields.key("value").value(exemplar.value);
+                    fields.key("timestamp").time(exemplar.at);
                 });
             });
         });
@@ -82,27 +78,4 @@ fn merged(
         });
     }
     all
-}
-
-/// Calls `each` with the matchers of every selector in `expr`.
-fn walk(expr: &Expr, each: &mut impl FnMut(&[Matcher])) {
-    match &expr.node {
-        Node::Number(_) | Node::Duration(_) | Node::String(_) => {}
-        Node::VectorSelector(selector) => each(&selector.matchers),
-        Node::MatrixSelector(matrix) => each(&matrix.selector.matchers),
-        Node::Subquery(subquery) => walk(&subquery.expr, each),
-        Node::Call(call) => call.args.iter().for_each(|arg| walk(arg, each)),
-        Node::Aggregate(aggregate) => {
-            if let Some(param) = &aggregate.param {
-                walk(param, each);
-            }
-            walk(&aggregate.expr, each);
-        }
-        Node::Binary(binary) => {
-            walk(&binary.lhs, each);
-            walk(&binary.rhs, each);
-        }
-        Node::Unary(unary) => walk(&unary.expr, each),
-        Node::Paren(inner) => walk(inner, each),
-    }
 }

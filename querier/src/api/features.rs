@@ -57,16 +57,14 @@ pub(super) async fn features(State(api): State<Arc<Api>>) -> Reply {
         ("promql_functions", functions.collect()),
         ("promql_operators", operators),
     ];
-    Reply::of(|json| {
-        json.object(|fields| {
-            for (category, mut features) in categories {
-                features.sort_unstable();
-                fields.key(category).object(|fields| {
-                    for (name, is_on) in features {
-                        fields.key(name).boolean(is_on);
-                    }
-                });
-            }
-        });
+    Reply::object(|fields| {
+        for (category, mut features) in categories {
+            features.sort_unstable();
+            fields.key(category).object(|fields| {
+                for (name, is_on) in features {
+                    fields.boolean(name, is_on);
+                }
+            });
+        }
     })
 }

@@ -23,16 +23,12 @@ pub(super) async fn steps(State(api): State<Arc<Api>>, params: Params) -> Answer
         ))
     })?;
     let steps = rules.iter().zip(relabel_steps(&labels, rules));
-    Ok(Reply::of(|json| {
-        json.object(|fields| {
-            fields.key("steps").array(steps, |json, (rule, output)| {
-                json.object(|fields| {
-                    write_rule(fields.key("rule"), rule);
-                    let keep = output.is_some();
-                    fields.labels("output", &output.unwrap_or_default());
-                    fields.key("keep").boolean(keep);
-                });
-            });
+    Ok(Reply::object(|fields| {
+        fields.objects("steps", steps, |fields, (rule, output)| {
+            write_rule(fields.key("rule"), rule);
+            let keep = output.is_some();
+            fields.labels("output", &output.unwrap_or_default());
+            fields.boolean("keep", keep);
         });
     }))
 }

@@ -10,7 +10,7 @@ use futures::{StreamExt as _, stream};
 use runtime::RequestMemory;
 
 use super::ApiError;
-use crate::json::Json;
+use crate::json::{Fields, Json};
 
 /// The result of a handler.
 pub(crate) type Answered = Result<Reply, ApiError>;
@@ -47,6 +47,11 @@ impl Reply {
             body,
             ..Self::default()
         }
+    }
+
+    /// Creates a reply whose data is an object; `fill` writes its fields.
+    pub(crate) fn object(fill: impl FnOnce(&mut Fields<'_>)) -> Self {
+        Self::of(|json| json.object(fill))
     }
 
     /// Continues `data` with a list that is written while the client reads it, so that a long one takes little memory, and

@@ -14,7 +14,7 @@ use super::{
     Answered, Api, Reply,
     rulers::{RulerRpc, ask_rulers},
 };
-use crate::json::Json;
+use crate::json::Fields;
 
 /// `/api/v1/alerts/routing`
 pub(super) async fn routing(State(api): State<Arc<Api>>) -> Answered {
@@ -30,22 +30,19 @@ pub(super) async fn routing(State(api): State<Arc<Api>>) -> Answered {
             Err(error) => warnings.extend([error]),
         }
     }
-    let reply = Reply::of(|json| {
-        json.object(|fields| {
-            fields.key("alerts").array(&alerts, write_alert);
-            let list = fields.key("silences");
-            list.array(silences.values(), |json, silence| json.raw(silence));
-        });
+    let reply = Reply::object(|fields| {
+        fields.objects("alerts", &alerts, write_alert);
+        fields
+            .key("silences")
+            .array(silences.values(), |json, silence| json.raw(silence));
     });
     Ok(reply.with_warnings(warnings))
 }
 
-fn write_alert(json: &mut Json, alert: &v1::RoutedAlert) {
+fn write_alert(fields: &mut Fields<'_>, alert: &v1::RoutedAlert) {
     let labels = alert.labels.as_ref().map(Labels::from);
-    json.object(|fields| {
-        fields.labels("labels", &labels.unwrap_or_default());
-        fields.key("receivers").strings(&alert.receivers);
-        fields.key("silencedBy").strings(&alert.silenced_by);
-        fields.key("inhibited").boolean(alert.inhibited);
-    });
+    fields.labels("labels", &labels.unwrap_or_default());
+    fields.key("receivers").strings(&alert.receivers);
+    fields.key("silencedBy").strings(&alert.silenced_by);
+    fields.boolean("inhibited", alert.inhibited);
 }

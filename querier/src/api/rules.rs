@@ -195,34 +195,30 @@ pub(super) async fn rules(State(api): State<Arc<Api>>, params: Params) -> Answer
     let limit = limit.unwrap_or(usize::MAX);
     let next = wanted.get(limit).map(|group| token(group));
     wanted.truncate(limit);
-    let reply = Reply::of(|json| {
-        json.object(|fields| {
-            fields
-                .key("groups")
-                .array(wanted, |json, group| write_group(json, group, &filter));
-            if let Some(next) = next {
-                fields.string("groupNextToken", &next);
-            }
+    let reply = Reply::object(|fields| {
+        fields.objects("groups", wanted, |fields, group| {
+            write_group(fields, group, &filter)
         });
+        if let Some(next) = next {
+            fields.string("groupNextToken", &next);
+        }
     });
     Ok(reply.with_warnings(warnings))
 }
 
-fn write_group(json: &mut Json, group: &v1::RuleGroup, filter: &Filter<'_>) {
-    json.object(|fields| {
-        fields
-            .string("name", &group.name)
-            .string("file", &group.file);
-        let rules = group.rules.iter().filter(|rule| filter.wants(rule));
-        fields.key("rules").array(rules, |json, rule| {
-            json.object(|fields| write_rule(fields, rule, filter.with_alerts));
-        });
-        fields
-            .number("interval", group.interval_seconds)
-            .integer("limit", group.limit as i64)
-            .number("evaluationTime", group.evaluation_seconds)
-            .string("lastEvaluation", &time(group.last_evaluation_millis));
+fn write_group(fields: &mut Fields<'_>, group: &v1::RuleGroup, filter: &Filter<'_>) {
+    fields
+        .string("name", &group.name)
+        .string("file", &group.file);
+    let rules = group.rules.iter().filter(|rule| filter.wants(rule));
+    fields.objects("rules", rules, |fields, rule| {
+        write_rule(fields, rule, filter.with_alerts)
     });
+    fields
+        .number("interval", group.interval_seconds)
+        .integer("limit", group.limit as i64)
+        .number("evaluationTime", group.evaluation_seconds)
+        .string("lastEvaluation", &time(group.last_evaluation_millis));
 }
 
 fn write_rule(fields: &mut Fields<'_>, rule: &v1::Rule, with_alerts: bool) {
@@ -292,9 +288,7 @@ pub(super) async fn alerts(State(api): State<Arc<Api>>) -> Answered {
     let alerts = rules
         .filter_map(|rule| rule.alerting.as_ref())
         .flat_map(|alerting| &alerting.alerts);
-    let reply = Reply::of(|json| {
-        json.object(|fields| fields.key("alerts").array(alerts, write_alert));
-    });
+    let reply = Reply::object(|fields| fields.key("alerts").array(alerts, write_alert));
     Ok(reply.with_warnings(warnings))
 }
 
@@ -311,13 +305,11 @@ pub(super) async fn alertmanagers(State(api): State<Arc<Api>>) -> Answered {
             fields.string("url", url);
         });
     };
-    let reply = Reply::of(|json| {
-        json.object(|fields| {
-            let active = sections.iter().flat_map(|section| &section.urls);
-            fields.key("activeAlertmanagers").array(active, write);
-            let dropped = sections.iter().flat_map(|section| &section.dropped_urls);
-            fields.key("droppedAlertmanagers").array(dropped, write);
-        });
+    let reply = Reply::object(|fields| {
+        let active = sections.iter().flat_map(|section| &section.urls);
+        fields.key("activeAlertmanagers").array(active, write);
+        let dropped = sections.iter().flat_map(|section| &section.dropped_urls);
+        fields.key("droppedAlertmanagers").array(dropped, write);
     });
     Ok(reply.with_warnings(warning))
 }

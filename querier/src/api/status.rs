@@ -10,37 +10,31 @@ const PROMETHEUS_VERSION: &str = "3.14.0";
 
 /// `/api/v1/status/buildinfo`, without the field `features`, by which Grafana recognizes other products.
 pub(super) async fn build_info() -> Reply {
-    Reply::of(|json| {
-        json.object(|fields| {
-            fields
-                .string("version", PROMETHEUS_VERSION)
-                .string("revision", concat!("pleiades-", env!("CARGO_PKG_VERSION")))
-                .string("branch", "")
-                .string("buildUser", "")
-                .string("buildDate", "")
-                .string("goVersion", "");
-        });
+    Reply::object(|fields| {
+        fields
+            .string("version", PROMETHEUS_VERSION)
+            .string("revision", concat!("pleiades-", env!("CARGO_PKG_VERSION")))
+            .string("branch", "")
+            .string("buildUser", "")
+            .string("buildDate", "")
+            .string("goVersion", "");
     })
 }
 
 /// `/api/v1/status/config`
 pub(super) async fn config(State(api): State<Arc<Api>>) -> Reply {
     let configuration = api.engine.configuration();
-    Reply::of(|json| {
-        json.object(|fields| {
-            fields.string("yaml", &configuration.text);
-        });
+    Reply::object(|fields| {
+        fields.string("yaml", &configuration.text);
     })
 }
 
 /// `/api/v1/status/flags`
 pub(super) async fn flags(State(api): State<Arc<Api>>) -> Reply {
-    Reply::of(|json| {
-        json.object(|fields| {
-            for (name, value) in &api.settings.flags {
-                fields.string(name, value);
-            }
-        });
+    Reply::object(|fields| {
+        for (name, value) in &api.settings.flags {
+            fields.string(name, value);
+        }
     })
 }
 
@@ -49,38 +43,32 @@ pub(super) async fn runtime_info(State(api): State<Arc<Api>>) -> Reply {
     let now = api.engine.components.clock.now();
     let configuration = api.engine.configuration();
     let n_threads = std::thread::available_parallelism().map_or(1, usize::from);
-    Reply::of(|json| {
-        json.object(|fields| {
-            fields
-                .string("startTime", &rfc3339(api.started))
-                .string("CWD", "/")
-                .string("hostname", &api.settings.member.identity.id)
-                .string("serverTime", &rfc3339(now));
-            fields
-                .key("reloadConfigSuccess")
-                .boolean(configuration.is_valid);
-            fields
-                .string("lastConfigTime", &rfc3339(configuration.applied_at))
-                .integer("corruptionCount", 0)
-                .integer("goroutineCount", 0)
-                .integer("GOMAXPROCS", n_threads as i64)
-                .integer("GOMEMLIMIT", 0)
-                .string("GOGC", "")
-                .string("GODEBUG", "")
-                .string("storageRetention", "");
-        });
+    Reply::object(|fields| {
+        fields
+            .string("startTime", &rfc3339(api.started))
+            .string("CWD", "/")
+            .string("hostname", &api.settings.member.identity.id)
+            .string("serverTime", &rfc3339(now));
+        fields.boolean("reloadConfigSuccess", configuration.is_valid);
+        fields
+            .string("lastConfigTime", &rfc3339(configuration.applied_at))
+            .integer("corruptionCount", 0)
+            .integer("goroutineCount", 0)
+            .integer("GOMAXPROCS", n_threads as i64)
+            .integer("GOMEMLIMIT", 0)
+            .string("GOGC", "")
+            .string("GODEBUG", "")
+            .string("storageRetention", "");
     })
 }
 
 /// `/api/v1/status/walreplay`: a querier has no write-ahead log, so its replay is always complete.
 pub(super) async fn wal_replay() -> Reply {
-    Reply::of(|json| {
-        json.object(|fields| {
-            fields
-                .integer("min", 0)
-                .integer("max", 0)
-                .integer("current", 0);
-        });
+    Reply::object(|fields| {
+        fields
+            .integer("min", 0)
+            .integer("max", 0)
+            .integer("current", 0);
     })
 }
 

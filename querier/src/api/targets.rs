@@ -10,10 +10,7 @@ use model::{GroupKey, Labels, NodeId, Target, TimeRange, Timestamp, format_durat
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply, times::rfc3339};
-use crate::{
-    json::{Fields, Json},
-    read::Purpose,
-};
+use crate::{json::Fields, read::Purpose};
 
 /// The discovered targets.
 #[derive(Debug, Default)]
@@ -82,30 +79,24 @@ pub(super) async fn targets(State(api): State<Arc<Api>>, params: Params) -> Answ
     let shown = dropped
         .iter()
         .filter(|(job, _)| wants("dropped") && is_asked(job));
-    let reply = Reply::of(|json| {
-        json.object(|fields| {
-            fields.key("activeTargets").array(active, |json, target| {
-                write_target(json, target, scrape_of(&scrapes, target));
-            });
-            fields
-                .key("droppedTargets")
-                .array(shown, |json, (job, labels)| {
-                    json.object(|fields| {
-                        fields.labels("discoveredLabels", labels);
-                        fields.string("scrapePool", job);
-                    });
-                });
-            let counts = fields.key("droppedTargetCounts");
-            if wants("dropped") {
-                counts.object(|fields| {
-                    for (job, n) in &n_dropped {
-                        fields.integer(job, *n as i64);
-                    }
-                })
-            } else {
-                counts.raw("null")
-            }
+    let reply = Reply::object(|fields| {
+        fields.objects("activeTargets", active, |fields, target| {
+            write_target(fields, target, scrape_of(&scrapes, target));
         });
+        fields.objects("droppedTargets", shown, |fields, (job, labels)| {
+            fields.labels("discoveredLabels", labels);
+            fields.string("scrapePool", job);
+        });
+        let counts = fields.key("droppedTargetCounts");
+        if wants("dropped") {
+            counts.object(|fields| {
+                for (job, n) in &n_dropped {
+                    fields.integer(job, *n as i64);
+                }
+            })
+        } else {
+            counts.raw("null")
+        }
     });
     Ok(reply.with_warnings(warnings))
 }
@@ -117,28 +108,26 @@ pub(super) fn scrape_of<'s>(scrapes: &'s Scrapes, target: &Target) -> Option<&'s
     found.map(|(_, scrape)| scrape)
 }
 
-fn write_target(json: &mut Json, target: &Target, scrape: Option<&Scrape>) {
+fn write_target(fields: &mut Fields<'_>, target: &Target, scrape: Option<&Scrape>) {
     let url = target.url();
-    json.object(|fields: &mut Fields<'_>| {
-        fields
-            .labels("discoveredLabels", &target.discovered)
-            .labels("labels", &target.labels)
-            .string("scrapePool", &target.job)
-            .string("scrapeUrl", &url)
-            .string("globalUrl", &url)
-            .string("lastError", scrape.map_or("", |s| &s.error))
-            .string(
-                "lastScrape",
-                &rfc3339(scrape.map_or(Timestamp::default(), |s| s.at)),
-            )
-            .number(
-                "lastScrapeDuration",
-                scrape.map_or(0.0, |s| s.duration_seconds),
-            )
-            .string("health", scrape.map_or("unknown", health))
-            .string("scrapeInterval", &format_duration(target.settings.interval))
-            .string("scrapeTimeout", &format_duration(target.settings.timeout));
-    });
+    fields
+        .labels("discoveredLabels", &target.discovered)
+        .labels("labels", &target.labels)
+        .string("scrapePool", &target.job)
+        .string("scrapeUrl", &url)
+        .string("globalUrl", &url)
+        .string("lastError", scrape.map_or("", |s| &s.error))
+        .string(
+            "lastScrape",
+            &rfc3339(scrape.map_or(Timestamp::default(), |s| s.at)),
+        )
+        .number(
+            "lastScrapeDuration",
+            scrape.map_or(0.0, |s| s.duration_seconds),
+        )
+        .string("health", scrape.map_or("unknown", health))
+        .string("scrapeInterval", &format_duration(target.settings.interval))
+        .string("scrapeTimeout", &format_duration(target.settings.timeout));
 }
 
 pub(super) const fn health(scrape: &Scrape) -> &'static str {
@@ -158,8 +147,8 @@ pub(super) async fn pools(State(api): State<Arc<Api>>) -> Answered {
     let jobs: BTreeSet<String> = jobs
         .chain(dropped.into_iter().map(|(job, _)| job))
         .collect();
-    Ok(Reply::of(|json| {
-        json.object(|fields| fields.key("scrapePools").strings(jobs));
+    Ok(Reply::object(|fields| {
+        fields.key("scrapePools").strings(jobs)
     }))
 }
 

@@ -11,7 +11,7 @@ use super::{
     relabelling::write_rule,
     targets::{Scrape, health, scrapes},
 };
-use crate::json::Json;
+use crate::json::Fields;
 
 /// The maximum number of active targets in a response.
 const MAX_ACTIVE: usize = 100;
@@ -62,21 +62,19 @@ pub(super) async fn trace(State(api): State<Arc<Api>>, params: Params) -> Answer
     let closest = move || closest_by_job(dropped, &configuration.relabeling);
     let dropped = api.engine.components.offload.run(closest).await;
 
-    let reply = Reply::of(|json| {
-        json.object(|fields| {
-            fields
-                .integer("nJobs", n_jobs as i64)
-                .integer("nUnsearched", found.n_unsearched as i64);
-            fields
-                .key("watchedNamespaces")
-                .strings(&found.watched_namespaces);
-            fields.key("objects").array(&found.objects, write_object);
-            fields.key("active").array(&active, |json, target| {
-                write_active(json, target, scrape(target), &cluster);
-            });
-            fields.key("dropped").array(&dropped, write_dropped);
-            fields.key("invalid").array(&found.invalid, write_invalid);
+    let reply = Reply::object(|fields| {
+        fields
+            .integer("nJobs", n_jobs as i64)
+            .integer("nUnsearched", found.n_unsearched as i64);
+        fields
+            .key("watchedNamespaces")
+            .strings(&found.watched_namespaces);
+        fields.objects("objects", &found.objects, write_object);
+        fields.objects("active", &active, |fields, target| {
+            write_active(fields, target, scrape(target), &cluster);
         });
+        fields.objects("dropped", &dropped, write_dropped);
+        fields.objects("invalid", &found.invalid, write_invalid);
     });
     Ok(reply.with_warnings(warnings))
 }
@@ -118,58 +116,52 @@ fn mismatches(discovered: &Labels, rules: &[RelabelRule]) -> Vec<Mismatch> {
     mismatches
 }
 
-fn write_object(json: &mut Json, object: &v1::KubernetesObject) {
-    json.object(|fields| {
-        fields
-            .string("kind", &object.kind)
-            .string("namespace", &object.namespace)
-            .string("name", &object.name)
-            .string("phase", &object.phase)
-            .string("ip", &object.ip);
-        fields.key("ports").strings(&object.ports);
-    });
+fn write_object(fields: &mut Fields<'_>, object: &v1::KubernetesObject) {
+    fields
+        .string("kind", &object.kind)
+        .string("namespace", &object.namespace)
+        .string("name", &object.name)
+        .string("phase", &object.phase)
+        .string("ip", &object.ip);
+    fields.key("ports").strings(&object.ports);
 }
 
-fn write_active(json: &mut Json, target: &Target, scrape: Option<&Scrape>, cluster: &Cluster) {
+fn write_active(
+    fields: &mut Fields<'_>,
+    target: &Target,
+    scrape: Option<&Scrape>,
+    cluster: &Cluster,
+) {
     let nodes = scrape.map_or(&[][..], |scrape| &scrape.ingesters);
     let ingesters = nodes.iter().filter_map(|node| cluster.member(*node));
-    json.object(|fields| {
-        fields
-            .string("job", &target.job)
-            .labels("discoveredLabels", &target.discovered)
-            .labels("labels", &target.labels)
-            .string("scrapeUrl", &target.url())
-            .string("scrapeTimeout", &format_duration(target.settings.timeout))
-            .string("health", scrape.map_or("unknown", health))
-            .string("lastError", scrape.map_or("", |scrape| &scrape.error));
-        let names = ingesters.map(|member| &member.id);
-        fields.key("ingesters").strings(names);
+    fields
+        .string("job", &target.job)
+        .labels("discoveredLabels", &target.discovered)
+        .labels("labels", &target.labels)
+        .string("scrapeUrl", &target.url())
+        .string("scrapeTimeout", &format_duration(target.settings.timeout))
+        .string("health", scrape.map_or("unknown", health))
+        .string("lastError", scrape.map_or("", |scrape| &scrape.error));
+    let names = ingesters.map(|member| &member.id);
+    fields.key("ingesters").strings(names);
+}
+
+fn write_dropped(fields: &mut Fields<'_>, (job, target): (&String, &DroppedTarget)) {
+    fields
+        .string("job", job)
+        .labels("discoveredLabels", &target.discovered)
+        .integer("nSteps", target.n_steps as i64);
+    fields.objects("mismatches", &target.mismatches, |fields, mismatch| {
+        fields.integer("step", mismatch.step as i64);
+        write_rule(fields.key("rule"), &mismatch.rule);
+        fields.key("values").strings(&mismatch.values);
     });
 }
 
-fn write_dropped(json: &mut Json, (job, target): (&String, &DroppedTarget)) {
-    json.object(|fields| {
-        fields
-            .string("job", job)
-            .labels("discoveredLabels", &target.discovered)
-            .integer("nSteps", target.n_steps as i64);
-        let mismatches = fields.key("mismatches");
-        mismatches.array(&target.mismatches, |json, mismatch| {
-            json.object(|fields| {
-                fields.integer("step", mismatch.step as i64);
-                write_rule(fields.key("rule"), &mismatch.rule);
-                fields.key("values").strings(&mismatch.values);
-            });
-        });
-    });
-}
-
-fn write_invalid(json: &mut Json, target: &v1::InvalidTarget) {
+fn write_invalid(fields: &mut Fields<'_>, target: &v1::InvalidTarget) {
     let discovered = target.discovered.as_ref().map(Labels::from);
-    json.object(|fields| {
-        fields
-            .string("job", &target.job)
-            .labels("discoveredLabels", &discovered.unwrap_or_default())
-            .string("error", &target.error);
-    });
+    fields
+        .string("job", &target.job)
+        .labels("discoveredLabels", &discovered.unwrap_or_default())
+        .string("error", &target.error);
 }

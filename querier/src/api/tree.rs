@@ -68,7 +68,7 @@ fn write(json: &mut Json, expr: &Expr) {
                 Grouping::Without(labels) => (labels, true),
             };
             fields.key("grouping").strings(labels);
-            fields.key("without").boolean(is_without);
+            fields.boolean("without", is_without);
         }
         Node::Binary(binary) => write_binary(fields, binary),
     });
@@ -84,23 +84,19 @@ fn write_if<T>(json: &mut Json, value: Option<T>, write: impl FnOnce(&mut Json, 
 
 fn write_selector(fields: &mut Fields<'_>, selector: &VectorSelector) {
     fields.string("name", selector.name.as_deref().unwrap_or_default());
-    fields
-        .key("matchers")
-        .array(&selector.matchers, |json, matcher: &Matcher| {
-            json.object(|fields| {
-                fields
-                    .string("name", matcher.name())
-                    .string("value", matcher.value())
-                    .string("type", matcher.op().as_str());
-            });
-        });
+    fields.objects(
+        "matchers",
+        &selector.matchers,
+        |fields, matcher: &Matcher| {
+            fields
+                .string("name", matcher.name())
+                .string("value", matcher.value())
+                .string("type", matcher.op().as_str());
+        },
+    );
     write_time(fields, &selector.time);
-    fields
-        .key("anchored")
-        .boolean(selector.edges == Edges::Anchored);
-    fields
-        .key("smoothed")
-        .boolean(selector.edges == Edges::Smoothed);
+    fields.boolean("anchored", selector.edges == Edges::Anchored);
+    fields.boolean("smoothed", selector.edges == Edges::Smoothed);
 }
 
 fn write_time(fields: &mut Fields<'_>, time: &TimeModifiers) {
@@ -157,7 +153,7 @@ fn write_binary(fields: &mut Fields<'_>, binary: &Binary) {
         binary.matching.as_ref(),
         write_matching,
     );
-    fields.key("bool").boolean(binary.return_bool);
+    fields.boolean("bool", binary.return_bool);
 }
 
 fn write_matching(json: &mut Json, matching: &VectorMatching) {
@@ -170,7 +166,7 @@ fn write_matching(json: &mut Json, matching: &VectorMatching) {
     json.object(|fields| {
         fields.string("card", cardinality);
         fields.key("labels").strings(&matching.labels);
-        fields.key("on").boolean(matching.on);
+        fields.boolean("on", matching.on);
         fields.key("include").strings(&matching.include);
         fields.key("fillValues").object(|fields| {
             write_if(fields.key("lhs"), matching.fill.left, Json::number);

@@ -48,23 +48,20 @@ pub(super) async fn tsdb(State(api): State<Arc<Api>>, params: Params) -> Answere
     let (min_time, max_time) = times.unwrap_or_default();
     let values = sum.values.iter().map(|(name, set)| (name, set.count()));
     let n_pairs: u64 = values.clone().map(|(_, n)| n).sum();
-    let reply = Reply::of(|json| {
-        json.object(|fields| {
-            fields.key("headStats").object(|fields| {
-                fields
-                    .integer("numSeries", sum.n_series as i64)
-                    .integer("numLabelPairs", n_pairs as i64)
-                    .integer("chunkCount", 0)
-                    .integer("minTime", min_time)
-                    .integer("maxTime", max_time);
-            });
-            let mut list =
-                |name: &str, items: Vec<(&String, u64)>| write(fields, name, items, limit);
-            list("seriesCountByMetricName", copied(&sum.metrics));
-            list("labelValueCountByLabelName", values.collect());
-            list("memoryInBytesByLabelName", copied(&sum.bytes));
-            list("seriesCountByLabelValuePair", copied(&sum.pairs));
+    let reply = Reply::object(|fields| {
+        fields.key("headStats").object(|fields| {
+            fields
+                .integer("numSeries", sum.n_series as i64)
+                .integer("numLabelPairs", n_pairs as i64)
+                .integer("chunkCount", 0)
+                .integer("minTime", min_time)
+                .integer("maxTime", max_time);
         });
+        let mut list = |name: &str, items: Vec<(&String, u64)>| write(fields, name, items, limit);
+        list("seriesCountByMetricName", copied(&sum.metrics));
+        list("labelValueCountByLabelName", values.collect());
+        list("memoryInBytesByLabelName", copied(&sum.bytes));
+        list("seriesCountByLabelValuePair", copied(&sum.pairs));
     });
     Ok(reply.with_warnings(warning))
 }
@@ -189,10 +186,8 @@ fn copied(counts: &BTreeMap<String, u64>) -> Vec<(&String, u64)> {
 fn write(fields: &mut Fields<'_>, list: &str, mut items: Vec<(&String, u64)>, limit: usize) {
     items.sort_by(|(a, n), (b, m)| m.cmp(n).then_with(|| a.cmp(b)));
     items.truncate(limit);
-    fields.key(list).array(items, |json, (name, n)| {
-        json.object(|fields| {
-            fields.string("name", name).integer("value", n as i64);
-        });
+    fields.objects(list, items, |fields, (name, n)| {
+        fields.string("name", name).integer("value", n as i64);
     });
 }
 
