@@ -3,14 +3,14 @@ use std::{sync::Arc, time::Duration};
 
 use cluster::Membership;
 use proto::v1::Role;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
 use crate::{
     error::Error,
     node::Node,
-    storage::{Storage, ticks},
+    storage::{Storage, disk::PATIENCE, ticks},
     targets::Targets,
 };
 
@@ -70,7 +70,7 @@ async fn resign(node: &Node, storage: &Storage, targets: &Targets, membership: &
 
 /// Returns when the store has to be opened again. Until then, health shows whether the disk is broken.
 async fn until_stuck(node: &Node, storage: &Storage) {
-    let mut ticks = ticks(PROBE_PERIOD);
+    let (mut ticks, mut works_since) = (ticks(PROBE_PERIOD), None);
     loop {
         ticks.tick().await;
         let failure = storage
@@ -79,7 +79,11 @@ async fn until_stuck(node: &Node, storage: &Storage) {
             .then_some("writes to the disk keep failing; see the log for the cause");
         node.components.health.set_failure(failure);
         let store = Arc::clone(&storage.snapshots.store);
-        if storage.disk.keeps_failing() && node.offload().run(move || store.can_reopen()).await {
+        let is_stuck =
+            storage.disk.keeps_failing() && node.offload().run(move || store.can_reopen()).await;
+        works_since = is_stuck.then(|| works_since.unwrap_or_else(Instant::now));
+        // After a full disk, the store mostly resumes by itself when it has noticed the room.
+        if works_since.is_some_and(|since| failure.is_some() || since.elapsed() >= PATIENCE) {
             return;
         }
     }

@@ -1,5 +1,5 @@
 //! Everything that an ingester keeps in its store.
-mod disk;
+pub(crate) mod disk;
 mod maintenance;
 pub(crate) mod metadata;
 mod retention;

@@ -10,7 +10,7 @@ use tsdb::{ErrorKind, TsdbError};
 /// does not cost the lease.
 const RECOVERY: Duration = Duration::from_secs(6);
 /// How long the store may take to write again by itself. RocksDB looks for new space every 5 s.
-const PATIENCE: Duration = Duration::from_secs(8);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(8);
 
 /// Returns true if `error` means that the disk is full or fails.
 pub(crate) fn is_disk_error(error: &TsdbError) -> bool {
