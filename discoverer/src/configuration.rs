@@ -118,8 +118,8 @@ impl Reloader {
 
     async fn commit(&self, bundle: ConfigBundle) -> Result<u64, ReloadError> {
         let outcome = self.group.write(&Command::SetConfig(bundle)).await?;
-        let state = self.group.state().borrow().clone();
-        let version = state.config.as_ref().map_or(0, |config| config.version);
+        let state = self.group.current();
+        let version = state.config_version();
         if outcome == Outcome::Changed {
             info!(version, "configuration committed");
         } else if let Some(unchanged) = state.config.clone()
@@ -152,10 +152,7 @@ impl Reloader {
                         self.metrics.reloaded(true);
                     }
                     reported_error.clear();
-                    if !previous
-                        .as_ref()
-                        .is_some_and(|previous| previous.same_text(&loaded))
-                    {
+                    if previous.as_ref().is_none_or(|old| !old.same_text(&loaded)) {
                         (previous, pending) = (Some(loaded), true);
                     }
                 }
@@ -195,7 +192,7 @@ impl Reloader {
     }
 
     fn is_committed(&self, bundle: &ConfigBundle) -> bool {
-        let state = self.group.state().borrow().clone();
+        let state = self.group.current();
         state.config.as_ref().is_some_and(|c| c.same_text(bundle))
     }
 }

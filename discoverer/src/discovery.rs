@@ -94,17 +94,17 @@ pub(crate) async fn run(
             let (config, metrics) = (Arc::clone(&config), Arc::clone(metrics));
             let (before, now) = (to.borrow().clone(), components.clock.now());
             let zones = Arc::clone(&zones.borrow_and_update());
-            let (targets, returned) = offload
+            let (mut targets, returned) = offload
                 .run(move || {
                     let resolved = resolver.targets(version, &config, found, zones, &metrics);
-                    let targets = before.updated(resolved, now);
-                    let addresses = alertmanagers(&config.alerting, alertmanager_groups);
-                    (targets.with_alertmanagers(addresses), resolver)
+                    let mut targets = before.updated(resolved, now);
+                    targets.alertmanagers = alertmanagers(&config.alerting, alertmanager_groups);
+                    (targets, resolver)
                 })
                 .await;
             resolver = returned;
-            let watches = Arc::clone(&providers.kubernetes_watches);
-            to.send_replace(Arc::new(targets.with_kubernetes(watches)));
+            targets.kubernetes = Arc::clone(&providers.kubernetes_watches);
+            to.send_replace(Arc::new(targets));
             tokio::time::sleep(MIN_PAUSE).await;
         }
         let has_new_config =

@@ -27,7 +27,7 @@ use tracing::{info, warn};
 pub(crate) use self::manifest::Manifest;
 pub use self::manifest::ManifestError;
 use crate::{
-    discovery::kube::{Cluster, ValueError, Values},
+    discovery::kube::{Cluster, KubernetesError, Values},
     metrics::Metrics,
     raft::{Group, WriteError},
     state::{Command, Outcome},
@@ -72,7 +72,7 @@ impl Default for Intervals {
 #[derive(Debug, thiserror::Error)]
 enum GenerateError {
     #[error("read the secrets that monitors refer to")]
-    Values(#[from] ValueError),
+    Values(#[from] KubernetesError),
     #[error("commit the generated configuration")]
     Write(#[from] WriteError),
     #[error("generated configuration rejected: {0}")]
@@ -150,16 +150,11 @@ impl Generator {
         let values = (cache.values).get(&references, self.intervals.max_age, cluster);
         let values = values.await?;
         let language = self.language;
-        let generated = offload
-            .run(move || {
-                operator::generate(
-                    &settings,
-                    &objects,
-                    &values,
-                    &cluster::parse_context(language),
-                )
-            })
-            .await;
+        let generate = move || {
+            let context = cluster::parse_context(language);
+            operator::generate(&settings, &objects, &values, &context)
+        };
+        let generated = offload.run(generate).await;
         self.metrics.generated(&generated);
         cache.report(&generated);
         self.commit(generated, &unreadable).await
@@ -183,26 +178,17 @@ impl Generator {
             }
         }
         let n_files = generated.files.len();
-        match self
-            .group
-            .write(&Command::SetGenerated(generated.files))
-            .await?
-        {
+        let command = Command::SetGenerated(generated.files);
+        match self.group.write(&command).await? {
             Outcome::Rejected(reason) => Err(GenerateError::Rejected(reason)),
             Outcome::Changed => {
-                let state = self.group.state().borrow().clone();
-                let version = state.config.as_ref().map(|config| config.version);
+                let version = self.group.current().config_version();
                 info!(n_files, version, "generated configuration committed");
                 Ok(())
             }
             Outcome::Joined(_) | Outcome::Unchanged => Ok(()),
         }
     }
-}
-
-/// Returns the settings for the API server of the cluster that this process runs in.
-pub(crate) fn own_cluster() -> KubernetesDiscovery {
-    KubernetesDiscovery::default()
 }
 
 /// Removes the generated configuration of an earlier start, since no manifest is configured.

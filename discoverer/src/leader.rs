@@ -114,7 +114,7 @@ impl Leader {
 
     /// Brings member states and the shard map in line with the leases, once per tick.
     async fn reconcile(&self) -> Result<(), WriteError> {
-        if self.state().replication.is_none() {
+        if self.group.current().replication.is_none() {
             self.write(Command::SetReplication(self.replication))
                 .await?;
         }
@@ -125,7 +125,7 @@ impl Leader {
         loop {
             tick.tick().await;
             let at = self.components.clock.now();
-            let state = self.state();
+            let state = self.group.current();
             let commands = self.leases.with(|leases, now| {
                 let commands = member_state_commands(&state, leases, at, now);
                 leases.is_committing = !commands.is_empty();
@@ -135,7 +135,7 @@ impl Leader {
                 self.write(command).await?;
             }
             self.leases.with(|leases, _| leases.is_committing = false);
-            let state = self.state();
+            let state = self.group.current();
             let topology =
                 (self.leases).with(|leases, now| topology_to_place(&state, leases, at, now));
             let Some(topology) = topology else { continue };
@@ -166,7 +166,7 @@ impl Leader {
             return Ok(Some(epoch));
         };
         self.write(command.clone()).await?;
-        let state = self.state();
+        let state = self.group.current();
         Ok((state.map() == *map).then(|| state.epoch()))
     }
 
@@ -213,9 +213,5 @@ impl Leader {
             Outcome::Joined(_) | Outcome::Unchanged => {}
         }
         Ok(())
-    }
-
-    fn state(&self) -> Arc<State> {
-        self.group.state().borrow().clone()
     }
 }

@@ -41,7 +41,7 @@ pub mod zones;
 pub use args::{Args, ConfigArgs};
 pub use configuration::ConfigurationError;
 pub use discovery::{
-    kube::{Pods, PodsError, TlsSecretError, TlsSecrets},
+    kube::{KubernetesError, Pods, TlsSecrets},
     once as discover_once,
 };
 pub use generated::ManifestError;
@@ -176,7 +176,7 @@ pub fn run(
             metrics: Arc::clone(&metrics),
             settings: manifest.settings(),
             language: settings.language,
-            api: generated::own_cluster(),
+            api: config::KubernetesDiscovery::default(),
             intervals: Intervals::default(),
         });
         if let Some(manifest) = manifest {

@@ -12,7 +12,7 @@ use runtime::Register as _;
 use crate::{
     discovery::{self, kube::KindState},
     raft::Leadership,
-    state::{Role, State},
+    state::State,
     targets::Targets,
 };
 
@@ -114,14 +114,12 @@ discovery: Arc::new(discovery::Metrics::new(r)),
     /// Records the current leadership, cluster state and targets.
     pub(crate) fn observe(&self, leadership: &Leadership, state: &State, targets: &Targets) {
         let leads = matches!(leadership, Leadership::Own(_));
-        let config_version = state.config.as_ref().map_or(0, |c| c.version);
         self.leader.set(i64::from(leads));
         self.members.set(state.members.len() as i64);
-        let missing = state.members.values();
-        let missing = missing.filter(|m| m.role == Role::Ingester && m.away_since().is_some());
+        let missing = state.ingesters().filter(|(_, m)| m.away_since().is_some());
         self.missing_ingesters.set(missing.count() as i64);
         self.epoch.set(state.epoch() as i64);
-        self.config_version.set(config_version as i64);
+        self.config_version.set(state.config_version() as i64);
         self.targets.set(targets.n_active() as i64);
     }
 }

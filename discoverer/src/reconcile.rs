@@ -42,7 +42,7 @@ pub fn member_state_commands(
 fn retention(member: &Member) -> Millis {
     match member.role {
         Role::Ingester => INGESTER_RETENTION,
-        Role::Discoverer | Role::Querier | Role::Ruler => STATELESS_RETENTION,
+        _ => STATELESS_RETENTION,
     }
 }
 
@@ -60,10 +60,8 @@ pub fn topology_to_place(
     at: Timestamp,
     now: Duration,
 ) -> Option<Topology> {
-    let is_unknown = state.members.iter().any(|(node, member)| {
-        member.role == Role::Ingester
-            && member.away_since().is_none()
-            && leases.status(*node, now) == LeaseStatus::Unknown
+    let is_unknown = state.ingesters().any(|(node, member)| {
+        member.away_since().is_none() && leases.status(node, now) == LeaseStatus::Unknown
     });
     let topology = state.topology(at)?;
     let copies = state.replication.map_or(1, ReplicationFactor::get);

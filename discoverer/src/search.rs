@@ -84,7 +84,7 @@ fn matches(
     pattern: &Pattern,
     least: Option<Relevance>,
 ) -> v1::SearchTargetsResponse {
-    let inventory = targets.kubernetes().inventory();
+    let inventory = targets.kubernetes.inventory();
     let mut response = v1::SearchTargetsResponse {
         objects: inventory.find(|name| pattern.match_name(name) >= least, MAX_RESULTS),
         watched_namespaces: inventory.namespaces.into_iter().collect(),

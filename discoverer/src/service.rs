@@ -37,12 +37,14 @@ use crate::{
     leader::LeaseTable,
     metrics::Metrics,
     raft::{Group, Leadership, Peer, WriteError},
-    state::{Command, Outcome, State},
+    state::{Command, Outcome},
     targets::Targets,
 };
 
 /// The least time between two messages of a stream, since changes come in bursts.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
+
+type Reply<T> = Result<Response<T>, Status>;
 
 /// Serves the members of the cluster. Clones share everything.
 #[derive(Clone)]
@@ -68,10 +70,12 @@ fn not_leader(leader: Option<&Peer>) -> Status {
     status
 }
 
-fn write_failed(error: &WriteError) -> Status {
-    match error {
-        WriteError::NotLeader(peer) => not_leader(peer.as_ref()),
-        WriteError::Stopped(_) => Status::unavailable(Chain(error).to_string()),
+impl From<WriteError> for Status {
+    fn from(error: WriteError) -> Self {
+        match &error {
+            WriteError::NotLeader(peer) => not_leader(peer.as_ref()),
+            WriteError::Stopped(_) => Self::unavailable(Chain(&error).to_string()),
+        }
     }
 }
 
@@ -103,15 +107,10 @@ impl Service {
 
     /// Commits `command`. A rejection fails with the code `rejected`.
     async fn execute(&self, command: Command, rejected: Code) -> Result<(), Status> {
-        match self.group.write(&command).await {
-            Ok(Outcome::Rejected(reason)) => Err(Status::new(rejected, reason)),
-            Ok(_) => Ok(()),
-            Err(error) => Err(write_failed(&error)),
+        match self.group.write(&command).await? {
+            Outcome::Rejected(reason) => Err(Status::new(rejected, reason)),
+            _ => Ok(()),
         }
-    }
-
-    fn state(&self) -> Arc<State> {
-        Arc::clone(&self.group.state().borrow())
     }
 }
 
@@ -122,10 +121,7 @@ impl cluster_server::Cluster for Service {
     type DiscoveredTargetsStream = Messages<v1::DiscoveredTargetsResponse>;
     type WatchStream = Messages<v1::ClusterState>;
 
-    async fn join(
-        &self,
-        request: Request<v1::JoinRequest>,
-    ) -> Result<Response<v1::JoinResponse>, Status> {
+    async fn join(&self, request: Request<v1::JoinRequest>) -> Reply<v1::JoinResponse> {
         self.check_leader()?;
         cluster::check_role(&request, request.get_ref().role())?;
         Ok(Response::new(self.add_member(request.into_inner()).await?))
@@ -134,25 +130,19 @@ impl cluster_server::Cluster for Service {
     async fn heartbeat(
         &self,
         request: Request<v1::HeartbeatRequest>,
-    ) -> Result<Response<v1::HeartbeatResponse>, Status> {
+    ) -> Reply<v1::HeartbeatResponse> {
         self.check_leader()?;
         self.renew_lease(request.get_ref()).map(Response::new)
     }
 
-    async fn restore(
-        &self,
-        request: Request<v1::RestoreRequest>,
-    ) -> Result<Response<v1::RestoreResponse>, Status> {
+    async fn restore(&self, request: Request<v1::RestoreRequest>) -> Reply<v1::RestoreResponse> {
         cluster::check_role(&request, v1::Role::Ingester)?;
         self.check_leader()?;
         self.take_offer(request.into_inner()).await?;
         Ok(Response::new(v1::RestoreResponse {}))
     }
 
-    async fn drain(
-        &self,
-        request: Request<v1::DrainRequest>,
-    ) -> Result<Response<v1::DrainResponse>, Status> {
+    async fn drain(&self, request: Request<v1::DrainRequest>) -> Reply<v1::DrainResponse> {
         let caller = if request.get_ref().only_unwanted {
             v1::Role::Ingester
         } else {
@@ -164,31 +154,25 @@ impl cluster_server::Cluster for Service {
         Ok(Response::new(v1::DrainResponse { ids }))
     }
 
-    async fn leave(
-        &self,
-        request: Request<v1::LeaveRequest>,
-    ) -> Result<Response<v1::LeaveResponse>, Status> {
+    async fn leave(&self, request: Request<v1::LeaveRequest>) -> Reply<v1::LeaveResponse> {
         cluster::check_role(&request, v1::Role::Ingester)?;
         self.check_leader()?;
-        let v1::LeaveRequest {
-            node,
-            version,
-            ended_millis,
-        } = request.into_inner();
+        let request = request.into_inner();
+        let ended = request.ended_millis.map(Timestamp::from_millis);
         let command = Command::Leave {
-            node: NodeId(node),
-            version,
-            at: ended_millis.map_or_else(|| self.clock.now(), Timestamp::from_millis),
+            node: NodeId(request.node),
+            version: request.version,
+            at: ended.unwrap_or_else(|| self.clock.now()),
         };
         self.execute(command, Code::Aborted).await?;
-        info!(node, "ingester left");
+        info!(node = request.node, "ingester left");
         Ok(Response::new(v1::LeaveResponse {}))
     }
 
     async fn set_replication(
         &self,
         request: Request<v1::SetReplicationRequest>,
-    ) -> Result<Response<v1::SetReplicationResponse>, Status> {
+    ) -> Reply<v1::SetReplicationResponse> {
         cluster::check_role(&request, access::OPERATOR)?;
         self.check_leader()?;
         let factor = request.into_inner().replication_factor;
@@ -196,20 +180,14 @@ impl cluster_server::Cluster for Service {
         Ok(Response::new(v1::SetReplicationResponse {}))
     }
 
-    async fn delete(
-        &self,
-        request: Request<v1::DeleteRequest>,
-    ) -> Result<Response<v1::DeleteResponse>, Status> {
+    async fn delete(&self, request: Request<v1::DeleteRequest>) -> Reply<v1::DeleteResponse> {
         cluster::check_role(&request, v1::Role::Querier)?;
         self.check_leader()?;
         let number = self.commit_deletion(request.into_inner()).await?;
         Ok(Response::new(v1::DeleteResponse { number }))
     }
 
-    async fn watch(
-        &self,
-        request: Request<v1::WatchRequest>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
+    async fn watch(&self, request: Request<v1::WatchRequest>) -> Reply<Self::WatchStream> {
         let role = request.get_ref().role();
         cluster::check_role(&request, role)?;
         if request.get_ref().leader_only {
@@ -221,30 +199,27 @@ impl cluster_server::Cluster for Service {
     async fn assignments(
         &self,
         request: Request<v1::AssignmentsRequest>,
-    ) -> Result<Response<Self::AssignmentsStream>, Status> {
+    ) -> Reply<Self::AssignmentsStream> {
         cluster::check_role(&request, v1::Role::Ingester)?;
         self.check_leader()?;
         Ok(AssignmentUpdates::new(self, request.into_inner())?.into_response())
     }
 
-    async fn reload(
-        &self,
-        _: Request<v1::ReloadRequest>,
-    ) -> Result<Response<v1::ReloadResponse>, Status> {
+    async fn reload(&self, _: Request<v1::ReloadRequest>) -> Reply<v1::ReloadResponse> {
         self.check_leader()?;
         match self.reloader.reload().await {
             Ok(version) => Ok(Response::new(v1::ReloadResponse { version })),
             Err(ReloadError::Invalid(error)) => {
                 Err(Status::invalid_argument(Chain(&error).to_string()))
             }
-            Err(ReloadError::Write(error)) => Err(write_failed(&error)),
+            Err(ReloadError::Write(error)) => Err(error.into()),
         }
     }
 
     async fn alertmanagers(
         &self,
         request: Request<v1::AlertmanagersRequest>,
-    ) -> Result<Response<Self::AlertmanagersStream>, Status> {
+    ) -> Reply<Self::AlertmanagersStream> {
         // Queriers list the addresses in /api/v1/alertmanagers, and ingesters keep them for rulers.
         cluster::check_role(&request, v1::Role::Querier)
             .or_else(|_| cluster::check_role(&request, v1::Role::Ingester))
@@ -256,7 +231,7 @@ impl cluster_server::Cluster for Service {
     async fn search_targets(
         &self,
         request: Request<v1::SearchTargetsRequest>,
-    ) -> Result<Response<v1::SearchTargetsResponse>, Status> {
+    ) -> Reply<v1::SearchTargetsResponse> {
         self.check_leader()?;
         let (targets, name) = (self.targets.borrow().clone(), request.into_inner().name);
         let search = move || crate::search::search(&targets, &name);
@@ -267,7 +242,7 @@ impl cluster_server::Cluster for Service {
     async fn discovered_targets(
         &self,
         _: Request<v1::DiscoveredTargetsRequest>,
-    ) -> Result<Response<Self::DiscoveredTargetsStream>, Status> {
+    ) -> Reply<Self::DiscoveredTargetsStream> {
         self.check_leader()?;
         let jobs = self.targets.borrow().jobs().to_vec();
         let chunks = jobs.into_iter().flat_map(discovered::chunks).map(Ok);

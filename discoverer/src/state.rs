@@ -20,7 +20,8 @@ use model::{Deletion, Millis, NodeId, ReplicationFactor, Timestamp};
 
 pub use codec::CodecError;
 pub use command::{Command, Outcome};
-pub use member::{EndedMember, Member, Role};
+pub use member::{EndedMember, Member};
+pub use proto::v1::Role;
 pub use restore::VERSION_GAP;
 
 /// How many shard maps are kept. Ingesters still answer queries that were planned with an older one.
@@ -92,6 +93,11 @@ impl State {
         self.maps.back().map_or(0, |m| m.epoch)
     }
 
+    /// Returns the version of the configuration, or 0 before the first.
+    pub fn config_version(&self) -> u64 {
+        self.config.as_ref().map_or(0, |config| config.version)
+    }
+
     /// Returns the current shard map, which is empty before the first epoch.
     pub fn map(&self) -> Arc<ShardMap> {
         self.maps.back().map(|m| m.map.clone()).unwrap_or_default()
@@ -124,7 +130,7 @@ impl State {
         Some(hashring::Topology::new(self.replication?, ingesters))
     }
 
-    fn ingesters(&self) -> impl Iterator<Item = (NodeId, &Member)> {
+    pub(crate) fn ingesters(&self) -> impl Iterator<Item = (NodeId, &Member)> {
         let members = self.members.iter().map(|(node, member)| (*node, member));
         members.filter(|(_, member)| member.role == Role::Ingester)
     }

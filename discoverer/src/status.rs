@@ -6,10 +6,7 @@ use config::UnsupportedDiscovery;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::{
-    raft::{Group, Leadership},
-    targets::Targets,
-};
+use crate::{raft::Group, targets::Targets};
 
 /// The sources of the status page.
 #[derive(Clone)]
@@ -30,12 +27,7 @@ pub(crate) fn router(page: StatusPage) -> Router {
 }
 
 async fn status(State(page): State<StatusPage>) -> Json<Value> {
-    let leader = match &*page.group.leadership().borrow() {
-        Leadership::Own(_) => page.id.clone(),
-        Leadership::Other(peer) => peer.id.clone(),
-        Leadership::Nobody => String::new(),
-    };
-    let cluster_state = page.group.state().borrow().clone();
+    let (leader, cluster_state) = (page.group.leader_id(&page.id), page.group.current());
     // Only the leader discovers targets.
     let leads = leader == page.id;
     let n_targets = leads.then(|| page.targets.borrow().n_active());
@@ -46,7 +38,7 @@ async fn status(State(page): State<StatusPage>) -> Json<Value> {
         "leader": leader,
         "epoch": cluster_state.epoch(),
         "nMembers": cluster_state.members.len(),
-        "configVersion": cluster_state.config.as_ref().map_or(0, |config| config.version),
+        "configVersion": cluster_state.config_version(),
         "nTargets": n_targets,
         "skippedDiscovery": skipped,
     }))

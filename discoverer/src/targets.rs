@@ -52,34 +52,13 @@ pub struct Targets {
     absent: BTreeMap<GroupKey, Timestamp>,
     /// The keys that were removed in the last hour, by the time of their removal.
     removed: Vec<(Timestamp, Arc<[GroupKey]>)>,
-    alertmanagers: Arc<[v1::AlertmanagerSection]>,
-    kubernetes: Arc<WatchRegistry>,
+    /// The Alertmanagers of each `alertmanagers` section.
+    pub(crate) alertmanagers: Vec<v1::AlertmanagerSection>,
+    /// The watches through which targets are discovered in Kubernetes.
+    pub(crate) kubernetes: Arc<WatchRegistry>,
 }
 
 impl Targets {
-    /// Sets the Alertmanagers of each `alertmanagers` section.
-    pub(crate) fn with_alertmanagers(self, sections: Vec<v1::AlertmanagerSection>) -> Self {
-        Self {
-            alertmanagers: sections.into(),
-            ..self
-        }
-    }
-
-    /// Returns the Alertmanagers of each `alertmanagers` section.
-    pub(crate) fn alertmanagers(&self) -> &[v1::AlertmanagerSection] {
-        &self.alertmanagers
-    }
-
-    /// Sets the watches through which targets are discovered in Kubernetes.
-    pub(crate) fn with_kubernetes(self, kubernetes: Arc<WatchRegistry>) -> Self {
-        Self { kubernetes, ..self }
-    }
-
-    /// Returns the watches through which targets are discovered in Kubernetes.
-    pub(crate) fn kubernetes(&self) -> &WatchRegistry {
-        &self.kubernetes
-    }
-
     /// Returns the version of the configuration that the targets belong to, or 0 before the first.
     pub fn config_version(&self) -> u64 {
         self.resolved.config_version

@@ -1,12 +1,13 @@
 //! Requests JSON from discovery servers within a memory limit. A response that killed the leader would kill each next leader, too.
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use config::{HttpClient, TargetGroup};
 use fetch::{BodyError, Client, FetchError, Request, Response};
+use http::{HeaderValue, header};
 use runtime::{Components, MemoryLimits, Offload, RequestMemory};
 use serde::de::DeserializeOwned;
 
-use super::size;
+use super::{USER_AGENT, size};
 
 /// The maximum memory of the responses and targets of one discovery section.
 const MAX_BYTES: u64 = 256 << 20;
@@ -33,6 +34,14 @@ impl ApiError {
             Self::Json(_) | Self::TooLarge | Self::Fetch(FetchError::Status(_))
         )
     }
+}
+
+/// Returns a request with the `User-Agent` of discovery.
+pub(super) fn request(url: String, timeout: Duration) -> Request {
+    let mut request = Request::new(url, timeout);
+    let user_agent = HeaderValue::from_static(USER_AGENT);
+    request.headers.insert(header::USER_AGENT, user_agent);
+    request
 }
 
 /// The client of the server of one discovery section.

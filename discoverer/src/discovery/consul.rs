@@ -19,9 +19,9 @@ use runtime::{Chain, Components};
 use serde::Deserialize;
 use tokio::{
     sync::Notify,
-    task::{AbortHandle, JoinSet},
     time::{Interval, MissedTickBehavior, interval, sleep},
 };
+use tokio_util::task::AbortOnDropHandle;
 use tracing::error;
 
 use self::{endpoint::Endpoint, watch::Agent};
@@ -35,14 +35,9 @@ const MAX_SERVICES: usize = 5000;
 /// Watches the services and publishes their instances.
 pub(crate) async fn run(discovery: ConsulDiscovery, components: Components, publisher: Publisher) {
     let endpoint = loop {
-        let (section, variable) = (discovery.clone(), |name: &str| {
-            std::env::var(name).unwrap_or_default()
-        });
-        match components
-            .offload
-            .run(move || Endpoint::of(&section, variable))
-            .await
-        {
+        let section = discovery.clone();
+        let read = move || Endpoint::of(&section, |name| std::env::var(name).unwrap_or_default());
+        match components.offload.run(read).await {
             Ok(endpoint) => break endpoint,
             Err(failed) => error!(error = %Chain(&failed), "creating the consul client failed"),
         }
@@ -68,7 +63,6 @@ pub(crate) async fn run(discovery: ConsulDiscovery, components: Components, publ
     };
     let mut services = Services {
         shared: Arc::clone(&shared),
-        tasks: JoinSet::new(),
         running: BTreeMap::new(),
     };
     tokio::select! {
@@ -136,8 +130,7 @@ impl Shared {
 /// The watches of services, which stop when this is dropped.
 struct Services {
     shared: Arc<Shared>,
-    tasks: JoinSet<()>,
-    running: BTreeMap<String, AbortHandle>,
+    running: BTreeMap<String, AbortOnDropHandle<()>>,
 }
 
 impl Services {
@@ -190,20 +183,13 @@ impl Services {
             );
             return;
         }
-        self.running.retain(|name, task| {
-            let stays = names.contains(name);
-            if !stays {
-                task.abort();
-            }
-            stays
-        });
+        self.running.retain(|name, _| names.contains(name));
         for name in &names {
-            if !self.running.contains_key(name) {
+            self.running.entry(name.clone()).or_insert_with(|| {
                 let watch = service::watch(Arc::clone(&self.shared), name.clone());
-                self.running.insert(name.clone(), self.tasks.spawn(watch));
-            }
+                AbortOnDropHandle::new(tokio::spawn(watch))
+            });
         }
-        while self.tasks.try_join_next().is_some() {}
         self.shared.update(|catalog| {
             catalog.is_listed = true;
             catalog.services.retain(|name, _| names.contains(name));

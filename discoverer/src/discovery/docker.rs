@@ -7,16 +7,14 @@ use std::{
 };
 
 use config::{DockerDiscovery, TargetGroup};
-use fetch::Request;
-use http::{HeaderMap, HeaderValue, header};
 use model::Labels;
 use runtime::{Components, UnixSocket};
 use serde::{Deserialize, de::DeserializeOwned};
 
 use super::{
-    Publisher, USER_AGENT,
-    api_client::ApiClient,
-    refresh::{self, RefreshError, TargetSource},
+    Publisher,
+    api_client::{self, ApiClient},
+    refresh::{self, RefreshError},
 };
 use crate::names::{host_port, sanitized};
 
@@ -27,7 +25,7 @@ type LabelPairs = Vec<(String, String)>;
 pub(crate) async fn run(discovery: DockerDiscovery, components: Components, publisher: Publisher) {
     let every = discovery.refresh_interval.to_std();
     let daemon = Daemon::new(discovery, components);
-    refresh::run("docker", daemon, every, publisher).await;
+    refresh::run("docker", || daemon.groups(), every, publisher).await;
 }
 
 struct Daemon {
@@ -104,26 +102,18 @@ struct Network {
 }
 
 impl Daemon {
-    fn new(discovery: DockerDiscovery, components: Components) -> Self {
+    fn new(discovery: DockerDiscovery, mut components: Components) -> Self {
         let (scheme, rest) = discovery.host.split_once("://").unwrap_or_default();
         let rest = rest.trim_end_matches('/');
-        let (components, base) = match scheme {
+        let base = match scheme {
             "unix" => {
-                let socket = Components {
-                    network: Arc::new(UnixSocket::new(format!(
-                        "/{}",
-                        rest.trim_start_matches('/')
-                    ))),
-                    ..components
-                };
-                (socket, "http://localhost".to_owned())
+                let path = format!("/{}", rest.trim_start_matches('/'));
+                components.network = Arc::new(UnixSocket::new(path));
+                "http://localhost".to_owned()
             }
-            "tcp" => {
-                let is_secure = discovery.http.tls != config::TlsConfig::default();
-                let scheme = if is_secure { "https" } else { "http" };
-                (components, format!("{scheme}://{rest}"))
-            }
-            _ => (components, format!("{scheme}://{rest}")),
+            "tcp" if discovery.http.tls == config::TlsConfig::default() => format!("http://{rest}"),
+            "tcp" => format!("https://{rest}"),
+            _ => format!("{scheme}://{rest}"),
         };
         Self {
             client: ApiClient::new(discovery.http.clone(), &components),
@@ -137,12 +127,8 @@ impl Daemon {
         path: &str,
         attempt: &'static str,
     ) -> Result<T, RefreshError> {
-        let user_agent = (header::USER_AGENT, HeaderValue::from_static(USER_AGENT));
         let timeout = self.discovery.refresh_interval.to_std();
-        let request = Request {
-            headers: HeaderMap::from_iter([user_agent]),
-            ..Request::new(format!("{}{path}", self.base), timeout)
-        };
+        let request = api_client::request(format!("{}{path}", self.base), timeout);
         let parsed = async { self.client.get(&request).await?.parse().await }.await;
         parsed.map_err(|source| RefreshError::Api { attempt, source })
     }
@@ -163,10 +149,8 @@ impl Daemon {
             .finish();
         format!("/containers/json?{query}")
     }
-}
 
-impl TargetSource for Daemon {
-    async fn groups(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
+    async fn groups(&self) -> Result<Vec<TargetGroup>, RefreshError> {
         let attempt = "error while listing containers";
         let containers: Vec<Container> = self.get(&self.containers(), attempt).await?;
         let attempt = "error while computing network labels";

@@ -3,13 +3,13 @@
 //! Source: `discovery/http/http.go` in Prometheus.
 use config::{HttpDiscovery, JsonGroups, TargetGroup};
 use fetch::Request;
-use http::{HeaderMap, HeaderValue, header};
+use http::{HeaderValue, header};
 use runtime::Components;
 
 use super::{
-    Publisher, USER_AGENT,
-    api_client::ApiClient,
-    refresh::{self, RefreshError, TargetSource},
+    Publisher,
+    api_client::{self, ApiClient},
+    refresh::{self, RefreshError},
 };
 
 /// The label with the URL of the endpoint.
@@ -19,7 +19,7 @@ const URL: &str = "__meta_url";
 pub(crate) async fn run(discovery: HttpDiscovery, components: Components, publisher: Publisher) {
     let every = discovery.refresh_interval;
     let server = Server::new(discovery, &components);
-    refresh::run("http", server, every.to_std(), publisher).await;
+    refresh::run("http", || server.groups(), every.to_std(), publisher).await;
 }
 
 struct Server {
@@ -31,26 +31,16 @@ impl Server {
     fn new(discovery: HttpDiscovery, components: &Components) -> Self {
         let every = discovery.refresh_interval.to_std();
         let seconds = HeaderValue::from_str(&every.as_secs_f64().to_string());
-        let headers = [
-            (header::USER_AGENT, HeaderValue::from_static(USER_AGENT)),
-            (header::ACCEPT, HeaderValue::from_static("application/json")),
-            (
-                header::HeaderName::from_static("x-prometheus-refresh-interval-seconds"),
-                seconds.expect("a number is a valid header value"),
-            ),
-        ];
-        Self {
-            client: ApiClient::new(discovery.http, components),
-            request: Request {
-                headers: HeaderMap::from_iter(headers),
-                ..Request::new(discovery.url, every)
-            },
-        }
+        let seconds = seconds.expect("a number is a valid header value");
+        let mut request = api_client::request(discovery.url, every);
+        let headers = &mut request.headers;
+        headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
+        headers.insert("x-prometheus-refresh-interval-seconds", seconds);
+        let client = ApiClient::new(discovery.http, components);
+        Self { client, request }
     }
-}
 
-impl TargetSource for Server {
-    async fn groups(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
+    async fn groups(&self) -> Result<Vec<TargetGroup>, RefreshError> {
         let url = &fetch::without_password(&self.request.url);
         let fetched = self.client.get(&self.request).await?;
         let content_type = fetched.header("content-type");
@@ -86,6 +76,7 @@ fn is_json(content_type: &str) -> bool {
 mod tests {
     use axum::{Router, routing::get};
     use config::HttpClient;
+    use http::HeaderMap;
     use model::Millis;
 
     use super::*;

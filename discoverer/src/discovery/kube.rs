@@ -38,14 +38,15 @@ use tracing::warn;
 
 use super::size;
 
+pub use client::KubernetesError;
 pub(crate) use custom::{Cluster, KindState};
 pub(crate) use objects::Objects;
 use objects::Tables;
-pub use own_pods::{Pods, PodsError};
+pub use own_pods::Pods;
 pub(crate) use provider::run;
 pub(crate) use shared_watch::WatchRegistry;
-pub use tls_secrets::{TlsSecretError, TlsSecrets};
-pub(crate) use values::{ValueError, Values};
+pub use tls_secrets::TlsSecrets;
+pub(crate) use values::Values;
 
 /// The maximum memory of the targets of one object. Every user of the cluster can create a pod with thousands of ports and large
 /// annotations, which would kill one leader after the other.
@@ -58,37 +59,40 @@ fn groups(
     objects: &Objects,
     is_ready: &dyn Fn(&str) -> bool,
 ) -> Vec<TargetGroup> {
+    let section = Section {
+        attach,
+        objects,
+        is_ready,
+    };
     match role {
-        KubernetesRole::Node => each(&objects.nodes, is_ready, node::group),
-        KubernetesRole::Pod => each(&objects.pods, is_ready, |one| {
-            pod::group(one, attach, objects)
-        }),
-        KubernetesRole::Service => each(&objects.services, is_ready, |one| {
-            service::group(one, attach, objects)
-        }),
-        KubernetesRole::Endpoints => each(&objects.endpoints, is_ready, |one| {
-            endpoints::group(one, attach, objects)
-        }),
-        KubernetesRole::EndpointSlice => each(&objects.slices, is_ready, |one| {
-            slice::group(one, attach, objects)
-        }),
-        KubernetesRole::Ingress => each(&objects.ingresses, is_ready, |one| {
-            ingress::group(one, attach, objects)
-        }),
+        KubernetesRole::Node => section.groups(&objects.nodes, |node, _, _| node::group(node)),
+        KubernetesRole::Pod => section.groups(&objects.pods, pod::group),
+        KubernetesRole::Service => section.groups(&objects.services, service::group),
+        KubernetesRole::Endpoints => section.groups(&objects.endpoints, endpoints::group),
+        KubernetesRole::EndpointSlice => section.groups(&objects.slices, slice::group),
+        KubernetesRole::Ingress => section.groups(&objects.ingresses, ingress::group),
     }
 }
 
-fn each<K>(
-    tables: &Tables<K>,
-    is_ready: &dyn Fn(&str) -> bool,
-    group: impl Fn(&K) -> TargetGroup,
-) -> Vec<TargetGroup> {
-    let ready = tables.iter();
-    let ready = ready.filter(|((namespace, _), _)| is_ready(namespace));
-    ready
-        .map(|(_, object)| group(object))
-        .filter(is_within_limit)
-        .collect()
+/// What the groups of all roles are built from.
+struct Section<'a> {
+    attach: AttachMetadata,
+    objects: &'a Objects,
+    is_ready: &'a dyn Fn(&str) -> bool,
+}
+
+impl Section<'_> {
+    fn groups<K>(
+        &self,
+        tables: &Tables<K>,
+        group: fn(&K, AttachMetadata, &Objects) -> TargetGroup,
+    ) -> Vec<TargetGroup> {
+        let ready = tables
+            .iter()
+            .filter(|((namespace, _), _)| (self.is_ready)(namespace));
+        let groups = ready.map(|(_, object)| group(object, self.attach, self.objects));
+        groups.filter(is_within_limit).collect()
+    }
 }
 
 fn is_within_limit(group: &TargetGroup) -> bool {

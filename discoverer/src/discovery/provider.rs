@@ -5,18 +5,16 @@ use std::sync::{
 };
 
 use config::{Config, Discovery};
+use futures::FutureExt as _;
 use runtime::Components;
-use tokio::{
-    sync::{Notify, watch},
-    task::{AbortHandle, JoinSet},
-};
+use tokio::sync::{Notify, watch};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{Groups, Metrics, Publisher, consul, dns, docker, file, http, kube};
 
 /// The running providers, which stop when this is dropped.
 pub(crate) struct Providers {
     running: Vec<Provider>,
-    tasks: JoinSet<()>,
     components: Components,
     /// The watches of Kubernetes clusters.
     pub(super) kubernetes_watches: Arc<kube::WatchRegistry>,
@@ -29,15 +27,7 @@ struct Provider {
     groups: watch::Receiver<Groups>,
     unavailable: Arc<AtomicBool>,
     /// `None` for groups that never change.
-    task: Option<AbortHandle>,
-}
-
-impl Drop for Provider {
-    fn drop(&mut self) {
-        if let Some(task) = &self.task {
-            task.abort();
-        }
-    }
+    _task: Option<AbortOnDropHandle<()>>,
 }
 
 impl Providers {
@@ -45,7 +35,6 @@ impl Providers {
     pub(crate) fn new(components: Components, changed: Arc<Notify>, metrics: Arc<Metrics>) -> Self {
         Self {
             running: Vec::new(),
-            tasks: JoinSet::new(),
             components,
             kubernetes_watches: Arc::default(),
             changed,
@@ -56,55 +45,37 @@ impl Providers {
     /// Starts the providers of `config` and stops all others. Providers that are in both the old and the new
     /// configuration keep running.
     pub(crate) fn apply(&mut self, config: &Config) {
-        let job_sections = || config.jobs.iter().flat_map(|job| &job.discovery);
-        let alertmanager_sections = || {
-            config
-                .alerting
-                .alertmanagers
-                .iter()
-                .flat_map(|a| &a.discovery)
-        };
-        let sections = || job_sections().chain(alertmanager_sections());
-        self.running
-            .retain(|p| sections().any(|d| *d == p.discovery));
-        for discovery in sections() {
+        let jobs = config.jobs.iter().flat_map(|job| &job.discovery);
+        let alertmanagers = config.alerting.alertmanagers.iter();
+        let sections = Vec::from_iter(jobs.chain(alertmanagers.flat_map(|a| &a.discovery)));
+        self.running.retain(|p| sections.contains(&&p.discovery));
+        for discovery in sections {
             if !self.running.iter().any(|p| p.discovery == *discovery) {
                 let started = self.start(discovery);
                 self.running.push(started);
             }
         }
-        while self.tasks.try_join_next().is_some() {}
     }
 
-    fn start(&mut self, discovery: &Discovery) -> Provider {
+    fn start(&self, discovery: &Discovery) -> Provider {
         let (publisher, groups) =
             Publisher::new(Arc::clone(&self.changed), Arc::clone(&self.metrics));
         let unavailable = Arc::clone(&publisher.unavailable);
         let (components, offload) = (self.components.clone(), self.components.offload);
-        let tasks = &mut self.tasks;
+        let watches = Arc::clone(&self.kubernetes_watches);
         let task = match discovery.clone() {
             Discovery::Static(groups) => {
                 publisher.publish(groups);
                 None
             }
-            Discovery::File(files) => Some(tasks.spawn(file::run(files, offload, publisher))),
+            Discovery::File(files) => Some(file::run(files, offload, publisher).boxed()),
             Discovery::Kubernetes(cluster) => {
-                let kubernetes_watches = Arc::clone(&self.kubernetes_watches);
-                Some(tasks.spawn(kube::run(
-                    *cluster,
-                    components,
-                    kubernetes_watches,
-                    publisher,
-                )))
+                Some(kube::run(*cluster, components, watches, publisher).boxed())
             }
-            Discovery::Http(server) => Some(tasks.spawn(http::run(*server, components, publisher))),
-            Discovery::Dns(names) => Some(tasks.spawn(dns::run(names, offload, publisher))),
-            Discovery::Consul(agent) => {
-                Some(tasks.spawn(consul::run(*agent, components, publisher)))
-            }
-            Discovery::Docker(daemon) => {
-                Some(tasks.spawn(docker::run(*daemon, components, publisher)))
-            }
+            Discovery::Http(server) => Some(http::run(*server, components, publisher).boxed()),
+            Discovery::Dns(names) => Some(dns::run(names, offload, publisher).boxed()),
+            Discovery::Consul(agent) => Some(consul::run(*agent, components, publisher).boxed()),
+            Discovery::Docker(daemon) => Some(docker::run(*daemon, components, publisher).boxed()),
             Discovery::Unsupported { .. } => {
                 publisher.publish(Vec::new());
                 None
@@ -114,7 +85,7 @@ impl Providers {
             discovery: discovery.clone(),
             groups,
             unavailable,
-            task,
+            _task: task.map(tokio::spawn).map(AbortOnDropHandle::new),
         }
     }
 

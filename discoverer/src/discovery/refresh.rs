@@ -11,12 +11,6 @@ use tracing::error;
 
 use super::{Publisher, api_client::ApiError};
 
-/// A source of target groups.
-pub(crate) trait TargetSource: Send {
-    /// Returns the current groups.
-    fn groups(&mut self) -> impl Future<Output = Result<Vec<TargetGroup>, RefreshError>> + Send;
-}
-
 /// Why a refresh failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RefreshError {
@@ -33,9 +27,9 @@ pub(crate) enum RefreshError {
 }
 
 /// Calls `source` every `pause`, starting at once, and publishes its groups. After a failure the last groups are kept.
-pub(crate) async fn run(
+pub(crate) async fn run<F: Future<Output = Result<Vec<TargetGroup>, RefreshError>>>(
     mechanism: &'static str,
-    mut source: impl TargetSource,
+    source: impl Fn() -> F,
     pause: Duration,
     publisher: Publisher,
 ) {
@@ -44,7 +38,7 @@ pub(crate) async fn run(
     loop {
         timer.tick().await;
         let began = Instant::now();
-        let found = source.groups().await;
+        let found = source().await;
         let failed = found.is_err();
         publisher
             .metrics()

@@ -128,20 +128,11 @@ impl Group {
             addresses: Arc::new(nodes(&peers).map(|(n, peer)| (n, peer.grpc)).collect()),
         };
         let own = Peer::number(id);
-        let raft = Raft::new(
-            own,
-            Arc::new(config(election_timeout(own, components))),
-            clients,
-            log,
-            machine,
-        )
-        .await?;
+        let config = Arc::new(config(election_timeout(own, components)));
+        let raft = Raft::new(own, config, clients, log, machine).await?;
         let first = peers.iter().map(|peer| &*peer.id).min() == Some(id);
         if first && !raft.is_initialized().await? {
-            match raft
-                .initialize(nodes(&peers).collect::<BTreeMap<_, _>>())
-                .await
-            {
+            match raft.initialize(BTreeMap::from_iter(nodes(&peers))).await {
                 Ok(()) => info!(n_peers = peers.len(), "raft group initialized"),
                 // The other peers have a log already.
                 Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
@@ -188,6 +179,20 @@ impl Group {
         self.state.clone()
     }
 
+    /// Returns the latest value of [`Group::state`].
+    pub(crate) fn current(&self) -> Arc<State> {
+        Arc::clone(&self.state.borrow())
+    }
+
+    /// Returns the name of the leader, which is empty if none is known. `own` is that of this discoverer.
+    pub(crate) fn leader_id(&self, own: &str) -> String {
+        match &*self.leadership.borrow() {
+            Leadership::Own(_) => own.to_owned(),
+            Leadership::Other(peer) => peer.id.clone(),
+            Leadership::Nobody => String::new(),
+        }
+    }
+
     /// Returns the current leader.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.clone()
@@ -198,12 +203,9 @@ impl Group {
     /// # Errors
     /// [`WriteError::NotLeader`] if this discoverer does not lead, or lost leadership before the outcome was known.
     pub async fn write(&self, command: &Command) -> Result<Outcome, WriteError> {
-        match self
-            .raft
-            .client_write(EncodedCommand(command.encode()))
-            .await
-        {
-            Ok(written) => Ok(written.data.into()),
+        let command = EncodedCommand(command.encode());
+        match self.raft.client_write(command).await {
+            Ok(written) => Ok(written.data),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to))) => {
                 Err(WriteError::NotLeader(to.leader_node))
             }
@@ -275,11 +277,9 @@ fn watch_leadership(
                 // A new leader first applies its whole log: with an old state it would remove targets from ingesters.
                 let begins = matches!(now, Leadership::Own(_)) && *to.borrow() != now;
                 let applied = metrics.last_applied.map(|id| id.index);
-                if begins && applied < metrics.last_log_index {
-                    (Leadership::Nobody, metrics.running_state.clone())
-                } else {
-                    (now, metrics.running_state.clone())
-                }
+                let is_behind = begins && applied < metrics.last_log_index;
+                let now = if is_behind { Leadership::Nobody } else { now };
+                (now, metrics.running_state.clone())
             };
             if let Err(fatal @ (Fatal::StorageError(_) | Fatal::Panicked)) = running {
                 return Err(GroupError::Stopped(Box::new(fatal)));

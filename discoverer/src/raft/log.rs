@@ -140,13 +140,13 @@ fn keys(range: &impl RangeBounds<u64>) -> KeyRange {
     }
 }
 
-type RaftStorageError = StorageError<u64>;
+pub(super) type StorageResult<T> = Result<T, StorageError<u64>>;
 
 impl RaftLogReader<TypeConfig> for LogStore {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
-    ) -> Result<Vec<Entry<TypeConfig>>, RaftStorageError> {
+    ) -> StorageResult<Vec<Entry<TypeConfig>>> {
         let range = keys(&range);
         let read = self.run(move |store| {
             let mut entries = Vec::new();
@@ -162,7 +162,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
 impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, RaftStorageError> {
+    async fn get_log_state(&mut self) -> StorageResult<LogState<TypeConfig>> {
         let read = self.run(|store| {
             let last_purged_log_id: Option<LogId<u64>> = get(store, PURGED)?;
             Ok(LogState {
@@ -177,7 +177,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<u64>) -> Result<(), RaftStorageError> {
+    async fn save_vote(&mut self, vote: &Vote<u64>) -> StorageResult<()> {
         let vote = *vote;
         let write = self.run(move |store| Ok(store.write_synced(put(VOTE, &vote)?)?));
         write
@@ -185,30 +185,23 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             .map_err(|e| StorageIOError::write_vote(&e).into())
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote<u64>>, RaftStorageError> {
+    async fn read_vote(&mut self) -> StorageResult<Option<Vote<u64>>> {
         let read = self.meta(VOTE);
         read.await.map_err(|e| StorageIOError::read_vote(&e).into())
     }
 
-    async fn save_committed(
-        &mut self,
-        committed: Option<LogId<u64>>,
-    ) -> Result<(), RaftStorageError> {
+    async fn save_committed(&mut self, committed: Option<LogId<u64>>) -> StorageResult<()> {
         let write = self.run(move |store| Ok(store.write(put(COMMITTED, &committed)?)?));
         write.await.map_err(|e| StorageIOError::write(&e).into())
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId<u64>>, RaftStorageError> {
+    async fn read_committed(&mut self) -> StorageResult<Option<LogId<u64>>> {
         let read = self.meta::<Option<LogId<u64>>>(COMMITTED).await;
         let committed = read.map_err(|e| StorageIOError::read(&e))?;
         Ok(committed.flatten())
     }
 
-    async fn append<I>(
-        &mut self,
-        entries: I,
-        flushed: LogFlushed<TypeConfig>,
-    ) -> Result<(), RaftStorageError>
+    async fn append<I>(&mut self, entries: I, flushed: LogFlushed<TypeConfig>) -> StorageResult<()>
     where
         I: IntoIterator<Item = Entry<TypeConfig>> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -226,7 +219,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         Ok(())
     }
 
-    async fn truncate(&mut self, from: LogId<u64>) -> Result<(), RaftStorageError> {
+    async fn truncate(&mut self, from: LogId<u64>) -> StorageResult<()> {
         let write = self.run(move |store| {
             let mut batch = Batch::new();
             batch.delete_range(LOG, keys(&(from.index..)));
@@ -237,7 +230,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             .map_err(|e| StorageIOError::write_logs(&e).into())
     }
 
-    async fn purge(&mut self, upto: LogId<u64>) -> Result<(), RaftStorageError> {
+    async fn purge(&mut self, upto: LogId<u64>) -> StorageResult<()> {
         let write = self.run(move |store| {
             let mut batch = put(PURGED, &upto)?;
             batch.delete_range(LOG, keys(&(..=upto.index)));

@@ -6,37 +6,30 @@ use std::{io::Cursor, sync::Arc};
 
 use openraft::{
     Entry, EntryPayload, LogId, OptionalSend, RaftSnapshotBuilder, Snapshot, SnapshotMeta,
-    StorageError, StorageIOError, StoredMembership, storage::RaftStateMachine,
+    StorageIOError, StoredMembership, storage::RaftStateMachine,
 };
 use store::Batch;
 use tokio::sync::watch;
 
 use super::{
     codec::encode,
-    log::{LogError, LogStore, META, get},
-    types::{Peer, Reply, TypeConfig},
+    log::{LogError, LogStore, META, StorageResult, get},
+    types::{Peer, TypeConfig},
 };
-use crate::state::{Command, State};
+use crate::state::{Command, Outcome, State};
 
 const SNAPSHOT_META: &[u8] = b"snapshot-meta";
 const SNAPSHOT: &[u8] = b"snapshot";
 
-type RaftStorageError = StorageError<u64>;
 type Meta = SnapshotMeta<u64, Peer>;
 
 /// The state and the last log entry that it includes.
 pub(crate) struct StateMachine {
     log: LogStore,
-    position: Position,
+    /// The last entry that `state` includes, and the voters at that entry.
+    position: Meta,
     state: State,
     states: watch::Sender<Arc<State>>,
-}
-
-/// The position in the log that a state corresponds to.
-#[derive(Clone, Default)]
-struct Position {
-    last_applied: Option<LogId<u64>>,
-    membership: StoredMembership<u64, Peer>,
 }
 
 impl StateMachine {
@@ -44,15 +37,11 @@ impl StateMachine {
     pub(crate) async fn open(
         log: LogStore,
     ) -> Result<(Self, watch::Receiver<Arc<State>>), LogError> {
-        let (mut position, mut state) = (Position::default(), State::default());
+        let (mut position, mut state) = (Meta::default(), State::default());
         if let Some((meta, bytes)) = load_snapshot(&log).await? {
-            state = State::decode(&bytes)?;
-            position = Position {
-                last_applied: meta.last_log_id,
-                membership: meta.last_membership,
-            };
+            (position, state) = (meta, State::decode(&bytes)?);
         }
-        if log.repair(position.last_applied).await? {
+        if log.repair(position.last_log_id).await? {
             tracing::warn!("storing a snapshot was interrupted; the leader sends it again");
         }
         let (sender, states) = watch::channel(Arc::new(state.clone()));
@@ -93,15 +82,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn applied_state(
         &mut self,
-    ) -> Result<(Option<LogId<u64>>, StoredMembership<u64, Peer>), RaftStorageError> {
-        let Position {
-            last_applied,
-            membership,
-        } = self.position.clone();
-        Ok((last_applied, membership))
+    ) -> StorageResult<(Option<LogId<u64>>, StoredMembership<u64, Peer>)> {
+        let position = &self.position;
+        Ok((position.last_log_id, position.last_membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Reply>, RaftStorageError>
+    async fn apply<I>(&mut self, entries: I) -> StorageResult<Vec<Outcome>>
     where
         I: IntoIterator<Item = Entry<TypeConfig>> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -109,21 +95,21 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut replies = Vec::new();
         for entry in entries {
             let reply = match entry.payload {
-                EntryPayload::Blank => Reply::Nothing,
+                EntryPayload::Blank => Outcome::Unchanged,
                 EntryPayload::Membership(membership) => {
-                    self.position.membership =
+                    self.position.last_membership =
                         StoredMembership::new(Some(entry.log_id), membership);
-                    Reply::Nothing
+                    Outcome::Unchanged
                 }
                 EntryPayload::Normal(logged) => {
                     // An unknown command was written by a later release. Stop, since skipping it would make the state
                     // diverge.
                     let command = Command::decode(&logged.0)
                         .map_err(|e| StorageIOError::apply(entry.log_id, &e))?;
-                    self.state.apply(command).into()
+                    self.state.apply(command)
                 }
             };
-            self.position.last_applied = Some(entry.log_id);
+            self.position.last_log_id = Some(entry.log_id);
             replies.push(reply);
         }
         if self.state.version != self.states.borrow().version {
@@ -140,7 +126,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         }
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>, RaftStorageError> {
+    async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<Cursor<Vec<u8>>>> {
         Ok(Box::default())
     }
 
@@ -148,7 +134,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         &mut self,
         meta: &Meta,
         snapshot: Box<Cursor<Vec<u8>>>,
-    ) -> Result<(), RaftStorageError> {
+    ) -> StorageResult<()> {
         let bytes = snapshot.into_inner();
         let signature = Some(meta.signature());
         let state = State::decode(&bytes)
@@ -156,18 +142,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         save_snapshot(&self.log, meta, bytes)
             .await
             .map_err(|e| StorageIOError::write_snapshot(signature, &e))?;
-        self.position = Position {
-            last_applied: meta.last_log_id,
-            membership: meta.last_membership.clone(),
-        };
-        self.state = state;
+        (self.position, self.state) = (meta.clone(), state);
         self.states.send_replace(Arc::new(self.state.clone()));
         Ok(())
     }
 
-    async fn get_current_snapshot(
-        &mut self,
-    ) -> Result<Option<Snapshot<TypeConfig>>, RaftStorageError> {
+    async fn get_current_snapshot(&mut self) -> StorageResult<Option<Snapshot<TypeConfig>>> {
         let snapshot = load_snapshot(&self.log)
             .await
             .map_err(|e| StorageIOError::read_snapshot(None, &e))?;
@@ -181,17 +161,16 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 /// Builds a snapshot of the state at the time of the request.
 pub(crate) struct SnapshotBuilder {
     log: LogStore,
-    position: Position,
+    position: Meta,
     state: State,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<TypeConfig>, RaftStorageError> {
-        let last = self.position.last_applied;
+    async fn build_snapshot(&mut self) -> StorageResult<Snapshot<TypeConfig>> {
+        let last = self.position.last_log_id;
         let meta = SnapshotMeta {
-            last_log_id: last,
-            last_membership: self.position.membership.clone(),
             snapshot_id: last.map(|id| id.to_string()).unwrap_or_default(),
+            ..self.position.clone()
         };
         let bytes = self.state.encode();
         save_snapshot(&self.log, &meta, bytes.clone())

@@ -19,18 +19,7 @@ pub(super) struct Server {
     pub(super) newcomer: Newcomer,
 }
 
-impl Server {
-    /// Returns an error instead of a vote if this discoverer lacks data that it once had.
-    fn check_vote(&self, request: &VoteRequest<u64>) -> Result<(), Status> {
-        let last = request.last_log_id.map(|id| id.index);
-        if self.newcomer.may_vote_for(last) {
-            Ok(())
-        } else {
-            let why = "this discoverer began with an empty disk and votes once it has all data";
-            Err(Status::unavailable(why))
-        }
-    }
-}
+type Reply = Result<Response<RaftMessage>, Status>;
 
 fn read<Q: DeserializeOwned>(message: Request<RaftMessage>) -> Result<Q, Status> {
     cluster::check_role(&message, Role::Discoverer)?;
@@ -38,17 +27,14 @@ fn read<Q: DeserializeOwned>(message: Request<RaftMessage>) -> Result<Q, Status>
     request.map_err(|e| Status::invalid_argument(e.to_string()))
 }
 
-fn respond(response: &impl Serialize) -> Result<Response<RaftMessage>, Status> {
+fn respond(response: &impl Serialize) -> Reply {
     let payload = encode(response).map_err(|e| Status::internal(e.to_string()))?;
     Ok(Response::new(RaftMessage { payload }))
 }
 
 #[tonic::async_trait]
 impl raft_server::Raft for Server {
-    async fn append_entries(
-        &self,
-        message: Request<RaftMessage>,
-    ) -> Result<Response<RaftMessage>, Status> {
+    async fn append_entries(&self, message: Request<RaftMessage>) -> Reply {
         let request: AppendEntriesRequest<TypeConfig> = read(message)?;
         let committed = request.leader_commit.map(|id| id.index);
         let response = self.raft.append_entries(request).await;
@@ -58,16 +44,17 @@ impl raft_server::Raft for Server {
         respond(&response)
     }
 
-    async fn vote(&self, message: Request<RaftMessage>) -> Result<Response<RaftMessage>, Status> {
-        let request = read(message)?;
-        self.check_vote(&request)?;
+    async fn vote(&self, message: Request<RaftMessage>) -> Reply {
+        let request: VoteRequest<u64> = read(message)?;
+        let last = request.last_log_id.map(|id| id.index);
+        if !self.newcomer.may_vote_for(last) {
+            let why = "this discoverer began with an empty disk and votes once it has all data";
+            return Err(Status::unavailable(why));
+        }
         respond(&self.raft.vote(request).await)
     }
 
-    async fn install_snapshot(
-        &self,
-        message: Request<RaftMessage>,
-    ) -> Result<Response<RaftMessage>, Status> {
+    async fn install_snapshot(&self, message: Request<RaftMessage>) -> Reply {
         respond(&self.raft.install_snapshot(read(message)?).await)
     }
 }

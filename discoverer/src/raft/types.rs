@@ -1,7 +1,6 @@
 //! The type parameters of openraft.
 use std::{fmt, io::Cursor};
 
-use model::NodeId;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Visitor};
 
 use crate::state::Outcome;
@@ -10,7 +9,7 @@ openraft::declare_raft_types!(
     /// The types of this group.
     pub(crate) TypeConfig:
         D = EncodedCommand,
-        R = Reply,
+        R = Outcome,
         NodeId = u64,
         Node = Peer,
 );
@@ -67,38 +66,6 @@ impl<'de> Deserialize<'de> for EncodedCommand {
 impl fmt::Debug for EncodedCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes", self.0.len())
-    }
-}
-
-/// The outcome of a log entry. `Nothing` is that of openraft's own entries.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Reply {
-    Nothing,
-    Joined(u32),
-    Changed,
-    Unchanged,
-    Rejected(String),
-}
-
-impl From<Outcome> for Reply {
-    fn from(outcome: Outcome) -> Self {
-        match outcome {
-            Outcome::Joined(node) => Self::Joined(node.0),
-            Outcome::Changed => Self::Changed,
-            Outcome::Unchanged => Self::Unchanged,
-            Outcome::Rejected(reason) => Self::Rejected(reason),
-        }
-    }
-}
-
-impl From<Reply> for Outcome {
-    fn from(reply: Reply) -> Self {
-        match reply {
-            Reply::Nothing | Reply::Unchanged => Self::Unchanged,
-            Reply::Joined(node) => Self::Joined(NodeId(node)),
-            Reply::Changed => Self::Changed,
-            Reply::Rejected(reason) => Self::Rejected(reason),
-        }
     }
 }
 

@@ -42,7 +42,7 @@ impl Updates for AlertmanagerUpdates {
             let targets = self.targets.borrow_and_update().clone();
             let found = v1::AlertmanagersResponse {
                 config_version: targets.config_version(),
-                sections: targets.alertmanagers().to_vec(),
+                sections: targets.alertmanagers.clone(),
             };
             let is_wanted = self.accepts_pending || found.sections.iter().all(|s| !s.is_pending);
             if found.config_version > 0 && is_wanted && self.sent.as_ref() != Some(&found) {

@@ -12,12 +12,7 @@ use tokio::sync::watch;
 use tonic::Status;
 
 use super::{MIN_PAUSE, Service, updates::Updates};
-use crate::{
-    assignment::SentAssignments,
-    raft::Leadership,
-    state::{Role, State},
-    targets::Targets,
-};
+use crate::{assignment::SentAssignments, raft::Leadership, state::State, targets::Targets};
 
 /// The data that all streams of assignments share.
 #[derive(Default)]
@@ -48,11 +43,9 @@ fn knows_scraped_targets(targets: &Targets, state: &State, requests: &Requests) 
         let mut keys = scraped.keys.iter();
         targets.is_job_complete(job) || keys.all(|key| targets.get(GroupKey(*key)).is_some())
     };
-    let members = state.members.iter();
-    let mut ingesters =
-        members.filter(|(_, m)| m.role == Role::Ingester && m.away_since().is_none());
-    ingesters.all(|(node, _)| {
-        let request = requests.get(node).and_then(Weak::upgrade);
+    let mut leased = state.ingesters().filter(|(_, m)| m.away_since().is_none());
+    leased.all(|(node, _)| {
+        let request = requests.get(&node).and_then(Weak::upgrade);
         request.is_some_and(|request| request.targets.iter().all(is_known))
     })
 }

@@ -19,7 +19,7 @@ impl Service {
                 self.metrics.copies(0, 0);
                 continue;
             }
-            let state = self.state();
+            let state = self.group.current();
             let replicas = self.streams.replicas(&state);
             if !Arc::ptr_eq(&counted, &replicas) {
                 (n_crowded, counted) = (replicas.n_crowded(), replicas);

@@ -5,7 +5,7 @@ use tonic::{Code, Status};
 use tracing::info;
 
 use super::Service;
-use crate::state::{Command, Role};
+use crate::state::Command;
 
 /// How much longer than their retention ingesters may keep samples: they drop whole days, and samples may be newer than the clock.
 const EXTRA_RETENTION: Millis = Millis::from_seconds(2 * 86_400);
@@ -13,7 +13,7 @@ const EXTRA_RETENTION: Millis = Millis::from_seconds(2 * 86_400);
 impl Service {
     /// Commits a deletion and returns its number.
     pub(super) async fn commit_deletion(&self, request: v1::DeleteRequest) -> Result<u64, Status> {
-        if self.state().epoch() == 0 {
+        if self.group.current().epoch() == 0 {
             return Err(Status::unavailable(
                 "no ingester has joined the cluster yet",
             ));
@@ -31,17 +31,15 @@ impl Service {
         let expired = self.expired();
         let command = Command::Delete { deletion, expired };
         self.execute(command, Code::ResourceExhausted).await?;
-        let number = self.state().last_deletion;
+        let number = self.group.current().last_deletion;
         info!(number, n_selectors, "deletion committed");
         Ok(number)
     }
 
     /// Returns the time up to which retention has removed all samples on all ingesters.
     fn expired(&self) -> Timestamp {
-        let state = self.state();
-        let ingesters = state.members.iter();
-        let ingesters = ingesters.filter(|(_, member)| member.role == Role::Ingester);
-        let nodes = ingesters.map(|(node, _)| *node);
+        let state = self.group.current();
+        let nodes = state.ingesters().map(|(node, _)| node);
         let retention = self.leases.with(|leases, _| leases.retention(nodes));
         retention.map_or(Timestamp::MIN, |retention| {
             self.clock.now() - retention - EXTRA_RETENTION

@@ -5,7 +5,7 @@ use runtime::Chain;
 use tonic::Status;
 use tracing::warn;
 
-use super::{Service, write_failed};
+use super::Service;
 use crate::{
     lease::{LeaseStatus, Load},
     state::{Command, Member, Outcome, Role},
@@ -17,8 +17,10 @@ impl Service {
         &self,
         request: v1::JoinRequest,
     ) -> Result<v1::JoinResponse, Status> {
-        let role = Role::read(request.role());
-        let role = role.ok_or_else(|| Status::invalid_argument("role is missing"))?;
+        let role = request.role();
+        if role == Role::Unspecified {
+            return Err(Status::invalid_argument("role is missing"));
+        }
         if request.id.is_empty() {
             return Err(Status::invalid_argument("id is empty"));
         }
@@ -46,26 +48,22 @@ impl Service {
         } else {
             Command::Join(member)
         };
-        match self.group.write(&command).await {
-            Ok(Outcome::Joined(node)) => {
-                if has_old_copy {
-                    let old = request.node;
-                    warn!(
-                        node = node.0,
-                        old, "an ingester joined with an older copy of its disk"
-                    );
-                }
-                let renew = |leases: &mut crate::lease::Leases, now| {
-                    leases.renew(node, now, Load::default());
-                };
-                self.leases.with(renew);
-                Ok(v1::JoinResponse { node: node.0 })
-            }
-            Ok(other) => Err(Status::internal(format!(
-                "unexpected outcome of a join: {other:?}"
-            ))),
-            Err(error) => Err(write_failed(&error)),
+        let outcome = self.group.write(&command).await?;
+        let Outcome::Joined(node) = outcome else {
+            let text = format!("unexpected outcome of a join: {outcome:?}");
+            return Err(Status::internal(text));
+        };
+        if has_old_copy {
+            let (node, old) = (node.0, request.node);
+            warn!(
+                node,
+                old, "an ingester joined with an older copy of its disk"
+            );
         }
+        let load = Load::default();
+        self.leases
+            .with(|leases, now| leases.renew(node, now, load));
+        Ok(v1::JoinResponse { node: node.0 })
     }
 
     /// Renews the lease of a member and records its load.
@@ -75,7 +73,7 @@ impl Service {
     ) -> Result<v1::HeartbeatResponse, Status> {
         let join_again = || Status::not_found("unknown member, join again");
         self.check_seen(request.seen).map_err(|_| join_again())?;
-        let (node, state) = (NodeId(request.node), self.state());
+        let (node, state) = (NodeId(request.node), self.group.current());
         // Any other member may have its number from a state that was lost.
         let is_of_cluster = request.seen.is_none_or(|seen| seen.cluster != 0);
         if is_of_cluster && state.has_left(node) {
@@ -106,7 +104,7 @@ impl Service {
             }
             leases.is_committing || request.is_stopping
         });
-        let state = self.state();
+        let state = self.group.current();
         let member = state.members.get(&node);
         let has_lease = !is_committing && member.is_some_and(|m| m.away_since().is_none());
         Ok(v1::HeartbeatResponse {
@@ -123,7 +121,7 @@ impl Service {
         pods.zone(&request.id).await.unwrap_or_else(|error| {
             warn!(id = request.id, error = %Chain(&error), "reading the zone failed");
             // A change of the zone would move shards.
-            let state = self.state();
+            let state = self.group.current();
             let known = state.node(role, &request.id);
             known.map_or_else(String::new, |node| state.members[&node].zone.clone())
         })
@@ -132,7 +130,7 @@ impl Service {
     /// Returns true if an ingester joins with an older copy of its disk, whose number stands for newer contents.
     fn has_old_copy(&self, request: &v1::JoinRequest) -> bool {
         let (previous, version) = (request.previous_disk_version, request.disk_version);
-        let state = self.state();
+        let state = self.group.current();
         let member = state.members.get(&NodeId(request.node));
         member.is_some_and(|member| member.has_newer_disk(previous, version))
     }
@@ -140,7 +138,7 @@ impl Service {
     /// Fails if an ingester with the name of `member` has a lease and another disk: of two processes with one name, the first
     /// one stays a member.
     fn check_rival(&self, member: &Member, disk: NodeId) -> Result<(), Status> {
-        let (state, id) = (self.state(), &member.id);
+        let (state, id) = (self.group.current(), &member.id);
         let is_rival = |known: &NodeId| {
             *known != disk && !state.members[known].has_disk_version(member.disk_version)
         };

@@ -7,7 +7,7 @@ use runtime::Chain;
 use tonic::Status;
 use tracing::warn;
 
-use super::{Service, write_failed};
+use super::Service;
 use crate::state::{Command, Outcome, State};
 
 /// How long offers are collected.
@@ -18,7 +18,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 impl Service {
     /// Fails unless a member that has `seen` this can go on with the current state.
     pub(super) fn check_seen(&self, seen: Option<v1::Seen>) -> Result<(), Status> {
-        let (seen, state) = (Seen::from(seen.unwrap_or_default()), self.state());
+        let (seen, state) = (Seen::from(seen.unwrap_or_default()), self.group.current());
         if seen.is_foreign_to(state.seen()) {
             Err(Status::aborted("the disk belongs to another cluster"))
         } else if state.is_behind(seen) {
@@ -33,18 +33,14 @@ impl Service {
     /// Records an offer, and commits it if it is the newest of those that arrived in time.
     pub(super) async fn take_offer(&self, request: v1::RestoreRequest) -> Result<(), Status> {
         let seen = Seen::from(request.seen.unwrap_or_default());
-        if !self.state().is_behind(seen) {
+        if !self.group.current().is_behind(seen) {
             return Ok(());
         }
         let is_due = self.leases.with(|leases, now| {
             let (first, newest) = leases.offers.get_or_insert((now, seen.version));
             *newest = seen.version.max(*newest);
-            now >= *first
-                + if seen.version == *newest {
-                    COLLECTION
-                } else {
-                    PATIENCE
-                }
+            let is_newest = seen.version == *newest;
+            now >= *first + if is_newest { COLLECTION } else { PATIENCE }
         });
         if !is_due {
             return Ok(());
@@ -52,21 +48,17 @@ impl Service {
         let known = request.state.map(State::offered).transpose();
         let known = known.map_err(|error| Status::invalid_argument(Chain(&error).to_string()))?;
         let (known, at) = (known.map(Box::new), self.clock.now());
-        match self
-            .group
-            .write(&Command::Restore { seen, known, at })
-            .await
-        {
-            Ok(Outcome::Rejected(reason)) => return Err(Status::invalid_argument(reason)),
+        let command = Command::Restore { seen, known, at };
+        match self.group.write(&command).await? {
+            Outcome::Rejected(reason) => return Err(Status::invalid_argument(reason)),
             // Another offer was committed meanwhile.
-            Ok(Outcome::Unchanged) => return Ok(()),
-            Ok(_) => {}
-            Err(error) => return Err(write_failed(&error)),
+            Outcome::Unchanged => return Ok(()),
+            _ => {}
         }
         // The numbers of the members have changed.
         self.leases.clear();
         warn!(
-            epoch = self.state().epoch(),
+            epoch = self.group.current().epoch(),
             "the state was restored from what an ingester knows"
         );
         Ok(())

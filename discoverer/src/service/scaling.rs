@@ -32,7 +32,7 @@ impl Service {
     async fn give_up(&self, ids: Vec<String>) -> Result<Vec<String>, Status> {
         let mut remaining = Vec::new();
         for id in ids {
-            let state = self.state();
+            let state = self.group.current();
             let Some(node) = state.node(Role::Ingester, &id) else {
                 continue;
             };
@@ -58,7 +58,7 @@ impl Service {
     ///
     /// A process that has joined before continues to leave: `pleiades scale` lowers the number of pods only afterwards.
     pub(super) async fn keep_if_wanted(&self, join: &v1::JoinRequest) -> Result<(), Status> {
-        let has_started = join.role() == v1::Role::Ingester && !join.is_rejoin;
+        let has_started = join.role() == Role::Ingester && !join.is_rejoin;
         let id = &join.id;
         if has_started
             && self.is_leaving(id) == Some(true)
@@ -76,7 +76,7 @@ impl Service {
             Status::invalid_argument("a replication factor is a whole number from 1 to 255")
         })?;
 
-        let topology = self.state().topology(self.clock.now());
+        let topology = self.group.current().topology(self.clock.now());
         let n_ingesters = topology.map_or(0, |topology| topology.members().len());
         if n_ingesters < copies.get() {
             return Err(Status::invalid_argument(format!(
@@ -120,7 +120,7 @@ impl Service {
 
     /// Returns whether the ingester `id` was told to leave; `None` if it is not a member.
     fn is_leaving(&self, id: &str) -> Option<bool> {
-        let state = self.state();
+        let state = self.group.current();
         let node = state.node(Role::Ingester, id)?;
         Some(state.members[&node].is_leaving)
     }

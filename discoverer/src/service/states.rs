@@ -82,7 +82,7 @@ impl Updates for StateUpdates {
         } else {
             Vec::new()
         };
-        let leader = self.service.leader_id();
+        let leader = self.service.group.leader_id(&self.service.id);
         let mut message = self.watcher.message(&state, leader, loads);
         if self.role != v1::Role::Ingester {
             message.deletions.clear();
@@ -97,17 +97,9 @@ impl Updates for StateUpdates {
 }
 
 impl Service {
-    fn leader_id(&self) -> String {
-        match &*self.group.leadership().borrow() {
-            Leadership::Own(_) => self.id.clone(),
-            Leadership::Other(peer) => peer.id.clone(),
-            Leadership::Nobody => String::new(),
-        }
-    }
-
     /// Returns what the members have reported last.
     pub(super) fn loads(&self) -> Vec<v1::MemberLoad> {
-        let state = self.state();
+        let state = self.group.current();
         let message = |(node, load): (NodeId, &Load)| v1::MemberLoad {
             node: node.0,
             n_series: load.n_series,

@@ -97,7 +97,7 @@ impl Fixture {
 
     /// Returns ingester-2.
     fn member(&self) -> Member {
-        let state = self.service.state();
+        let state = self.service.group.current();
         state.members[&state.node(Role::Ingester, "ingester-2").unwrap()].clone()
     }
 
@@ -117,7 +117,7 @@ impl Fixture {
 fn join_request(ordinal: u32) -> v1::JoinRequest {
     v1::JoinRequest {
         id: format!("ingester-{ordinal}"),
-        role: v1::Role::Ingester.into(),
+        role: Role::Ingester.into(),
         node: ordinal + 1,
         ..Default::default()
     }

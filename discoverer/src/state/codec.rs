@@ -230,7 +230,7 @@ impl Member {
         v1::Member {
             node: node.0,
             id: self.id.clone(),
-            role: self.role.message().into(),
+            role: self.role.into(),
             http: self.http.clone(),
             grpc: self.grpc.clone(),
             zone: self.zone.clone(),
@@ -253,6 +253,9 @@ impl Member {
     }
 
     fn read(message: v1::Member) -> Result<Self, CodecError> {
+        if message.role() == Role::Unspecified {
+            return Err(CodecError::Field("role"));
+        }
         let since = Timestamp::from_millis(message.since_millis);
         let away = message.away.map(TimeRange::try_from).transpose();
         let mut away = away.map_err(|_| CodecError::Field("time without a lease"))?;
@@ -261,7 +264,7 @@ impl Member {
             away.get_or_insert(TimeRange::at(since).union(TimeRange::at(Timestamp::MAX)));
         }
         Ok(Self {
-            role: Role::read(message.role()).ok_or(CodecError::Field("role"))?,
+            role: message.role(),
             is_leaving: message.state() == v1::MemberState::Leaving,
             joined: Timestamp::from_millis(message.joined_millis),
             away,
@@ -335,28 +338,6 @@ impl ConfigBundle {
             main: message.main,
             files: message.files.into_iter().collect(),
             generated: message.generated.into_iter().collect(),
-        }
-    }
-}
-
-impl Role {
-    /// Converts a role from its message. `None` if it is not specified.
-    pub fn read(message: v1::Role) -> Option<Self> {
-        match message {
-            v1::Role::Unspecified => None,
-            v1::Role::Discoverer => Some(Self::Discoverer),
-            v1::Role::Ingester => Some(Self::Ingester),
-            v1::Role::Querier => Some(Self::Querier),
-            v1::Role::Ruler => Some(Self::Ruler),
-        }
-    }
-
-    fn message(self) -> v1::Role {
-        match self {
-            Self::Discoverer => v1::Role::Discoverer,
-            Self::Ingester => v1::Role::Ingester,
-            Self::Querier => v1::Role::Querier,
-            Self::Ruler => v1::Role::Ruler,
         }
     }
 }

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use cluster::Seen;
 use hashring::ShardMap;
 use model::{Deletion, NodeId, ReplicationFactor, Timestamp};
+use serde::{Deserialize, Serialize};
 
 use super::{ConfigBundle, Member, State};
 
@@ -87,11 +88,11 @@ pub enum Command {
     },
 }
 
-/// The result of applying a command.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The result of applying a command. Openraft requires that it can be serialized.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// The member joined and has this ID.
-    Joined(NodeId),
+    Joined(#[serde(with = "NodeNumber")] NodeId),
     /// The state changed.
     Changed,
     /// The command changed nothing.
@@ -99,6 +100,10 @@ pub enum Outcome {
     /// The command conflicts with the state, for this reason.
     Rejected(String),
 }
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "NodeId")]
+struct NodeNumber(u32);
 
 impl Outcome {
     pub(super) fn changed_if(changed: bool) -> Self {

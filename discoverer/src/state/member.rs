@@ -1,12 +1,13 @@
 //! Members of the cluster and ingesters that were members.
 use model::{NodeId, TimeRange, Timestamp};
+use proto::v1::Role;
 
 /// One process of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     /// The name that it was started with, unique within its role.
     pub id: String,
-    /// Its role.
+    /// Its role, which is never unspecified.
     pub role: Role,
     /// `host:port` of its HTTP listener.
     pub http: String,
@@ -24,19 +25,6 @@ pub struct Member {
     pub since: Timestamp,
     /// The version of the disk with which an ingester last joined; 0 if it is unknown.
     pub disk_version: i64,
-}
-
-/// The role of a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Role {
-    /// Discovers targets and assigns shards.
-    Discoverer,
-    /// Scrapes targets and stores samples.
-    Ingester,
-    /// Answers queries.
-    Querier,
-    /// Evaluates rules.
-    Ruler,
 }
 
 /// An ingester that was a member.

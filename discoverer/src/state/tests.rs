@@ -299,7 +299,7 @@ fn states_of_releases_without_history_are_decoded() {
     let message = proto::v1::StateSnapshot {
         members: vec![proto::v1::Member {
             node: 1,
-            role: proto::v1::Role::Ingester.into(),
+            role: Role::Ingester.into(),
             state: proto::v1::MemberState::Unhealthy.into(),
             since_millis: 9,
             ..Default::default()

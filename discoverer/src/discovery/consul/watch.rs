@@ -2,15 +2,14 @@
 use std::{sync::Arc, time::Duration};
 
 use config::ConsulDiscovery;
-use fetch::Request;
-use http::{HeaderMap, HeaderValue, header};
+use http::HeaderValue;
 use runtime::{Components, UnixSocket};
 use serde::de::DeserializeOwned;
 
 use super::endpoint::Endpoint;
 use crate::discovery::{
-    Publisher, USER_AGENT,
-    api_client::{ApiClient, ApiError},
+    Publisher,
+    api_client::{self, ApiClient, ApiError},
 };
 
 /// How long Consul may block a query.
@@ -52,33 +51,23 @@ impl Agent {
         params: &[(&str, &str)],
         after: Option<u64>,
     ) -> Result<(T, u64), ApiError> {
-        let response = self.request(path, params, after).await;
-        if response.is_err() {
-            self.publisher.metrics().refresh_failed("consul");
+        let url = self.url(path, params, after);
+        let mut request = api_client::request(url, WAIT + RESPONSE_TIMEOUT);
+        if let Ok(mut token) = HeaderValue::from_str(self.endpoint.token.reveal())
+            && !token.is_empty()
+        {
+            token.set_sensitive(true);
+            request.headers.insert("x-consul-token", token);
         }
-        response
-    }
-
-    async fn request<T: DeserializeOwned + Send + 'static>(
-        &self,
-        path: &str,
-        params: &[(&str, &str)],
-        after: Option<u64>,
-    ) -> Result<(T, u64), ApiError> {
-        let request = Request {
-            headers: self.headers(),
-            ..Request::new(self.url(path, params, after), WAIT + RESPONSE_TIMEOUT)
+        let response = async {
+            let fetched = self.client.get(&request).await?;
+            let index = fetched.header("x-consul-index").parse().unwrap_or(0);
+            // The index may decrease when Consul is restored. Then the query starts over.
+            let index = if Some(index) < after { 0 } else { index };
+            Ok((fetched.parse().await?, index))
         };
-        let fetched = self.client.get(&request).await?;
-        let index = fetched.header("x-consul-index").parse().unwrap_or(0);
-        let response = fetched.parse().await?;
-        // The index may decrease when Consul is restored. Then the query starts over.
-        let index = if after.is_some_and(|after| index < after) {
-            0
-        } else {
-            index
-        };
-        Ok((response, index))
+        let count = |_: &ApiError| self.publisher.metrics().refresh_failed("consul");
+        response.await.inspect_err(count)
     }
 
     fn url(&self, path: &str, params: &[(&str, &str)], after: Option<u64>) -> String {
@@ -108,19 +97,5 @@ impl Agent {
             }
         }
         format!("{}/v1/{path}?{}", self.endpoint.base, query.finish())
-    }
-
-    fn headers(&self) -> HeaderMap {
-        let user_agent = (header::USER_AGENT, HeaderValue::from_static(USER_AGENT));
-        let mut headers = HeaderMap::from_iter([user_agent]);
-        let token = self.endpoint.token.reveal();
-        if let Some(mut token) = HeaderValue::from_str(token)
-            .ok()
-            .filter(|_| !token.is_empty())
-        {
-            token.set_sensitive(true);
-            headers.insert("x-consul-token", token);
-        }
-        headers
     }
 }

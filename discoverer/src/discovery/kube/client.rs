@@ -34,6 +34,26 @@ pub(super) enum ClientError {
     Client(#[source] Box<kube::Error>),
 }
 
+/// A request to the API server failed.
+#[derive(Debug, thiserror::Error)]
+#[error("{verb} {name}")]
+pub struct KubernetesError {
+    verb: &'static str,
+    name: String,
+    source: BoxError,
+}
+
+pub(super) fn failed<E: Into<BoxError>>(
+    verb: &'static str,
+    name: &str,
+) -> impl FnOnce(E) -> KubernetesError {
+    move |source| KubernetesError {
+        verb,
+        name: name.to_owned(),
+        source: source.into(),
+    }
+}
+
 /// Creates a client and returns it with the default namespace. Retries until that succeeds and calls `failed` after
 /// each attempt. An error is logged once until it changes.
 pub(crate) async fn connect(

@@ -9,7 +9,7 @@ use futures::{
     FutureExt as _, StreamExt as _,
     future::{BoxFuture, join_all},
 };
-use k8s_openapi::{api::core::v1::Namespace, apimachinery::pkg::apis::meta::v1::ObjectMeta};
+use k8s_openapi::api::core::v1::Namespace;
 use kube::{
     Api, Client, Resource,
     api::{ApiResource, DynamicObject},
@@ -26,7 +26,7 @@ use tracing::{info, warn};
 use super::{
     client,
     objects::{Key, key},
-    watch::{FailureLog, events, is_expired},
+    watch::{FailureLog, events, is_expired, refusal_code},
 };
 
 /// The custom resources of a cluster.
@@ -57,18 +57,10 @@ struct Tables {
 }
 
 /// The objects of one kind.
+#[derive(Default)]
 struct Table<T> {
     state: KindState,
     objects: BTreeMap<Key, T>,
-}
-
-impl<T> Default for Table<T> {
-    fn default() -> Self {
-        Self {
-            state: KindState::Unknown,
-            objects: BTreeMap::new(),
-        }
-    }
 }
 
 impl Cluster {
@@ -196,7 +188,11 @@ impl Cluster {
         failures: &mut FailureLog,
         failed: &watcher::Error,
     ) {
-        let new_state = denied_state(failed).filter(|_| *state != KindState::Listed);
+        let new_state = match refusal_code(failed).filter(|_| *state != KindState::Listed) {
+            Some(404) => Some(KindState::Absent),
+            Some(403) => Some(KindState::Denied),
+            _ => None,
+        };
         if is_expired(failed) {
             info!(%kind, "kubernetes watch expired, listing again");
         } else if let Some(error) = failures.report(failed) {
@@ -213,18 +209,6 @@ impl Cluster {
     }
 }
 
-/// Returns the state of a kind that the API server does not list. `None` for temporary errors.
-fn denied_state(failed: &watcher::Error) -> Option<KindState> {
-    match failed {
-        watcher::Error::InitialListFailed(kube::Error::Api(status)) => match status.code {
-            404 => Some(KindState::Absent),
-            403 => Some(KindState::Denied),
-            _ => None,
-        },
-        _ => None,
-    }
-}
-
 fn resource(kind: Kind) -> ApiResource {
     ApiResource {
         group: Kind::GROUP.to_owned(),
@@ -236,24 +220,14 @@ fn resource(kind: Kind) -> ApiResource {
 }
 
 /// Keeps only the fields that the generator uses.
-fn lean(object: DynamicObject) -> Value {
-    let DynamicObject {
-        metadata, mut data, ..
-    } = object;
-    let ObjectMeta {
-        name,
-        namespace,
-        uid,
-        labels,
-        ..
-    } = metadata;
+fn lean(mut object: DynamicObject) -> Value {
     json!({
         "metadata": {
-            "name": name,
-            "namespace": namespace,
-            "uid": uid,
-            "labels": labels.unwrap_or_default(),
+            "name": object.metadata.name,
+            "namespace": object.metadata.namespace,
+            "uid": object.metadata.uid,
+            "labels": object.metadata.labels.unwrap_or_default(),
         },
-        "spec": data["spec"].take(),
+        "spec": object.data["spec"].take(),
     })
 }

@@ -30,9 +30,9 @@ pub(crate) struct EndpointTarget<'e> {
     pub(crate) protocol: Option<&'e str>,
 }
 
-/// Returns whether `reference` refers to a node.
-pub(crate) fn is_node(reference: &ObjectReference) -> bool {
-    reference.kind.as_deref() == Some("Node")
+/// Returns `reference` if it refers to a node.
+pub(crate) fn node_ref(reference: Option<&ObjectReference>) -> Option<&ObjectReference> {
+    reference.filter(|reference| reference.kind.as_deref() == Some("Node"))
 }
 
 /// Returns the labels of `endpoints`, followed by those of the remaining ports of their pods. Stops as soon as they exceed

@@ -6,10 +6,9 @@ use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, Endpoints};
 
 use super::{
     Objects,
-    endpoint::{EndpointTarget, is_node, targets},
+    endpoint::{EndpointTarget, node_ref, targets},
     labels::LabelBuilder,
     objects::key,
-    service,
 };
 use crate::names::host_port;
 
@@ -21,14 +20,11 @@ pub(crate) fn group(
 ) -> TargetGroup {
     let (namespace, name) = key(&endpoints.metadata);
     let mut labels = LabelBuilder::default();
-    labels.meta("namespace", &namespace);
     labels.object("endpoints", &endpoints.metadata);
     if let Some(service) = objects.service(&namespace, &name) {
-        labels.extend(service::labels(service));
+        labels.object("service", &service.metadata);
     }
-    if attach.namespace {
-        labels.namespace(Some(&namespace), objects);
-    }
+    labels.namespace(&namespace, attach, objects);
     let found = endpoints.subsets.iter().flatten().flat_map(|subset| {
         subset.ports.iter().flatten().flat_map(|port| {
             let ready = subset.addresses.iter().flatten();
@@ -37,20 +33,10 @@ pub(crate) fn group(
             ready.chain(not_ready.map(|address| endpoint_target(address, port, false)))
         })
     });
-    TargetGroup {
-        source: format!("endpoints/{namespace}/{name}"),
-        targets: targets(found, attach, objects),
-        labels: labels.labels(),
-    }
-}
-
-/// Returns the name of the node that the address belongs to, if it is that of a node.
-fn node_of(address: &EndpointAddress) -> Option<&str> {
-    let target_ref = address
-        .target_ref
-        .as_ref()
-        .filter(|target_ref| is_node(target_ref))?;
-    target_ref.name.as_deref()
+    labels.group(
+        format!("endpoints/{namespace}/{name}"),
+        targets(found, attach, objects),
+    )
 }
 
 fn endpoint_target<'e>(
@@ -68,12 +54,13 @@ fn endpoint_target<'e>(
     }
     labels.meta_if("endpoint_node_name", address.node_name.as_ref());
     labels.meta_if("endpoint_hostname", address.hostname.as_ref());
+    let itself = || node_ref(address.target_ref.as_ref())?.name.as_deref();
     EndpointTarget {
         address: host_port(&address.ip, port.port),
         port: Some(port.port),
         labels,
         target_ref: address.target_ref.as_ref(),
-        node: address.node_name.as_deref().or_else(|| node_of(address)),
+        node: address.node_name.as_deref().or_else(itself),
         protocol: Some(port.protocol.as_deref().unwrap_or_default()),
     }
 }

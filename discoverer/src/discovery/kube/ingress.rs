@@ -11,12 +11,9 @@ pub(crate) fn group(ingress: &Ingress, attach: AttachMetadata, objects: &Objects
     let (namespace, name) = key(&ingress.metadata);
     let mut labels = LabelBuilder::default();
     labels.object("ingress", &ingress.metadata);
-    labels.meta("namespace", &namespace);
     let spec = ingress.spec.clone().unwrap_or_default();
     labels.meta_if("ingress_class_name", spec.ingress_class_name.as_ref());
-    if attach.namespace {
-        labels.namespace(Some(&namespace), objects);
-    }
+    labels.namespace(&namespace, attach, objects);
     let secured: Vec<String> = spec
         .tls
         .into_iter()
@@ -40,11 +37,7 @@ pub(crate) fn group(ingress: &Ingress, attach: AttachMetadata, objects: &Objects
             targets.push(target.labels());
         }
     }
-    TargetGroup {
-        source: format!("ingress/{namespace}/{name}"),
-        targets,
-        labels: labels.labels(),
-    }
+    labels.group(format!("ingress/{namespace}/{name}"), targets)
 }
 
 /// Returns the paths of a rule, or `/` if it has none.

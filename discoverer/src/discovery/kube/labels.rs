@@ -1,4 +1,5 @@
 //! Builds the labels of Kubernetes targets.
+use config::{AttachMetadata, TargetGroup};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use model::Labels;
 
@@ -58,10 +59,12 @@ impl LabelBuilder {
         }
     }
 
-    /// Sets the labels and annotations of a namespace if it is known.
-    pub(crate) fn namespace(&mut self, name: Option<&str>, objects: &Objects) {
-        let key = (String::new(), name.unwrap_or_default().to_owned());
-        if let Some(namespace) = objects.namespaces.get(&key) {
+    /// Sets the name of a namespace, and its labels and annotations if they are to be attached and known.
+    pub(crate) fn namespace(&mut self, name: &str, attach: AttachMetadata, objects: &Objects) {
+        self.meta("namespace", name);
+        if attach.namespace
+            && let Some(namespace) = objects.namespaces.get(&(String::new(), name.to_owned()))
+        {
             self.labels_and_annotations("namespace", &namespace.metadata);
         }
     }
@@ -74,6 +77,15 @@ impl LabelBuilder {
     /// Returns the finished labels.
     pub(crate) fn labels(self) -> Labels {
         Labels::from_pairs(self.0)
+    }
+
+    /// Returns a group whose `targets` share these labels.
+    pub(crate) fn group(self, source: String, targets: Vec<Labels>) -> TargetGroup {
+        TargetGroup {
+            source,
+            targets,
+            labels: self.labels(),
+        }
     }
 }
 

@@ -4,15 +4,14 @@ mod pod;
 use k8s_openapi::{
     api::{
         apps, batch, core,
-        core::v1::{Endpoints, Node, NodeSpec, NodeStatus, Service, ServiceSpec},
-        discovery::v1::EndpointSlice,
+        core::v1::{Node, NodeSpec, NodeStatus, Service, ServiceSpec},
         networking::v1::{Ingress, IngressSpec},
     },
     apimachinery::pkg::apis::meta::v1::ObjectMeta,
 };
-use kube::core::PartialObjectMeta;
+use kube::{Resource, core::PartialObjectMeta};
 
-pub(crate) use pod::{Container, ContainerPort, Pod, PodStatus};
+pub(crate) use pod::{Container, ContainerPort, Pod};
 
 /// A namespace, of which only the metadata is requested.
 pub(crate) type Namespace = PartialObjectMeta<core::v1::Namespace>;
@@ -33,22 +32,9 @@ fn meta(meta: ObjectMeta) -> ObjectMeta {
     }
 }
 
-/// Strips the metadata of an owner of pods. Only the reference to its own owner is used.
-fn owner(of: ObjectMeta) -> ObjectMeta {
-    ObjectMeta {
-        labels: None,
-        annotations: None,
-        ..meta(of)
-    }
-}
-
 pub(super) fn pod(mut pod: Pod) -> Pod {
     pod.metadata = meta(pod.metadata);
-    if let Some(PodStatus {
-        conditions: Some(conditions),
-        ..
-    }) = &mut pod.status
-    {
+    if let Some(conditions) = pod.status.as_mut().and_then(|s| s.conditions.as_mut()) {
         let all = std::mem::take(conditions).into_iter();
         *conditions = all.filter(|one| &*one.type_ == "Ready").collect();
     }
@@ -107,32 +93,19 @@ pub(super) fn namespace(namespace: Namespace) -> Namespace {
     }
 }
 
-pub(super) fn endpoints(endpoints: Endpoints) -> Endpoints {
-    Endpoints {
-        metadata: meta(endpoints.metadata),
-        ..endpoints
-    }
+/// Strips only the metadata of an object.
+pub(super) fn object<K: Resource>(mut object: K) -> K {
+    *object.meta_mut() = meta(std::mem::take(object.meta_mut()));
+    object
 }
 
-pub(super) fn slice(slice: EndpointSlice) -> EndpointSlice {
-    EndpointSlice {
-        metadata: meta(slice.metadata),
-        ..slice
-    }
-}
-
-pub(super) fn replica_set(set: ReplicaSet) -> ReplicaSet {
-    ReplicaSet {
-        types: None,
-        metadata: owner(set.metadata),
-        ..set
-    }
-}
-
-pub(super) fn job(job: Job) -> Job {
-    Job {
-        types: None,
-        metadata: owner(job.metadata),
-        ..job
-    }
+/// Strips an owner of pods. Only the reference to its own owner is used.
+pub(super) fn owner<K>(mut owner: PartialObjectMeta<K>) -> PartialObjectMeta<K> {
+    owner.metadata = meta(owner.metadata);
+    (
+        owner.types,
+        owner.metadata.labels,
+        owner.metadata.annotations,
+    ) = (None, None, None);
+    owner
 }

@@ -47,9 +47,5 @@ pub(crate) fn group(node: &Node) -> TargetGroup {
         }
         target.labels()
     });
-    TargetGroup {
-        source: format!("node/{name}"),
-        targets: target.into_iter().collect(),
-        labels: labels.labels(),
-    }
+    labels.group(format!("node/{name}"), target.into_iter().collect())
 }

@@ -1,5 +1,5 @@
 //! The known objects of a cluster.
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, fmt::Debug, sync::Arc};
 
 use k8s_openapi::api::{
     core::v1::{Endpoints, Node, ObjectReference, Service},
@@ -9,6 +9,7 @@ use k8s_openapi::api::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use kube::Resource;
+use serde::de::DeserializeOwned;
 
 use super::lean::{self, Job, Namespace, Pod, ReplicaSet};
 
@@ -61,7 +62,9 @@ pub(crate) struct Objects {
 }
 
 /// A kind of objects that [`Objects`] stores.
-pub(crate) trait StoredObject: Resource<DynamicType = ()> + Clone {
+pub(crate) trait StoredObject:
+    Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + Sync + 'static
+{
     /// Returns the tables of this kind.
     fn tables(objects: &mut Objects) -> &mut Tables<Self>;
     /// Strips the fields that no target label uses.
@@ -86,11 +89,11 @@ stored_objects!(
     Namespace => namespaces, lean::namespace;
     Pod => pods, lean::pod;
     Service => services, lean::service;
-    Endpoints => endpoints, lean::endpoints;
-    EndpointSlice => slices, lean::slice;
+    Endpoints => endpoints, lean::object;
+    EndpointSlice => slices, lean::object;
     Ingress => ingresses, lean::ingress;
-    ReplicaSet => replica_sets, lean::replica_set;
-    Job => jobs, lean::job;
+    ReplicaSet => replica_sets, lean::owner;
+    Job => jobs, lean::owner;
 );
 
 /// Returns the key of an object.

@@ -1,5 +1,5 @@
 //! The pods of Pleiades itself: how many there should be, and in which zones they run.
-use std::{error::Error, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use config::KubernetesDiscovery;
 use k8s_openapi::api::{
@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tracing::warn;
 
 use super::{
-    client,
+    client::{self, KubernetesError, failed},
     node_zones::{self, ZONE_LABEL},
 };
 use crate::zones::NodeZones;
@@ -33,33 +33,13 @@ pub struct Pods {
     nodes: Api<Node>,
 }
 
-/// A request to the API server failed.
-#[derive(Debug, thiserror::Error)]
-#[error("{verb} {name}")]
-pub struct PodsError {
-    verb: &'static str,
-    name: String,
-    source: Box<dyn Error + Send + Sync>,
-}
-
-fn failed<E: Into<Box<dyn Error + Send + Sync>>>(
-    verb: &'static str,
-    name: &str,
-) -> impl FnOnce(E) -> PodsError {
-    move |source| PodsError {
-        verb,
-        name: name.to_owned(),
-        source: source.into(),
-    }
-}
-
 /// Waits for `request`. Returns `None` if repeating it would not help: the object does not exist, or access is denied. An
 /// uninstallation deletes the service account and the roles first.
 async fn look_up<T>(
     verb: &'static str,
     name: &str,
     request: impl Future<Output = kube::Result<T>>,
-) -> Result<Option<T>, PodsError> {
+) -> Result<Option<T>, KubernetesError> {
     let response = tokio::time::timeout(TIMEOUT, request).await;
     match response.map_err(failed(verb, name))? {
         Err(kube::Error::Api(status)) if matches!(status.code, 401 | 403 | 404) => {
@@ -75,7 +55,7 @@ impl Pods {
     ///
     /// # Errors
     /// If this process does not run in a pod.
-    pub async fn connect(components: &Components) -> Result<Self, PodsError> {
+    pub async fn connect(components: &Components) -> Result<Self, KubernetesError> {
         Self::of(&KubernetesDiscovery::default(), components).await
     }
 
@@ -83,7 +63,7 @@ impl Pods {
     pub(crate) async fn of(
         discovery: &KubernetesDiscovery,
         components: &Components,
-    ) -> Result<Self, PodsError> {
+    ) -> Result<Self, KubernetesError> {
         let client = client::client(discovery, components).await;
         let (client, namespace) = client.map_err(failed("connect to", "the Kubernetes API"))?;
         Ok(Self {
@@ -95,7 +75,7 @@ impl Pods {
 
     /// Returns whether the StatefulSet of `pod`, such as ingester for ingester-3, should have this pod. `None` if there is no such
     /// StatefulSet.
-    pub(crate) async fn is_wanted(&self, pod: &str) -> Result<Option<bool>, PodsError> {
+    pub(crate) async fn is_wanted(&self, pod: &str) -> Result<Option<bool>, KubernetesError> {
         let parts = pod.rsplit_once('-');
         let Some((name, Ok(ordinal))) = parts.map(|(name, n)| (name, n.parse::<i32>())) else {
             return Ok(None);
@@ -105,7 +85,7 @@ impl Pods {
     }
 
     /// Returns the zone of the node that runs `pod`, or the empty string if it has none.
-    pub(crate) async fn zone(&self, pod: &str) -> Result<String, PodsError> {
+    pub(crate) async fn zone(&self, pod: &str) -> Result<String, KubernetesError> {
         let request = async {
             let Some(node) = self.pods.get(pod).await?.spec.and_then(|s| s.node_name) else {
                 return Ok(None);
@@ -127,7 +107,7 @@ impl Pods {
     ///
     /// # Errors
     /// If the API server does not answer, denies access or refuses the number.
-    pub async fn set_replicas(&self, name: &str, n: usize) -> Result<(), PodsError> {
+    pub async fn set_replicas(&self, name: &str, n: usize) -> Result<(), KubernetesError> {
         self.scale(name, n, PatchParams::default()).await
     }
 
@@ -135,11 +115,16 @@ impl Pods {
     ///
     /// # Errors
     /// Those of [`Pods::set_replicas`].
-    pub async fn check_replicas(&self, name: &str, n: usize) -> Result<(), PodsError> {
+    pub async fn check_replicas(&self, name: &str, n: usize) -> Result<(), KubernetesError> {
         self.scale(name, n, PatchParams::default().dry_run()).await
     }
 
-    async fn scale(&self, name: &str, n: usize, options: PatchParams) -> Result<(), PodsError> {
+    async fn scale(
+        &self,
+        name: &str,
+        n: usize,
+        options: PatchParams,
+    ) -> Result<(), KubernetesError> {
         let patch = Patch::Merge(json!({"spec": {"replicas": n}}));
         match self.stateful_sets.patch_scale(name, &options, &patch).await {
             Err(kube::Error::Api(status)) => Err(failed("scale StatefulSet", name)(status.message)),

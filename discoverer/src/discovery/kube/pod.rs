@@ -9,6 +9,7 @@ use super::{
 };
 use crate::names::host_port;
 use config::{AttachMetadata, TargetGroup};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 
 /// Returns the target group of a pod. It is empty if the pod has no IP address, or if node metadata is to be attached
 /// and the node is unknown.
@@ -18,16 +19,10 @@ pub(crate) fn group(pod: &Pod, attach: AttachMetadata, objects: &Objects) -> Tar
     // The node is unknown if a selector excludes it.
     let left_out = attach.node && !objects.has_node(node(pod).unwrap_or_default());
     let Some(ip) = ip(pod).filter(|_| !left_out) else {
-        return TargetGroup {
-            source,
-            ..TargetGroup::default()
-        };
+        return LabelBuilder::default().group(source, Vec::new());
     };
     let mut labels = labels(pod, attach, objects);
-    labels.meta("namespace", &namespace);
-    if attach.namespace {
-        labels.namespace(Some(&namespace), objects);
-    }
+    labels.namespace(&namespace, attach, objects);
     if attach.node {
         labels.node(node(pod), objects);
     }
@@ -54,11 +49,7 @@ pub(crate) fn group(pod: &Pod, attach: AttachMetadata, objects: &Objects) -> Tar
             targets.push(target.labels());
         }
     }
-    TargetGroup {
-        source,
-        targets,
-        labels: labels.labels(),
-    }
+    labels.group(source, targets)
 }
 
 /// Returns the labels of all targets that belong to a pod.
@@ -75,7 +66,7 @@ pub(crate) fn labels(pod: &Pod, attach: AttachMetadata, objects: &Objects) -> La
     if let Some(owner) = controller(&pod.metadata) {
         labels.meta("pod_controller_kind", &owner.kind);
         labels.meta("pod_controller_name", &owner.name);
-        attach_owners(&mut labels, &owner.kind, &owner.name, pod, attach, objects);
+        attach_owners(&mut labels, owner, pod, attach, objects);
     }
     labels
 }
@@ -83,16 +74,13 @@ pub(crate) fn labels(pod: &Pod, attach: AttachMetadata, objects: &Objects) -> La
 /// Sets the names of the Deployment, Job or CronJob that created the pod.
 fn attach_owners(
     labels: &mut LabelBuilder,
-    kind: &str,
-    name: &str,
+    owner: &OwnerReference,
     pod: &Pod,
     attach: AttachMetadata,
     objects: &Objects,
 ) {
-    let key = (
-        pod.metadata.namespace.clone().unwrap_or_default(),
-        name.to_owned(),
-    );
+    let (kind, name) = (&owner.kind, &owner.name);
+    let key = (key(&pod.metadata).0, name.clone());
     if attach.deployment && kind == "ReplicaSet" {
         let replica_set = objects.replica_sets.get(&key);
         let owner = replica_set.and_then(|set| controller(&set.metadata));

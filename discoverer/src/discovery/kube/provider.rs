@@ -18,9 +18,9 @@ use super::{
     client::connect,
     groups,
     lean::{Job, Namespace, Pod, ReplicaSet},
-    objects::Objects,
+    objects::{Objects, StoredObject},
     progress::Progress,
-    shared_watch::{Access, ObjectWatch, Scope, WatchRegistry, WatchableObject},
+    shared_watch::{Access, ObjectWatch, Scope, WatchRegistry},
 };
 use crate::discovery::{Metrics, Publisher};
 
@@ -130,7 +130,7 @@ impl WatchStarter<'_> {
 
     fn namespaced<K>(&self, role: Option<Role>) -> Vec<SectionWatch>
     where
-        K: WatchableObject + Resource<Scope = NamespaceResourceScope>,
+        K: StoredObject + Resource<Scope = NamespaceResourceScope>,
     {
         // As in Prometheus, only the role `pod` waits for the owners of pods.
         let needed = role.is_some() || self.discovery.role == Role::Pod;
@@ -147,13 +147,13 @@ impl WatchStarter<'_> {
 
     fn cluster_scoped<K>(&self, role: Option<Role>) -> SectionWatch
     where
-        K: WatchableObject + Resource<Scope = ClusterResourceScope>,
+        K: StoredObject + Resource<Scope = ClusterResourceScope>,
     {
         let api = Api::<K>::all(self.client.clone());
         self.watch(api, None, role, true)
     }
 
-    fn watch<K: WatchableObject>(
+    fn watch<K: StoredObject>(
         &self,
         api: Api<K>,
         namespace: Option<String>,

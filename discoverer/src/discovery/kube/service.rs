@@ -10,10 +10,9 @@ use crate::names::host_port;
 /// Returns the target group of a service.
 pub(crate) fn group(service: &Service, attach: AttachMetadata, objects: &Objects) -> TargetGroup {
     let (namespace, name) = key(&service.metadata);
-    let mut group_labels = labels(service);
-    if attach.namespace {
-        group_labels.namespace(Some(&namespace), objects);
-    }
+    let mut labels = LabelBuilder::default();
+    labels.object("service", &service.metadata);
+    labels.namespace(&namespace, attach, objects);
     let spec = service.spec.clone().unwrap_or_default();
     let kind = spec.type_.unwrap_or_default();
     let target = |port: k8s_openapi::api::core::v1::ServicePort| {
@@ -36,17 +35,8 @@ pub(crate) fn group(service: &Service, attach: AttachMetadata, objects: &Objects
         target.labels()
     };
     let ports = spec.ports.clone().unwrap_or_default();
-    TargetGroup {
-        source: format!("svc/{namespace}/{name}"),
-        targets: ports.into_iter().map(target).collect(),
-        labels: group_labels.labels(),
-    }
-}
-
-/// Returns the labels of all targets that belong to a service.
-pub(crate) fn labels(service: &Service) -> LabelBuilder {
-    let mut labels = LabelBuilder::default();
-    labels.object("service", &service.metadata);
-    labels.meta_if("namespace", service.metadata.namespace.as_ref());
-    labels
+    labels.group(
+        format!("svc/{namespace}/{name}"),
+        ports.into_iter().map(target).collect(),
+    )
 }

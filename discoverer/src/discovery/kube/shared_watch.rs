@@ -7,7 +7,7 @@
 //!
 //! A watch starts with the first section that requests it and stops when the last one drops it.
 use std::{
-    any::{Any, TypeId},
+    any::Any,
     pin::pin,
     sync::{Arc, Weak},
 };
@@ -20,7 +20,6 @@ use kube::{
     runtime::watcher::{self, Event},
 };
 use parking_lot::Mutex;
-use serde::de::DeserializeOwned;
 use tokio::{sync::Notify, task::JoinSet};
 use tracing::{info, warn};
 
@@ -29,20 +28,9 @@ use super::{
     lean::Pod,
     objects::{Objects, StoredObject, Table, key},
     progress::SyncState,
-    watch::{FailureLog, events, is_expired},
+    watch::{FailureLog, events, is_expired, refusal_code},
 };
 use crate::discovery::Metrics;
-
-/// A kind of objects that can be watched.
-pub(super) trait WatchableObject:
-    StoredObject + DeserializeOwned + std::fmt::Debug + Send + Sync + 'static
-{
-}
-
-impl<K> WatchableObject for K where
-    K: StoredObject + DeserializeOwned + std::fmt::Debug + Send + Sync + 'static
-{
-}
 
 /// An API server and the credentials to access it.
 #[derive(Clone, Debug, PartialEq)]
@@ -83,14 +71,13 @@ impl std::fmt::Debug for WatchRegistry {
 }
 
 struct Entry {
-    kind: TypeId,
     scope: Scope,
     watch: Weak<dyn Any + Send + Sync>,
 }
 
 impl WatchRegistry {
     /// Returns the watch of `scope`, which is started on `api` if it does not run yet. Each change notifies `follower`.
-    pub(super) fn get<K: WatchableObject>(
+    pub(super) fn get<K: StoredObject>(
         &self,
         scope: Scope,
         api: Api<K>,
@@ -99,18 +86,12 @@ impl WatchRegistry {
     ) -> Arc<SharedWatch<K>> {
         let mut entries = self.0.lock();
         entries.retain(|entry| entry.watch.strong_count() > 0);
-        let kind = TypeId::of::<K>();
-        let same = entries.iter().find(|e| e.kind == kind && e.scope == scope);
-        let running = same.and_then(|entry| entry.watch.upgrade());
-        let running = running.and_then(|watch| watch.downcast::<SharedWatch<K>>().ok());
-        let watch = running.unwrap_or_else(|| {
+        let mut same = entries.iter().filter(|entry| entry.scope == scope);
+        let running = same.find_map(|entry| entry.watch.upgrade()?.downcast().ok());
+        let watch: Arc<SharedWatch<K>> = running.unwrap_or_else(|| {
             let watch = Arc::new(SharedWatch::start(&scope, api, Arc::clone(metrics)));
             let weak: Weak<SharedWatch<K>> = Arc::downgrade(&watch);
-            entries.push(Entry {
-                kind,
-                scope,
-                watch: weak,
-            });
+            entries.push(Entry { scope, watch: weak });
             watch
         });
         watch.table.add_follower(follower);
@@ -125,7 +106,7 @@ impl WatchRegistry {
         inventory
     }
 
-    fn add_to<K: WatchableObject>(&self, inventory: &mut Inventory) {
+    fn add_to<K: StoredObject>(&self, inventory: &mut Inventory) {
         for entry in self.0.lock().iter() {
             if let Some(watch) = entry.watch.upgrade()
                 && let Ok(watch) = watch.downcast::<SharedWatch<K>>()
@@ -162,7 +143,7 @@ pub(super) trait ObjectWatch: Send + Sync {
     fn add_to(&self, objects: &mut Objects) -> SyncState;
 }
 
-impl<K: WatchableObject> ObjectWatch for SharedWatch<K> {
+impl<K: StoredObject> ObjectWatch for SharedWatch<K> {
     fn add_to(&self, objects: &mut Objects) -> SyncState {
         let state = self.table.state.lock();
         K::tables(objects).add(Arc::clone(&state.table));
@@ -170,7 +151,7 @@ impl<K: WatchableObject> ObjectWatch for SharedWatch<K> {
     }
 }
 
-impl<K: WatchableObject> SharedWatch<K> {
+impl<K: StoredObject> SharedWatch<K> {
     fn start(scope: &Scope, api: Api<K>, metrics: Arc<Metrics>) -> Self {
         let table = Arc::new(WatchedTable {
             state: Mutex::new(State {
@@ -211,7 +192,7 @@ impl<K> WatchedTable<K> {
 }
 
 /// Runs one watch forever. After an error it keeps its objects and retries with backoff.
-async fn run<K: WatchableObject>(
+async fn run<K: StoredObject>(
     api: Api<K>,
     namespace: Option<String>,
     config: watcher::Config,
@@ -257,20 +238,11 @@ async fn run<K: WatchableObject>(
                 } else if let Some(error) = failures.report(&failed) {
                     warn!(%kind, namespace, error, "kubernetes watch failed");
                 }
-                if is_denied(&failed) {
+                // Access is denied, or the resource does not exist.
+                if matches!(refusal_code(&failed), Some(403 | 404)) {
                     watched.change(|state| state.progress.deny());
                 }
             }
         }
-    }
-}
-
-/// Returns whether the API server denies access or does not have the resource.
-fn is_denied(failed: &watcher::Error) -> bool {
-    match failed {
-        watcher::Error::InitialListFailed(kube::Error::Api(status)) => {
-            matches!(status.code, 403 | 404)
-        }
-        _ => false,
     }
 }

@@ -9,10 +9,9 @@ use k8s_openapi::api::{
 
 use super::{
     Objects,
-    endpoint::{EndpointTarget, is_node, targets},
+    endpoint::{EndpointTarget, node_ref, targets},
     labels::LabelBuilder,
     objects::key,
-    service,
 };
 use crate::names::{host_port, sanitized};
 
@@ -27,17 +26,14 @@ pub(crate) fn group(
 ) -> TargetGroup {
     let (namespace, name) = key(&slice.metadata);
     let mut labels = LabelBuilder::default();
-    labels.meta("namespace", &namespace);
     labels.meta("endpointslice_address_type", &slice.address_type);
     labels.object("endpointslice", &slice.metadata);
     let service = slice.metadata.labels.as_ref().and_then(|l| l.get(SERVICE));
     let service = service.and_then(|name| objects.service(&namespace, name));
     if let Some(service) = service {
-        labels.extend(service::labels(service));
+        labels.object("service", &service.metadata);
     }
-    if attach.namespace {
-        labels.namespace(Some(&namespace), objects);
-    }
+    labels.namespace(&namespace, attach, objects);
     let endpoints = if service.is_some_and(|service| is_second_family(service, slice)) {
         [].iter()
     } else {
@@ -49,11 +45,10 @@ pub(crate) fn group(
             addresses.map(move |address| endpoint_target(address, endpoint, port))
         })
     });
-    TargetGroup {
-        source: format!("endpointslice/{namespace}/{name}"),
-        targets: targets(found, attach, objects),
-        labels: labels.labels(),
-    }
+    labels.group(
+        format!("endpointslice/{namespace}/{name}"),
+        targets(found, attach, objects),
+    )
 }
 
 /// Returns whether the slice has the secondary addresses of a dual-stack service. The slice of the primary addresses
@@ -113,11 +108,7 @@ fn endpoint_target<'e>(
         port: port.port,
         labels,
         target_ref: endpoint.target_ref.as_ref(),
-        node: match endpoint
-            .target_ref
-            .as_ref()
-            .filter(|target_ref| is_node(target_ref))
-        {
+        node: match node_ref(endpoint.target_ref.as_ref()) {
             Some(itself) => itself.name.as_deref(),
             None => endpoint.node_name.as_deref(),
         },

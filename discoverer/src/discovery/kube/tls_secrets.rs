@@ -2,37 +2,19 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::{ByteString, api::core::v1::Secret};
-use kube::{
-    Api, Client,
-    api::{ObjectMeta, PostParams},
-};
+use kube::{Api, Client, api::PostParams};
+
+use super::client::{KubernetesError, failed};
 
 /// Reads and writes TLS Secrets in the namespace of this pod, or in the current namespace of the kubeconfig.
 pub struct TlsSecrets(Api<Secret>);
-
-/// A Secret could not be read or written.
-#[derive(Debug, thiserror::Error)]
-#[error("{verb} {name}")]
-pub struct TlsSecretError {
-    verb: &'static str,
-    name: String,
-    source: Box<kube::Error>,
-}
-
-fn failed(verb: &'static str, name: &str) -> impl FnOnce(kube::Error) -> TlsSecretError {
-    move |source| TlsSecretError {
-        verb,
-        name: name.to_owned(),
-        source: Box::new(source),
-    }
-}
 
 impl TlsSecrets {
     /// Connects to the API server.
     ///
     /// # Errors
     /// If there is neither a service account nor a kubeconfig.
-    pub async fn connect() -> Result<Self, TlsSecretError> {
+    pub async fn connect() -> Result<Self, KubernetesError> {
         let client = Client::try_default().await;
         let client = client.map_err(failed("connect to", "the Kubernetes API"))?;
         Ok(Self(Api::default_namespaced(client)))
@@ -42,7 +24,7 @@ impl TlsSecrets {
     ///
     /// # Errors
     /// If the API server does not answer or denies access.
-    pub async fn read(&self, name: &str) -> Result<BTreeMap<String, String>, TlsSecretError> {
+    pub async fn read(&self, name: &str) -> Result<BTreeMap<String, String>, KubernetesError> {
         let secret = self.0.get_opt(name).await;
         let secret = secret.map_err(failed("read secret", name))?;
         let data = secret.and_then(|secret| secret.data).unwrap_or_default();
@@ -61,18 +43,14 @@ impl TlsSecrets {
         &self,
         name: &str,
         values: &BTreeMap<String, String>,
-    ) -> Result<(), TlsSecretError> {
+    ) -> Result<(), KubernetesError> {
         let existing = self.0.get_opt(name).await;
         let existing = existing.map_err(failed("read secret", name))?;
         let exists = existing.is_some();
+        let mut metadata = existing.unwrap_or_default().metadata;
+        metadata.name = Some(name.to_owned());
         let secret = Secret {
-            metadata: existing.map_or_else(
-                || ObjectMeta {
-                    name: Some(name.to_owned()),
-                    ..ObjectMeta::default()
-                },
-                |existing| existing.metadata,
-            ),
+            metadata,
             type_: Some("kubernetes.io/tls".to_owned()),
             string_data: Some(values.clone()),
             ..Secret::default()

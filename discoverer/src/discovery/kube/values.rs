@@ -12,23 +12,16 @@ use runtime::Chain;
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::custom::Cluster;
+use super::{
+    client::{self, KubernetesError},
+    custom::Cluster,
+};
 
 /// Maximum number of concurrent requests.
 const MAX_CONCURRENT_READS: usize = 8;
 
 /// Kind, namespace and name of a Secret or ConfigMap.
 type ObjectRef = (Store, String, String);
-
-/// A Secret or ConfigMap could not be read because of a temporary error.
-#[derive(Debug, thiserror::Error)]
-#[error("read {store:?} {namespace}/{name}")]
-pub(crate) struct ValueError {
-    store: Store,
-    namespace: String,
-    name: String,
-    source: Box<kube::Error>,
-}
 
 /// A cache of values, so that a change of a monitor does not read all of them again.
 #[derive(Debug, Default)]
@@ -44,13 +37,13 @@ impl Values {
     /// value is used.
     ///
     /// # Errors
-    /// [`ValueError`] if a value that is not cached cannot be read.
+    /// [`KubernetesError`] if a value that is not cached cannot be read.
     pub(crate) async fn get(
         &mut self,
         wanted: &BTreeSet<Reference>,
         max_age: Duration,
         cluster: &Cluster,
-    ) -> Result<BTreeMap<Reference, String>, ValueError> {
+    ) -> Result<BTreeMap<Reference, String>, KubernetesError> {
         self.cached
             .retain(|reference, _| wanted.contains(reference));
         let is_old = self.read.is_none_or(|read| read.elapsed() >= max_age);
@@ -89,13 +82,8 @@ impl Values {
                 Err(failed) => {
                     if references.iter().any(|one| !self.cached.contains_key(one)) {
                         let (store, namespace, name) = object;
-                        let source = Box::new(failed);
-                        return Err(ValueError {
-                            store,
-                            namespace,
-                            name,
-                            source,
-                        });
+                        let object = format!("{store:?} {namespace}/{name}");
+                        return Err(client::failed("read", &object)(failed));
                     }
                     warn!(error = %Chain(&failed), "reading value failed, using the cached one");
                     continue;

@@ -136,6 +136,14 @@ fn reason(failed: &watcher::Error) -> String {
     }
 }
 
+/// Returns the HTTP status with which the API server has refused a list.
+pub(super) fn refusal_code(failed: &watcher::Error) -> Option<u16> {
+    match failed {
+        watcher::Error::InitialListFailed(kube::Error::Api(status)) => Some(status.code),
+        _ => None,
+    }
+}
+
 /// Returns whether the resource version of the watch has expired. That is normal, and the watch lists all objects
 /// again.
 pub(super) fn is_expired(failed: &watcher::Error) -> bool {

@@ -1,12 +1,9 @@
 //! A pod with only the fields that target labels use. It needs a tenth of the memory of the full type, most of whose
 //! fields are empty.
-use std::borrow::Cow;
-
 use k8s_openapi::{
-    NamespaceResourceScope, api::core::v1::Pod as Whole,
+    Metadata, NamespaceResourceScope, Resource, api::core::v1::Pod as Whole,
     apimachinery::pkg::apis::meta::v1::ObjectMeta,
 };
-use kube::Resource;
 use serde::Deserialize;
 
 /// A pod. Fields have the names of the Kubernetes API.
@@ -81,30 +78,22 @@ pub(crate) struct ContainerStatus {
 }
 
 impl Resource for Pod {
-    type DynamicType = ();
+    const API_VERSION: &str = Whole::API_VERSION;
+    const GROUP: &str = Whole::GROUP;
+    const KIND: &str = Whole::KIND;
+    const VERSION: &str = Whole::VERSION;
+    const URL_PATH_SEGMENT: &str = Whole::URL_PATH_SEGMENT;
     type Scope = NamespaceResourceScope;
+}
 
-    fn kind(of: &()) -> Cow<'_, str> {
-        Whole::kind(of)
-    }
+impl Metadata for Pod {
+    type Ty = ObjectMeta;
 
-    fn group(of: &()) -> Cow<'_, str> {
-        Whole::group(of)
-    }
-
-    fn version(of: &()) -> Cow<'_, str> {
-        Whole::version(of)
-    }
-
-    fn plural(of: &()) -> Cow<'_, str> {
-        Whole::plural(of)
-    }
-
-    fn meta(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &ObjectMeta {
         &self.metadata
     }
 
-    fn meta_mut(&mut self) -> &mut ObjectMeta {
+    fn metadata_mut(&mut self) -> &mut ObjectMeta {
         &mut self.metadata
     }
 }
