@@ -16,11 +16,7 @@ pub(super) async fn query_number(
     text: &str,
     at: f64,
 ) -> anyhow::Result<Option<f64>> {
-    let query = Query {
-        text: text.to_owned(),
-        end: at,
-        range: None,
-    };
+    let query = Query::instant(text, at);
     // VictoriaMetrics would otherwise return a cached result.
     let path = format!("{}&nocache=1", query.path_and_query());
     let answer = client.get(&path).await?;

@@ -25,7 +25,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 
 use self::system::{Installation, System};
-use crate::print_line;
+use crate::{print_line, table::Table};
 
 /// The benchmarks.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -93,6 +93,23 @@ async fn measure_each<M>(
         measurements.push(measurement.with_context(|| format!("measure {}", one.system))?);
     }
     Ok(measurements)
+}
+
+/// Returns a table with the name, the version and the `cells` of each system.
+fn system_table<'a, M, Cells: IntoIterator<Item = (&'a str, String)>>(
+    all: &[Installation],
+    measured: &[M],
+    cells: impl Fn(&M) -> Cells,
+) -> Table {
+    let mut table = Table::default();
+    for (one, measurement) in all.iter().zip(measured) {
+        let names = [
+            ("system", one.system.to_string()),
+            ("version", one.version.clone()),
+        ];
+        table.push_named(names.into_iter().chain(cells(measurement)));
+    }
+    table
 }
 
 /// Runs a benchmark and prints a table.

@@ -36,7 +36,7 @@ use self::{
     trial::Trial,
     workload::{Expectations, Workload},
 };
-use crate::{compare::Query, duration, now, print_line, shutdown_signal};
+use crate::{compare::Query, duration, now, pleiades_binary, print_line, shutdown_signal};
 
 /// How long the cluster may take to scrape all targets for the first time.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -101,10 +101,7 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
         None => temporary.path().to_owned(),
     };
     let workload = Workload::start(args.samples_per_second, args.interval, &dir).await?;
-    let binary = match &args.pleiades {
-        Some(path) => path.clone(),
-        None => std::env::current_exe()?.with_file_name("pleiades"),
-    };
+    let binary = pleiades_binary(args.pleiades.as_deref())?;
     let cluster = LocalCluster::start(&binary, &workload.config, &dir).await?;
     let mut report = Report::default();
     let result = tokio::select! {
@@ -162,12 +159,9 @@ async fn wait_for_targets(
 ) -> anyhow::Result<Expectations> {
     let started = Instant::now();
     let query = async |text: &str| {
-        let query = Query {
-            text: text.to_owned(),
-            end: now().as_seconds(),
-            range: None,
-        };
-        cluster.query(&query).await
+        cluster
+            .query(&Query::instant(text, now().as_seconds()))
+            .await
     };
     loop {
         match workload.expectations(query).await {

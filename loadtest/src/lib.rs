@@ -31,10 +31,11 @@ mod usage;
 
 use std::{
     io::{self, Write as _},
-    time::{SystemTime, UNIX_EPOCH},
+    path::{Path, PathBuf},
 };
 
-use model::Timestamp;
+use model::{Timestamp, parse_duration as duration};
+use runtime::{Clock as _, SystemClock};
 
 /// Prints a line to standard output and ignores a closed pipe.
 fn print_line(line: &str) {
@@ -56,12 +57,13 @@ async fn shutdown_signal() -> io::Result<()> {
 
 /// Returns the current time.
 fn now() -> Timestamp {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    let millis = since.expect("the clock is past the epoch").as_millis();
-    Timestamp::from_millis(millis as i64)
+    SystemClock.now()
 }
 
-/// Parses a duration in Prometheus' format, for clap.
-fn duration(text: &str) -> Result<model::Millis, model::DurationError> {
-    model::parse_duration(text)
+/// Returns the pleiades binary: `path`, or the one in the directory of this program.
+fn pleiades_binary(path: Option<&Path>) -> io::Result<PathBuf> {
+    match path {
+        Some(path) => Ok(path.to_owned()),
+        None => Ok(std::env::current_exe()?.with_file_name("pleiades")),
+    }
 }

@@ -1,7 +1,7 @@
 //! Starts clusters of real processes with `pleiades local`.
 use std::{fs, net::SocketAddr, path::Path, time::Duration};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 
@@ -33,24 +33,26 @@ pub(super) async fn up(
     flags: &[&str],
 ) -> anyhow::Result<Process> {
     let mut command = Command::new(binary);
-    command.args([
-        "local",
-        "up",
-        "--querier-arg=--web.enable-remote-write-receiver",
-    ]);
-    command
-        .arg("--data-dir")
-        .arg(data)
-        .arg("--config.file")
-        .arg(config);
-    command
-        .arg(format!("--web.listen-address={web}"))
-        .args(flags);
+    command.args(["local", "up", "--data-dir"]).arg(data);
+    command.arg("--querier-arg=--web.enable-remote-write-receiver");
+    command.arg("--config.file").arg(config);
+    command.arg(format!("--web.listen-address={web}"));
+    command.args(flags);
     let supervisor = Process::start(command, &data.with_file_name("local.log"))?;
     supervisor
         .wait_for("ready", START_TIMEOUT)
         .await
         .context("start the cluster")
+}
+
+/// Runs `pleiades local` with `args` on the cluster in the directory `data`.
+pub(super) async fn control(binary: &Path, data: &Path, args: &[&str]) -> anyhow::Result<()> {
+    let mut command = Command::new(binary);
+    command.arg("local").args(args).arg("--data-dir").arg(data);
+    let output = command.output().await?;
+    let (args, error) = (args.join(" "), String::from_utf8_lossy(&output.stderr));
+    ensure!(output.status.success(), "{args}: {}", error.trim());
+    Ok(())
 }
 
 /// Returns the members of the cluster in the directory `data`.

@@ -41,34 +41,25 @@ pub struct Args {
 /// # Errors
 /// If the arguments describe no valid cluster.
 pub fn run(args: &Args) -> anyhow::Result<()> {
-    let mut table = Table::new([
-        "event",
-        "discovery s",
-        "placement s",
-        "streams s",
-        "peak MiB",
-        "assigned %",
-        "max/mean",
-        "Raft KiB",
-        "states MiB",
-        "assignments MiB",
-    ]);
+    let mut table = Table::default();
     let n_replicas = (args.targets.get() * usize::from(args.replication_factor)) as f64;
     let seconds = |time: Duration| format_number(time.as_secs_f64());
     let mebibytes = |n: usize| format_number(n as f64 / f64::from(1 << 20));
     let pid = std::process::id();
     simulate(args, |event, cost| {
-        table.push([
-            event.to_owned(),
-            seconds(cost.discovery),
-            seconds(cost.placement),
-            seconds(cost.streams),
-            (Usage::of(pid)?.peak_rss_bytes >> 20).to_string(),
-            format_number(100.0 * cost.n_upserts as f64 / n_replicas),
-            format_number(cost.imbalance),
-            format_number(cost.raft_bytes as f64 / 1024.0),
-            mebibytes(cost.state_bytes),
-            mebibytes(cost.assignment_bytes),
+        let peak_mib = Usage::of(pid)?.peak_rss_bytes >> 20;
+        let assigned = 100.0 * cost.n_upserts as f64 / n_replicas;
+        table.push_named([
+            ("event", event.to_owned()),
+            ("discovery s", seconds(cost.discovery)),
+            ("placement s", seconds(cost.placement)),
+            ("streams s", seconds(cost.streams)),
+            ("peak MiB", peak_mib.to_string()),
+            ("assigned %", format_number(assigned)),
+            ("max/mean", format_number(cost.imbalance)),
+            ("Raft KiB", format_number(cost.raft_bytes as f64 / 1024.0)),
+            ("states MiB", mebibytes(cost.state_bytes)),
+            ("assignments MiB", mebibytes(cost.assignment_bytes)),
         ]);
         reset_peak(pid)
     })?;

@@ -15,6 +15,7 @@ use crate::{
     duration,
     fleet::{Addresses, Churn, Fleet, Server, Shape},
     print_line,
+    usage::Usage,
 };
 
 /// The accepted growth of memory from the first to the second half of the time after the warm-up, as a fraction.
@@ -120,7 +121,7 @@ async fn watch(args: &Args, pid: u32) -> anyhow::Result<Vec<u64>> {
     let mut resident = Vec::new();
     for minute in 1..=n_minutes {
         tokio::time::sleep(MINUTE).await;
-        let n_resident = resident_bytes(pid)?;
+        let n_resident = Usage::of(pid)?.rss_bytes;
         let n_stored = disk_bytes(&args.data_dir.join("data"));
         let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
         print_line(&format!(
@@ -131,15 +132,6 @@ async fn watch(args: &Args, pid: u32) -> anyhow::Result<Vec<u64>> {
         resident.push(n_resident);
     }
     Ok(resident)
-}
-
-fn resident_bytes(pid: u32) -> anyhow::Result<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let kib = status.lines().find_map(|line| {
-        let text = line.strip_prefix("VmRSS:")?;
-        text.trim().trim_end_matches(" kB").parse::<u64>().ok()
-    });
-    Ok(kib.context("/proc reports no resident memory")? * 1024)
 }
 
 /// Returns the total size of all files in a directory, which may change meanwhile.

@@ -2,7 +2,7 @@
 use std::fmt;
 
 /// A table with a header. The first column is aligned left, all others right.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Table {
     rows: Vec<Vec<String>>,
 }
@@ -18,6 +18,16 @@ impl Table {
     /// Adds a row.
     pub(super) fn push<const N: usize>(&mut self, row: [String; N]) {
         self.rows.push(row.to_vec());
+    }
+
+    /// Adds a row of cells with the names of their columns. Those of the first row become the header.
+    pub(super) fn push_named<'a>(&mut self, cells: impl IntoIterator<Item = (&'a str, String)>) {
+        let (head, row): (Vec<_>, _) = cells
+            .into_iter()
+            .map(|(name, cell)| (name.to_owned(), cell))
+            .unzip();
+        self.rows.extend(self.rows.is_empty().then_some(head));
+        self.rows.push(row);
     }
 }
 
@@ -56,6 +66,17 @@ pub(super) fn format_number(value: f64) -> String {
         v if v >= 1.0 => format!("{value:.2}"),
         _ => format!("{value:.3}"),
     }
+}
+
+/// Numbers with the names of their columns.
+pub(super) type Costs = Vec<(&'static str, f64)>;
+
+/// Formats each of `costs` with its ratio to the same column of `reference`.
+pub(super) fn with_ratios(costs: &Costs, reference: &Costs) -> Vec<(&'static str, String)> {
+    let pairs = costs.iter().zip(reference);
+    Vec::from_iter(
+        pairs.map(|((name, cost), (_, reference))| (*name, with_ratio(*cost, *reference))),
+    )
 }
 
 /// Formats `value` with its ratio to `reference` in parentheses.

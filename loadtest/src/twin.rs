@@ -27,7 +27,7 @@ use self::{
     script::Script,
     trial::{Binaries, Verdict},
 };
-use crate::print_line;
+use crate::{pleiades_binary, print_line};
 
 /// The number of differences that are printed for a seed.
 const N_SHOWN: usize = 6;
@@ -86,10 +86,7 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
     let binaries = &Binaries {
         is_old: String::from_utf8_lossy(&version).contains("version 2."),
         prometheus: args.prometheus.clone(),
-        pleiades: match &args.pleiades {
-            Some(path) => path.clone(),
-            None => std::env::current_exe()?.with_file_name("pleiades"),
-        },
+        pleiades: pleiades_binary(args.pleiades.as_deref())?,
     };
     let jobs = args.jobs.max(1);
     // After an error, the trials that run may end, so that they stop their processes.

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use model::Millis;
-use serde::Deserialize;
+use serde_json::Value;
 use tokio::process::Command;
 
 use super::{
@@ -14,10 +14,11 @@ use super::{
     history::History,
     receiver::Receiver,
     system::{Installation, System},
+    system_table,
 };
 use crate::{
     print_line,
-    table::{Table, format_number, with_ratio},
+    table::{format_number, with_ratio},
     usage::disk_bytes,
 };
 
@@ -47,15 +48,13 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         let size = size.with_context(|| format!("flush and compact {}", one.system))?;
         sizes.push(size as f64 / dataset.n_samples as f64);
     }
-    let mut table = Table::new(["system", "version", "MiB", "bytes / sample"]);
-    for (one, size) in installed.iter().zip(&sizes) {
-        table.push([
-            one.system.to_string(),
-            one.version.clone(),
-            format_number(size * dataset.n_samples as f64 / f64::from(1 << 20)),
-            with_ratio(*size, sizes[0]),
-        ]);
-    }
+    let table = system_table(&installed, &sizes, |size| {
+        let mib = format_number(size * dataset.n_samples as f64 / f64::from(1 << 20));
+        [
+            ("MiB", mib),
+            ("bytes / sample", with_ratio(*size, sizes[0])),
+        ]
+    });
     print_line(&format!(
         "{} samples; (ratios to {}):\n\n{table}",
         dataset.n_samples, installed[0].system
@@ -75,9 +74,10 @@ async fn compacted_bytes(installed: &Installation, system: Receiver) -> anyhow::
         }
         System::Prometheus => {
             let answer = system.client.post("/api/v1/admin/tsdb/snapshot").await?;
-            let answer: Snapshot = serde_json::from_slice(&answer)?;
+            let mut answer: Value = serde_json::from_slice(&answer)?;
+            let name: String = serde_json::from_value(answer["data"]["name"].take())?;
             let data = system.stop().await?;
-            measure(&data.join("snapshots").join(answer.data.name))
+            measure(&data.join("snapshots").join(name))
         }
         System::VictoriaMetrics => {
             for path in ["/internal/force_flush", "/internal/force_merge"] {
@@ -91,15 +91,4 @@ async fn compacted_bytes(installed: &Installation, system: Receiver) -> anyhow::
 
 fn measure(folder: &Path) -> anyhow::Result<u64> {
     disk_bytes(folder).with_context(|| format!("measure {}", folder.display()))
-}
-
-/// The response of Prometheus to a snapshot request.
-#[derive(Debug, Deserialize)]
-struct Snapshot {
-    data: Name,
-}
-
-#[derive(Debug, Deserialize)]
-struct Name {
-    name: String,
 }

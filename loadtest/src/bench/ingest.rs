@@ -6,12 +6,12 @@ use std::{path::PathBuf, time::Duration};
 use model::{Millis, format_duration};
 use tokio::time::{Instant, sleep_until};
 
-use super::{SystemArgs, measure_each, scraper::Scraper, system::Installation};
+use super::{SystemArgs, measure_each, scraper::Scraper, system::Installation, system_table};
 use crate::{
     duration,
     fleet_process::FleetProcess,
     print_line,
-    table::{Table, with_ratio},
+    table::{Costs, with_ratios},
 };
 
 /// The interval at which memory is measured.
@@ -45,29 +45,15 @@ pub struct Args {
     systems: SystemArgs,
 }
 
-/// The costs of one system.
-struct Measurement {
-    cpu_per_million: f64,
-    steady_per_series: f64,
-    peak_per_series: f64,
-    written_per_sample: f64,
-    disk_per_sample: f64,
-}
-
 pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     let work = args.systems.work_dir()?;
     let mut flags = vec![format!("--targets={}", args.targets)];
     if args.pages.is_empty() {
-        flags.extend([
-            format!("--series={}", args.series),
-            format!("--churn={}", args.churn),
-        ])
-    } else {
-        flags.extend(
-            args.pages
-                .iter()
-                .map(|p| format!("--pages={}", p.display())),
-        )
+        flags.push(format!("--series={}", args.series));
+        flags.push(format!("--churn={}", args.churn));
+    }
+    for page in &args.pages {
+        flags.push(format!("--pages={}", page.display()));
     }
     if !args.replication_factors.is_empty() {
         return replication::compare(&args, &flags, work.path()).await;
@@ -84,7 +70,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         format_duration(args.interval),
         format_duration(args.duration),
         all[0].system,
-        table(&all, &measured)
+        system_table(&all, &measured, |one| with_ratios(one, &measured[0]))
     ));
     Ok(())
 }
@@ -94,7 +80,7 @@ async fn measure(
     args: &Args,
     fleet: &FleetProcess,
     work: &std::path::Path,
-) -> anyhow::Result<Measurement> {
+) -> anyhow::Result<Costs> {
     let n_before = fleet.samples().await?;
     let mut scraper = Scraper::start(installed, work, &[&fleet.targets], args.interval)?;
     let up = args.targets as f64;
@@ -122,36 +108,12 @@ async fn measure(
     let (n_series, n_samples) = (n_series as f64, n_samples as f64);
     let written = scraper.usage()?.written_bytes as f64;
     let disk = scraper.stop().await? as f64;
-    Ok(Measurement {
-        cpu_per_million: (after.cpu_seconds - before.cpu_seconds) / n_samples * 1e6,
-        steady_per_series: rss_sum / n_measured / n_series,
-        peak_per_series: after.peak_rss_bytes as f64 / n_series,
-        written_per_sample: written / n_all,
-        disk_per_sample: disk / n_all,
-    })
-}
-
-fn table(all: &[Installation], measured: &[Measurement]) -> Table {
-    let mut table = Table::new([
-        "system",
-        "version",
-        "CPU s / million samples",
-        "RSS / series, steady",
-        "RSS / series, peak",
-        "bytes written / sample",
-        "bytes on disk / sample",
-    ]);
-    let first = &measured[0];
-    for (installed, one) in all.iter().zip(measured) {
-        table.push([
-            installed.system.to_string(),
-            installed.version.clone(),
-            with_ratio(one.cpu_per_million, first.cpu_per_million),
-            with_ratio(one.steady_per_series, first.steady_per_series),
-            with_ratio(one.peak_per_series, first.peak_per_series),
-            with_ratio(one.written_per_sample, first.written_per_sample),
-            with_ratio(one.disk_per_sample, first.disk_per_sample),
-        ]);
-    }
-    table
+    let cpu = after.cpu_seconds - before.cpu_seconds;
+    Ok(vec![
+        ("CPU s / million samples", cpu / n_samples * 1e6),
+        ("RSS / series, steady", rss_sum / n_measured / n_series),
+        ("RSS / series, peak", after.peak_rss_bytes as f64 / n_series),
+        ("bytes written / sample", written / n_all),
+        ("bytes on disk / sample", disk / n_all),
+    ])
 }

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 use anyhow::Context as _;
 use model::{Millis, format_duration};
 
-use super::{SystemArgs, measure_each, scraper::Scraper, system::Installation};
+use super::{SystemArgs, measure_each, scraper::Scraper, system::Installation, system_table};
 use crate::{
     duration,
     fleet_process::FleetProcess,
@@ -127,29 +127,16 @@ fn deviations(
 }
 
 fn table(all: &[Installation], measured: &[Measurement]) -> Table {
-    let mut table = Table::new([
-        "system",
-        "version",
-        "scrapes",
-        "deviation p50, ms",
-        "p99",
-        "max",
-        "cores",
-    ]);
-    let first = &measured[0];
-    let millis = |time: Duration| time.as_secs_f64() * 1e3;
-    for (installed, one) in all.iter().zip(measured) {
-        table.push([
-            installed.system.to_string(),
-            installed.version.clone(),
-            one.n_gaps.to_string(),
-            format_number(millis(one.p50)),
-            format_number(millis(one.p99)),
-            format_number(millis(one.max)),
-            with_ratio(one.cpu_cores, first.cpu_cores),
-        ]);
-    }
-    table
+    let millis = |time: Duration| format_number(time.as_secs_f64() * 1e3);
+    system_table(all, measured, |one| {
+        [
+            ("scrapes", one.n_gaps.to_string()),
+            ("deviation p50, ms", millis(one.p50)),
+            ("p99", millis(one.p99)),
+            ("max", millis(one.max)),
+            ("cores", with_ratio(one.cpu_cores, measured[0].cpu_cores)),
+        ]
+    })
 }
 
 #[cfg(test)]

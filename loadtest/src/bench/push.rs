@@ -6,7 +6,7 @@ use model::Millis;
 use super::{SystemArgs, history::History, receiver::Receiver};
 use crate::{
     print_line,
-    table::{Table, with_ratio},
+    table::{Table, with_ratios},
     usage::disk_bytes,
 };
 
@@ -24,14 +24,7 @@ pub struct Args {
 
 pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     let installed = args.systems.find().await?;
-    let mut table = Table::new([
-        "samples per series",
-        "system",
-        "CPU s / million samples",
-        "bytes written / sample",
-        "bytes on disk / sample",
-        "peak RSS, MiB",
-    ]);
+    let mut table = Table::default();
     for n in &args.samples_per_series {
         let work = args.systems.work_dir()?;
         let mut systems = Vec::new();
@@ -45,24 +38,20 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         let (n_samples, mut first) = (dataset.n_samples as f64, None);
         for (one, system) in installed.iter().zip(&mut systems) {
             let usage = system.usage()?;
-            let costs = [
-                usage.cpu_seconds / n_samples * 1e6,
-                usage.written_bytes as f64 / n_samples,
-                disk_bytes(&system.data)? as f64 / n_samples,
-                usage.peak_rss_bytes as f64 / f64::from(1 << 20),
+            let (written, stored) = (usage.written_bytes as f64, disk_bytes(&system.data)? as f64);
+            let (cpu, peak) = (usage.cpu_seconds, usage.peak_rss_bytes as f64);
+            let costs = vec![
+                ("CPU s / million samples", cpu / n_samples * 1e6),
+                ("bytes written / sample", written / n_samples),
+                ("bytes on disk / sample", stored / n_samples),
+                ("peak RSS, MiB", peak / f64::from(1 << 20)),
             ];
             let all = r#"sum(count_over_time(service_info[1y])) / count(service_info) * count({job!=""})"#;
             system.wait_for_value(all, dataset.end, n_samples).await?;
-            let first = *first.get_or_insert(costs);
-            let [cpu, written, stored, rss] = [0, 1, 2, 3].map(|i| with_ratio(costs[i], first[i]));
-            table.push([
-                n.to_string(),
-                format!("{} {}", one.system, one.version),
-                cpu,
-                written,
-                stored,
-                rss,
-            ]);
+            let name = format!("{} {}", one.system, one.version);
+            let names = [("samples per series", n.to_string()), ("system", name)];
+            let costs = with_ratios(&costs, first.get_or_insert_with(|| costs.clone()));
+            table.push_named(names.into_iter().chain(costs));
         }
     }
     print_line(&format!("(ratios to {})\n\n{table}", installed[0].system));

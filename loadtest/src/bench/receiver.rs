@@ -80,31 +80,21 @@ impl Receiver {
         text: &str,
         flags: &[&str],
     ) -> anyhow::Result<Self> {
-        let name = installed.system.to_string();
-        let folder = work.join(&name);
-        std::fs::create_dir(&folder).with_context(|| format!("create {}", folder.display()))?;
-        let config = folder.join("prometheus.yml");
-        std::fs::write(&config, text)?;
-        let listen = runtime::free_listener()?.local_addr()?;
-        let data = folder.join("data");
-        let mut command = installed.command(&config, &data, listen);
-        let ready = match installed.system {
-            System::Pleiades | System::Prometheus => {
-                command.args([
-                    "--web.enable-remote-write-receiver",
-                    "--web.enable-admin-api",
-                ]);
-                "/-/ready"
-            }
-            System::VictoriaMetrics => "/health",
+        let folder = installed.prepare(work, text)?;
+        let apis = [
+            "--web.enable-remote-write-receiver",
+            "--web.enable-admin-api",
+        ];
+        let (ready, apis) = match installed.system {
+            System::Pleiades | System::Prometheus => ("/-/ready", &apis[..]),
+            System::VictoriaMetrics => ("/health", &[][..]),
         };
-        command.args(flags);
-        let process = Process::start(command, &folder.join("log"))?;
+        let (process, client) = installed.launch(&folder, &[apis, flags].concat())?;
         let mut receiver = Self {
-            client: api::client(listen)?,
-            data,
+            name: installed.system.to_string(),
+            client,
+            data: folder.join("data"),
             process,
-            name,
             members: BTreeMap::new(),
         };
         let started = Instant::now();

@@ -4,12 +4,12 @@ use std::{path::Path, time::Duration};
 use anyhow::Context as _;
 use model::{Millis, format_duration};
 
-use super::{SystemArgs, measure_each, scraper::Scraper, system::Installation};
+use super::{SystemArgs, measure_each, scraper::Scraper, system::Installation, system_table};
 use crate::{
     duration,
     fleet_process::FleetProcess,
     now, print_line,
-    table::{Table, with_ratio},
+    table::{Costs, with_ratios},
 };
 
 /// The time between the evaluation time of the query and the kill. VictoriaMetrics loses the samples of the last 5 s.
@@ -34,15 +34,6 @@ pub struct Args {
     systems: SystemArgs,
 }
 
-/// The restart of one system.
-struct Measurement {
-    /// Seconds until a query returns all values of `up`.
-    up: f64,
-    /// Seconds until a query returns all series.
-    all_series: f64,
-    cpu_seconds: f64,
-}
-
 pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     let all = args.systems.find().await?;
     let work = args.systems.work_dir()?;
@@ -54,22 +45,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     let measure = async |one: &Installation| measure(one, &args, &fleet, work.path()).await;
     let measured = measure_each(&all, measure).await?;
     fleet.stop().await?;
-    let mut table = Table::new([
-        "system",
-        "version",
-        "seconds until `up` is complete",
-        "until all series are complete",
-        "CPU s",
-    ]);
-    for (installed, one) in all.iter().zip(&measured) {
-        table.push([
-            installed.system.to_string(),
-            installed.version.clone(),
-            with_ratio(one.up, measured[0].up),
-            with_ratio(one.all_series, measured[0].all_series),
-            with_ratio(one.cpu_seconds, measured[0].cpu_seconds),
-        ]);
-    }
+    let table = system_table(&all, &measured, |one| with_ratios(one, &measured[0]));
     print_line(&format!(
         "{} targets x {} series every {}, killed after {} (ratios to {}):\n\n{table}",
         args.targets,
@@ -86,7 +62,7 @@ async fn measure(
     args: &Args,
     fleet: &FleetProcess,
     work: &Path,
-) -> anyhow::Result<Measurement> {
+) -> anyhow::Result<Costs> {
     let mut scraper = Scraper::start(installed, work, &[&fleet.targets], args.interval)?;
     let up = args.targets as f64;
     scraper.wait_for_value("sum(up)", None, up).await?;
@@ -105,9 +81,12 @@ async fn measure(
     let rest: Duration = scraper.wait_for_value(query, Some(at), expected).await?;
     let cpu_seconds = scraper.usage()?.cpu_seconds;
     scraper.stop().await?;
-    Ok(Measurement {
-        up: first.as_secs_f64(),
-        all_series: (first + rest).as_secs_f64(),
-        cpu_seconds,
-    })
+    Ok(vec![
+        ("seconds until `up` is complete", first.as_secs_f64()),
+        (
+            "until all series are complete",
+            (first + rest).as_secs_f64(),
+        ),
+        ("CPU s", cpu_seconds),
+    ])
 }

@@ -26,9 +26,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(super) struct Scraper {
     installed: Installation,
-    config: PathBuf,
-    data: PathBuf,
-    log: PathBuf,
+    folder: PathBuf,
     process: Process,
     client: Client,
 }
@@ -41,17 +39,15 @@ impl Scraper {
         targets: &[&Path],
         interval: Millis,
     ) -> anyhow::Result<Self> {
-        let folder = work.join(installed.system.to_string());
-        std::fs::create_dir(&folder).with_context(|| format!("create {}", folder.display()))?;
-        let (config, data) = (folder.join("prometheus.yml"), folder.join("data"));
-        std::fs::write(&config, scrape_config(targets, interval))?;
-        let log = folder.join("log");
-        let (process, client) = launch(installed, &config, &data, &log)?;
+        let folder = installed.prepare(work, &scrape_config(targets, interval))?;
+        Self::launch(installed.clone(), folder)
+    }
+
+    fn launch(installed: Installation, folder: PathBuf) -> anyhow::Result<Self> {
+        let (process, client) = installed.launch(&folder, &[])?;
         Ok(Self {
-            installed: installed.clone(),
-            config,
-            data,
-            log,
+            installed,
+            folder,
             process,
             client,
         })
@@ -69,9 +65,8 @@ impl Scraper {
         let mut last = String::new();
         while started.elapsed() < TIMEOUT {
             self.process.check_running()?;
-            match api::query_number(&self.client, text, at.unwrap_or_else(|| now().as_seconds()))
-                .await
-            {
+            let at = at.unwrap_or_else(|| now().as_seconds());
+            match self.query(text, at).await {
                 Ok(Some(found)) if found == expected => return Ok(started.elapsed()),
                 Ok(found) => last = format!("it returned {found:?}"),
                 Err(error) => last = format!("{error:#}"),
@@ -95,18 +90,14 @@ impl Scraper {
     /// Kills the system and starts it again with its data.
     pub(super) async fn kill_and_restart(self) -> anyhow::Result<Self> {
         self.process.kill().await?;
-        let (process, client) = launch(&self.installed, &self.config, &self.data, &self.log)?;
-        Ok(Self {
-            process,
-            client,
-            ..self
-        })
+        Self::launch(self.installed, self.folder)
     }
 
     /// Stops the system and returns the size of its data in bytes.
     pub(super) async fn stop(self) -> anyhow::Result<u64> {
         self.process.stop().await?;
-        disk_bytes(&self.data).with_context(|| format!("measure {}", self.data.display()))
+        let data = self.folder.join("data");
+        disk_bytes(&data).with_context(|| format!("measure {}", data.display()))
     }
 }
 
@@ -122,16 +113,4 @@ pub(super) fn scrape_config(targets: &[&Path], interval: Millis) -> String {
              file_sd_configs:\n  - files: [{}]\n",
         targets.join(", ")
     )
-}
-
-/// Starts the process of a system on a free port.
-fn launch(
-    installed: &Installation,
-    config: &Path,
-    data: &Path,
-    log: &Path,
-) -> anyhow::Result<(Process, Client)> {
-    let listen = runtime::free_listener()?.local_addr()?;
-    let process = Process::start(installed.command(config, data, listen), log)?;
-    Ok((process, api::client(listen)?))
 }

@@ -1,12 +1,13 @@
 //! The systems to compare: finds their binaries and versions, and starts them.
 use std::{
     fmt, io,
-    net::SocketAddr,
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context as _, bail};
 use tokio::process::Command;
+
+use crate::{api, compare::Client, process::Process};
 
 /// A monitoring system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -43,10 +44,7 @@ impl Installation {
     /// Finds `system`. `pleiades` is the path of that binary, by default in the directory of this program.
     pub(super) async fn find(system: System, pleiades: Option<&Path>) -> anyhow::Result<Self> {
         let binary = match system {
-            System::Pleiades => match pleiades {
-                Some(path) => path.to_owned(),
-                None => std::env::current_exe()?.with_file_name("pleiades"),
-            },
+            System::Pleiades => crate::pleiades_binary(pleiades)?,
             System::Prometheus | System::VictoriaMetrics => PathBuf::from(system.to_string()),
         };
         let flag = match system {
@@ -85,18 +83,27 @@ impl Installation {
         &self.binary
     }
 
-    /// Returns the command that starts the system with its default settings. `config` is in Prometheus' format.
-    pub(super) fn command(&self, config: &Path, data: &Path, listen: SocketAddr) -> Command {
+    /// Creates the directory of the system in `work`, with the configuration `text`.
+    pub(super) fn prepare(&self, work: &Path, text: &str) -> anyhow::Result<PathBuf> {
+        let folder = work.join(self.system.to_string());
+        std::fs::create_dir(&folder).with_context(|| format!("create {}", folder.display()))?;
+        std::fs::write(folder.join("prometheus.yml"), text)?;
+        Ok(folder)
+    }
+
+    /// Starts the system in a `folder` from [`Self::prepare`] on a free port, with its default settings and `flags`.
+    pub(super) fn launch(
+        &self,
+        folder: &Path,
+        flags: &[&str],
+    ) -> anyhow::Result<(Process, Client)> {
+        let listen = runtime::free_listener()?.local_addr()?;
+        let (config, data) = (folder.join("prometheus.yml"), folder.join("data"));
         let (config, data) = (config.display(), data.display());
         let mut command = Command::new(&self.binary);
+        command.args((self.system == System::Pleiades).then_some("all"));
         match self.system {
-            System::Pleiades => command.args([
-                "all".to_owned(),
-                format!("--config.file={config}"),
-                format!("--storage.tsdb.path={data}"),
-                format!("--web.listen-address={listen}"),
-            ]),
-            System::Prometheus => command.args([
+            System::Pleiades | System::Prometheus => command.args([
                 format!("--config.file={config}"),
                 format!("--storage.tsdb.path={data}"),
                 format!("--web.listen-address={listen}"),
@@ -109,7 +116,9 @@ impl Installation {
                 "-search.maxUniqueTimeseries=10000000".to_owned(),
             ]),
         };
-        command
+        command.args(flags);
+        let process = Process::start(command, &folder.join("log"))?;
+        Ok((process, api::client(listen)?))
     }
 }
 

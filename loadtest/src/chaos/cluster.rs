@@ -9,10 +9,7 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
 use serde_json::Value;
-use tokio::{
-    process::Command,
-    time::{Instant, sleep, timeout},
-};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::relay::Relays;
 use crate::{
@@ -99,18 +96,7 @@ impl LocalCluster {
 
     /// Runs `pleiades local` with `args`.
     pub(super) async fn control(&self, args: &[&str]) -> anyhow::Result<()> {
-        let mut command = Command::new(&self.program);
-        command.arg("local").args(args);
-        command.arg(format!("--data-dir={}", self.data.display()));
-        let output = command.output().await?;
-        let error = String::from_utf8_lossy(&output.stderr);
-        ensure!(
-            output.status.success(),
-            "{}: {}",
-            args.join(" "),
-            error.trim()
-        );
-        Ok(())
+        local::control(&self.program, &self.data, args).await
     }
 
     /// Starts the member `id` and waits until it is ready.

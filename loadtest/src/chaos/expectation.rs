@@ -60,11 +60,7 @@ impl Expectation {
     fn query(&self, window: Window, text: impl Fn(&str) -> String) -> Option<Query> {
         let (end, n_slots) = self.slots(window);
         let range = self.interval.as_millis() * n_slots as i64;
-        (n_slots > 0).then(|| Query {
-            text: text(&format!("{range}ms")),
-            end: end.as_seconds(),
-            range: None,
-        })
+        (n_slots > 0).then(|| Query::instant(text(&format!("{range}ms")), end.as_seconds()))
     }
 
     /// Returns what is missing according to the answer to the query [`counts`](Self::counts).

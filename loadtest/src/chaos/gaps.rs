@@ -54,23 +54,13 @@ impl AddAssign for Gaps {
 
 impl fmt::Display for Gaps {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            n_series,
-            n_samples,
-            most,
-            n_excessive,
-        } = self;
-        match (n_series, n_excessive) {
+        let (n_series, n_samples, most) = (self.n_series, self.n_samples, self.most);
+        let lack = format!("{n_series} series lack {n_samples} samples, up to {most} each");
+        match (n_series, self.n_excessive) {
             (0, 0) => f.write_str("no gaps"),
-            (0, _) => write!(f, "{n_excessive} series have too many samples"),
-            (_, 0) => write!(
-                f,
-                "{n_series} series lack {n_samples} samples, up to {most} each"
-            ),
-            _ => write!(
-                f,
-                "{n_series} series lack {n_samples} samples, up to {most} each, and {n_excessive} have too many"
-            ),
+            (0, n_excessive) => write!(f, "{n_excessive} series have too many samples"),
+            (_, 0) => f.write_str(&lack),
+            (_, n_excessive) => write!(f, "{lack}, and {n_excessive} have too many"),
         }
     }
 }

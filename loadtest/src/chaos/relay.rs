@@ -36,12 +36,8 @@ struct Connection {
 
 impl Isolated {
     fn has(self, connection: Connection) -> bool {
-        let Connection {
-            client,
-            relay,
-            server,
-        } = connection;
-        self.grpc == server || sockets::is_owner(self.pid, client.port(), relay.port())
+        let (client, relay) = (connection.client.port(), connection.relay.port());
+        self.grpc == connection.server || sockets::is_owner(self.pid, client, relay)
     }
 }
 

@@ -27,24 +27,14 @@ impl Measurement {
     /// Describes everything that fell short.
     fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
-        if let Err(error) = &self.injected {
-            problems.push(format!("{error:#}"));
-        }
-        if let Err(error) = &self.repaired {
-            problems.push(format!("{error:#}"));
-        }
+        let errors = [self.injected.as_ref().err(), self.repaired.as_ref().err()];
+        problems.extend(errors.iter().flatten().map(|error| format!("{error:#}")));
         problems.extend(descriptions("all ingesters", &self.samples));
         for (id, samples) in &self.without {
             problems.extend(descriptions(&format!("without {id}"), samples));
         }
-        let Answers {
-            wrong,
-            failed,
-            first_problem,
-            ..
-        } = &self.answers;
-        if let Some(first) = first_problem {
-            let n = wrong + failed;
+        if let Some(first) = &self.answers.first_problem {
+            let n = self.answers.wrong + self.answers.failed;
             problems.push(format!(
                 "{n} queries failed or lacked a warning, the first: {first}"
             ));

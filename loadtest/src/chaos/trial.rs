@@ -45,14 +45,12 @@ impl Trial<'_> {
         let start = now();
         let mut answers = Answers::default();
         let series = &self.expectations.one_per_target;
-        let measurement = tokio::select! {
+        let mut measurement = tokio::select! {
             measurement = self.measure(fault, args, start) => measurement?,
             never = ask_every_second(self.cluster, series, start, self.delay, &mut answers) => match never {},
         };
-        Ok(Measurement {
-            answers,
-            ..measurement
-        })
+        measurement.answers = answers;
+        Ok(measurement)
     }
 
     /// Returns everything except for the answers during the fault.

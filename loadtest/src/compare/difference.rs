@@ -1,7 +1,7 @@
 //! Compares two responses of the query API.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::Query;
 
@@ -22,14 +22,11 @@ pub fn differences(
             &answer["data"]["resultType"],
         ]
         .map(Value::to_string)
+        .join(" ")
     };
     let (left_summary, right_summary) = (summary(left), summary(right));
     if left_summary != right_summary {
-        return vec![both(
-            "response",
-            &left_summary.join(" "),
-            &right_summary.join(" "),
-        )];
+        return vec![both("response", &left_summary, &right_summary)];
     }
     let (left, right) = (&left["data"]["result"], &right["data"]["result"]);
     let is_series = |result: &Value| {
@@ -39,25 +36,14 @@ pub fn differences(
     };
     if !is_series(left) || !is_series(right) {
         let (left, right) = (left.to_string(), right.to_string());
-        return (left != right)
-            .then(|| both("result", &left, &right))
-            .into_iter()
-            .collect();
+        return Vec::from_iter((left != right).then(|| both("result", &left, &right)));
     }
     let (left, right) = (series(left, without_labels), series(right, without_labels));
     let mut found = compare_series(&left, &right);
-    let names = |series: &[Series]| {
-        series
-            .iter()
-            .map(|series| series.name.clone())
-            .collect::<Vec<_>>()
-    };
-    if found.is_empty() && query.is_ordered() && names(&left) != names(&right) {
-        found.push(both(
-            "order",
-            &names(&left).join(" "),
-            &names(&right).join(" "),
-        ));
+    if found.is_empty() && query.is_ordered() {
+        let names = |series: &[Series]| Vec::from_iter(series.iter().map(|s| &*s.name)).join(" ");
+        let (left, right) = (names(&left), names(&right));
+        found.extend((left != right).then(|| both("order", &left, &right)));
     }
     found
 }
@@ -73,13 +59,8 @@ struct Series {
 fn series(result: &Value, without_labels: &[String]) -> Vec<Series> {
     let list = result.as_array().into_iter().flatten();
     list.map(|series| {
-        let labels: Map<String, Value> = series["metric"]
-            .as_object()
-            .into_iter()
-            .flatten()
-            .filter(|(name, _)| !without_labels.contains(name))
-            .map(|(name, value)| (name.clone(), value.clone()))
-            .collect();
+        let mut labels = series["metric"].as_object().cloned().unwrap_or_default();
+        labels.retain(|name, _| !without_labels.contains(name));
         let mut points = BTreeMap::new();
         for kind in ["value", "histogram", "values", "histograms"] {
             let of_kind = &series[kind];
@@ -114,11 +95,8 @@ fn compare_series(left: &[Series], right: &[Series]) -> Vec<String> {
         match right.remove(&name) {
             None => found.push(format!("{name} only on the left")),
             Some(theirs) if ours.len() != theirs.len() => {
-                found.push(both(
-                    &name,
-                    &format!("{} times", ours.len()),
-                    &format!("{} times", theirs.len()),
-                ));
+                let [ours, theirs] = [ours, theirs].map(|all| format!("{} times", all.len()));
+                found.push(both(&name, &ours, &theirs));
             }
             Some(theirs) => {
                 for (ours, theirs) in ours.iter().zip(&theirs) {
@@ -127,11 +105,9 @@ fn compare_series(left: &[Series], right: &[Series]) -> Vec<String> {
             }
         }
     }
-    found.extend(
-        right
-            .into_keys()
-            .map(|name| format!("{name} only on the right")),
-    );
+    for name in right.keys() {
+        found.push(format!("{name} only on the right"));
+    }
     found
 }
 
@@ -142,15 +118,8 @@ fn compare_points(
     right: &BTreeMap<String, String>,
     found: &mut Vec<String>,
 ) {
-    let none = "no value".to_owned();
-    let mut times: Vec<&String> = left.keys().chain(right.keys()).collect();
-    times.sort();
-    times.dedup();
-    for at in times {
-        let (ours, theirs) = (
-            left.get(at).unwrap_or(&none),
-            right.get(at).unwrap_or(&none),
-        );
+    for at in BTreeSet::from_iter(left.keys().chain(right.keys())) {
+        let [ours, theirs] = [left, right].map(|points| points.get(at).map_or("no value", |v| v));
         if ours != theirs {
             found.push(both(&format!("{name} {at}"), ours, theirs));
         }

@@ -43,6 +43,12 @@ pub struct Query {
 }
 
 impl Query {
+    /// Returns an instant query at the Unix time `end`.
+    pub fn instant(text: impl Into<String>, end: f64) -> Self {
+        let (text, range) = (text.into(), None);
+        Self { text, end, range }
+    }
+
     /// Returns the path and the parameters of the API request.
     pub fn path_and_query(&self) -> String {
         let mut parameters = form_urlencoded::Serializer::new(String::new());

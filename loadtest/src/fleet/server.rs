@@ -130,56 +130,31 @@ impl Server {
     /// # Errors
     /// If a listener fails.
     pub async fn run(self) -> io::Result<()> {
-        let targets: Arc<str> = self.targets_json().into();
-        let samples: Arc<AtomicU64> = Arc::default();
-        let gaps = Arc::new(Gaps::new(self.fleet.shape().targets));
-        let all_targets = 0..self.fleet.shape().targets;
-        let n_series: usize = all_targets.map(|i| self.fleet.n_series(i)).sum();
+        let n_targets = self.fleet.shape().targets;
+        let pages = Arc::new(Pages {
+            targets: self.targets_json(),
+            n_series: (0..n_targets).map(|i| self.fleet.n_series(i)).sum(),
+            fleet: self.fleet,
+            gzip: self.gzip,
+            lengths: self.bound.iter().map(|_| AtomicUsize::new(0)).collect(),
+            samples: AtomicU64::new(0),
+            gaps: Gaps::new(n_targets),
+        });
         let mut serving = JoinSet::new();
         for (i, listener) in self.listeners.into_iter().enumerate() {
-            let pages = Pages {
-                fleet: Arc::clone(&self.fleet),
-                gzip: self.gzip,
-                length: Arc::default(),
-                samples: Arc::clone(&samples),
-                gaps: Arc::clone(&gaps),
+            let by_port =
+                async move |pages: PagesState, headers: HeaderMap| pages.respond(i, &headers);
+            let (path, page) = match self.addresses {
+                Addresses::PathPerTarget => ("/t/{target}/metrics", get(by_path)),
+                Addresses::PortPerTarget => ("/metrics", get(by_port)),
             };
-            let router = match self.addresses {
-                Addresses::PathPerTarget => {
-                    Router::new().route("/t/{target}/metrics", get(by_path))
-                }
-                Addresses::PortPerTarget => Router::new().route(
-                    "/metrics",
-                    get(
-                        async move |State(pages): State<Pages>, headers: HeaderMap| {
-                            pages.respond(i, &headers)
-                        },
-                    ),
-                ),
-            };
-            let targets = Arc::clone(&targets);
-            let list = async move || {
-                (
-                    [(header::CONTENT_TYPE, "application/json")],
-                    targets.to_string(),
-                )
-            };
-            let samples = Arc::clone(&samples);
-            let stats = async move || {
-                let samples = samples.load(Ordering::Relaxed);
-                json!({ "samples": samples, "series": n_series }).to_string()
-            };
-            let gaps = Arc::clone(&gaps);
-            let gaps = async move || {
-                let (targets, micros): (Vec<_>, Vec<_>) = gaps.take().into_iter().unzip();
-                json!({ "targets": targets, "micros": micros }).to_string()
-            };
-            let router = router
-                .route("/targets", get(list))
+            let router = Router::new()
+                .route(path, page)
+                .route("/targets", get(targets))
                 .route("/gaps", get(gaps))
                 .route("/stats", get(stats))
-                .with_state(pages);
-            serving.spawn(async move { axum::serve(listener, router).await });
+                .with_state(Arc::clone(&pages));
+            serving.spawn(axum::serve(listener, router).into_future());
         }
         while let Some(result) = serving.join_next().await {
             result.map_err(io::Error::other)??;
@@ -188,11 +163,24 @@ impl Server {
     }
 }
 
-async fn by_path(
-    State(pages): State<Pages>,
-    Path(target): Path<usize>,
-    headers: HeaderMap,
-) -> Response {
+type PagesState = State<Arc<Pages>>;
+
+async fn targets(pages: PagesState) -> impl IntoResponse {
+    let json = (header::CONTENT_TYPE, "application/json");
+    ([json], pages.targets.clone())
+}
+
+async fn gaps(pages: PagesState) -> String {
+    let (targets, micros): (Vec<_>, Vec<_>) = pages.gaps.take().into_iter().unzip();
+    json!({ "targets": targets, "micros": micros }).to_string()
+}
+
+async fn stats(pages: PagesState) -> String {
+    let samples = pages.samples.load(Ordering::Relaxed);
+    json!({ "samples": samples, "series": pages.n_series }).to_string()
+}
+
+async fn by_path(pages: PagesState, Path(target): Path<usize>, headers: HeaderMap) -> Response {
     if target < pages.fleet.shape().targets {
         pages.respond(target, &headers)
     } else {
@@ -201,25 +189,27 @@ async fn by_path(
 }
 
 /// The state of the request handlers.
-#[derive(Clone)]
 struct Pages {
     fleet: Arc<Fleet>,
+    targets: String,
+    n_series: usize,
     gzip: bool,
-    /// The length of the last page, as the capacity for the next one.
-    length: Arc<AtomicUsize>,
+    /// The length of the last page of each port, as the capacity for the next one.
+    lengths: Vec<AtomicUsize>,
     /// The number of samples served to all scrapers.
-    samples: Arc<AtomicU64>,
-    gaps: Arc<Gaps>,
+    samples: AtomicU64,
+    gaps: Gaps,
 }
 
 impl Pages {
     /// Returns the page of a target and counts its samples.
     fn respond(&self, target: usize, headers: &HeaderMap) -> Response {
         self.gaps.record(target, Instant::now());
-        let expected = self.length.load(Ordering::Relaxed);
+        let length = &self.lengths[target % self.lengths.len()];
+        let expected = length.load(Ordering::Relaxed);
         let mut page = Vec::with_capacity(expected + expected / 16);
         self.fleet.write_page(target, now(), &mut page);
-        self.length.store(page.len(), Ordering::Relaxed);
+        length.store(page.len(), Ordering::Relaxed);
         let n_samples = self.fleet.n_series(target) as u64;
         self.samples.fetch_add(n_samples, Ordering::Relaxed);
         let content_type = (

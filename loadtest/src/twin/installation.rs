@@ -266,13 +266,11 @@ impl fmt::Display for Event {
             Self::Value {
                 lane,
                 series,
-                value: Some(value),
-            } => write!(f, "lane {lane}: series {series} becomes {value}"),
-            Self::Value {
-                lane,
-                series,
-                value: None,
-            } => write!(f, "lane {lane}: series {series} vanishes"),
+                value,
+            } => match value {
+                Some(value) => write!(f, "lane {lane}: series {series} becomes {value}"),
+                None => write!(f, "lane {lane}: series {series} vanishes"),
+            },
             Self::Target { lane, is_down } => write!(
                 f,
                 "lane {lane}: the target {}",
@@ -284,24 +282,15 @@ impl fmt::Display for Event {
             } => write!(f, "lane {lane}: lane:load is recorded for team {team}"),
             Self::Record { lane, team: None } => write!(f, "lane {lane}: lane:load is removed"),
             Self::Alert { lane, index, rule } => {
-                write!(
-                    f,
-                    "lane {lane}: the {} rule ",
-                    ["warning", "critical"][*index]
-                )?;
-                let Some(AlertRule {
-                    threshold,
-                    hold,
-                    keep_firing_for,
-                    team,
-                    revision,
-                }) = rule
-                else {
+                let severity = ["warning", "critical"][*index];
+                write!(f, "lane {lane}: the {severity} rule ")?;
+                let Some(rule) = rule else {
                     return f.write_str("is removed");
                 };
                 write!(
                     f,
-                    "becomes > {threshold} for {hold}s, kept {keep_firing_for}s, team {team}, revision {revision}"
+                    "becomes > {} for {}s, kept {}s, team {}, revision {}",
+                    rule.threshold, rule.hold, rule.keep_firing_for, rule.team, rule.revision
                 )
             }
             Self::ExtraGroup { exists } => write!(

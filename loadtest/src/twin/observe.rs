@@ -72,8 +72,13 @@ impl Start {
     }
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
+pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
+}
+
+/// Returns the rules of all groups in an answer of `/api/v1/rules`.
+pub(super) fn all_rules(answer: &Value) -> impl Iterator<Item = &Value> {
+    items(&answer["groups"]).flat_map(|group| items(&group["rules"]))
 }
 
 /// Prints labels without the name of the metric and the external label.
@@ -89,7 +94,7 @@ fn text_of(labels: &Value) -> String {
 /// Returns the rules and alerts in an answer of `/api/v1/rules`.
 pub(super) fn rules(answer: &Value, start: Start) -> BTreeMap<String, State> {
     let mut states = BTreeMap::new();
-    for rule in items(&answer["groups"]).flat_map(|group| items(&group["rules"])) {
+    for rule in all_rules(answer) {
         let [query, hold, kept, error] =
             ["query", "duration", "keepFiringFor", "lastError"].map(|field| &rule[field]);
         let definition = format!(
@@ -106,17 +111,10 @@ pub(super) fn rules(answer: &Value, start: Start) -> BTreeMap<String, State> {
                 Value::Null => text_of(&alert["annotations"]),
                 _ => format!("kept, {}", alert["annotations"]["summary"]),
             };
-            states.extend([
-                (
-                    format!("state of {name}"),
-                    State::Text(alert["state"].to_string()),
-                ),
-                (
-                    format!("activeAt of {name}"),
-                    State::Time(start.parse(&alert["activeAt"])),
-                ),
-                (format!("annotations of {name}"), State::Text(annotations)),
-            ]);
+            let (state, active_at) = (alert["state"].to_string(), start.parse(&alert["activeAt"]));
+            states.insert(format!("state of {name}"), State::Text(state));
+            states.insert(format!("activeAt of {name}"), State::Time(active_at));
+            states.insert(format!("annotations of {name}"), State::Text(annotations));
         }
     }
     states

@@ -167,39 +167,33 @@ fn of_lane(dice: &mut Dice, installation: &Installation, lane: usize, step: usiz
         },
         _ => {
             let index = dice.below(2);
-            let rule = match (state.alerts[index], dice.below(7)) {
-                (None, _) => Some(AlertRule {
-                    threshold: 5,
-                    hold: dice.pick(&DURATIONS),
-                    keep_firing_for: dice.pick(&DURATIONS[..3]),
-                    team: 0,
-                    revision: 0,
-                }),
-                (Some(_), 0) => None,
-                (Some(rule), 1) => Some(AlertRule {
-                    team: rule.team + 1,
-                    ..rule
-                }),
-                (Some(rule), 2) => Some(AlertRule {
-                    hold: dice.pick(&DURATIONS[..3]),
-                    ..rule
-                }),
-                (Some(rule), 3) => Some(AlertRule {
-                    keep_firing_for: dice.pick(&DURATIONS[..3]),
-                    ..rule
-                }),
-                (Some(rule), 4) => Some(AlertRule {
-                    revision: rule.revision + 1,
-                    ..rule
-                }),
-                (Some(rule), _) => Some(AlertRule {
-                    threshold: dice.pick(&[0, 5, 15, 50]),
-                    ..rule
-                }),
-            };
+            let rule = edited(dice, state.alerts[index]);
             Event::Alert { lane, index, rule }
         }
     }
+}
+
+/// Draws what becomes of an alerting rule: it is added, removed, or changed in one field.
+fn edited(dice: &mut Dice, rule: Option<AlertRule>) -> Option<AlertRule> {
+    let edit = dice.below(7);
+    let Some(mut rule) = rule else {
+        return Some(AlertRule {
+            threshold: 5,
+            hold: dice.pick(&DURATIONS),
+            keep_firing_for: dice.pick(&DURATIONS[..3]),
+            team: 0,
+            revision: 0,
+        });
+    };
+    match edit {
+        0 => return None,
+        1 => rule.team += 1,
+        2 => rule.hold = dice.pick(&DURATIONS[..3]),
+        3 => rule.keep_firing_for = dice.pick(&DURATIONS[..3]),
+        4 => rule.revision += 1,
+        _ => rule.threshold = dice.pick(&[0, 5, 15, 50]),
+    }
+    Some(rule)
 }
 
 fn of_station(dice: &mut Dice, installation: &Installation, station: usize) -> Event {

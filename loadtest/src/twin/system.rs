@@ -147,17 +147,7 @@ impl System {
     /// Runs `pleiades local` with `command` for each of `members`.
     pub(super) async fn control(&self, command: &str, members: &[String]) -> anyhow::Result<()> {
         for member in members {
-            let mut local = Command::new(&self.binary);
-            local
-                .args(["local", command, member, "--data-dir"])
-                .arg(self.dir.join("data"));
-            let output = local.output().await?;
-            let error = String::from_utf8_lossy(&output.stderr);
-            ensure!(
-                output.status.success(),
-                "{command} {member}: {}",
-                error.trim()
-            );
+            local::control(&self.binary, &self.dir.join("data"), &[command, member]).await?;
         }
         Ok(())
     }

@@ -83,11 +83,7 @@ async fn compare(
     is_old: bool,
 ) -> anyhow::Result<Verdict> {
     for system in systems {
-        let has_all_lanes = |answer: &Value| {
-            answer["result"]
-                .as_array()
-                .is_some_and(|all| all.len() == N_LANES)
-        };
+        let has_all_lanes = |answer: &Value| observe::items(&answer["result"]).count() == N_LANES;
         system
             .wait_for("/api/v1/query?query=lane:sum", has_all_lanes)
             .await?;
@@ -227,11 +223,7 @@ async fn play(
 }
 
 fn are_evaluated(answer: &Value) -> bool {
-    let groups = answer["groups"].as_array().into_iter().flatten();
-    let mut rules = groups
-        .flat_map(|group| group["rules"].as_array())
-        .flatten()
-        .peekable();
+    let mut rules = observe::all_rules(answer).peekable();
     rules.peek().is_some() && rules.all(|rule| rule["health"] == "ok")
 }
 

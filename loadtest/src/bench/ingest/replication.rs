@@ -4,7 +4,7 @@ use std::{fs, path::Path, time::Duration};
 use anyhow::{Context as _, ensure};
 use futures::future::join_all;
 use model::format_duration;
-use tokio::{process::Command, time::sleep};
+use tokio::time::sleep;
 
 use super::Args;
 use crate::{
@@ -37,14 +37,8 @@ pub(super) async fn compare(args: &Args, flags: &[String], work: &Path) -> anyho
     let pleiades = Installation::find(System::Pleiades, args.systems.pleiades.as_deref()).await?;
     let factors = &args.replication_factors;
     let run = async |factor: &usize| {
-        run_cluster(
-            pleiades.binary(),
-            *factor,
-            args,
-            flags,
-            &work.join(factor.to_string()),
-        )
-        .await
+        let dir = work.join(factor.to_string());
+        run_cluster(pleiades.binary(), *factor, args, flags, &dir).await
     };
     let measured = join_all(factors.iter().map(run)).await;
     let measured = measured.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
@@ -94,10 +88,7 @@ async fn run_cluster(
     ];
     let web = runtime::free_listener()?.local_addr()?;
     let cluster = local::up(binary, &data, &config, web, &sizes).await?;
-    let mut kill = Command::new(binary);
-    kill.args(["local", "kill", "ingester-0", "--data-dir"])
-        .arg(&data);
-    let measured = measure(args, &fleet, &data, kill).await;
+    let measured = measure(args, &fleet, binary, &data).await;
     cluster.stop().await?;
     fleet.stop().await?;
     measured
@@ -106,8 +97,8 @@ async fn run_cluster(
 async fn measure(
     args: &Args,
     fleet: &FleetProcess,
+    binary: &Path,
     data: &Path,
-    mut kill: Command,
 ) -> anyhow::Result<Measurement> {
     let members = local::members(data)?;
     let total = |part: fn(Usage) -> f64| -> anyhow::Result<f64> {
@@ -130,10 +121,8 @@ async fn measure(
         repeats.len()
     );
 
-    ensure!(
-        kill.output().await?.status.success(),
-        "killing an ingester failed"
-    );
+    let killed = local::control(binary, data, &["kill", "ingester-0"]).await;
+    ensure!(killed.is_ok(), "killing an ingester failed");
     sleep(SETTLE_TIME + 2 * interval).await;
     let (_, after_kill) = fleet.repeats(interval).await?;
     let n_series = fleet.series().await? as f64;
