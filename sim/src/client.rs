@@ -6,7 +6,8 @@ use http::{Method, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::TokioIo;
 use model::{Labels, Millis};
-use prost::Message;
+use prost::Message as _;
+use proto::prometheus::{Label, Sample, TimeSeries, WriteRequest};
 use runtime::Network as _;
 use serde::Deserialize;
 
@@ -51,167 +52,137 @@ struct Matrix {
     values: Vec<(f64, String)>,
 }
 
-/// A remote write request.
-///
-/// Source: Prometheus, `prompb/remote.proto`.
-#[derive(Clone, PartialEq, Message)]
-struct WriteRequest {
-    #[prost(message, repeated, tag = "1")]
-    timeseries: Vec<TimeSeries>,
+/// A client of the HTTP API of one member.
+#[derive(Clone, Copy)]
+pub(crate) struct Client<'a> {
+    pub(crate) network: &'a HostNetwork,
+    pub(crate) to: Host,
 }
 
-#[derive(Clone, PartialEq, Message)]
-struct TimeSeries {
-    #[prost(message, repeated, tag = "1")]
-    labels: Vec<Label>,
-    #[prost(message, repeated, tag = "2")]
-    samples: Vec<Sample>,
-}
+impl Client<'_> {
+    /// Returns the samples of all series that `selector` selects with times in `(from, to]`, in milliseconds since the start of the run.
+    ///
+    /// # Errors
+    /// If the querier does not answer, or reports an error.
+    pub(crate) async fn query(
+        self,
+        selector: &str,
+        (from, to): (i64, i64),
+    ) -> Result<Answer, String> {
+        let range = to - from;
+        let time = (EPOCH + Millis::new(to)).as_seconds();
+        let parameters = form_urlencoded::Serializer::new(String::new())
+            .append_pair("query", &format!("{selector}[{range}ms]"))
+            .append_pair("time", &time.to_string())
+            .append_pair("timeout", QUERY_TIMEOUT)
+            .finish();
+        self.get_matrix(&format!("/api/v1/query?{parameters}"))
+            .await
+    }
 
-#[derive(Clone, PartialEq, Message)]
-struct Label {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "2")]
-    value: String,
-}
+    /// Evaluates `expression` at each second from `from` to `to`, with a `strategy` of the querier, which may be empty.
+    ///
+    /// # Errors
+    /// As [`Self::query`].
+    pub(crate) async fn query_range(
+        self,
+        expression: &str,
+        (from, to): (i64, i64),
+        strategy: &str,
+    ) -> Result<Answer, String> {
+        let [start, end] =
+            [from, to].map(|time| (EPOCH + Millis::new(time)).as_seconds().to_string());
+        let parameters = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs([
+                ("query", expression),
+                ("start", &start),
+                ("end", &end),
+                ("step", "1"),
+                ("strategy", strategy),
+                ("timeout", QUERY_TIMEOUT),
+            ])
+            .finish();
+        self.get_matrix(&format!("/api/v1/query_range?{parameters}"))
+            .await
+    }
 
-#[derive(Clone, PartialEq, Message)]
-struct Sample {
-    #[prost(double, tag = "1")]
-    value: f64,
-    #[prost(int64, tag = "2")]
-    timestamp: i64,
-}
+    async fn get_matrix(self, path: &str) -> Result<Answer, String> {
+        let request = Request::get(path).body(Full::default());
+        let request = request.map_err(|error| error.to_string())?;
+        let (_, body) = self.send(request).await?;
+        parse(&body)
+    }
 
-/// Returns the samples of all series that `selector` selects with times in `(from, to]`, in milliseconds since the start of the run.
-///
-/// # Errors
-/// If the querier does not answer, or reports an error.
-pub(crate) async fn query(
-    network: &HostNetwork,
-    querier: Host,
-    selector: &str,
-    (from, to): (i64, i64),
-) -> Result<Answer, String> {
-    let range = to - from;
-    let time = (EPOCH + Millis::new(to)).as_seconds();
-    let parameters = form_urlencoded::Serializer::new(String::new())
-        .append_pair("query", &format!("{selector}[{range}ms]"))
-        .append_pair("time", &time.to_string())
-        .append_pair("timeout", QUERY_TIMEOUT)
-        .finish();
-    get_matrix(network, querier, format!("/api/v1/query?{parameters}")).await
-}
-
-/// Evaluates `expression` at each second from `from` to `to`, with a `strategy` of the querier, which may be empty.
-///
-/// # Errors
-/// As [`query`].
-pub(crate) async fn query_range(
-    network: &HostNetwork,
-    querier: Host,
-    expression: &str,
-    (from, to): (i64, i64),
-    strategy: &str,
-) -> Result<Answer, String> {
-    let [start, end] = [from, to].map(|time| (EPOCH + Millis::new(time)).as_seconds().to_string());
-    let parameters = form_urlencoded::Serializer::new(String::new())
-        .extend_pairs([
-            ("query", expression),
-            ("start", &start),
-            ("end", &end),
-            ("step", "1"),
-            ("strategy", strategy),
-            ("timeout", QUERY_TIMEOUT),
-        ])
-        .finish();
-    get_matrix(
-        network,
-        querier,
-        format!("/api/v1/query_range?{parameters}"),
-    )
-    .await
-}
-
-async fn get_matrix(network: &HostNetwork, querier: Host, path: String) -> Result<Answer, String> {
-    let request = Request::get(path).body(Full::default());
-    let request = request.map_err(|error| error.to_string())?;
-    let (_, body) = send(network, querier, request).await?;
-    parse(&body)
-}
-
-/// Pushes one sample, whose value is its time, and returns the status of the response with its text.
-///
-/// # Errors
-/// If the querier does not answer.
-pub(crate) async fn push(
-    network: &HostNetwork,
-    querier: Host,
-    labels: &Labels,
-    time: i64,
-    value: f64,
-) -> Result<(StatusCode, String), String> {
-    let labels = labels.iter().map(|(name, value)| Label {
-        name: name.to_owned(),
-        value: value.to_owned(),
-    });
-    let series = TimeSeries {
-        labels: labels.collect(),
-        samples: vec![Sample {
-            value,
-            timestamp: EPOCH.as_millis() + time,
-        }],
-    };
-    let message = WriteRequest {
-        timeseries: vec![series],
-    };
-    let compressed = snap::raw::Encoder::new().compress_vec(&message.encode_to_vec());
-    let body = compressed.map_err(|error| error.to_string())?;
-    let request = Request::post("/api/v1/write")
-        .header(header::CONTENT_TYPE, "application/x-protobuf")
-        .header(header::CONTENT_ENCODING, "snappy")
-        .body(Full::from(body));
-    let request = request.map_err(|error| error.to_string())?;
-    let (status, body) = send(network, querier, request).await?;
-    Ok((status, String::from_utf8_lossy(&body).trim_end().to_owned()))
-}
-
-/// Sends a request without a body, and returns true if it succeeds.
-pub(crate) async fn succeeds(network: &HostNetwork, to: Host, method: Method, path: &str) -> bool {
-    let request = Request::builder().method(method).uri(path);
-    let request = request.body(Full::default()).expect("the path is valid");
-    let response = send(network, to, request).await;
-    response.is_ok_and(|(status, _)| status.is_success())
-}
-
-/// Sends a request on a new connection.
-async fn send(
-    network: &HostNetwork,
-    to: Host,
-    mut request: Request<Full<Bytes>>,
-) -> Result<(StatusCode, Bytes), String> {
-    let host = header::HeaderValue::from_static("pleiades");
-    request.headers_mut().insert(header::HOST, host);
-    let exchange = async {
-        let connection = network.connect(format!("{to}:9090")).await;
-        let connection = TokioIo::new(connection.map_err(|error| error.to_string())?);
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(connection).await?;
-        let respond = async {
-            let response = sender.send_request(request).await?;
-            let status = response.status();
-            Ok((status, response.into_body().collect().await?.to_bytes()))
+    /// Pushes one sample, whose value is its time, and returns the status of the response with its text.
+    ///
+    /// # Errors
+    /// If the querier does not answer.
+    pub(crate) async fn push(
+        self,
+        labels: &Labels,
+        time: i64,
+        value: f64,
+    ) -> Result<(StatusCode, String), String> {
+        let labels = labels.iter().map(|(name, value)| Label {
+            name: name.to_owned(),
+            value: value.to_owned(),
+        });
+        let series = TimeSeries {
+            labels: labels.collect(),
+            samples: vec![Sample {
+                value,
+                timestamp: EPOCH.as_millis() + time,
+            }],
+            ..TimeSeries::default()
         };
-        tokio::select! {
-            response = respond => response,
-            Err(error) = connection => Err(error),
-        }
-        .map_err(Into::into)
-    };
-    let exchange = tokio::time::timeout(TIMEOUT, exchange).await;
-    let response: Result<_, Box<dyn std::error::Error + Send + Sync>> =
-        exchange.unwrap_or_else(|_| Err("no answer in time".into()));
-    response.map_err(|error| error.to_string())
+        let message = WriteRequest {
+            timeseries: vec![series],
+            metadata: Vec::new(),
+        };
+        let compressed = snap::raw::Encoder::new().compress_vec(&message.encode_to_vec());
+        let body = compressed.map_err(|error| error.to_string())?;
+        let request = Request::post("/api/v1/write")
+            .header(header::CONTENT_TYPE, "application/x-protobuf")
+            .header(header::CONTENT_ENCODING, "snappy")
+            .body(Full::from(body));
+        let request = request.map_err(|error| error.to_string())?;
+        let (status, body) = self.send(request).await?;
+        Ok((status, String::from_utf8_lossy(&body).trim_end().to_owned()))
+    }
+
+    /// Sends a request without a body, and returns true if it succeeds.
+    pub(crate) async fn succeeds(self, method: Method, path: &str) -> bool {
+        let request = Request::builder().method(method).uri(path);
+        let request = request.body(Full::default()).expect("the path is valid");
+        let response = self.send(request).await;
+        response.is_ok_and(|(status, _)| status.is_success())
+    }
+
+    /// Sends a request on a new connection.
+    async fn send(self, mut request: Request<Full<Bytes>>) -> Result<(StatusCode, Bytes), String> {
+        let host = header::HeaderValue::from_static("pleiades");
+        request.headers_mut().insert(header::HOST, host);
+        let exchange = async {
+            let connection = self.network.connect(format!("{}:9090", self.to)).await;
+            let connection = TokioIo::new(connection.map_err(|error| error.to_string())?);
+            let (mut sender, connection) =
+                hyper::client::conn::http1::handshake(connection).await?;
+            let respond = async {
+                let response = sender.send_request(request).await?;
+                let status = response.status();
+                Ok((status, response.into_body().collect().await?.to_bytes()))
+            };
+            tokio::select! {
+                response = respond => response,
+                Err(error) = connection => Err(error),
+            }
+            .map_err(Into::into)
+        };
+        let exchange = tokio::time::timeout(TIMEOUT, exchange).await;
+        let response: Result<_, Box<dyn std::error::Error + Send + Sync>> =
+            exchange.unwrap_or_else(|_| Err("no answer in time".into()));
+        response.map_err(|error| error.to_string())
+    }
 }
 
 /// Parses the response to a query.

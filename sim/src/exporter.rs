@@ -149,26 +149,17 @@ pub(crate) async fn run(
 impl Exporter {
     /// Serves one connection until the client closes it.
     async fn serve(self, port: u16, from: Host, connection: Connection) {
-        let respond = |request: Request<Incoming>| {
-            let (exporter, job) = (
-                &self,
-                request.uri().path().trim_start_matches('/').to_owned(),
-            );
-            async move {
-                match &*job {
-                    "targets" => return Ok(exporter.discover()),
-                    "alertmanagers" => {
-                        return Ok(response("application/json", ALERTMANAGERS.to_owned()));
-                    }
-                    "api/v2/alerts" => return Ok(exporter.receive_alerts(request, from).await),
-                    _ => {}
+        let exporter = &self;
+        let respond = |request: Request<Incoming>| async move {
+            Ok::<_, Infallible>(match request.uri().path().trim_start_matches('/') {
+                "targets" => exporter.discover(),
+                "alertmanagers" => response("application/json", ALERTMANAGERS.to_owned()),
+                "api/v2/alerts" => exporter.receive_alerts(request, from).await,
+                job => {
+                    let (job, instance) = (job.to_owned(), format!("{}:{port}", Host::Exporter));
+                    exporter.respond(Target { job, instance }, from).await
                 }
-                let target = Target {
-                    job,
-                    instance: format!("{}:{port}", Host::Exporter),
-                };
-                Ok::<_, Infallible>(exporter.respond(target, from).await)
-            }
+            })
         };
         let connection =
             http1::Builder::new().serve_connection(TokioIo::new(connection), service_fn(respond));

@@ -49,11 +49,10 @@ impl FromStr for Host {
 
     fn from_str(name: &str) -> Result<Self, io::Error> {
         let unknown = || io::Error::new(io::ErrorKind::NotFound, format!("no host {name}"));
-        if let Some(host) = [Self::Exporter, Self::User]
-            .into_iter()
-            .find(|host| host.to_string() == name)
-        {
-            return Ok(host);
+        match name {
+            "exporter" => return Ok(Self::Exporter),
+            "user" => return Ok(Self::User),
+            _ => {}
         }
         let (role, ordinal) = name.rsplit_once('-').ok_or_else(unknown)?;
         let ordinal = ordinal.parse().map_err(|_| unknown())?;

@@ -1,9 +1,5 @@
 //! Records the messages and log events of a run, with a digest to compare runs.
-use std::{
-    fmt::{self, Write as _},
-    sync::Arc,
-    time::Duration,
-};
+use std::{fmt, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tracing::{Event, Level, Metadata, Subscriber, field::Field};
@@ -79,30 +75,22 @@ impl<S: Subscriber> Layer<S> for Trace {
     }
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
-        let mut fields = Fields(String::new());
-        event.record(&mut fields);
+        let mut fields = String::new();
+        event.record(
+            &mut |field: &Field, value: &dyn fmt::Debug| match field.name() {
+                "message" => fields += &format!("{value:?} "),
+                name => fields += &format!("{name}={value:?} "),
+            },
+        );
         let mut state = self.0.lock();
         let host = state.host.map_or_else(String::new, |host| host.to_string());
         let line = format!(
             "{:>7.3} {host:<12} {}",
             state.now.as_secs_f64(),
-            fields.0.trim_end()
+            fields.trim_end()
         );
         let digest = state.log.digest;
         state.log.lines.push(format!("{digest:016x} {line}"));
         state.log.add(&line);
-    }
-}
-
-/// The fields of an event as text.
-struct Fields(String);
-
-impl tracing::field::Visit for Fields {
-    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        // Writing into a string cannot fail.
-        let _ = match field.name() {
-            "message" => write!(self.0, "{value:?} "),
-            name => write!(self.0, "{name}={value:?} "),
-        };
     }
 }

@@ -23,6 +23,7 @@ pub(crate) use self::{
     query::{Query, RECORDED},
 };
 use crate::{
+    client::Client,
     cluster::discoverers,
     exporter::Target,
     host::Host,
@@ -143,6 +144,12 @@ impl Session {
     /// Returns the time since the start of the run.
     fn now(&self) -> Duration {
         self.started.elapsed()
+    }
+
+    /// Returns a client of the member `to`.
+    fn client(&self, to: Host) -> Client<'_> {
+        let network = &self.network;
+        Client { network, to }
     }
 
     /// Returns the ingesters that are members.

@@ -105,17 +105,17 @@ fn late_waves(evidence: &Evidence<'_>) -> Vec<String> {
         let next = edge + if is_end { PERIOD - HIGH } else { HIGH };
         let is_excused = deadline > next + LATENCY || is_interrupted(evidence, edge..deadline);
         for name in ["Wave", "WaveInAll"].into_iter().filter(|_| !is_excused) {
-            let mut received = evidence
-                .notifications
-                .iter()
-                .filter(|one| one.name() == name);
-            let last = received.rfind(|one| one.received_at <= deadline.min(next - LATENCY / 4));
-            let received = evidence
-                .notifications
-                .iter()
-                .filter(|one| one.name() == name && one.is_resolved() == is_end);
-            let mut in_time =
-                received.filter(|one| (edge - LATENCY..=deadline).contains(&one.received_at));
+            let received = || {
+                evidence
+                    .notifications
+                    .iter()
+                    .filter(|one| one.name() == name)
+            };
+            let last = received().rfind(|one| one.received_at <= deadline.min(next - LATENCY / 4));
+            let mut in_time = received().filter(|one| {
+                one.is_resolved() == is_end
+                    && (edge - LATENCY..=deadline).contains(&one.received_at)
+            });
             // An alert stays firing if its end could not be seen, and one that has not fired has no end.
             if in_time.next().is_none() && last.is_none_or(Notification::is_resolved) != is_end {
                 let what = if is_end { "end" } else { "start" };

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use tracing::info;
 
 use super::{Push, RETRY, Session, millis, push::DELETED};
-use crate::{client::succeeds, cluster::EPOCH, host::Host};
+use crate::{cluster::EPOCH, host::Host};
 
 /// A deletion of the samples of [`DELETED`].
 #[derive(Clone, Copy, Debug)]
@@ -70,7 +70,7 @@ async fn drain(discoverers: &Discoverers, host: Host, cancel: bool) -> bool {
 
 /// Deletes samples whenever it is ordered.
 pub(super) async fn delete(session: Session) {
-    let user = &session.user;
+    let (user, querier) = (&session.user, session.client(Host::Querier(0)));
     loop {
         sleep(RETRY).await;
         if !user.with(|seen| seen.orders.delete) {
@@ -83,7 +83,7 @@ pub(super) async fn delete(session: Session) {
         });
         let end = (EPOCH + at.into()).as_seconds();
         let path = format!("/api/v1/admin/tsdb/delete_series?match%5B%5D={DELETED}&end={end}");
-        if succeeds(&session.network, Host::Querier(0), Method::POST, &path).await {
+        if querier.succeeds(Method::POST, &path).await {
             user.with(|seen| {
                 seen.deletions[index].acknowledged = Some(session.now());
                 seen.orders.delete = false;
@@ -99,7 +99,7 @@ pub(super) async fn probe_readiness(session: Session) {
         let at = session.now();
         let mut is_ready = session.user.with(|seen| seen.orders.probe_readiness);
         for host in session.ingesters() {
-            is_ready = is_ready && succeeds(&session.network, host, Method::GET, "/-/ready").await;
+            is_ready = is_ready && session.client(host).succeeds(Method::GET, "/-/ready").await;
         }
         if is_ready {
             session.user.with(|seen| seen.ready_at = at);

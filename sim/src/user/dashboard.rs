@@ -7,11 +7,7 @@ use super::{
     START, Session, millis,
     push::{DELETED, PUSHED},
 };
-use crate::{
-    client::{self, Answer},
-    exporter::CLOCK,
-    host::Host,
-};
+use crate::{client::Answer, exporter::CLOCK, host::Host};
 
 const AGGREGATIONS: [&str; 5] = [
     "sum(V)",
@@ -52,15 +48,8 @@ async fn difference(session: &Session, aggregation: &str, end: i64) -> Option<[A
     let selector = format!("{{__name__=~\"{CLOCK}|{PUSHED}|{DELETED}\"}}");
     let expression = aggregation.replace('V', &selector) + " by (__name__, job)";
     let range = ((end - RANGE) * 1000, end * 1000);
-    let ask = |strategy| {
-        client::query_range(
-            &session.network,
-            Host::Querier(0),
-            &expression,
-            range,
-            strategy,
-        )
-    };
+    let querier = session.client(Host::Querier(0));
+    let ask = |strategy| querier.query_range(&expression, range, strategy);
     let answers = [ask("").await.ok()?, ask("all-replicas").await.ok()?];
     let are_complete = answers.iter().all(|answer| answer.warnings.is_empty());
     (are_complete && answers[0] != answers[1]).then_some(answers)

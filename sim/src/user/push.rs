@@ -5,10 +5,7 @@ use model::Labels;
 use tokio::time::sleep;
 
 use super::{RETRY, START, Session, millis};
-use crate::{
-    client::{self, Series},
-    host::Host,
-};
+use crate::{client::Series, host::Host};
 
 /// The metrics: an ordinary one, the one that deletions select, and one whose samples arrive late.
 pub(super) const PUSHED: &str = "pushed";
@@ -87,7 +84,7 @@ impl fmt::Display for Push {
 
 /// Pushes one sample after the other, and repeats each write until it is acknowledged.
 pub(super) async fn run(session: Session, series: PushedSeries) {
-    let labels = series.labels();
+    let (querier, labels) = (session.client(Host::Querier(0)), series.labels());
     let age = if series.is_late() { LATE_AGE } else { 0 };
     sleep(START + PAUSE * series.number as u32 / N_SERIES as u32).await;
     loop {
@@ -102,15 +99,7 @@ pub(super) async fn run(session: Session, series: PushedSeries) {
         let time = millis(first_attempt) - age;
         let (last_attempt, rejection) = loop {
             let attempt = session.now();
-            match client::push(
-                &session.network,
-                Host::Querier(0),
-                &labels,
-                time,
-                time as f64,
-            )
-            .await
-            {
+            match querier.push(&labels, time, time as f64).await {
                 Ok((status, _)) if status.is_success() => break (attempt, None),
                 Ok((status, text)) if status.is_client_error() => break (attempt, Some(text)),
                 Ok(_) | Err(_) => sleep(4 * RETRY).await,
@@ -137,8 +126,8 @@ async fn push_rival(session: &Session, series: PushedSeries) {
     let Some(of) = last else {
         return;
     };
-    let (network, labels) = (&session.network, series.labels());
-    let answer = client::push(network, Host::Querier(0), &labels, of.time, -1.0).await;
+    let (querier, labels) = (session.client(Host::Querier(0)), series.labels());
+    let answer = querier.push(&labels, of.time, -1.0).await;
     let status = answer.ok().map(|(status, _)| status);
     if !status.is_some_and(|status| status.is_client_error()) {
         let is_accepted = status.is_some_and(|status| status.is_success());

@@ -9,7 +9,7 @@ use super::{
     settled,
 };
 use crate::{
-    client::{self, Answer},
+    client::Answer,
     exporter::{CLOCK, DERIVED},
     host::Host,
     network::Network,
@@ -100,7 +100,7 @@ async fn ask(session: &Session, network: &Network, without: Option<Host>, is_lat
     let range = (millis(START) - age, millis(at) - age);
     let selector =
         format!("{{__name__=~\"up|{CLOCK}|{DERIVED}|{PUSHED}|{DELETED}|{LATE}|{RECORDED}\"}}");
-    let answer = client::query(&session.network, querier, &selector, range).await;
+    let answer = session.client(querier).query(&selector, range).await;
     network.refuse(None);
     let query = Query {
         at,

@@ -2,7 +2,7 @@
 use proto::v1::Role;
 
 use super::{Observations, Session, millis};
-use crate::{client, host::Host};
+use crate::host::Host;
 
 /// The targets of service discovery.
 const DISCOVERED: &str = r#"up{job=~"2|6"}"#;
@@ -12,14 +12,8 @@ pub(super) async fn check(session: &Session) -> Result<(), String> {
     session.user.with(|seen| check_members(seen))?;
     if session.user.with(|seen| seen.orders.expects_ends) {
         let now = millis(session.now());
-        let answer = client::query_range(
-            &session.network,
-            Host::Querier(0),
-            DISCOVERED,
-            (now, now),
-            "",
-        )
-        .await?;
+        let querier = session.client(Host::Querier(0));
+        let answer = querier.query_range(DISCOVERED, (now, now), "").await?;
         if let Some(series) = answer.series.keys().next() {
             return Err(format!("{series:?} has not ended with its target"));
         }
