@@ -1,17 +1,15 @@
 //! Evaluation: any query of a few series returns a result or an error within the sample limit.
 #![no_main]
+mod evaluation;
+
 use std::{
     num::NonZeroU64,
     sync::{Arc, LazyLock},
-    time::{Duration, Instant},
 };
 
 use libfuzzer_sys::fuzz_target;
-use model::{Labels, Matcher, Sample, Series, Steps, TimeRange, Timestamp};
-use promql::{
-    EvalError, Options, QueryOptions, evaluate, parse_with, plan,
-    source::{MemorySource, Selection},
-};
+use model::{Labels, Sample, Series, Steps, TimeRange, Timestamp};
+use promql::QueryOptions;
 
 /// Counters, gauges and buckets with gaps, resets and special values such as NaN.
 static STORED: LazyLock<Vec<Arc<Series>>> = LazyLock::new(|| {
@@ -45,9 +43,6 @@ static STORED: LazyLock<Vec<Arc<Series>>> = LazyLock::new(|| {
 
 fuzz_target!(|input: (u8, &str)| {
     let (shape, text) = input;
-    let Ok(expr) = parse_with(text, Options::ALL) else {
-        return;
-    };
     let at = |seconds: i64| Timestamp::from_millis(seconds * 1000);
     let steps = match shape % 3 {
         0 => Steps::Instant(at(600)),
@@ -61,27 +56,5 @@ fuzz_target!(|input: (u8, &str)| {
         delayed_name_removal: shape & 4 != 0,
         ..QueryOptions::default()
     };
-    let Ok(plan) = plan(&expr, steps, &options) else {
-        return;
-    };
-    let select = |selection: &Selection| {
-        let matches = |s: &&Arc<Series>| Matcher::all_match(&selection.matchers, &s.labels);
-        STORED.iter().filter(matches).cloned().collect()
-    };
-    let source = MemorySource {
-        selections: plan.selections.iter().map(select).collect(),
-    };
-    let started = Instant::now();
-    let check = |_| {
-        if started.elapsed() > Duration::from_secs(1) {
-            Err(EvalError::Canceled)
-        } else {
-            Ok(())
-        }
-    };
-    let _ = evaluate(&plan, &source, &check);
-    assert!(
-        started.elapsed() < Duration::from_secs(5),
-        "evaluation did not stop when canceled: {text:?}"
-    );
+    evaluation::run(text, steps, &options, &STORED, |_, s| Some(Arc::clone(s)));
 });

@@ -3,22 +3,20 @@
 //! The series have floats, native histograms, classic buckets and staleness markers. Each query returns a result or an
 //! error within the sample limit.
 #![no_main]
+mod evaluation;
+
 use std::{
     num::NonZeroU64,
     sync::{Arc, LazyLock, Mutex},
-    time::{Duration, Instant},
 };
 
 use libfuzzer_sys::fuzz_target;
-use model::{Matcher, Series, Steps, TimeRange, Timestamp};
+use model::{Series, Steps, TimeRange, Timestamp};
 use promql::{
-    EvalError, Options, QueryOptions,
+    QueryOptions,
     ast::ValueType,
-    evaluate,
     functions::Function,
-    parse_with, plan,
     script::{self, Answer, Engine, Store, Value},
-    source::{MemorySource, Selection},
 };
 
 const LOADED: &str = r#"
@@ -78,13 +76,7 @@ struct Generator<'a>(&'a [u8]);
 
 impl Generator<'_> {
     fn byte(&mut self) -> usize {
-        match self.0.split_first() {
-            Some((first, rest)) => {
-                self.0 = rest;
-                usize::from(*first)
-            }
-            None => 0,
-        }
+        usize::from(self.0.split_off_first().copied().unwrap_or(0))
     }
 
     fn choose<'c>(&mut self, all: &[&'c str]) -> &'c str {
@@ -354,9 +346,6 @@ fuzz_target!(|bytes: &[u8]| {
     let mut generator = Generator(bytes);
     let shape = generator.byte();
     let text = generator.query();
-    let Ok(expr) = parse_with(&text, Options::ALL) else {
-        return;
-    };
     let at = |seconds: i64| Timestamp::from_millis(seconds * 1000);
     let range = |start, end, step| Steps::Range {
         range: TimeRange::new(at(start), at(end)).expect("a good range"),
@@ -374,46 +363,11 @@ fuzz_target!(|bytes: &[u8]| {
         per_step_stats: shape & 16 != 0,
         ..QueryOptions::default()
     };
-    let Ok(plan) = plan(&expr, steps, &options) else {
-        return;
-    };
-    let select = |selection: &Selection| {
-        let matches = |s: &&Arc<Series>| Matcher::all_match(&selection.matchers, &s.labels);
-        let inside = |at: Timestamp| selection.range.contains(at);
-        let cut = |s: &Arc<Series>| {
-            Arc::new(Series {
-                labels: s.labels.clone(),
-                samples: s.samples.iter().filter(|s| inside(s.at)).copied().collect(),
-                histograms: s
-                    .histograms
-                    .iter()
-                    .filter(|s| inside(s.at))
-                    .cloned()
-                    .collect(),
-                starts: s.starts.iter().filter(|s| inside(s.at)).copied().collect(),
-            })
-        };
-        STORED
-            .iter()
-            .filter(matches)
-            .map(cut)
-            .filter(|s| !s.is_empty())
-            .collect()
-    };
-    let source = MemorySource {
-        selections: plan.selections.iter().map(select).collect(),
-    };
-    let started = Instant::now();
-    let check = |_| {
-        if started.elapsed() > Duration::from_secs(1) {
-            Err(EvalError::Canceled)
-        } else {
-            Ok(())
-        }
-    };
-    let _ = evaluate(&plan, &source, &check);
-    assert!(
-        started.elapsed() < Duration::from_secs(5),
-        "evaluation did not stop when canceled: {text:?}"
-    );
+    evaluation::run(&text, steps, &options, &STORED, |selection, series| {
+        let mut cut = Series::clone(series);
+        cut.samples.retain(|s| selection.range.contains(s.at));
+        cut.histograms.retain(|s| selection.range.contains(s.at));
+        cut.starts.retain(|s| selection.range.contains(s.at));
+        (!cut.is_empty()).then(|| Arc::new(cut))
+    });
 });
