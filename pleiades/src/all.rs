@@ -99,11 +99,8 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
     };
     let data = DataDir::new("--storage.tsdb.path", &args.storage_path);
     let [store, samples] = data.open_all()?;
-    spawn(
-        &mut tasks,
-        &stop,
-        discoverer::run(discoverer, components.clone(), store, stop.clone()),
-    );
+    let discoverer = discoverer::run(discoverer, components.clone(), store, stop.clone());
+    tasks.spawn(async { Ok(discoverer.await?) });
 
     let ingester = ingester::Settings {
         member: member("ingester", Role::Ingester),
@@ -118,9 +115,7 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
         adopt_disk: false,
     };
     let ingester = ingester::run(ingester, components.clone(), samples, stop.clone());
-    spawn(&mut tasks, &stop, async move {
-        ingester.await.map_err(|error| data.explain(error))
-    });
+    tasks.spawn(async move { ingester.await.map_err(|error| data.explain(error)) });
 
     // The querier is the only role that listens on a port.
     let mut querier = member("querier", Role::Querier);
@@ -133,11 +128,8 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
         flags: crate::flags::list(matches),
         ..args.api.settings(querier, args.query)
     };
-    spawn(
-        &mut tasks,
-        &stop,
-        querier::run(querier, components.clone(), stop.clone()),
-    );
+    let querier = querier::run(querier, components.clone(), stop.clone());
+    tasks.spawn(async { Ok(querier.await?) });
 
     let ruler = ruler::Settings {
         member: member("ruler", Role::Ruler),
@@ -146,36 +138,18 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
         queue: args.alerts.queue(),
         queriers: Vec::new(),
     };
-    spawn(
-        &mut tasks,
-        &stop,
-        ruler::run(ruler, components.clone(), stop.clone()),
-    );
+    let ruler = ruler::run(ruler, components.clone(), stop.clone());
+    tasks.spawn(async { Ok(ruler.await?) });
     tokio::spawn(reload_on_hangup(components, stop.clone()));
 
     info!(address, "server is listening");
     let mut outcome = Ok(());
     while let Some(ended) = tasks.join_next().await {
         outcome = outcome.and(ended.context("a role panicked")?);
+        // The first role that ends stops all others.
         stop.cancel();
     }
     outcome.map_err(roles::restart_if_needed)
-}
-
-/// Spawns a role; the first role that ends stops all others.
-fn spawn<E>(
-    tasks: &mut JoinSet<anyhow::Result<()>>,
-    stop: &CancellationToken,
-    role: impl Future<Output = Result<(), E>> + Send + 'static,
-) where
-    anyhow::Error: From<E>,
-{
-    let stop = stop.clone();
-    tasks.spawn(async move {
-        let result = role.await;
-        stop.cancel();
-        Ok(result?)
-    });
 }
 
 /// Reloads the configuration at each SIGHUP.

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use cluster::Discoverers;
 use control::Request;
-use runtime::{ClusterTlsArgs, TelemetryArgs};
+use runtime::{ClusterTlsArgs, Components, TelemetryArgs};
 
 use crate::{certificates, drain, scale};
 
@@ -48,6 +48,39 @@ pub(crate) struct DataDir {
     /// The data directory of the cluster, as set for `local up`.
     #[arg(long, default_value = "data")]
     data_dir: PathBuf,
+}
+
+/// The way to a running cluster: by its discoverers, or by the data directory of a local one.
+#[derive(Debug, Args)]
+pub(crate) struct ClusterArgs {
+    /// Comma-separated gRPC addresses of the discoverers. By default those of the local cluster in --data-dir.
+    #[arg(long, env = "PLEIADES_DISCOVERERS", value_delimiter = ',')]
+    discoverers: Vec<String>,
+    /// The data directory of a local cluster.
+    #[arg(long, default_value = "data", conflicts_with = "discoverers")]
+    data_dir: PathBuf,
+    /// Certificates for gRPC. Those of a local cluster are in its data directory.
+    #[command(flatten)]
+    tls: ClusterTlsArgs,
+}
+
+impl ClusterArgs {
+    /// Returns whether calls use TLS, as those to a local cluster always do.
+    pub(crate) fn has_tls(&self) -> bool {
+        self.discoverers.is_empty() || self.tls.tls_cert_file.is_some()
+    }
+
+    /// Returns a client of the discoverers. In a local cluster, it has the certificate of `role`.
+    pub(crate) fn connect(self, role: &str) -> anyhow::Result<(Discoverers, Components)> {
+        let (addresses, tls) = if self.discoverers.is_empty() {
+            (discoverers(&self.data_dir)?, tls(&self.data_dir, role))
+        } else {
+            (self.discoverers, self.tls)
+        };
+        let components = tls.components(addresses.iter().map(String::as_str))?;
+        let discoverers = Discoverers::new(addresses, components.channels.clone());
+        Ok((discoverers, components))
+    }
 }
 
 /// Selects a member of a cluster.
@@ -84,12 +117,7 @@ pub(crate) async fn run(command: Command, telemetry: &TelemetryArgs) -> anyhow::
                 .components([])?
                 .channels;
             let discoverers = Discoverers::new(addresses, channels);
-            if let Some(factor) = change.replication_factor {
-                scale::set_replication_factor(&discoverers, factor).await?;
-            }
-            if let Some(id) = &change.give_up {
-                drain::give_up(&discoverers, id).await?;
-            }
+            change.apply_to_shards(&discoverers).await?;
             let Some(ingesters) = change.ingesters else {
                 return Ok(());
             };

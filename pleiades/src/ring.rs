@@ -1,31 +1,20 @@
 //! `pleiades ring`: the members of a cluster with their states and shares of shards, targets and series.
-use std::path::PathBuf;
-
 use clap::Args;
-use cluster::Discoverers;
 use hashring::ShardMap;
 use model::{N_SHARDS, Shard, Timestamp};
 use proto::{short_name, v1};
-use runtime::ClusterTlsArgs;
 use serde_json::{Value, json};
 
 use crate::{
-    local,
+    local::ClusterArgs,
     table::{Align, table},
 };
 
 /// Arguments of `ring`.
 #[derive(Debug, Args)]
 pub(crate) struct Ring {
-    /// Comma-separated gRPC addresses of the discoverers. By default those of the local cluster in --data-dir.
-    #[arg(long, env = "PLEIADES_DISCOVERERS", value_delimiter = ',')]
-    discoverers: Vec<String>,
-    /// The data directory of a local cluster.
-    #[arg(long, default_value = "data", conflicts_with = "discoverers")]
-    data_dir: PathBuf,
-    /// Certificates for gRPC. Those of a local cluster are in its data directory.
     #[command(flatten)]
-    tls: ClusterTlsArgs,
+    cluster: ClusterArgs,
     /// Print JSON instead of a table.
     #[arg(long)]
     json: bool,
@@ -36,16 +25,10 @@ pub(crate) struct Ring {
 
 /// Prints the members of the cluster.
 pub(crate) async fn run(args: Ring) -> anyhow::Result<()> {
-    let (addresses, tls) = if args.discoverers.is_empty() {
-        let addresses = local::discoverers(&args.data_dir)?;
-        (addresses, local::tls(&args.data_dir, "querier"))
-    } else {
-        (args.discoverers, args.tls)
-    };
-    let components = tls.components(addresses.iter().map(String::as_str))?;
-    let discoverers = Discoverers::new(addresses, components.channels);
+    let has_tls = args.cluster.has_tls();
+    let (discoverers, _) = args.cluster.connect("querier")?;
     let state = discoverers.state().await.map_err(|status| {
-        let hint = if tls.tls_cert_file.is_none() {
+        let hint = if !has_tls {
             ". If the cluster uses TLS, set --cluster.tls-cert-file, --cluster.tls-key-file and --cluster.tls-ca-file"
         } else {
             ""

@@ -38,10 +38,10 @@ pub(crate) struct Change {
     pub(crate) ingesters: Option<usize>,
     /// The new number of copies of each sample. Ingesters import additional copies of stored samples in the background.
     #[arg(long)]
-    pub(crate) replication_factor: Option<u32>,
+    replication_factor: Option<u32>,
     /// Remove an unhealthy ingester that will not return, so that its shards get new copies now. What it alone had is lost.
     #[arg(long, value_name = "ID")]
-    pub(crate) give_up: Option<String>,
+    give_up: Option<String>,
 }
 
 /// Sets the replication factor, or waits until the ingesters to remove have left the cluster and then sets the number of pods.
@@ -49,12 +49,7 @@ pub(crate) async fn run(args: Scale) -> anyhow::Result<()> {
     let addresses = args.discoverers.iter().map(String::as_str);
     let components = args.tls.components(addresses)?;
     let discoverers = Discoverers::new(args.discoverers, components.channels.clone());
-    if let Some(factor) = args.change.replication_factor {
-        set_replication_factor(&discoverers, factor).await?;
-    }
-    if let Some(id) = &args.change.give_up {
-        drain::give_up(&discoverers, id).await?;
-    }
+    args.change.apply_to_shards(&discoverers).await?;
     if let Some(n) = args.change.ingesters {
         let pods = Pods::connect(&components).await?;
         // No ingester should leave if its pod cannot be removed afterwards.
@@ -66,16 +61,20 @@ pub(crate) async fn run(args: Scale) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Sets the number of copies of each sample.
-pub(crate) async fn set_replication_factor(
-    discoverers: &Discoverers,
-    replication_factor: u32,
-) -> anyhow::Result<()> {
-    let request = SetReplicationRequest { replication_factor };
-    let set =
-        discoverers.on_leader(|mut leader| async move { leader.set_replication(request).await });
-    set.await
-        .map_err(|status| anyhow!("{}", status.message()))?;
-    crate::print(&format!("the replication factor is {replication_factor}"));
-    Ok(())
+impl Change {
+    /// Sets the replication factor or gives an ingester up. The number of ingesters is left to the caller.
+    pub(crate) async fn apply_to_shards(&self, discoverers: &Discoverers) -> anyhow::Result<()> {
+        if let Some(replication_factor) = self.replication_factor {
+            let request = SetReplicationRequest { replication_factor };
+            let set = discoverers
+                .on_leader(|mut leader| async move { leader.set_replication(request).await });
+            set.await
+                .map_err(|status| anyhow!("{}", status.message()))?;
+            crate::print(&format!("the replication factor is {replication_factor}"));
+        }
+        if let Some(id) = &self.give_up {
+            drain::give_up(discoverers, id).await?;
+        }
+        Ok(())
+    }
 }

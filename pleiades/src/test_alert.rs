@@ -1,12 +1,8 @@
 //! `pleiades test-alert`: checks that alerts are delivered.
-use std::path::PathBuf;
-
 use clap::Args;
-use cluster::Discoverers;
 use model::{Labels, Millis, parse_duration};
-use runtime::ClusterTlsArgs;
 
-use crate::local;
+use crate::local::ClusterArgs;
 
 /// Send an alert named PleiadesTest to the Alertmanagers of a cluster, as rulers do. Run it in a ruler's pod.
 #[derive(Debug, Args)]
@@ -17,15 +13,8 @@ pub(crate) struct TestAlert {
     /// Time after which the alert is resolved.
     #[arg(long, default_value = "5m", value_parser = parse_duration)]
     duration: Millis,
-    /// Comma-separated gRPC addresses of the discoverers. By default those of the local cluster in --data-dir.
-    #[arg(long, env = "PLEIADES_DISCOVERERS", value_delimiter = ',')]
-    discoverers: Vec<String>,
-    /// The data directory of a local cluster.
-    #[arg(long, default_value = "data", conflicts_with = "discoverers")]
-    data_dir: PathBuf,
-    /// Certificates for gRPC. Those of a local cluster are in its data directory.
     #[command(flatten)]
-    tls: ClusterTlsArgs,
+    cluster: ClusterArgs,
 }
 
 fn label(text: &str) -> Result<(String, String), String> {
@@ -37,14 +26,7 @@ fn label(text: &str) -> Result<(String, String), String> {
 
 /// Sends the alert and prints the result for each Alertmanager.
 pub(crate) async fn run(args: TestAlert) -> anyhow::Result<()> {
-    let (addresses, tls) = if args.discoverers.is_empty() {
-        let addresses = local::discoverers(&args.data_dir)?;
-        (addresses, local::tls(&args.data_dir, "ruler"))
-    } else {
-        (args.discoverers, args.tls)
-    };
-    let components = tls.components(addresses.iter().map(String::as_str))?;
-    let discoverers = Discoverers::new(addresses, components.channels.clone());
+    let (discoverers, components) = args.cluster.connect("ruler")?;
     let mut labels = Labels::from_pairs([("severity", "warning")]).to_builder();
     for (name, value) in &args.labels {
         labels.set(name, value);

@@ -7,6 +7,7 @@ mod lint;
 
 use std::io;
 
+use anyhow::{Context as _, ensure};
 use model::NameValidation;
 
 /// Read a metrics page from standard input, and warn of names, types and help texts that break conventions.
@@ -26,45 +27,35 @@ pub(crate) struct Metrics {
 const LINT_ERROR: u8 = 3;
 
 /// Checks the metrics in `input`, prints the result and returns the exit code.
-pub(super) fn run(args: &Metrics, mut input: impl io::Read) -> u8 {
+pub(super) fn run(args: &Metrics, input: impl io::Read) -> u8 {
+    check(args, input).unwrap_or_else(|error| {
+        crate::print_error(&format!("{error:#}"));
+        1
+    })
+}
+
+fn check(args: &Metrics, mut input: impl io::Read) -> anyhow::Result<u8> {
     let lints = args.lint != "none";
-    if !args.extended && !lints {
-        crate::print_error("error: at least one of --extended or linting must be enabled");
-        crate::print_error(
-            "Use --extended for cardinality analysis, or remove --lint=none to enable linting",
-        );
-        return 1;
-    }
-    let mut page = Vec::new();
-    if let Err(error) = input.read_to_end(&mut page) {
-        crate::print_error(&format!("error while reading standard input: {error}"));
-        return 1;
-    }
-    let mut exit_code = 0;
+    ensure!(
+        args.extended || lints,
+        "error: at least one of --extended or linting must be enabled\n\
+         Use --extended for cardinality analysis, or remove --lint=none to enable linting"
+    );
+    let (mut page, mut exit_code) = (Vec::new(), 0);
+    let read = input.read_to_end(&mut page);
+    read.context("error while reading standard input")?;
     if lints {
-        match family::read(&page, NameValidation::Legacy) {
-            Err(error) => {
-                crate::print_error(&format!("error while linting: {error}"));
-                return 1;
-            }
-            Ok(families) => {
-                for lint::Problem { metric, text } in lint::problems(&families) {
-                    crate::print_error(&format!("{metric} {text}"));
-                    exit_code = LINT_ERROR;
-                }
-            }
+        let families =
+            family::read(&page, NameValidation::Legacy).context("error while linting")?;
+        for lint::Problem { metric, text } in lint::problems(&families) {
+            crate::print_error(&format!("{metric} {text}"));
+            exit_code = LINT_ERROR;
         }
     }
     if args.extended {
-        match family::read(&page, NameValidation::Utf8) {
-            Err(error) => {
-                crate::print_error(&format!(
-                    "error while parsing text to metric families: {error}"
-                ));
-                return 1;
-            }
-            Ok(families) => crate::print(cardinality::table(&families).trim_end_matches('\n')),
-        }
+        let families = family::read(&page, NameValidation::Utf8);
+        let families = families.context("error while parsing text to metric families")?;
+        crate::print(cardinality::table(&families).trim_end_matches('\n'));
     }
-    exit_code
+    Ok(exit_code)
 }

@@ -12,11 +12,19 @@ use super::roster::{Member, Roster, State};
 use crate::certificates;
 
 /// The number of members of each role.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::Args)]
 pub(super) struct Counts {
+    /// The number of discoverers: 1, 3 or 5.
+    #[arg(long, default_value_t = 3)]
     pub(super) discoverers: usize,
+    /// The number of ingesters.
+    #[arg(long, default_value_t = 3)]
     pub(super) ingesters: usize,
+    /// The number of queriers.
+    #[arg(long, default_value_t = 1)]
     pub(super) queriers: usize,
+    /// The number of rulers.
+    #[arg(long, default_value_t = 1)]
     pub(super) rulers: usize,
 }
 

@@ -28,18 +28,8 @@ const START_WAIT: Duration = Duration::from_secs(10);
 /// Start a cluster and stay in the foreground. SIGTERM or Ctrl-C stops it gracefully.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Up {
-    /// The number of discoverers: 1, 3 or 5.
-    #[arg(long, default_value_t = 3)]
-    discoverers: usize,
-    /// The number of ingesters.
-    #[arg(long, default_value_t = 3)]
-    ingesters: usize,
-    /// The number of queriers.
-    #[arg(long, default_value_t = 1)]
-    queriers: usize,
-    /// The number of rulers.
-    #[arg(long, default_value_t = 1)]
-    rulers: usize,
+    #[command(flatten)]
+    counts: Counts,
     /// The number of ingesters that scrape and store each target.
     #[arg(long, default_value_t = 2)]
     replication_factor: u8,
@@ -127,20 +117,15 @@ struct Cluster {
 impl Cluster {
     /// Checks the arguments and writes the roster and the configuration. Starts no process yet.
     fn prepare(up: &Up, data_dir: PathBuf, telemetry: &TelemetryArgs) -> anyhow::Result<Self> {
-        let counts = Counts {
-            discoverers: up.discoverers,
-            ingesters: up.ingesters,
-            queriers: up.queriers,
-            rulers: up.rulers,
-        };
-        if ![1, 3, 5].contains(&up.discoverers) {
+        let counts = up.counts;
+        if ![1, 3, 5].contains(&counts.discoverers) {
             bail!("--discoverers must be 1, 3 or 5: a Raft group needs an odd number of members");
         }
-        if up.ingesters < usize::from(up.replication_factor) || up.replication_factor == 0 {
+        if counts.ingesters < usize::from(up.replication_factor) || up.replication_factor == 0 {
             bail!(
                 "--replication-factor={} must be at least 1 and at most the number of --ingesters, which is {}",
                 up.replication_factor,
-                up.ingesters
+                counts.ingesters
             );
         }
         let previous = if Roster::path(&data_dir).exists() {
@@ -156,7 +141,7 @@ impl Cluster {
             );
         }
         let n_ingesters = previous.of_role("ingester").count();
-        if n_ingesters > up.ingesters {
+        if n_ingesters > counts.ingesters {
             bail!(
                 "the cluster has {n_ingesters} ingesters: start all of them, then remove some with `pleiades local scale`"
             );

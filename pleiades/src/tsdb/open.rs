@@ -1,11 +1,9 @@
 //! Opens the data directory of an ingester that is not running.
-use std::{
-    path::{Path, PathBuf},
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use model::Timestamp;
+use runtime::{Clock as _, SystemClock};
 use tsdb::{Options, Tsdb};
 
 use crate::data_dir::{DataDir, Kind, has_store};
@@ -50,7 +48,5 @@ fn open(folder: &Path) -> anyhow::Result<Tsdb> {
 
 /// Returns the current time.
 pub(super) fn now() -> Timestamp {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    let since = since.expect("the clock is past the epoch");
-    Timestamp::from_millis(since.as_millis() as i64)
+    SystemClock.now()
 }

@@ -1,38 +1,24 @@
 //! Lints names, types and help texts of metrics.
 //!
 //! Source: `prometheus/client_golang`, `prometheus/testutil/promlint`.
-use std::collections::HashMap;
+use std::collections::HashSet;
 
 use model::{Labels, MetricType, quote::quote};
 
 use super::family::Family;
 
-/// Units of metrics with their base units.
-const UNITS: &[(&str, &str)] = &[
-    ("amperes", "amperes"),
-    ("bytes", "bytes"),
-    ("celsius", "celsius"),
-    ("grams", "grams"),
-    ("joules", "joules"),
-    ("kelvin", "kelvin"),
-    ("meters", "meters"),
-    ("metres", "metres"),
-    ("seconds", "seconds"),
-    ("volts", "volts"),
-    ("minutes", "seconds"),
-    ("hours", "seconds"),
-    ("days", "seconds"),
-    ("weeks", "seconds"),
-    ("kelvins", "kelvin"),
-    ("fahrenheit", "celsius"),
-    ("rankine", "celsius"),
-    ("inches", "meters"),
-    ("yards", "meters"),
-    ("miles", "meters"),
-    ("bits", "bytes"),
-    ("calories", "joules"),
-    ("pounds", "grams"),
-    ("ounces", "grams"),
+/// Base units, each with the units that it replaces.
+const UNITS: &[(&str, &[&str])] = &[
+    ("amperes", &[]),
+    ("bytes", &["bits"]),
+    ("celsius", &["fahrenheit", "rankine"]),
+    ("grams", &["pounds", "ounces"]),
+    ("joules", &["calories"]),
+    ("kelvin", &["kelvins"]),
+    ("meters", &["inches", "yards", "miles"]),
+    ("metres", &[]),
+    ("seconds", &["minutes", "hours", "days", "weeks"]),
+    ("volts", &[]),
 ];
 
 /// Prefixes of units.
@@ -100,11 +86,8 @@ fn texts(family: &Family) -> Vec<String> {
     for _ in ABBREVIATIONS.iter().filter(|short| has_word(&lower, short)) {
         report("metric names should not contain abbreviated units");
     }
-    let mut n_metrics: HashMap<&Labels, usize> = HashMap::new();
-    for metric in &family.metrics {
-        *n_metrics.entry(&metric.labels).or_default() += 1;
-    }
-    for _ in n_metrics.len()..family.metrics.len() {
+    let distinct: HashSet<&Labels> = family.metrics.iter().map(|m| &m.labels).collect();
+    for _ in distinct.len()..family.metrics.len() {
         report("metric not unique");
     }
     texts
@@ -163,13 +146,17 @@ fn is_camel_case(name: &str) -> bool {
 
 /// Returns the first unit in `name`, including its prefix, and the base unit to use instead.
 fn unit(name: &str) -> Option<(&str, &'static str)> {
-    let base = |word: &str| UNITS.iter().find(|(unit, _)| *unit == word);
+    let base = |word| {
+        UNITS
+            .iter()
+            .find(|(base, others)| *base == word || others.contains(&word))
+    };
     name.split('_').find_map(|word| {
         let without = PREFIXES
             .iter()
             .filter_map(|prefix| word.strip_prefix(prefix));
         let mut all = std::iter::once(word).chain(without);
-        let (_, base) = all.find_map(base)?;
+        let (base, _) = all.find_map(base)?;
         Some((word, *base))
     })
 }
