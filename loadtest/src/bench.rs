@@ -9,6 +9,7 @@
 //! The systems run with their default settings. Only the ratios within one run are meaningful, as machines differ.
 mod agreement;
 mod compliance;
+mod dataset;
 mod disk;
 mod history;
 mod ingest;
@@ -34,6 +35,8 @@ pub enum Command {
     Compliance(compliance::Args),
     /// Measure the disk space of some hours of samples.
     Disk(disk::Args),
+    /// Measure what a long history costs: CPU, disk space, the start, and queries over all days.
+    History(history::Args),
     /// Measure the costs of scraping: CPU per sample, memory per series, bytes written.
     Ingest(ingest::Args),
     /// Measure how far scrapes deviate from their interval with many targets.
@@ -120,6 +123,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Compliance(args) => compliance::run(args).await,
         Command::Disk(args) => disk::run(args).await,
+        Command::History(args) => history::run(args).await,
         Command::Ingest(args) => ingest::run(args).await,
         Command::Jitter(args) => jitter::run(args).await,
         Command::Push(args) => push::run(args).await,

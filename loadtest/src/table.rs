@@ -15,9 +15,9 @@ impl Table {
         }
     }
 
-    /// Adds a row.
-    pub(super) fn push<const N: usize>(&mut self, row: [String; N]) {
-        self.rows.push(row.to_vec());
+    /// Adds a row. The first one is the header.
+    pub(super) fn push(&mut self, row: impl IntoIterator<Item = String>) {
+        self.rows.push(Vec::from_iter(row));
     }
 
     /// Adds a row of cells with the names of their columns. Those of the first row become the header.

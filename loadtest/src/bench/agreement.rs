@@ -3,6 +3,21 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+/// The accepted relative difference of values, as the order of summation may differ.
+const ROUNDING: f64 = 1e-9;
+
+/// What [`compare`] returns for results that differ at most by rounding.
+pub(super) const EQUAL: &str = "equal";
+
+/// Describes how two results differ.
+pub(super) fn compare(first: &Value, answer: &Value) -> String {
+    match distance(first, answer) {
+        Ok(distance) if distance <= ROUNDING => EQUAL.to_owned(),
+        Ok(distance) => format!("differ by {distance:.1e}"),
+        Err(why) => why,
+    }
+}
+
 /// Returns the largest relative difference between two values of the same series and time.
 ///
 /// # Errors
@@ -22,6 +37,8 @@ pub(super) fn distance(ours: &Value, theirs: &Value) -> Result<f64, String> {
         let b = theirs_points[key];
         if a.to_bits() == b.to_bits() || *a == b || (a.is_nan() && b.is_nan()) {
             0.0
+        } else if !a.is_finite() || !b.is_finite() {
+            f64::INFINITY
         } else {
             (a - b).abs() / a.abs().max(b.abs())
         }
@@ -71,6 +88,7 @@ mod tests {
         assert_eq!(distance(&answer("1"), &answer("1")), Ok(0.0));
         assert_eq!(distance(&answer("1"), &answer("2")), Ok(0.5));
         assert_eq!(distance(&answer("NaN"), &answer("NaN")), Ok(0.0));
+        assert_eq!(distance(&answer("1"), &answer("NaN")), Ok(f64::INFINITY));
         let empty = json!({ "status": "success", "data": { "result": [] } });
         assert_eq!(
             distance(&answer("1"), &empty),

@@ -6,12 +6,11 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use model::Millis;
-use serde_json::Value;
 use tokio::process::Command;
 
 use super::{
     SystemArgs,
-    history::History,
+    dataset::DatasetArgs,
     receiver::Receiver,
     system::{Installation, System},
     system_table,
@@ -29,7 +28,7 @@ const AGE: Millis = Millis::from_seconds(3 * 3600);
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
     #[command(flatten)]
-    history: History,
+    dataset: DatasetArgs,
     #[command(flatten)]
     systems: SystemArgs,
 }
@@ -41,7 +40,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     for one in &installed {
         systems.push(Receiver::start(one, work.path()).await?);
     }
-    let dataset = args.history.fill(AGE, &systems).await?;
+    let dataset = args.dataset.fill(AGE, &systems).await?;
     let mut sizes = Vec::new();
     for (one, system) in installed.iter().zip(systems) {
         let size = compacted_bytes(one, system).await;
@@ -73,16 +72,12 @@ async fn compacted_bytes(installed: &Installation, system: Receiver) -> anyhow::
             measure(&data)
         }
         System::Prometheus => {
-            let answer = system.client.post("/api/v1/admin/tsdb/snapshot").await?;
-            let mut answer: Value = serde_json::from_slice(&answer)?;
-            let name: String = serde_json::from_value(answer["data"]["name"].take())?;
-            let data = system.stop().await?;
-            measure(&data.join("snapshots").join(name))
+            let snapshot = system.snapshot().await?;
+            system.stop().await?;
+            measure(&snapshot)
         }
         System::VictoriaMetrics => {
-            for path in ["/internal/force_flush", "/internal/force_merge"] {
-                system.client.body(path).await?;
-            }
+            system.force_merge().await?;
             system.wait_until_idle().await?;
             measure(&system.stop().await?)
         }

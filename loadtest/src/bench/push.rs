@@ -3,7 +3,7 @@ use std::num::NonZeroUsize;
 
 use model::Millis;
 
-use super::{SystemArgs, history::History, receiver::Receiver};
+use super::{SystemArgs, dataset::DatasetArgs, receiver::Receiver};
 use crate::{
     print_line,
     table::{Table, with_ratios},
@@ -17,7 +17,7 @@ pub struct Args {
     #[arg(long, value_delimiter = ',', default_value = "1,100")]
     samples_per_series: Vec<NonZeroUsize>,
     #[command(flatten)]
-    history: History,
+    dataset: DatasetArgs,
     #[command(flatten)]
     systems: SystemArgs,
 }
@@ -32,7 +32,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
             systems.push(Receiver::start(one, work.path()).await?);
         }
         let dataset = args
-            .history
+            .dataset
             .fill_with(n.get(), Millis::ZERO, &systems)
             .await?;
         let (n_samples, mut first) = (dataset.n_samples as f64, None);

@@ -17,7 +17,7 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use self::queries::{DashboardQuery, QUERIES};
-use super::{SystemArgs, agreement, history::History, receiver::Receiver};
+use super::{SystemArgs, agreement::compare, dataset::DatasetArgs, receiver::Receiver};
 use crate::{
     print_line,
     table::{Table, format_number, with_ratio},
@@ -25,8 +25,6 @@ use crate::{
 
 /// The number of consecutive queries to one system.
 const QUERIES_PER_TURN: usize = 5;
-/// The accepted relative difference of values, as the order of summation may differ.
-const ROUNDING: f64 = 1e-9;
 
 /// The CPU usage below which the systems are idle, in cores.
 const IDLE_CORES: f64 = 0.05;
@@ -39,7 +37,7 @@ const MAX_WAIT: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
     #[command(flatten)]
-    history: History,
+    dataset: DatasetArgs,
     /// The number of times that each query is sent to each system.
     #[arg(long, default_value_t = 25)]
     repeat: usize,
@@ -87,7 +85,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         print_line(&format!("{} {} …", one.system, one.version));
         systems.push(Receiver::start(one, work.path()).await?);
     }
-    let end = args.history.fill(Millis::ZERO, &systems).await?.end;
+    let end = args.dataset.fill(Millis::ZERO, &systems).await?.end;
     wait_until_idle(&mut systems).await?;
     let mut before = Vec::new();
     for system in &mut systems {
@@ -191,13 +189,4 @@ async fn measure_in_turns(
         one.times.sort();
     }
     Ok((answers, measured))
-}
-
-/// Describes how two results differ.
-fn compare(first: &Value, answer: &Value) -> String {
-    match agreement::distance(first, answer) {
-        Ok(distance) if distance <= ROUNDING => "equal".to_owned(),
-        Ok(distance) => format!("differ by {distance:.1e}"),
-        Err(why) => why,
-    }
 }

@@ -8,6 +8,7 @@ use std::{
 use anyhow::{Context as _, bail};
 use bytes::Bytes;
 use model::Timestamp;
+use serde_json::Value;
 
 use super::system::{Installation, System};
 use crate::{api, compare::Client, local, process::Process, usage::Usage};
@@ -15,7 +16,7 @@ use crate::{api, compare::Client, local, process::Process, usage::Usage};
 /// How long a system may take to start, to accept samples or to return the expected result.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// The interval between two attempts.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How long to wait until a system is idle, in seconds.
 const MAX_BUSY_SECONDS: usize = 60;
 /// A system that uses less CPU time per second than this is idle.
@@ -38,20 +39,16 @@ pub(super) struct Receiver {
 impl Receiver {
     /// Starts a system in a subdirectory of `work` and waits until it is ready.
     pub(super) async fn start(installed: &Installation, work: &Path) -> anyhow::Result<Self> {
-        // Repeated queries must not be answered from a cache.
-        let flags: &[&str] = match installed.system {
-            System::Pleiades => &["--query.cache-size=0B"],
-            System::Prometheus => &[],
-            System::VictoriaMetrics => &["-search.disableCache"],
-        };
-        Self::start_with(installed, work, NO_TARGETS, flags).await
+        let flags = installed.system.flag_against_cache();
+        Self::start_with(installed, work, NO_TARGETS, flags.as_slice()).await
     }
 
-    /// Starts a cluster of three ingesters with two replicas and the configuration `text`.
+    /// Starts a cluster of three ingesters with two replicas, the configuration `text` and more `flags`.
     pub(super) async fn start_cluster(
         pleiades: &Installation,
         work: &Path,
         text: &str,
+        flags: &[&str],
     ) -> anyhow::Result<Self> {
         let (config, data) = (work.join("cluster.yml"), work.join("cluster"));
         std::fs::write(&config, text)?;
@@ -62,7 +59,8 @@ impl Receiver {
             "--replication-factor=2",
             "--rulers=0",
         ];
-        let process = local::up(pleiades.binary(), &data, &config, listen, &sizes).await?;
+        let flags = [&sizes, flags].concat();
+        let process = local::up(pleiades.binary(), &data, &config, listen, &flags).await?;
         let members = local::members(&data)?.into_iter();
         Ok(Self {
             name: "cluster".to_owned(),
@@ -153,13 +151,32 @@ impl Receiver {
         Ok(())
     }
 
+    /// Lets Prometheus write a snapshot, which also turns its write-ahead log into a block. Returns the snapshot's directory.
+    pub(super) async fn snapshot(&self) -> anyhow::Result<PathBuf> {
+        let answer = self.client.post("/api/v1/admin/tsdb/snapshot").await?;
+        let mut answer: Value = serde_json::from_slice(&answer)?;
+        let name: String = serde_json::from_value(answer["data"]["name"].take())?;
+        Ok(self.data.join("snapshots").join(name))
+    }
+
+    /// Lets VictoriaMetrics flush its buffers and begin to merge its parts.
+    pub(super) async fn force_merge(&self) -> anyhow::Result<()> {
+        for path in ["/internal/force_flush", "/internal/force_merge"] {
+            self.client.body(path).await?;
+        }
+        Ok(())
+    }
+
     /// Returns the CPU time of all its processes so far.
     pub(super) fn cpu_seconds(&self) -> anyhow::Result<f64> {
+        self.total(|usage| usage.cpu_seconds)
+    }
+
+    /// Returns the sum of a `cost` over all its processes.
+    pub(super) fn total(&self, cost: impl Fn(Usage) -> f64) -> anyhow::Result<f64> {
         let members = self.members.values().map(|pid| Usage::of(*pid));
-        members
-            .chain([self.process.usage()])
-            .map(|usage| Ok(usage?.cpu_seconds))
-            .sum()
+        let usages = members.chain([self.process.usage()]);
+        usages.map(|usage| Ok(cost(usage?))).sum()
     }
 
     /// Returns the resource usage so far.

@@ -21,6 +21,17 @@ pub(super) enum System {
     VictoriaMetrics,
 }
 
+impl System {
+    /// Returns the flag without which repeated queries are answered from a cache.
+    pub(super) fn flag_against_cache(self) -> Option<&'static str> {
+        match self {
+            Self::Pleiades => Some("--query.cache-size=0B"),
+            Self::Prometheus => None,
+            Self::VictoriaMetrics => Some("-search.disableCache"),
+        }
+    }
+}
+
 impl fmt::Display for System {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -83,10 +94,10 @@ impl Installation {
         &self.binary
     }
 
-    /// Creates the directory of the system in `work`, with the configuration `text`.
+    /// Creates the directory of the system in `work` unless it exists, and writes the configuration `text`.
     pub(super) fn prepare(&self, work: &Path, text: &str) -> anyhow::Result<PathBuf> {
         let folder = work.join(self.system.to_string());
-        std::fs::create_dir(&folder).with_context(|| format!("create {}", folder.display()))?;
+        std::fs::create_dir_all(&folder).with_context(|| format!("create {}", folder.display()))?;
         std::fs::write(folder.join("prometheus.yml"), text)?;
         Ok(folder)
     }

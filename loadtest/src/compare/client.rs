@@ -42,9 +42,7 @@ impl Client {
     /// # Errors
     /// If there is no response, or it is not JSON.
     pub async fn get(&self, path: &str) -> anyhow::Result<Value> {
-        let (status, body) = self
-            .exchange(Request::get(self.uri(path)?), Bytes::new())
-            .await?;
+        let (status, body) = self.response(path).await?;
         serde_json::from_slice(&body)
             .with_context(|| format!("the response with status {status} is not JSON"))
     }
@@ -54,11 +52,15 @@ impl Client {
     /// # Errors
     /// If there is no response, or its status is an error.
     pub async fn body(&self, path: &str) -> anyhow::Result<Bytes> {
-        let (status, body) = self
-            .exchange(Request::get(self.uri(path)?), Bytes::new())
-            .await?;
+        let (status, body) = self.response(path).await?;
         ensure!(status.is_success(), "{status} from {}", self.base);
         Ok(body)
+    }
+
+    /// Returns the status and the body at `path`.
+    pub(crate) async fn response(&self, path: &str) -> anyhow::Result<(StatusCode, Bytes)> {
+        self.exchange(Request::get(self.uri(path)?), Bytes::new())
+            .await
     }
 
     /// Sends a remote write request to `path`.

@@ -26,17 +26,17 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     let pleiades = Installation::find(System::Pleiades, args.systems.pleiades.as_deref()).await?;
     let work = args.systems.work_dir()?;
     let config = if args.scrape {
-        &args.history.serve().await?
+        &args.dataset.serve().await?
     } else {
         NO_TARGETS
     };
     let mut systems = vec![
-        Receiver::start_cluster(&pleiades, work.path(), config).await?,
+        Receiver::start_cluster(&pleiades, work.path(), config, &[]).await?,
         Receiver::start_with(&pleiades, work.path(), config, &[]).await?,
     ];
     let measured = async {
         let end = if args.scrape {
-            args.history.wait_for_scrapes(&systems).await?
+            args.dataset.wait_for_scrapes(&systems).await?
         } else {
             for other in args
                 .systems
@@ -47,7 +47,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
             {
                 systems.push(Receiver::start_with(other, work.path(), config, &[]).await?);
             }
-            let end = args.history.fill(Millis::ZERO, &systems).await?.end;
+            let end = args.dataset.fill(Millis::ZERO, &systems).await?.end;
             print_line(&dashboards(&systems, end).await?.to_string());
             end
         };

@@ -1,14 +1,14 @@
-//! Serves the corpus as scrape targets, so that systems collect their history in real time.
+//! Serves the corpus as scrape targets, so that systems collect their samples in real time.
 use std::{fmt::Write as _, sync::Arc, time::Instant};
 
 use axum::{Router, extract::Path, routing::get};
 use model::{Labels, Timestamp, format_duration};
 use tokio::net::TcpListener;
 
-use super::{History, Receiver, corpus};
+use super::{DatasetArgs, Receiver, corpus};
 use crate::now;
 
-impl History {
+impl DatasetArgs {
     /// Serves one page for each instance until the program ends. Returns a configuration that scrapes them.
     pub(in crate::bench) async fn serve(&self) -> anyhow::Result<String> {
         let line = |series: corpus::SyntheticSeries| {
