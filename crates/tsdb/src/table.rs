@@ -47,6 +47,8 @@ pub(crate) struct Column {
     pub(crate) histograms: SparseColumn<Arc<Histogram>>,
     /// The start timestamps that are known, by their index in `values`.
     pub(crate) starts: SparseColumn<Timestamp>,
+    /// The samples that were left out, by the index of the sample before them.
+    pub(crate) omitted: SparseColumn<model::Omitted>,
 }
 
 impl Column {
@@ -306,6 +308,7 @@ pub(crate) fn slice<'a>(
             times,
             histograms: column.histograms,
             starts: column.starts,
+            omitted: column.omitted,
         })
     };
     let columns = gather(tables, &mappings, labels);

@@ -123,7 +123,7 @@ impl Ingester for Service {
                 with_samples: true,
                 ..Default::default()
             }],
-            max_memory: 0,
+            ..Default::default()
         });
         let (version, answer) = self.summarize(request, sample_messages::select).await?;
         Ok(self.with_version(self.counted(answer.messages), version))

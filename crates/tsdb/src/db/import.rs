@@ -353,6 +353,7 @@ fn column(series: SeriesSlice) -> (Labels, Column) {
         times: series.times.iter().map(|at| at.as_millis()).collect(),
         histograms: series.histograms,
         starts: series.starts,
+        omitted: series.omitted,
     };
     // Decodes the values once, since each block needs some of them.
     column.values.numbers_mut();

@@ -114,6 +114,7 @@ pub(crate) fn slice<'a>(
             times: Vec::new(),
             histograms: column.histograms,
             starts: column.starts,
+            omitted: column.omitted,
         })
     };
     let columns = gather(tables, &mappings, labels);

@@ -53,13 +53,14 @@ impl Intervals {
         kind: Extrapolation,
         samples: &[Sample],
         first: usize,
+        n_omitted: usize,
         (start, end): (i64, i64),
     ) -> Self {
         let seconds = |from: i64, to: i64| to.saturating_sub(from) as f64 / 1000.0;
         let first_at = samples[0].at.as_millis();
         let last_at = samples[samples.len() - 1].at.as_millis();
         let sampled = seconds(first_at, last_at);
-        let average_interval = sampled / (samples.len() - 1) as f64;
+        let average_interval = sampled / (samples.len() + n_omitted - 1) as f64;
         // If a sample is missing before the edge, the series is assumed to start or end half an interval away.
         let threshold = average_interval * 1.1;
         let extrapolated = |distance: f64| {
@@ -166,7 +167,8 @@ impl WindowFunction for ExtrapolatedRate {
             self.intervals.resize(window.step + 1, None);
         }
         let range = (window.start, window.end);
-        let new_intervals = || Intervals::new(self.kind, window.floats, window.first_index, range);
+        let (index, n_omitted) = (window.first_index, window.n_omitted);
+        let new_intervals = || Intervals::new(self.kind, window.floats, index, n_omitted, range);
         let intervals = self.intervals[window.step].get_or_insert_with(new_intervals);
         Ok(Some(intervals.extrapolate(self.kind, first, change)))
     }

@@ -15,6 +15,8 @@ pub(crate) struct Window<'a> {
     pub(super) labels: &'a Labels,
     /// The index of the first float among all floats of the series.
     pub(super) first_index: usize,
+    /// The number of samples that a thinned series lacks between the floats.
+    pub(super) n_omitted: usize,
     /// The start of the range in milliseconds, exclusive.
     pub(super) start: i64,
     /// The end of the range in milliseconds, inclusive.
@@ -34,6 +36,11 @@ impl Window<'_> {
     /// Returns the last float sample. Panics if there is none.
     pub(super) fn last(&self) -> Sample {
         self.floats[self.floats.len() - 1]
+    }
+
+    /// Returns the number of floats, including omitted ones.
+    pub(super) fn n_floats(&self) -> usize {
+        self.floats.len() + self.n_omitted
     }
 
     /// Returns the index after the last float among all floats of the series.
@@ -56,7 +63,7 @@ impl Window<'_> {
 pub(super) trait WindowFunction {
     /// Prepares for the windows of another series.
     ///
-    /// `same_windows` states that its samples have the timestamps of the previous series.
+    /// `same_windows` states that its samples have the timestamps of the previous series, and as many omitted samples between them.
     fn start_series(&mut self, _floats: &[Sample], _same_windows: bool) {}
 
     /// Returns the value for a window that has at least one float. Windows are passed in the order of the steps.

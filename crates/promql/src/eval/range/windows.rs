@@ -122,6 +122,7 @@ pub(super) fn for_each_window(
             starts: samples.starts,
             labels,
             first_index: floats.start,
+            n_omitted: 0,
             start,
             end,
             time,
