@@ -1,12 +1,12 @@
 //! A time series database for scraped and pushed samples, over any [`Store`](store::Store).
 //!
 //! ```text
-//!             every 32 rows            every two hours         after retention
-//! head + log ──── flush ────> segments ──── compact ────> blocks ──── drop ───>
+//!             every 32 rows            every two hours           every day         after retention
+//! head + log ──── flush ────> segments ──── compact ────> blocks ── seal ──> volumes ──── drop ───>
 //! ```
 //!
 //! A scrape is one row: [`Tsdb::append`] writes its record to the log and keeps a copy in the head. [`Tsdb::maintain`]
-//! does the rest: it flushes, compacts and drops. [`Tsdb::select`] reads in the same direction, head first, so that it
+//! does the rest: it flushes, compacts, seals and drops. [`Tsdb::select`] reads in the same direction, head first, so that it
 //! sees data that moves meanwhile at least once; rows that it sees twice are merged by group and slot.
 //!
 //! Pushed samples ([`Tsdb::append_pushed`]) take the same path in groups of their own, whose rows are partial: the
@@ -29,7 +29,9 @@ mod pushed;
 mod record;
 mod row;
 mod table;
+mod thin;
 mod tombstone;
+mod volume;
 
 pub use codec::DecodeError;
 pub use db::{

@@ -22,6 +22,8 @@ pub(crate) struct Table {
     pub(crate) dictionary: DictionaryId,
     /// Orders the tables of a pushed group and dictionary: samples of a lower position were pushed first.
     pub(crate) position: i64,
+    /// Whether the table is from a volume. It then precedes all others, which are its sources or came later.
+    pub(crate) is_sealed: bool,
     /// Ascending by slot.
     pub(crate) rows: Vec<RowHeader>,
     pub(crate) columns: Vec<Column>,
@@ -85,6 +87,9 @@ impl Column {
         let index = self.values.len() as u32;
         let Samples { values, column } = part;
         self.push(row, values[i], column.time(i));
+        if let Some(omitted) = column.omitted.get(i) {
+            self.omitted.push(index, *omitted);
+        }
         if !column.is_plain() {
             if let Some(histogram) = column.histograms.get(i) {
                 self.histograms.push(index, Arc::clone(histogram));
@@ -143,6 +148,11 @@ impl Column {
         }
     }
 
+    /// Returns the indexes of the samples that are followed by omitted ones.
+    pub(crate) fn gaps(&self) -> impl Iterator<Item = u32> {
+        self.omitted.iter().map(|(i, _)| i)
+    }
+
     /// Returns the explicit timestamp of the sample `i`, or [`OWN_TIME`].
     fn time(&self, i: usize) -> i64 {
         self.times.get(i).copied().unwrap_or(OWN_TIME)
@@ -150,6 +160,35 @@ impl Column {
 }
 
 impl Table {
+    /// Returns a key that is lower for the table whose data was stored first.
+    fn age(&self) -> (bool, DictionaryId) {
+        (!self.is_sealed, self.dictionary)
+    }
+
+    /// Returns the table of `rows`, which are the rows from `first` on of the block that `columns` are from.
+    pub(crate) fn cropped(rows: Vec<RowHeader>, first: u32, mut columns: Vec<Column>) -> Self {
+        let kept = first..first + rows.len() as u32;
+        for column in &mut columns {
+            let bounds = [column.rows.get(0), column.rows.last()];
+            if !bounds.iter().flatten().all(|row| kept.contains(row)) {
+                column.retain(|row, _| kept.contains(&row));
+            }
+            if first > 0 {
+                let mut rows = Presence::new();
+                for run in column.rows.runs() {
+                    rows.push_run(run.start - first..run.end - first);
+                }
+                column.rows = rows;
+            }
+        }
+        columns.retain(|column| !column.rows.is_empty());
+        Self {
+            rows,
+            columns,
+            ..Self::default()
+        }
+    }
+
     /// Transposes `rows` into the columns of `ordinals`, without those that have no sample.
     pub(crate) fn of_rows(
         dictionary: DictionaryId,
@@ -187,6 +226,7 @@ impl Table {
         Self {
             dictionary,
             position: i64::MAX,
+            is_sealed: false,
             rows: rows.iter().map(|(head, _)| *head).collect(),
             columns,
         }
@@ -201,8 +241,30 @@ struct MergedRows {
     mappings: Vec<RowMapping>,
 }
 
+impl MergedRows {
+    /// Returns the rows of `tables` one after the other, if that sorts them.
+    fn of_disjoint(tables: &[Table]) -> Option<Self> {
+        let bounds = |t: &Table| Some((t.rows.first()?.slot, t.rows.last()?.slot));
+        let bounds = tables.iter().filter_map(bounds);
+        if !bounds.is_sorted_by(|a, b| a.1 < b.0) {
+            return None;
+        }
+        let mut rows = Vec::with_capacity(tables.iter().map(|table| table.rows.len()).sum());
+        let mapping = |table: &Table| {
+            let first = rows.len() as u32;
+            rows.extend_from_slice(&table.rows);
+            (first..rows.len() as u32).map(Some).collect()
+        };
+        let mappings = tables.iter().map(mapping).collect();
+        Some(Self { rows, mappings })
+    }
+}
+
 /// Merges the rows of `tables`. The best row of each slot wins as a whole.
 fn merge_rows(tables: &[Table]) -> MergedRows {
+    if let Some(merged) = MergedRows::of_disjoint(tables) {
+        return merged;
+    }
     let mut all: Vec<(RowHeader, usize, usize)> = Vec::new();
     for (t, table) in tables.iter().enumerate() {
         all.extend(table.rows.iter().enumerate().map(|(r, head)| (*head, t, r)));
@@ -215,7 +277,7 @@ fn merge_rows(tables: &[Table]) -> MergedRows {
             let (a, b) = (&best.0.stamp, &row.0.stamp);
             // The same row is in two tables while it is being flushed, and if it was sent again after its group was
             // evicted. The first copy has the older dictionary.
-            let is_older = || tables[row.1].dictionary < tables[best.1].dictionary;
+            let is_older = || tables[row.1].age() < tables[best.1].age();
             if b.supersedes(a) || (!a.supersedes(b) && is_older()) {
                 row
             } else {
@@ -238,6 +300,7 @@ pub(crate) fn concat(tables: Vec<Table>) -> Table {
     Table {
         dictionary,
         position: 0,
+        is_sealed: false,
         rows,
         columns: concat_columns(tables, &mappings)
             .map(sort_rows)

@@ -120,25 +120,28 @@ fn common_range(a: TimeRange, b: TimeRange) -> Option<TimeRange> {
 impl SeriesReader<'_> {
     /// Returns the groups in `shards` that may have data with slots in `range`, each with the days of that data.
     ///
-    /// Memory comes first, then segments, then blocks: data moves in this order, so that none is missed.
+    /// Memory comes first, then segments, blocks and volumes: data moves in this order, so that none is missed.
     pub(super) fn stored_parts(
         &self,
         shards: &BTreeSet<Shard>,
         range: TimeRange,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<BTreeSet<(GroupKey, i64)>, TsdbError> {
+        let shelf = self.families.volumes.shelf();
         let mut parts = self.head.parts_in_memory();
         parts.retain(|(group, _)| shards.contains(&group.shard()));
-        for (kind, span) in self.families.spans_of_slots(range) {
-            let family = kind.family(span);
-            let day = FamilyKind::Blocks.span_at(kind.start(span));
+        for family in self.families.with_slots_in(&shelf, range) {
+            let (slots, day) = (FamilyKind::range_of(&family), |at| {
+                FamilyKind::Blocks.span_at(at)
+            });
+            let days = day(slots.start().max(range.start()))..=day(slots.end().min(range.end()));
             let mut next = Some(GroupKey(0));
             while let Some(from) = next {
                 let Some(group) = self.blocks.first_group(&family, from, on_damage)? else {
                     break;
                 };
                 next = if shards.contains(&group.shard()) {
-                    parts.insert((group, day));
+                    parts.extend(days.clone().map(|day| (group, day)));
                     group.0.checked_add(1).map(GroupKey)
                 } else {
                     // Skips the groups of all shards that are not wanted.

@@ -144,6 +144,12 @@ impl RowRun {
             let merged = self.merged + (from - self.rows.start);
             target.rows.push_run(merged..merged + (to - from));
             let values = (from - first) as usize..(to - first) as usize;
+            let shift = |i: u32| i - values.start as u32 + target.values.len() as u32;
+            for (i, omitted) in part.omitted {
+                if values.contains(&(i as usize)) {
+                    target.omitted.push(shift(i), omitted);
+                }
+            }
             target.values.append(part.values, values);
         }
     }

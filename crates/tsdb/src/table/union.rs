@@ -18,13 +18,22 @@ use crate::{
 fn merge_rows(tables: &mut [Table]) -> MergedRows {
     let columns = tables.iter_mut().flat_map(|table| &mut table.columns);
     columns.for_each(remove_deleted);
+    let first_slot = |table: &Table| table.rows.first().map(|row| row.slot);
+    let mut by_time: Vec<&Table> = tables.iter().filter(|t| !t.rows.is_empty()).collect();
+    by_time.sort_by_key(|table| first_slot(table));
+    if by_time.is_sorted_by(|a, b| a.rows.last().map(|row| row.slot) < first_slot(b)) {
+        tables.sort_by_key(first_slot);
+        return MergedRows::of_disjoint(tables).expect("the tables follow each other");
+    }
     // Blocks of different periods, and those that were flushed together, have no sample in common. Sorting them by time makes most
     // columns ascending. The head may have samples of any period.
     tables.sort_by_key(|table| {
-        let first = table.rows.first().map(|row| row.slot);
+        let first = first_slot(table);
         let period = first.map(|slot| FamilyKind::Segments.span_at(slot));
         let is_head = table.position == i64::MAX;
-        (table.dictionary, is_head, period, table.position, first)
+        // Volumes have no sample in common, either.
+        let dictionary = (!table.is_sealed).then_some(table.dictionary);
+        (dictionary, is_head, period, table.position, first)
     });
     let mut rows: Vec<RowHeader> = tables.iter().flat_map(|t| &t.rows).copied().collect();
     // The sort is stable, so the first head of each slot stays.
@@ -78,6 +87,7 @@ pub(crate) fn concat(mut tables: Vec<Table>) -> Table {
     Table {
         dictionary,
         position,
+        is_sealed: false,
         rows,
         columns: (concat_columns(tables, &mappings).map(first_of_each_row))
             .filter(|column| !column.rows.is_empty())
@@ -188,6 +198,7 @@ mod tests {
             column
         };
         Table {
+            is_sealed: false,
             dictionary: DictionaryId(dictionary),
             position,
             rows: times.iter().map(row).collect(),

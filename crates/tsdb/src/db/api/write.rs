@@ -10,6 +10,7 @@ use crate::{
         arrivals::Arrival,
         delete::Deleter,
         import::{ImportOutcome, Importer},
+        maintain::Maintainer,
         pushed::{PushOutcome, PushedSamples, Pusher, RejectedSample, SeriesName},
         relay::RelayGroup,
         repair::DamagedRange,
@@ -192,7 +193,7 @@ impl Tsdb {
     /// # Errors
     /// An error of the store. The tombstones then remain, and the call can be repeated.
     pub fn clean_tombstones(&self) -> Result<(), TsdbError> {
-        Deleter::new(&self.inner).clean_tombstones()
+        Maintainer::new(&self.inner).clean_tombstones(&Deleter::new(&self.inner))
     }
 
     /// Records that this database alone has some samples up to `until`.
