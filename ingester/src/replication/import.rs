@@ -23,6 +23,8 @@ pub(crate) struct ImportResult {
     pub(crate) complete: ShardTimes,
     /// The number of samples that were new.
     pub(crate) n_samples: u64,
+    /// The encoded size of all that the source has sent.
+    pub(crate) n_bytes: u64,
 }
 
 /// Imports rows from the ingester at `address`.
@@ -42,7 +44,8 @@ pub(crate) async fn run(
     let deletion = deletion.and_then(|v| v.to_str().ok()?.parse().ok());
     let deletion = deletion.unwrap_or(0);
     let mut messages = answer.into_inner();
-    let (mut groups, mut n_bytes, mut n_samples) = (Vec::new(), 0, 0);
+    let (mut groups, mut n_bytes) = (Vec::new(), 0);
+    let (mut n_stored_bytes, mut n_samples) = (0, 0);
     let (mut begun, mut theirs) = (Instant::now(), None);
     while let Some(message) = messages.message().await? {
         n_bytes += message.encoded_len();
@@ -56,6 +59,7 @@ pub(crate) async fn run(
             n_samples += store(replica, std::mem::take(&mut groups), arrivals, deletion).await?;
             let least = Duration::from_secs_f64(n_bytes as f64 / MAX_RATE);
             tokio::time::sleep_until(begun + least).await;
+            n_stored_bytes += n_bytes as u64;
             (n_bytes, begun) = (0, Instant::now());
         }
         theirs = message.coverage;
@@ -74,6 +78,7 @@ pub(crate) async fn run(
     Ok(ImportResult {
         complete: theirs.rows.within(import.range.start..until),
         n_samples,
+        n_bytes: n_stored_bytes,
     })
 }
 
