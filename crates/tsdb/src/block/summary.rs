@@ -26,7 +26,7 @@ const MIN_ROWS_PER_HOUR: usize = 48;
 /// A column with more resets than one in this many samples is no counter.
 const SAMPLES_PER_RESET: usize = 128;
 /// A summary may be this large for each column, or else half as large as its chunk.
-const SMALL_BYTES: usize = 128;
+const SMALL_BYTES: usize = 192;
 
 /// All resets are among the kept samples.
 const RESETS: u8 = 1;
