@@ -4,11 +4,11 @@
 //! the number of imports depends on the bytes that there are to copy, and not on the length of their time.
 use std::{collections::BTreeMap, ops::Range};
 
-use model::{NodeId, Timestamp};
+use model::{NodeId, Timestamp, protocol::MAX_VOLUME_DAYS};
 
 use crate::{Import, Peer, ShardSet};
 
-/// The length of a day in milliseconds. Imports end at midnight (UTC), since old samples are stored by day.
+/// The length of a day in milliseconds. Imports begin at midnight (UTC), and all but the newest where a volume may begin, which is copied as it is.
 const DAY: u128 = 86_400_000;
 /// The size of the first import from a source, and the least one: two hours of 4,096 shards.
 const MIN_SIZE: u128 = 4096 * DAY / 12;
@@ -37,8 +37,14 @@ impl ImportSizes {
         let n_days = (size / (shards.len() as u128 * DAY)).max(1);
         let Range { start, end } = &mut import.range;
         let last_day = i128::from(end.as_millis() - 1).div_euclid(DAY as i128);
-        let midnight = (last_day + 1 - n_days as i128) * DAY as i128;
-        *start = Timestamp::from_millis(midnight.max(start.as_millis().into()) as i64);
+        let mut day = last_day + 1 - n_days as i128;
+        if end.as_millis() % DAY as i64 == 0 {
+            let volume_of = |day: i128| day - day.rem_euclid(MAX_VOLUME_DAYS.into());
+            day = volume_of(last_day.min(day + i128::from(MAX_VOLUME_DAYS) - 1));
+        }
+        let earliest = first_day.map_or(*start, |first_day| first_day.max(*start));
+        *start =
+            Timestamp::from_millis((day * DAY as i128).max(earliest.as_millis().into()) as i64);
         let n_shards = (size / millis(&import.range)).min(shards.len() as u128);
         import.shards = shards.iter().take(n_shards as usize).collect();
         import
@@ -149,15 +155,23 @@ mod tests {
     }
 
     #[test]
-    fn a_year_moves_in_whole_days_and_in_imports_of_about_the_target_size() {
+    fn a_year_moves_in_whole_volumes_and_in_imports_of_about_the_target_size() {
         let year = TODAY - 365..TODAY;
         for bytes_per_day in [TARGET_BYTES / 30, TARGET_BYTES * 2] {
             let imports = imports(day(year.start), std::slice::from_ref(&year), bytes_per_day);
             let n_needed = (365 * bytes_per_day / TARGET_BYTES) as usize;
-            assert!(imports.len() < n_needed + 10, "{} imports", imports.len());
+            assert!(
+                imports.len() < 2 * n_needed + 10,
+                "{} imports",
+                imports.len()
+            );
             for (import, n_bytes) in imports {
                 assert!(n_bytes <= TARGET_BYTES * 101 / 100, "{n_bytes} bytes");
-                assert_eq!(import.range.start.as_millis() % DAY as i64, 0);
+                let (first_day, rest) = (
+                    import.range.start.as_millis() / DAY as i64,
+                    import.range.start.as_millis() % DAY as i64,
+                );
+                assert!(rest == 0 && (first_day % MAX_VOLUME_DAYS == 0 || first_day == year.start));
             }
         }
     }

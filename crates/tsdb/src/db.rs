@@ -30,6 +30,7 @@ mod families;
 mod flush;
 mod flush_marks;
 mod generations;
+mod graft;
 mod head;
 mod head_cache;
 mod import;
@@ -70,6 +71,7 @@ use delete::Tombstones;
 use dictionary_ids::DictionaryIds;
 pub use export::Export;
 use families::Families;
+pub use graft::SealedGroup;
 use head::Head;
 pub use import::ImportOutcome;
 use maintain::Maintenance;
@@ -94,7 +96,7 @@ use crate::{
 };
 
 /// The version of the storage format that this release writes.
-const FORMAT: u64 = 5;
+pub const FORMAT: u64 = 5;
 /// The oldest format that is read. Later ones only add encodings and volumes, into which sealing converts old days.
 const OLDEST_FORMAT: u64 = 2;
 

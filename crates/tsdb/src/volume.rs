@@ -1,7 +1,7 @@
 //! The names of volumes and indexes.
 use std::ops::Range;
 
-use model::{Millis, TimeRange};
+use model::{Millis, TimeRange, protocol::MAX_VOLUME_DAYS};
 
 use crate::{keys::FamilyKind, row::DictionaryId};
 
@@ -17,6 +17,9 @@ pub(crate) struct Volume {
 }
 
 impl Volume {
+    /// The numbers of days that a volume may have. Its first day is a multiple of that number, so that volumes nest.
+    pub(crate) const LENGTHS: [i64; 3] = [MAX_VOLUME_DAYS, 4, 1];
+
     /// Returns the volume whose blocks are in `family`.
     pub(crate) fn of_family(family: &str) -> Option<Self> {
         let (days, dictionary) = family.strip_prefix(DATA_PREFIX)?.rsplit_once('-')?;

@@ -94,6 +94,11 @@ impl BlockBuilder {
         if let Some(sealing) = &mut self.sealing {
             let lifetimes = self.pending.iter().map(SealedHead::lifetime);
             sealing.lifetimes.extend(lifetimes);
+            sealing.head.n_samples += self
+                .pending
+                .iter()
+                .map(|c| c.rows.len() as u64)
+                .sum::<u64>();
             let (summarizer, rows) = (sealing.summarizer.as_mut(), &sealing.head.rows);
             let summary = summarizer.and_then(|s| s.encode(rows, &self.pending, chunk.len()));
             let number = self.chunks.len() as u16;

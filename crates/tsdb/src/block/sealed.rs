@@ -1,7 +1,7 @@
 //! What the head of a sealed block has in addition.
 //!
 //! ```text
-//! columns per chunk uvarint | digest u64 LE | bytes: first row of each column: times, last row of each column: times
+//! columns per chunk uvarint | samples uvarint | digest u64 LE | bytes: first row of each column: times, last row of each column: times
 //! ```
 use model::TimeRange;
 
@@ -20,6 +20,7 @@ const CHUNK_SAMPLES: usize = 96 << 10;
 pub(crate) struct SealedHead {
     pub(crate) rows: PackedRows,
     pub(super) chunk_len: usize,
+    pub(crate) n_samples: u64,
     /// The sum of the hashes of all samples of a pushed group.
     pub(crate) digest: u64,
     /// The encoded first and last rows of the columns.
@@ -33,6 +34,7 @@ impl SealedHead {
         Self {
             chunk_len: chunk_len.max(n_columns.div_ceil(u16::MAX.into())),
             rows,
+            n_samples: 0,
             digest: 0,
             lifetimes: Vec::new(),
         }
@@ -47,6 +49,7 @@ impl SealedHead {
     /// Appends all but the rows. `lifetimes` has an entry for each column.
     pub(super) fn encode(&self, dst: &mut Vec<u8>, lifetimes: &[(i64, i64)]) {
         put_uvarint(dst, self.chunk_len as u64);
+        put_uvarint(dst, self.n_samples);
         dst.extend(self.digest.to_le_bytes());
         let (mut bytes, (first, last)): (_, (Vec<_>, Vec<_>)) =
             (Vec::new(), lifetimes.iter().copied().unzip());
@@ -61,6 +64,7 @@ impl SealedHead {
         Ok(Self {
             rows,
             chunk_len: reader.count(MAX_ORDINALS)?.max(1),
+            n_samples: reader.uvarint()?,
             digest: reader.u64_le()?,
             lifetimes: reader.bytes()?.to_vec(),
         })

@@ -20,8 +20,8 @@ use crate::{
     table::{Column, Table},
 };
 
-const HEAD: u8 = 0;
-const CHUNK: u8 = 1;
+pub(super) const HEAD: u8 = 0;
+pub(super) const CHUNK: u8 = 1;
 const SUMMARY: u8 = 2;
 /// The part of a group in a volume that has its label sets.
 pub(super) const LABELS: u8 = 3;
@@ -48,7 +48,7 @@ impl BlockId {
             .time(Timestamp::from_millis(self.position))
     }
 
-    fn from_key(key: &[u8]) -> Option<Self> {
+    pub(super) fn from_key(key: &[u8]) -> Option<Self> {
         let mut parts = KeyParts(key);
         parts.tag()?;
         let group = parts.group()?;

@@ -53,7 +53,7 @@ pub(super) struct Tombstones {
     /// Whether there are any, so that readers need no lock if there are none.
     any: AtomicBool,
     /// The number of the last deletion that was applied.
-    pub(super) last_deletion: AtomicU64,
+    last_deletion: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -104,6 +104,11 @@ impl Tombstones {
     /// Returns the deletions that were passed to [`Tsdb::apply_deletions`](super::Tsdb::apply_deletions) last.
     pub(super) fn deletions(&self) -> Arc<Vec<Deletion>> {
         Arc::clone(&self.state.read().deletions)
+    }
+
+    /// Returns the number of the last deletion that was applied, or 0.
+    pub(super) fn last_deletion(&self) -> u64 {
+        self.last_deletion.load(Acquire)
     }
 
     /// Returns the current tombstones.
@@ -169,7 +174,7 @@ impl<'d> Deleter<'d> {
     pub(super) fn apply_deletions(&self, deletions: &Arc<Vec<Deletion>>) -> Result<(), TsdbError> {
         // Nothing else may flush, compact or import meanwhile.
         let _maintenance = self.maintenance.lock();
-        let last = self.tombstones.last_deletion.load(Acquire);
+        let last = self.tombstones.last_deletion();
         for deletion in deletions.iter().filter(|deletion| deletion.number > last) {
             self.delete(deletion)?;
         }

@@ -25,7 +25,19 @@ impl SeriesReader<'_> {
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Option<GroupSlice>, TsdbError> {
         let shelf = self.families.volumes.shelf();
-        let mut tables = self.read_slots(&shelf, group, slots, on_damage)?;
+        self.read_all_series_on(&shelf, group, slots, tombstones, on_damage)
+    }
+
+    /// Like [`Self::read_all_series`], without other volumes than those on `shelf`.
+    pub(super) fn read_all_series_on(
+        &self,
+        shelf: &Shelf,
+        group: GroupKey,
+        slots: TimeRange,
+        tombstones: &TombstoneSet,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<Option<GroupSlice>, TsdbError> {
+        let mut tables = self.read_slots(shelf, group, slots, on_damage)?;
         let mut selection = GroupSelection::new();
         for table in &tables {
             let ordinals = table.columns.iter().map(|column| column.ordinal.0);

@@ -182,7 +182,9 @@ impl<'d> Sealer<'d> {
         };
         let advanced = job.and_then(|job| {
             // A new tombstone would also hide samples that were pushed after it, once they are in the volume.
-            let Some(mut job) = job.filter(|job| job.last_deletion == self.last_deletion()) else {
+            let Some(mut job) =
+                job.filter(|job| job.last_deletion == self.tombstones.last_deletion())
+            else {
                 return self.abandon(state, TimeRange::ALL);
             };
             job.advance(self)?;
@@ -204,18 +206,46 @@ impl<'d> Sealer<'d> {
         }
     }
 
-    fn last_deletion(&self) -> u64 {
-        self.tombstones.last_deletion.load(Relaxed)
+    /// Returns the volume that is being written.
+    pub(super) fn incomplete(&self) -> Result<Option<Volume>, TsdbError> {
+        let (families, shelf) = (self.reader.families, self.reader.families.volumes.shelf());
+        for volume in families.volumes.stored() {
+            if shelf.of_day(volume.first_day) != Some(volume)
+                && families
+                    .store
+                    .get(META, sealing_key(volume).as_bytes())?
+                    .is_some()
+            {
+                return Ok(Some(volume));
+            }
+        }
+        Ok(None)
     }
 
-    /// Returns the volume that is being written.
-    fn incomplete(&self) -> Result<Option<Volume>, TsdbError> {
-        let families = self.reader.families;
-        let Some(newest) = families.volumes.stored().pop() else {
-            return Ok(None);
-        };
-        let record = families.store.get(META, sealing_key(newest).as_bytes())?;
-        Ok(record.map(|_| newest))
+    /// Returns a volume of `days` with an ID that was never used.
+    pub(super) fn new_volume(&self, days: &Range<i64>) -> Result<Volume, TsdbError> {
+        let mut ids = self.reader.head.dictionary_ids.lock();
+        ids.reserve(&*self.reader.families.store)?;
+        Ok(Volume {
+            first_day: days.start,
+            n_days: days.end - days.start,
+            dictionary: ids.allocate(),
+        })
+    }
+
+    /// Lists the groups and the series of the blocks of `volume`, so that it can be published.
+    pub(super) fn complete(&self, volume: Volume) -> Result<(), TsdbError> {
+        let SeriesReader {
+            families,
+            blocks,
+            times,
+            damage,
+            ..
+        } = self.reader;
+        let groups = blocks.groups(&volume.family(), &mut |error| damage.report(&error))?;
+        families.ingest(&volume.family(), [Ok(groups_entry(&groups))].into_iter())?;
+        times.note_inactive_day(volume.days().end - 1);
+        self.indexer.build(IndexId::Volume(volume))
     }
 
     fn note_writes(&self, state: &mut Sealing) {
@@ -231,18 +261,12 @@ impl<'d> Sealer<'d> {
     }
 
     fn begin(&self, state: &mut Sealing, days: Range<i64>) -> Result<Option<Job>, TsdbError> {
-        let SeriesReader { head, families, .. } = self.reader;
         let end = FamilyKind::Blocks.start(days.end);
         let is_due = |period| FamilyKind::Segments.start(period) < end;
         self.flusher.flush_before(is_due)?;
         self.compactor.compact(is_due, |_| true)?;
         self.note_writes(state);
-        head.dictionary_ids.lock().reserve(&*families.store)?;
-        let volume = Volume {
-            first_day: days.start,
-            n_days: days.end - days.start,
-            dictionary: head.dictionary_ids.lock().allocate(),
-        };
+        let volume = self.new_volume(&days)?;
         let since = state.trim_until.take_if(|at| volume.range().contains(*at));
         Job::begin(self, volume, since).map(Some)
     }
@@ -252,14 +276,11 @@ impl<'d> Sealer<'d> {
         let SeriesReader {
             head,
             families,
-            blocks,
             times,
-            damage,
+            ..
         } = self.reader;
-        let (volume, family) = (job.volume, job.volume.family());
-        let groups = blocks.groups(&family, &mut |error| damage.report(&error))?;
-        families.ingest(&family, [Ok(groups_entry(&groups))].into_iter())?;
-        self.indexer.build(IndexId::Volume(volume))?;
+        let volume = job.volume;
+        self.complete(volume)?;
         self.note_writes(state);
         let mut unchanged = Vec::new();
         for day in volume.days() {
@@ -268,7 +289,6 @@ impl<'d> Sealer<'d> {
             }
         }
         self.end_job(volume)?;
-        times.note_inactive_day(volume.days().end - 1);
         families.volumes.publish(volume);
         if let Some(since) = job.since {
             head.invalidate_digests(since);

@@ -25,7 +25,6 @@ const GROUPS_KEY: [u8; 1] = [MARK];
 pub(super) struct OpenVolume {
     pub(super) volume: Volume,
     pub(super) family: String,
-    /// The groups with blocks, ascending; `None` if their list cannot be read.
     groups: OnceLock<Option<Vec<GroupKey>>>,
 }
 
@@ -38,16 +37,24 @@ impl OpenVolume {
         })
     }
 
-    /// Returns false if the volume certainly has no block of `group`. Over a long range, that holds for most volumes of a pod.
-    pub(super) fn may_have(&self, store: &dyn Store, group: GroupKey) -> bool {
+    /// Returns the groups with blocks, ascending, unless their list cannot be read.
+    pub(super) fn groups(&self, store: &dyn Store) -> Option<&[GroupKey]> {
         let groups = self.groups.get_or_init(|| {
             let stored = store.get_once(&self.family, &GROUPS_KEY).ok()??;
             let (keys, _) = open(&stored, VERSION).ok()?.as_chunks();
-            Some(Vec::from_iter(
-                keys.iter().map(|key| GroupKey(u64::from_le_bytes(*key))),
-            ))
+            Some(
+                keys.iter()
+                    .map(|key| GroupKey(u64::from_le_bytes(*key)))
+                    .collect(),
+            )
         });
-        (groups.as_ref()).is_none_or(|groups| groups.binary_search(&group).is_ok())
+        groups.as_deref()
+    }
+
+    /// Returns false if the volume certainly has no block of `group`. Over a long range, that holds for most volumes of a pod.
+    pub(super) fn may_have(&self, store: &dyn Store, group: GroupKey) -> bool {
+        self.groups(store)
+            .is_none_or(|groups| groups.binary_search(&group).is_ok())
     }
 }
 
@@ -73,10 +80,16 @@ impl Shelf {
     }
 
     /// Returns the volumes that may have rows with slots in `range`.
-    pub(super) fn with_slots_in(&self, range: TimeRange) -> impl Iterator<Item = &OpenVolume> {
+    pub(super) fn with_slots_in(&self, range: TimeRange) -> impl Iterator<Item = &Arc<OpenVolume>> {
         let is_before = |open: &Arc<OpenVolume>| open.volume.range().end() < range.start();
         let later = self.0[self.0.partition_point(is_before)..].iter();
-        (later.map(|open| &**open)).take_while(move |open| open.volume.range().overlaps(range))
+        later.take_while(move |open| open.volume.range().overlaps(range))
+    }
+
+    /// Returns the volumes that `is_kept` accepts. The caller must keep this shelf as long as the new one.
+    pub(super) fn filter(&self, is_kept: impl Fn(Volume) -> bool) -> Self {
+        let kept = self.0.iter().filter(|open| is_kept(open.volume));
+        Self(Arc::new(kept.cloned().collect()))
     }
 
     /// Returns the volume that contains `day`.

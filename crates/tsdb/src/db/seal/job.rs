@@ -74,7 +74,7 @@ impl Job {
         since: Option<Timestamp>,
     ) -> Result<Self, TsdbError> {
         let families = sealer.reader.families;
-        let mut job = Self::new(volume, sealer.last_deletion(), since);
+        let mut job = Self::new(volume, sealer.tombstones.last_deletion(), since);
         let mut batch = job.record(GroupKey(0));
         (volume.days()).for_each(|day| batch.delete(META, WrittenDays::key(day)));
         families.written.lock().watched = volume.days();

@@ -8,8 +8,6 @@ use crate::{error::TsdbError, keys::FamilyKind, volume::Volume};
 
 /// How long after its end a day is sealed. Most late rows have arrived by then.
 const DELAY: Millis = Millis::from_seconds(2 * 3600);
-/// The numbers of days that a volume may have. Its first day is a multiple of that number, so that volumes nest.
-const LENGTHS: [i64; 2] = [16, 4];
 /// A volume of several days has at most one of this many parts of the retention, by time and by size, since it is dropped as a whole.
 const PARTS_OF_RETENTION: i64 = 8;
 /// Days count as complete when nothing was written to them for this long.
@@ -109,7 +107,7 @@ impl Sealer<'_> {
             *times.retention.read(),
             volume.map_or(day..day + 1, Volume::days),
         );
-        for n_days in LENGTHS
+        for n_days in Volume::LENGTHS
             .into_iter()
             .filter(|n| *n > shortest.end - shortest.start)
         {

@@ -7,6 +7,7 @@ use store::{Batch, KeyRange, Store};
 use super::*;
 use crate::{PushedSamples, volume::Volume};
 
+mod graft;
 mod random;
 
 const HOUR: i64 = 3_600_000;
@@ -192,7 +193,7 @@ fn cleaning_removes_a_deleted_series_and_its_labels_from_volumes() {
 }
 
 /// Damages the entries of `part` of all groups in `family`.
-fn damage(store: &MemoryStore, family: &str, part: u8) {
+fn damage(store: &dyn Store, family: &str, part: u8) {
     let mut batch = Batch::new();
     for entry in store.scan(family, KeyRange::prefix(&[1])).unwrap() {
         let (key, mut value) = entry.unwrap();
