@@ -26,7 +26,7 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
-        let mut present = StepSet::empty(grid.len);
+        let mut present = StepSet::default();
         let (mut indexes, mut omitted) = (WindowIndexes::default(), OmittedCounts::default());
         let accounting = StepAccounting::Ignored;
         self.range_samples(matrix, grid, accounting, &mut |labels, _, samples| {
@@ -62,10 +62,9 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
-        let mut present = StepSet::empty(grid.len);
-        self.vector(arg, grid, &mut |series| {
-            present.union(&series.column.steps());
-            Ok(())
+        let mut present = StepSet::default();
+        self.consume(arg, grid, &mut |series| {
+            present.union(&series.column.steps())
         })?;
         self.send_absent(&present, labels, baseline, grid, sink)
     }
@@ -79,7 +78,8 @@ impl Evaluator<'_> {
         grid: Grid,
         sink: &mut Sink<'_>,
     ) -> EvalResult {
-        let column = Column::new(vec![1.0; grid.len], present.complement());
+        let mut column = Column::full(vec![1.0; grid.len]);
+        column.remove(present);
         self.set_samples(baseline + column.size())?;
         EvalSeries::new(labels.clone(), column).unless_empty(sink)
     }

@@ -96,7 +96,8 @@ impl Evaluator<'_> {
                         starts: &[],
                         omitted: &[],
                     };
-                    sink(&series.labels, series.drop_name, &samples)
+                    sink(&series.labels, series.drop_name, &samples)?;
+                    self.replace_samples(series.column.size(), 0)
                 })
             }
         }

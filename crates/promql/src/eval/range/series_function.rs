@@ -101,7 +101,7 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
             *earlier = None;
         }
         if let Some((steps, sizes)) = earlier.as_ref().filter(|_| is_plain)
-            && let Some(floats) = function.repeat(&samples.floats, grid.len)
+            && let Some(floats) = function.repeat(&samples.floats)
         {
             let (column, sizes) = (Column::new(floats, steps.clone()), sizes.clone());
             return Ok(SeriesResult {
@@ -110,7 +110,7 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
                 notes,
             });
         }
-        let mut column = Column::empty(grid.len);
+        let mut column = Column::over(indexes.steps.clone());
         // Most series have floats only. Their loop does not check for anything else.
         let sizes = if is_plain && !samples.omitted.is_empty() {
             let correction = Correction::new(context.call, samples);

@@ -1,7 +1,7 @@
 //! The window of one series at one step, and the trait of functions that are applied to it.
 use model::{HistogramSample, Labels, Sample, StartTimestamp};
 
-use crate::error::EvalError;
+use crate::{error::EvalError, eval::step_vec::StepVec};
 
 /// The samples of a series in the range of one step.
 #[derive(Clone, Copy, Debug)]
@@ -69,11 +69,11 @@ pub(super) trait WindowFunction {
     /// Returns the value for a window that has at least one float. Windows are passed in the order of the steps.
     fn value(&mut self, window: Window<'_>) -> Result<Option<f64>, EvalError>;
 
-    /// Returns the values of all `n_steps` steps, reusing the windows of an earlier series with the same timestamps.
+    /// Returns the values of all steps, reusing the windows of an earlier series with the same timestamps.
     ///
     /// All windows of that series were passed to [`Self::value`], and the result has values at the same steps. Returns `None` if
     /// this series must be evaluated window by window.
-    fn repeat(&self, _floats: &[Sample], _n_steps: usize) -> Option<Vec<f64>> {
+    fn repeat(&self, _floats: &[Sample]) -> Option<StepVec<f64>> {
         None
     }
 }
