@@ -3,6 +3,7 @@ use std::num::NonZeroU64;
 
 use model::{DELETED_NAN, KahanSum, Statistic, Steps, TimestampRules, Windows};
 use promql::{Evaluation, QueryOptions, QueryValue, source::Source};
+use proptest::strategy::ValueTree as _;
 
 use super::*;
 
@@ -322,4 +323,23 @@ fn a_thinned_series_is_not_merged_with_another_slice() {
     assert!(!needs_raw(thinned(1, "a"), thinned(2, "b")));
     assert!(!needs_raw(thinned(PUSHED, "a"), thinned(PUSHED, "b")));
     assert!(!needs_raw(raw(1, "a"), raw(2, "a")));
+}
+
+#[test]
+fn the_reference_leaves_out_a_good_part_of_random_groups() {
+    let windows = Windows {
+        first_end: at(100),
+        step: model::Millis::new(100),
+        n_steps: 7,
+        width: model::Millis::new(200),
+        statistic: Statistic::Resets,
+    };
+    let mut runner = proptest::test_runner::TestRunner::deterministic();
+    let (mut n_all, mut n_kept) = (0, 0);
+    for _ in 0..20 {
+        let slice = group().new_tree(&mut runner).unwrap().current();
+        n_all += n_samples(&slice);
+        n_kept += n_samples(&thin(&slice, &windows, &(0..0)));
+    }
+    assert!(n_kept * 4 < n_all * 3, "{n_kept} of {n_all}");
 }
