@@ -8,7 +8,7 @@ use model::{NodeId, Timestamp, protocol::MAX_VOLUME_DAYS};
 
 use crate::{Import, Peer, ShardSet};
 
-/// The length of a day in milliseconds. Imports begin at midnight (UTC), and all but the newest where a volume may begin, which is copied as it is.
+/// The length of a day in milliseconds. Imports of a long time begin at midnight (UTC), and all but the newest where a volume may begin, which is copied as it is.
 const DAY: u128 = 86_400_000;
 /// The size of the first import from a source, and the least one: two hours of 4,096 shards.
 const MIN_SIZE: u128 = 4096 * DAY / 12;
@@ -29,12 +29,12 @@ impl ImportSizes {
             shards: shards.clone(),
             range,
         };
-        let first_day = peer.coverage.beginning.first_day;
-        if first_day.is_some_and(|first_day| import.range.end <= first_day) {
+        let (limit, first_day) = (self.of(peer.node), peer.coverage.beginning.first_day);
+        let is_empty = first_day.is_some_and(|first_day| import.range.end <= first_day);
+        if is_empty || size(shards, &import.range) <= limit {
             return import;
         }
-        let size = self.of(peer.node);
-        let n_days = (size / (shards.len() as u128 * DAY)).max(1);
+        let n_days = (limit / (shards.len() as u128 * DAY)).max(1);
         let Range { start, end } = &mut import.range;
         let last_day = i128::from(end.as_millis() - 1).div_euclid(DAY as i128);
         let mut day = last_day + 1 - n_days as i128;
@@ -45,7 +45,7 @@ impl ImportSizes {
         let earliest = first_day.map_or(*start, |first_day| first_day.max(*start));
         *start =
             Timestamp::from_millis((day * DAY as i128).max(earliest.as_millis().into()) as i64);
-        let n_shards = (size / millis(&import.range)).min(shards.len() as u128);
+        let n_shards = (limit / millis(&import.range)).min(shards.len() as u128);
         import.shards = shards.iter().take(n_shards as usize).collect();
         import
     }
@@ -144,6 +144,20 @@ mod tests {
         for since in [day(TODAY - 15), day(TODAY - 50 * 365), Timestamp::MIN] {
             assert!(count(since) <= least + 1, "since {since:?}");
         }
+    }
+
+    #[test]
+    fn a_short_hole_around_midnight_takes_one_import() {
+        let peer = Peer {
+            node: NodeId(2),
+            coverage: Coverage::default(),
+            is_staying: true,
+            zone: String::new(),
+        };
+        let minute = model::Millis::from_seconds(60);
+        let hole = day(TODAY) - minute..day(TODAY) + minute;
+        let import = ImportSizes::default().cut(&peer, &ShardSet::ALL, hole.clone());
+        assert_eq!((import.shards, import.range), (ShardSet::ALL, hole));
     }
 
     #[test]
