@@ -36,15 +36,14 @@ impl ImportSizes {
         }
         let n_days = (limit / (shards.len() as u128 * DAY)).max(1);
         let Range { start, end } = &mut import.range;
-        let last_day = i128::from(end.as_millis() - 1).div_euclid(DAY as i128);
-        let mut day = last_day + 1 - n_days as i128;
+        let last_day = (end.as_millis() - 1).div_euclid(DAY as i64);
+        let mut day = last_day.saturating_sub(i64::try_from(n_days - 1).unwrap_or(i64::MAX));
         if end.as_millis() % DAY as i64 == 0 {
-            let volume_of = |day: i128| day - day.rem_euclid(MAX_VOLUME_DAYS.into());
-            day = volume_of(last_day.min(day + i128::from(MAX_VOLUME_DAYS) - 1));
+            day = last_day.min(day + MAX_VOLUME_DAYS - 1);
+            day = day.saturating_sub(day.rem_euclid(MAX_VOLUME_DAYS));
         }
         let earliest = first_day.map_or(*start, |first_day| first_day.max(*start));
-        *start =
-            Timestamp::from_millis((day * DAY as i128).max(earliest.as_millis().into()) as i64);
+        *start = earliest.max(Timestamp::from_millis(day.saturating_mul(DAY as i64)));
         let n_shards = (limit / millis(&import.range)).min(shards.len() as u128);
         import.shards = shards.iter().take(n_shards as usize).collect();
         import

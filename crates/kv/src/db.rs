@@ -371,6 +371,7 @@ impl Store for Db {
                 flushed.map_err(|e| failed(format!("flush the family {name}"), e))?;
             }
         }
+        self.families.reclaim(&self.rocks);
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
-use rocksdb::{BoundColumnFamily, WriteBatch, WriteOptions};
+use rocksdb::{BoundColumnFamily, ReadOptions, WriteBatch, WriteOptions};
 use store::{KeyRange, StoreError, StoreErrorKind};
 
 use crate::{
@@ -31,6 +31,8 @@ struct State {
     column_families: BTreeSet<String>,
     /// The prefix of the last guest that was created.
     last_guest: Prefix,
+    /// For each host, bounds of the deleted keys that may still take space.
+    garbage: BTreeMap<String, (Vec<u8>, Vec<u8>)>,
 }
 
 /// Where the entries of a family are.
@@ -48,14 +50,29 @@ impl Families {
     ) -> Result<Self, StoreError> {
         let mut guests = guests::load(rocks)?;
         guests.retain(|name, _| column_families.contains(&host_of(name)));
-        let last_guest = guests.values().copied().max().unwrap_or_default();
+        let mut state = State {
+            last_guest: guests.values().copied().max().unwrap_or_default(),
+            column_families: column_families.clone(),
+            garbage: BTreeMap::new(),
+        };
+        // A crash may have left entries of dropped guests.
+        for host in column_families.into_iter().filter(|name| is_host(name)) {
+            let Some(handle) = rocks.cf_handle(&host) else {
+                continue;
+            };
+            for prefix in guests::prefixes_in(rocks, &handle) {
+                state.last_guest = state.last_guest.max(prefix);
+                if !guests.values().any(|known| *known == prefix) {
+                    let handle = Arc::clone(&handle);
+                    // On a full disk, the next start does it.
+                    drop(state.clear(rocks, host.clone(), &Place { handle, prefix }));
+                }
+            }
+        }
         Ok(Self {
             path: path.to_owned(),
             shared,
-            state: Mutex::new(State {
-                column_families,
-                last_guest,
-            }),
+            state: Mutex::new(state),
             guests: RwLock::new(guests),
         })
     }
@@ -124,27 +141,67 @@ impl Families {
             let Some(place) = self.find(rocks, name) else {
                 return Ok(());
             };
-            match remove_guest(rocks, name, &place).map_err(error) {
-                Err(error) if error.kind() == StoreErrorKind::Full => {
-                    // The next attempt has room for its record in the log.
-                    drop(remove_files(rocks, &place));
-                    return Err(error);
-                }
-                removed => removed?,
+            let forgotten = forget_guest(rocks, name).map_err(error);
+            if forgotten
+                .as_ref()
+                .is_err_and(|e| e.kind() == StoreErrorKind::Full)
+            {
+                // The next attempt then has room for its record in the log.
+                drop(remove_files(rocks, &place));
             }
+            forgotten?;
             let mut guests = self.guests.write();
             guests.remove(name);
+            own = host_of(name);
             if guests.keys().any(|other| kind_of(other) == kind_of(name)) {
                 drop(guests);
-                return remove_files(rocks, &place).map_err(error);
+                return state.clear(rocks, own, &place).map_err(error);
             }
-            own = host_of(name);
         }
         // Without a handle, the family was dropped when the disk was full, and RocksDB failed to write its next files.
         if rocks.cf_handle(&own).is_some() {
             rocks.drop_cf(&own).map_err(error)?;
         }
         state.column_families.remove(&own);
+        Ok(())
+    }
+
+    /// Compacts the keys of dropped guests away.
+    pub(crate) fn reclaim(&self, rocks: &Rocks) {
+        let garbage = std::mem::take(&mut self.state.lock().garbage);
+        for (host, (from, to)) in garbage {
+            if let Some(handle) = rocks.cf_handle(&host) {
+                rocks.compact_range_cf(&handle, Some(from), Some(to));
+            }
+        }
+    }
+}
+
+impl State {
+    /// Deletes the entries of a guest of `host` that no longer exists.
+    fn clear(
+        &mut self,
+        rocks: &Rocks,
+        host: String,
+        place: &Place<'_>,
+    ) -> Result<(), rocksdb::Error> {
+        remove_files(rocks, place)?;
+        let Some((from, to)) = place.guest_bounds() else {
+            return Ok(());
+        };
+        // Ingested entries have gone with their files. A tombstone for them would only make compactions rewrite the files of others.
+        let mut options = ReadOptions::default();
+        options.set_iterate_upper_bound(to.clone());
+        let mut rest = rocks.raw_iterator_cf_opt(&place.handle, options);
+        rest.seek(&from);
+        if rest.valid() || rest.status().is_err() {
+            rocks.delete_range_cf(&place.handle, &from, &to)?;
+            let all = self
+                .garbage
+                .entry(host)
+                .or_insert((from.clone(), to.clone()));
+            *all = (from.min(all.0.clone()), to.max(all.1.clone()));
+        }
         Ok(())
     }
 }
@@ -157,16 +214,13 @@ impl Place<'_> {
     }
 }
 
-fn remove_guest(rocks: &Rocks, name: &str, place: &Place<'_>) -> Result<(), rocksdb::Error> {
+fn forget_guest(rocks: &Rocks, name: &str) -> Result<(), rocksdb::Error> {
     let mut batch = WriteBatch::default();
     batch.delete(guests::key_of(name));
-    if let Some((from, to)) = place.guest_bounds() {
-        batch.delete_range_cf(&place.handle, from, to);
-    }
     write_synced(rocks, batch)
 }
 
-/// Removes the files that have only entries of a guest. Compactions reclaim the rest of its space.
+/// Removes the files that have only entries of a guest.
 fn remove_files(rocks: &Rocks, place: &Place<'_>) -> Result<(), rocksdb::Error> {
     // The range includes its end, so it cannot end at the prefix of the next guest.
     let (from, to) = (Vec::new(), vec![0xff; 64]);

@@ -4,6 +4,7 @@
 //! their keys begin with a number. The default family maps their names to these numbers.
 use std::collections::BTreeMap;
 
+use rocksdb::AsColumnFamilyRef;
 use store::{KeyRange, StoreError};
 
 use crate::{db::Rocks, errors::failed, tuning::is_generation};
@@ -46,6 +47,21 @@ pub(crate) fn load(rocks: &Rocks) -> Result<BTreeMap<String, Prefix>, StoreError
         }
     }
     Ok(guests)
+}
+
+/// Returns the prefixes of the keys in a host, up to the first one that cannot be read.
+pub(crate) fn prefixes_in(rocks: &Rocks, host: &impl AsColumnFamilyRef) -> Vec<Prefix> {
+    let (mut keys, mut found) = (rocks.raw_iterator_cf(host), Vec::new());
+    keys.seek_to_first();
+    while let Some(number) = keys.key().and_then(<[u8]>::first_chunk) {
+        let number = u32::from_be_bytes(*number);
+        found.push(Prefix(Some(number)));
+        let Some(next) = number.checked_add(1) else {
+            break;
+        };
+        keys.seek(next.to_be_bytes());
+    }
+    found
 }
 
 /// What the keys of a family begin with in its column family: the number of a guest, or nothing.

@@ -10,7 +10,7 @@ use promql::{
 
 use crate::{expand::Rows, n_omitted, n_samples};
 
-/// Reading a series takes about as long as evaluating this many samples.
+/// Reading a series takes about as long as evaluating this many samples, and as many again for each hour of its range.
 const SAMPLES_PER_READ: usize = 32;
 
 /// Some groups of a selection, which have no instance in common with any other group.
@@ -112,10 +112,11 @@ type ReadResult<'g> = Result<Option<Cow<'g, GroupSlice>>, EvalError>;
 
 impl<'g, R: Fn(GroupKey) -> ReadResult<'g> + Sync> Source for GroupSource<'_, 'g, R> {
     fn size(&self, _: usize) -> SelectionSize {
+        let hours = (self.range.end() - self.range.start()).as_seconds() / 3600.0;
         SelectionSize {
             n_parts: self.groups.keys.len(),
             n_series: self.groups.n_series,
-            n_samples: self.groups.n_series * SAMPLES_PER_READ,
+            n_samples: self.groups.n_series * SAMPLES_PER_READ * (1 + hours.min(1e5) as usize),
         }
     }
 

@@ -81,7 +81,7 @@ pub trait Store: Send + Sync + fmt::Debug {
         entries: &mut dyn Iterator<Item = Result<Entry, StoreError>>,
     ) -> Result<(), StoreError>;
 
-    /// Reclaims the space of the log, by moving the entries that only it contains to their families.
+    /// Reclaims the space of the log, by moving the entries that only it contains to their families, and all space of dropped families.
     fn truncate_log(&self) -> Result<(), StoreError>;
 
     /// Reclaims the space of overwritten and deleted entries of `family`.

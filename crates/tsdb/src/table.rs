@@ -11,7 +11,7 @@ use model::{
 };
 
 use crate::row::{DictionaryId, OWN_TIME, Ordinal, PackedRow, SampleExtras};
-use gather::{RowMapping, concat_columns, gather, keep_rows};
+use gather::{RowMapping, concat_columns, gather};
 
 /// For this many columns, or for columns that are close together, a row is unpacked once instead of being searched for each column.
 const MANY_COLUMNS: usize = 32;
@@ -251,9 +251,8 @@ impl MergedRows {
         }
         let mut rows = Vec::with_capacity(tables.iter().map(|table| table.rows.len()).sum());
         let mapping = |table: &Table| {
-            let first = rows.len() as u32;
             rows.extend_from_slice(&table.rows);
-            (first..rows.len() as u32).map(Some).collect()
+            RowMapping::consecutive(rows.len() - table.rows.len(), table.rows.len())
         };
         let mappings = tables.iter().map(mapping).collect();
         Some(Self { rows, mappings })
@@ -288,6 +287,7 @@ fn merge_rows(tables: &[Table]) -> MergedRows {
         mappings[*t][*r] = Some(rows.len() as u32);
         rows.push(*head);
     }
+    let mappings = mappings.into_iter().map(RowMapping::of).collect();
     MergedRows { rows, mappings }
 }
 
@@ -330,7 +330,7 @@ impl RowRange {
             for column in table.columns.iter().filter(|c| !c.times.is_empty()) {
                 for (row, time) in column.rows.iter().zip(&column.times) {
                     let is_in = *time != OWN_TIME && range.contains(Timestamp::from_millis(*time));
-                    if let Some(merged) = mapping[row as usize].filter(|_| is_in) {
+                    if let Some(merged) = mapping.get(row).filter(|_| is_in) {
                         selected[merged as usize] = true;
                     }
                 }
@@ -351,15 +351,13 @@ pub(crate) fn slice<'a>(
 ) -> GroupSlice {
     // In this order most columns are merged by appending.
     tables.sort_by_key(|table| table.rows.first().map(|row| row.slot));
-    let MergedRows { rows, mut mappings } = merge_rows(&tables);
-    let kept = range.select(&rows, &tables, &mappings);
-    keep_rows(&kept, &mut mappings);
-    let kept_rows = rows.iter().zip(&kept).filter(|(_, kept)| **kept);
-    let kept_rows: Vec<RowHeader> = kept_rows.map(|(row, _)| *row).collect();
+    let mut merged = merge_rows(&tables);
+    merged.keep(&range.select(&merged.rows, &tables, &merged.mappings));
+    let MergedRows { rows, mappings } = merged;
     let series = |(labels, column): (&Labels, Column)| {
         let column = sort_rows(column);
         let sample_time = |(row, time): (u32, &i64)| match *time {
-            OWN_TIME => kept_rows[row as usize].at,
+            OWN_TIME => rows[row as usize].at,
             time => Timestamp::from_millis(time),
         };
         let times = column.rows.iter().zip(&column.times);
@@ -378,7 +376,7 @@ pub(crate) fn slice<'a>(
     let series: Vec<SeriesSlice> = columns.into_iter().filter_map(series).collect();
     GroupSlice {
         group,
-        rows: kept_rows,
+        rows,
         series,
     }
 }

@@ -87,7 +87,7 @@ impl<'c> Points<'c> {
         let row = |i: &u32| self.rows.get(*i as usize).expect("each sample has a row");
         let times = kept.iter().filter_map(|i| self.times.get(*i as usize));
         Column {
-            rows: kept.iter().map(row).collect(),
+            rows: Vec::from_iter(kept.iter().map(row)).into(),
             values: kept.iter().map(|i| self.values[*i as usize]).collect(),
             times: times.copied().collect(),
             ..Column::default()
@@ -138,7 +138,7 @@ impl Thinner {
             let before: Vec<u32> = kept.iter().map(|i| i.saturating_sub(1)).collect();
             add(&mut kept, before);
         }
-        let mut omitted = SparseColumn::new();
+        let mut omitted = SparseColumn::with_capacity(kept.len() / 2);
         for (pair, i) in kept.windows(2).zip(0..) {
             if let Some(between) = points.between(pair[0] as usize, pair[1] as usize, statistic) {
                 omitted.push(i, between);
@@ -174,8 +174,20 @@ impl Thinner {
         // Minus zero equals zero, so that it would matter which of both comes first.
         let is_unusual =
             |v: f64| v.is_nan() | (v.abs() > MAX_MAGNITUDE) | (v.to_bits() == (-0.0_f64).to_bits());
-        let is_needed = |a: f64, b: f64| is_unusual(a) | is_unusual(b) | (with_resets & (b < a));
-        add(&mut kept, pairs_where(points.values, is_needed));
+        if points
+            .values
+            .iter()
+            .fold(0, |any, v| any | u64::from(is_unusual(*v)))
+            != 0
+        {
+            add(
+                &mut kept,
+                pairs_where(points.values, |a, b| is_unusual(a) | is_unusual(b)),
+            );
+        }
+        if with_resets {
+            add(&mut kept, pairs_where(points.values, |a, b| b < a));
+        }
         Some(kept)
     }
 
@@ -199,6 +211,17 @@ impl Thinner {
             let ahead = rows.slots[0].saturating_add(EXPLICIT_AFTER.as_millis());
             ahead.max(last_marker(0, row))
         };
+        let is_regular =
+            rows.are_in_order && points.times.is_empty() && points.n_omitted.is_empty();
+        if let Some(run) = points
+            .rows
+            .as_range()
+            .filter(|_| is_regular && self.is_kept.is_none())
+        {
+            return Some(
+                self.kept_of_run(&rows.times[run.start as usize..run.end as usize], newest),
+            );
+        }
         let (mut kept, mut at, mut edges) = (vec![0], time(0, row), &self.edges[..]);
         for (i, next_row) in all {
             let (next_at, has_omitted) = (time(i, next_row), points.n_omitted_after(i - 1) > 0);
@@ -225,6 +248,31 @@ impl Thinner {
         kept.extend((kept.last() != Some(&last)).then_some(last));
         Some(kept)
     }
+
+    /// Like [`Self::kept_by_time`] for consecutive rows with ascending `times`, without looking at each of them.
+    fn kept_of_run(&self, times: &[i64], newest: i64) -> Vec<u32> {
+        let last = times.len() - 1;
+        let mut next = times.partition_point(|at| *at <= newest).min(last);
+        let mut kept = Vec::from_iter(0..=next as u32);
+        let per_milli = last as f64 / (times[last] as f64 - times[0] as f64);
+        for edge in self
+            .edges
+            .iter()
+            .filter(|edge| (times[0]..times[last]).contains(edge))
+        {
+            // Most rows are evenly spaced.
+            let guess = (((*edge as f64 - times[0] as f64) * per_milli) as usize).min(last - 1);
+            let after = if (times[guess]..times[guess + 1]).contains(edge) {
+                guess + 1
+            } else {
+                times.partition_point(|at| at <= edge)
+            };
+            kept.extend((after - 1).max(next + 1) as u32..=after as u32);
+            next = next.max(after);
+        }
+        kept.extend((next < last).then_some(last as u32));
+        kept
+    }
 }
 
 /// Returns the indexes of both values of each pair of neighbors that `is_found` accepts.
@@ -233,7 +281,7 @@ pub(crate) fn pairs_where(values: &[f64], is_found: impl Fn(f64, f64) -> bool) -
     let strides = values.chunks(STRIDE).zip(values[1..].chunks(STRIDE));
     for ((before, after), first) in strides.zip((0..).step_by(STRIDE)) {
         let pairs = || before.iter().zip(after).map(|(a, b)| is_found(*a, *b));
-        if pairs().fold(false, |any, is_found| any | is_found) {
+        if pairs().fold(0, |any, is_found| any | u64::from(is_found)) != 0 {
             let indexes = pairs().zip(first..).filter(|(is_found, _)| *is_found);
             found.extend(indexes.flat_map(|(_, i): (bool, u32)| [i, i + 1]));
         }
@@ -254,7 +302,7 @@ pub(crate) fn table(group: GroupKey, rows: &PackedRows, mut columns: Vec<Column>
     let mut needed = Vec::new();
     let is_alike = |a: &Column, b: &Column| a.rows == b.rows && a.gaps().eq(b.gaps());
     for alike in columns.chunk_by(is_alike) {
-        let (column, mut own) = (&alike[0], Vec::new());
+        let (column, mut own) = (&alike[0], Vec::with_capacity(alike[0].rows.len() + 1));
         let mut gaps = column.gaps().peekable();
         for (i, row) in (0..).zip(&column.rows) {
             own.extend((own.last() != Some(&row)).then_some(row));

@@ -349,3 +349,37 @@ fn any_number_of_generations_takes_a_bounded_number_of_column_families() {
     db.create_family(&name(39)).unwrap();
     assert_eq!(keys(&db, &name(39), KeyRange::ALL), [""; 0]);
 }
+
+#[test]
+fn the_space_of_dropped_guests_is_reclaimed() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open(folder.path());
+    let noise = |i: u64| {
+        Vec::from_iter((0..1 << 13).flat_map(|n: u64| (n + i).wrapping_pow(9).to_le_bytes()))
+    };
+    for i in 0..12 {
+        let (written, ingested, mut batch) = (
+            format!("written-{i}"),
+            format!("ingested-{i}"),
+            Batch::new(),
+        );
+        db.create_family(&written).unwrap();
+        db.create_family(&ingested).unwrap();
+        batch.put(&written, "key", noise(i));
+        db.write(batch).unwrap();
+        db.ingest(
+            &ingested,
+            &mut [Ok((b"key".to_vec(), noise(i)))].into_iter(),
+        )
+        .unwrap();
+    }
+    db.truncate_log().unwrap();
+    let before = db.usage().unwrap().file_bytes;
+    for i in 0..11 {
+        db.drop_family(&format!("written-{i}")).unwrap();
+        db.drop_family(&format!("ingested-{i}")).unwrap();
+    }
+    db.truncate_log().unwrap();
+    assert!(db.usage().unwrap().file_bytes < before / 10);
+    assert_eq!(db.get("ingested-11", b"key").unwrap(), Some(noise(11)));
+}

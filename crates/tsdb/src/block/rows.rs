@@ -16,6 +16,8 @@ pub(crate) struct PackedRows {
     pub(crate) times: Vec<i64>,
     /// The runs of rows with the same stamp.
     pub(crate) stamps: Vec<(Range<usize>, Stamp)>,
+    /// Whether the times ascend, too.
+    pub(crate) are_in_order: bool,
 }
 
 impl PackedRows {
@@ -29,6 +31,7 @@ impl PackedRows {
             slots: rows.iter().map(|row| row.slot.as_millis()).collect(),
             times: rows.iter().map(|row| row.at.as_millis()).collect(),
             stamps: stamps.collect(),
+            are_in_order: rows.is_sorted_by(|a, b| a.at < b.at),
         }
     }
 
@@ -62,12 +65,11 @@ impl PackedRows {
             stamps.push((end..end + length, stamp));
             end += length;
         }
-        // `fold` does not stop early, which allows vectorization.
-        let pairs = slots.iter().zip(&slots[1..]);
-        if !pairs.fold(true, |ascend, (a, b)| ascend & (a < b)) {
+        if !ascend(&slots) {
             return Err(reader.error("rows out of order"));
         }
         Ok(Self {
+            are_in_order: ascend(&times),
             slots,
             times,
             stamps,
@@ -80,15 +82,15 @@ impl PackedRows {
 
     /// Returns the headers of `rows`, which ascend.
     pub(crate) fn headers(&self, rows: impl Iterator<Item = usize>) -> Vec<RowHeader> {
-        let mut run = 0;
+        let (mut runs, mut run) = (self.stamps.iter(), &self.stamps[0]);
         let header = |row: usize| {
-            while self.stamps[run].0.end <= row {
-                run += 1;
+            while run.0.end <= row {
+                run = runs.next().expect("each row has a stamp");
             }
             RowHeader {
                 slot: Timestamp::from_millis(self.slots[row]),
                 at: Timestamp::from_millis(self.times[row]),
-                stamp: self.stamps[run].1,
+                stamp: run.1,
             }
         };
         rows.map(header).collect()
@@ -103,7 +105,11 @@ impl PackedRows {
     /// Returns the range from the earliest to the latest time of a row.
     pub(crate) fn bounds(&self) -> TimeRange {
         let extend = |(min, max): (i64, i64), at: &i64| (min.min(*at), max.max(*at));
-        let (min, max) = self.times.iter().fold((i64::MAX, i64::MIN), extend);
+        let (min, max) = if self.are_in_order {
+            (self.times[0], self.times[self.len() - 1])
+        } else {
+            self.times.iter().fold((i64::MAX, i64::MIN), extend)
+        };
         let at = |millis| TimeRange::at(Timestamp::from_millis(millis));
         at(min).union(at(max))
     }
@@ -123,4 +129,11 @@ impl PackedRows {
             .filter(|(_, s)| s.outcome == Outcome::End);
         ends.flat_map(|(rows, _)| rows.clone())
     }
+}
+
+/// Returns true if `times` strictly ascend.
+fn ascend(times: &[i64]) -> bool {
+    // A fold of integers does not stop early, which allows vectorization.
+    let pairs = times.iter().zip(&times[1..]);
+    pairs.fold(0, |any, (a, b)| any | i64::from(a >= b)) == 0
 }

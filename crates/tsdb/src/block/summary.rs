@@ -8,7 +8,7 @@
 //!
 //! The absences count the rows without a sample between each kept sample and the next one. All other rows between them have omitted
 //! samples, and make a gap. The other lists are values, one for each gap. Repeats are neighbors that do not differ.
-use model::{GroupKey, KahanSum, Presence, Statistic};
+use model::{GroupKey, KahanSum, Statistic};
 
 use super::{BlockHead, Compression, OrdinalSet, PackedRows, builder::put_columns};
 use crate::{
@@ -189,15 +189,15 @@ impl Summary {
         if statistic == Statistic::Resets && flags & RESETS == 0 {
             return Ok(None);
         }
-        let absences = times::decode(reader, values.len())?;
-        let mut n_omitted = Vec::with_capacity(values.len());
-        let distances = column.rows.iter().zip(column.rows.iter().skip(1));
-        for ((row, next), n_absent) in distances.zip(absences) {
-            let n = u32::try_from(n_absent).ok();
-            let n = n.and_then(|n_absent| (next - row - 1).checked_sub(n_absent));
-            n_omitted.push(n.ok_or_else(|| reader.error("absences out of bounds"))?);
+        let (absences, rows) = (times::decode(reader, values.len())?, column.rows.to_list());
+        let (mut n_omitted, mut signs) = (vec![0; values.len()], 0);
+        for ((n, pair), n_absent) in n_omitted.iter_mut().zip(rows.windows(2)).zip(absences) {
+            let n_present = i64::from(pair[1] - pair[0] - 1).wrapping_sub(n_absent);
+            (*n, signs) = (n_present as u32, signs | n_present | n_absent);
         }
-        n_omitted.push(0);
+        if signs < 0 {
+            return Err(reader.error("absences out of bounds"));
+        }
         let gaps = || (0..values.len()).filter(|i| n_omitted[*i] > 0);
         let mut lists = Vec::new();
         while !reader.rest().is_empty() {
@@ -227,11 +227,11 @@ impl Summary {
             Statistic::Min => gaps().map(|i| values[i].min(values[i + 1])).collect(),
             Statistic::Max => gaps().map(|i| values[i].max(values[i + 1])).collect(),
         };
-        let mut statistics = Vec::new();
-        for (gap, (i, sum)) in gaps().zip(numbers).enumerate() {
+        let mut statistics =
+            vec![KahanSum::default(); if numbers.is_empty() { 0 } else { values.len() }];
+        for (gap, (sum, i)) in numbers.into_iter().zip(gaps()).enumerate() {
             let compensation = compensations.get(gap).copied().unwrap_or(0.0);
-            statistics.resize(i, KahanSum::default());
-            statistics.push(KahanSum { sum, compensation });
+            statistics[i] = KahanSum { sum, compensation };
         }
         Ok(Some(Self {
             column,
@@ -250,7 +250,8 @@ pub(crate) fn decode(
     statistic: Statistic,
 ) -> Result<Vec<Summary>, DecodeError> {
     let mut reader = Reader::new(open(summary, VERSION)?);
-    let kept: Vec<u32> = presence::decode(&mut reader, rows.len())?.iter().collect();
+    let all = presence::decode(&mut reader, rows.len())?;
+    let kept = all.to_list();
     let (mut summarized, mut statistics) = (Vec::new(), Vec::new());
     for ordinal in ordinals {
         let bytes = reader.bytes()?;
@@ -262,7 +263,6 @@ pub(crate) fn decode(
     let head = BlockHead::of_rows(rows.headers(kept.iter().map(|row| *row as usize)));
     let (mut columns, mut summaries) = (Vec::new(), Vec::new());
     head.read_columns(reader, &summarized, wanted, &mut columns)?;
-    let all: Presence = kept.iter().copied().collect();
     let mut statistics = summarized.iter().zip(statistics);
     for mut column in columns {
         column.rows = if column.rows.len() == kept.len() {

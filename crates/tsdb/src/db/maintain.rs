@@ -143,7 +143,8 @@ impl<'d> Maintainer<'d> {
             .lock()
             .take_if_ended(n_head.max(MIN_BACKFILL), now)
         {
-            self.finish_backfill(&maintenance.sealing, &mut stats)?;
+            let finish = |sealing: &Sealing| self.finish_backfill(sealing, &mut stats);
+            self.sealer.silently(&mut maintenance.sealing, finish)?;
         }
         if maintenance.last_generation == Some(generation) {
             // A start reads all records that are left.

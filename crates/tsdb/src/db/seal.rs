@@ -75,6 +75,8 @@ pub(super) struct Sealing {
     /// The slot before which the oldest volume must lose its rows to meet the size limit.
     pub(super) trim_until: Option<Timestamp>,
     paused_until: Option<Timestamp>,
+    /// Whether sources were dropped whose space the store may not have reclaimed.
+    has_garbage: bool,
 }
 
 /// How long sealing waits for more writes.
@@ -166,6 +168,10 @@ impl<'d> Sealer<'d> {
                 state.paused_until = Some(now + FULL_DISK_PAUSE);
                 self.abandon(state, TimeRange::ALL).and(Err(error))
             }
+            Ok(false) if n_waiting == 0 && std::mem::take(&mut state.has_garbage) => {
+                self.reader.families.store.truncate_log()?;
+                Ok(false)
+            }
             result => result,
         }
     }
@@ -248,11 +254,23 @@ impl<'d> Sealer<'d> {
         self.indexer.build(IndexId::Volume(volume))
     }
 
+    /// Calls `flush`, whose rows have arrived long ago, so that their days stay silent.
+    pub(super) fn silently<T>(&self, state: &mut Sealing, flush: impl FnOnce(&Sealing) -> T) -> T {
+        self.note_writes(state);
+        let flushed = flush(state);
+        self.note_writes_at(state, self.reader.times.now() - plan::SILENCE);
+        flushed
+    }
+
     fn note_writes(&self, state: &mut Sealing) {
-        let (now, families) = (self.reader.times.now(), self.reader.families);
-        let days = std::mem::take(&mut families.written.lock().days);
+        self.note_writes_at(state, self.reader.times.now());
+    }
+
+    fn note_writes_at(&self, state: &mut Sealing, at: Timestamp) {
+        let days = std::mem::take(&mut self.reader.families.written.lock().days);
         for day in days {
-            state.writes.entry(day).or_insert(Writes::at(now)).last = now;
+            let writes = state.writes.entry(day).or_insert(Writes::at(at));
+            writes.last = writes.last.max(at);
             state.absorbed.remove(&day);
             if let Some(what) = state.damaged.remove(&day) {
                 state.damaged.retain(|_, other| *other != what);
@@ -263,9 +281,10 @@ impl<'d> Sealer<'d> {
     fn begin(&self, state: &mut Sealing, days: Range<i64>) -> Result<Option<Job>, TsdbError> {
         let end = FamilyKind::Blocks.start(days.end);
         let is_due = |period| FamilyKind::Segments.start(period) < end;
-        self.flusher.flush_before(is_due)?;
-        self.compactor.compact(is_due, |_| true)?;
-        self.note_writes(state);
+        self.silently(state, |_| {
+            self.flusher.flush_before(is_due)?;
+            self.compactor.compact(is_due, |_| true)
+        })?;
         let volume = self.new_volume(&days)?;
         let since = state.trim_until.take_if(|at| volume.range().contains(*at));
         Job::begin(self, volume, since).map(Some)
@@ -350,6 +369,7 @@ impl<'d> Sealer<'d> {
         while let Some(day) = state.absorbed.first() {
             families.remove(&FamilyKind::Blocks.family(*day))?;
             state.absorbed.pop_first();
+            state.has_garbage = true;
         }
         let in_use = self.days_with_rows();
         let is_unused = |day: &i64| shelf.of_day(*day).is_some() && !in_use.contains(day);

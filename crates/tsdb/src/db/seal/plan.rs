@@ -11,7 +11,7 @@ const DELAY: Millis = Millis::from_seconds(2 * 3600);
 /// A volume of several days has at most one of this many parts of the retention, by time and by size, since it is dropped as a whole.
 const PARTS_OF_RETENTION: i64 = 8;
 /// Days count as complete when nothing was written to them for this long.
-const SILENCE: Millis = Millis::from_seconds(10);
+pub(super) const SILENCE: Millis = Millis::from_seconds(10);
 /// Late rows that are at least one of this many parts of their volume are worth rewriting it at once.
 const PARTS_OF_VOLUME: u64 = 8;
 /// How long other late rows and deletions wait, and days that are never silent.
