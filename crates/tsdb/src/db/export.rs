@@ -67,7 +67,9 @@ impl Export {
         let whole = |(group, day): &(GroupKey, i64)| {
             let volume = shelf.of_day(*day)?;
             // More pushed samples do no harm, and a few of a volume would keep its other rows from being copied as they are.
-            let is_wanted = range.union(volume.range()) == range || (group.is_pushed() && is_long);
+            let wanted = if group.is_pushed() { sampled } else { range };
+            let is_wanted =
+                wanted.union(volume.range()) == wanted || (group.is_pushed() && is_long);
             is_wanted.then_some((volume, *group))
         };
         Ok(Self {

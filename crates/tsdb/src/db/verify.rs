@@ -222,7 +222,8 @@ impl<'d> Inspector<'d> {
         }
         let ordinals_in = |set: &SeriesSet, key| set.get(key).cloned().unwrap_or_default();
         for (key, ordinals) in blocks {
-            let n = (ordinals - ordinals_in(&indexed, key)).len();
+            // A compaction that a crash has interrupted is repeated from its segments.
+            let n = (ordinals - ordinals_in(&indexed, key) - ordinals_in(segments, key)).len();
             if n > 0 {
                 let (group, dictionary) = key;
                 report.problems.push(format!(
@@ -231,11 +232,14 @@ impl<'d> Inspector<'d> {
                 ));
             }
         }
+        // The index of a day that was sealed is dropped after its rows.
+        let shelf = self.families.volumes.shelf();
+        let is_outlived = matches!(index, IndexId::Day(day) if shelf.of_day(day).is_some());
         let mut labels: BTreeMap<(GroupKey, DictionaryId), SeriesLabels> = BTreeMap::new();
         for (key, ordinals) in &indexed {
             let (group, dictionary) = *key;
             let n = (ordinals - (ordinals_in(blocks, key) | ordinals_in(segments, key))).len();
-            if n > 0 {
+            if n > 0 && !is_outlived {
                 report.problems.push(format!(
                     "{n} series of dictionary {} of group {group} are in the family {family} but have no blocks",
                     dictionary.0

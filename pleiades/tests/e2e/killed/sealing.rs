@@ -106,17 +106,14 @@ impl Unsealed<'_> {
     /// Checks a copy of `store`, so that the next process finds it as the kill has left it.
     async fn assert_intact(&self, store: &Path) {
         let copy = copy_of(store).await;
-        let mut problems = problems(copy.path()).await;
-        // The index of a day is written and dropped after its blocks. In between, segments or a volume have the samples.
-        problems.retain(|problem| !problem.contains(" in the family index-"));
-        assert_eq!(problems, [""; 0]);
-        assert_same_samples(&samples_of(copy.path()).await, &self.samples);
+        assert_eq!(problems(copy.path()).await, [""; 0]);
+        assert_same_samples(&stored_samples(copy.path()).await, &self.samples);
     }
 
     async fn assert_sealed(&self, store: &Path) {
         assert_eq!(self.seal(store), 0, "days were left unsealed");
         assert_eq!(problems(store).await, [""; 0]);
-        assert_same_samples(&samples_of(store).await, &self.samples);
+        assert_same_samples(&stored_samples(store).await, &self.samples);
     }
 
     /// Seals all days of `store` that are due, and returns their number.
@@ -132,14 +129,6 @@ impl Unsealed<'_> {
         db.sync().unwrap();
         db.stats().totals.sealed_days
     }
-}
-
-/// Returns the sorted samples of `store` that are not deleted.
-async fn samples_of(store: &Path) -> Vec<String> {
-    let mut samples = stored_samples(store).await;
-    // The dump has a NaN in the place of each deleted sample, until sealing drops a series that has nothing else.
-    samples.retain(|line| !(line.contains(r#"__name__="doomed""#) && line.contains("} NaN ")));
-    samples
 }
 
 async fn copy_of(dir: &Path) -> TempDir {
@@ -227,7 +216,7 @@ async fn a_kill_during_the_conversion_of_an_earlier_format_changes_no_sample() {
     for (archive, ingester) in clusters.chain([single]) {
         let dir = unpack(&archive).await;
         let store = &dir.path().join("data").join(ingester);
-        let samples = samples_of(copy_of(store).await.path()).await;
+        let samples = stored_samples(copy_of(store).await.path()).await;
         let time_of = |line: &String| line.rsplit(' ').next()?.parse::<i64>().ok();
         let newest = samples.iter().filter_map(time_of).max().unwrap();
         let now = newest / 1000 + 2 * DAY_SECONDS;

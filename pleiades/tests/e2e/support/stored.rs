@@ -42,7 +42,10 @@ pub(crate) async fn stored_samples(data: &Path) -> Vec<String> {
 /// Asserts that the data directory `data` is undamaged and has exactly the sorted samples `expected`.
 pub(crate) async fn assert_samples(data: &Path, expected: &[impl AsRef<str>]) {
     assert_eq!(problems(data).await, [""; 0]);
-    assert_same_samples(&stored_samples(data).await, expected);
+    // The dumps of earlier releases have a NaN in the place of each deleted sample.
+    let mut expected = expected.to_vec();
+    expected.retain(|line| !(line.contains(r#"__name__="doomed""#) && line.contains("} NaN ")));
+    assert_same_samples(&stored_samples(data).await, &expected);
 }
 
 /// Asserts that two sorted lists of samples are equal, and shows only their first difference.
