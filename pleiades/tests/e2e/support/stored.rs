@@ -43,7 +43,7 @@ pub(crate) async fn stored_samples(data: &Path) -> Vec<String> {
 pub(crate) async fn assert_samples(data: &Path, expected: &[impl AsRef<str>]) {
     assert_eq!(problems(data).await, [""; 0]);
     // The dumps of earlier releases have a NaN in the place of each deleted sample.
-    let mut expected = expected.to_vec();
+    let mut expected: Vec<&str> = expected.iter().map(AsRef::as_ref).collect();
     expected.retain(|line| !(line.contains(r#"__name__="doomed""#) && line.contains("} NaN ")));
     assert_same_samples(&stored_samples(data).await, &expected);
 }
