@@ -81,7 +81,6 @@ async fn import_differences(replica: &Replica, part: Import, address: &str) -> R
     let request = v1::ExportRequest {
         shards: part.shards.encode(),
         range: Some(range.into()),
-        ..Default::default()
     };
     let theirs = rpc(&replica.node, address)?
         .digests(request)

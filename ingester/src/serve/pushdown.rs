@@ -22,7 +22,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     batches::Messages,
-    pinned::{PinnedQuery, SampleOptions, decline},
+    pinned::{OnDamage, PinnedQuery, decline},
     sample_messages,
     service::Service,
 };
@@ -113,10 +113,7 @@ impl Pushdown for PushdownService {
                 };
                 pinned.aggregates(selection, keys, plan, encode)
             }
-            None => {
-                let options = SampleOptions::of_read(request.accepts_thinned);
-                pinned.samples(selection, keys, options, encode)
-            }
+            None => pinned.samples(selection, keys, OnDamage::Fail, encode),
         };
         Ok(Response::new(self.service.counted(messages)))
     }

@@ -69,8 +69,7 @@ impl Attack {
         const HUGE_PAGE: &str = "metrics_path: /many-series, params: {series: ['18000000']}";
         match self {
             Self::Aggregation => {
-                // Each series has a value at the first and at the last steps, and so a slot for most steps.
-                let form = r#"start=0&end=10999&step=1&query=topk by (v) (1, count_values("v", vector(time() %25 5500)))"#;
+                let form = r#"start=0&end=10999&step=1&query=topk by (v) (1, count_values("v", vector(time())))"#;
                 requests::form(cluster, "query_range", form, MEMORY).await
             }
             Self::Subquery => {

@@ -2,7 +2,6 @@
 mod discoverer;
 mod ingester;
 mod ruler;
-mod thinning;
 
 use std::{num::NonZeroU16, sync::Arc};
 

@@ -15,7 +15,7 @@ use runtime::TracedChannel;
 use tonic::{Code, Status, Streaming};
 
 use super::{IngesterClient, IngesterError};
-use crate::{Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest, partial};
+use crate::{Aggregation, Pin, ReadBatch, ReadBatches, SummaryRequest, partial};
 
 /// The coverage of an ingester, and a pin if it has sent summaries.
 type Summarized = (Arc<Coverage>, Option<Arc<dyn Pin>>);
@@ -192,19 +192,13 @@ impl Pin for RemotePin {
         self: Arc<Self>,
         selection: usize,
         groups: Vec<GroupKey>,
-        mode: ReadMode,
+        aggregation: Option<Aggregation>,
     ) -> ReadBatches {
         let request = v1::ReadRequest {
             pin: self.id,
             selection: selection as u32,
             groups: groups.iter().map(|key| key.0).collect(),
-            query: match &mode {
-                ReadMode::Aggregated(query) => {
-                    Some(partial::query_message(&query.text, &query.plan))
-                }
-                ReadMode::Raw | ReadMode::Thinned => None,
-            },
-            accepts_thinned: matches!(mode, ReadMode::Thinned),
+            query: aggregation.map(|query| partial::query_message(&query.text, &query.plan)),
         };
         let mut client = self.client.pushdown();
         let call = async move { Ok(client.read(request).await?.into_inner()) };
@@ -218,7 +212,6 @@ impl Pin for RemotePin {
                 empty: message.empty_groups.into_iter().map(GroupKey).collect(),
                 n_series: message.n_series,
                 n_samples: message.n_samples,
-                n_omitted: message.n_omitted,
                 ..ReadBatch::default()
             })
         };

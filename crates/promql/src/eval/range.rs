@@ -15,7 +15,6 @@ mod resets;
 mod samples;
 mod series_function;
 mod smoothing;
-mod thinned;
 mod window;
 mod windows;
 

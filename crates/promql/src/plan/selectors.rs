@@ -1,5 +1,5 @@
 //! Plans selectors and subqueries: the samples that each step needs, and the time range that all steps need.
-use model::{Matcher, Statistic};
+use model::Matcher;
 
 use super::{
     context::{Context, HistogramDetail},
@@ -22,25 +22,15 @@ impl Planner<'_> {
     ) -> Result<InstantSelector, EvalError> {
         let reference = self.reference(&selector.time)?;
         let smoothed = selector.edges == Edges::Smoothed;
-        let statistic = (!smoothed).then_some(Statistic::Count);
-        Ok(self.instant_select(
-            &selector.matchers,
-            reference,
-            smoothed,
-            statistic,
-            span,
-            context,
-        ))
+        Ok(self.instant_select(&selector.matchers, reference, smoothed, span, context))
     }
 
-    /// Plans the selection of the latest samples at `reference`, or of interpolated values if `smoothed`. Without a `statistic`, series
-    /// are not thinned.
+    /// Plans the selection of the latest samples at `reference`, or of interpolated values if `smoothed`.
     pub(super) fn instant_select(
         &mut self,
         matchers: &[Matcher],
         reference: ReferenceTime,
         smoothed: bool,
-        statistic: Option<Statistic>,
         span: &Span,
         context: Context,
     ) -> InstantSelector {
@@ -50,9 +40,8 @@ impl Planner<'_> {
         let after = if smoothed { before } else { 0 };
         let times = context.bounds.shifted(reference).extended(after);
         let width = before.saturating_add(after);
-        let windows = statistic.and_then(|needed| context.windows(reference, lookback, needed));
         InstantSelector {
-            selection: self.selections.add(matchers, times, width, windows),
+            selection: self.selections.add(matchers, times, width),
             reference,
             lookback,
             smoothed,
@@ -62,11 +51,10 @@ impl Planner<'_> {
         }
     }
 
-    /// Plans a range selector. `statistic` is what its function needs of each window, unless that is every sample.
+    /// Plans a range selector.
     pub(super) fn range_select(
         &mut self,
         matrix: &MatrixSelector,
-        statistic: Option<Statistic>,
         span: &Span,
         context: Context,
     ) -> Result<MatrixOp, EvalError> {
@@ -84,13 +72,11 @@ impl Planner<'_> {
             .as_millis()
             .saturating_add(before)
             .saturating_add(after);
-        let statistic = statistic.filter(|_| edges == Edges::Plain);
-        let windows = statistic.and_then(|needed| context.windows(reference, range, needed));
         let matchers = &matrix.selector.matchers;
         Ok(MatrixOp {
             samples: SampleSource::Select {
                 stats: context.histograms == HistogramDetail::Stats,
-                selection: self.selections.add(matchers, times, width, windows),
+                selection: self.selections.add(matchers, times, width),
                 one_name: has_one_name(matchers),
             },
             range,

@@ -10,11 +10,7 @@ use super::{
     import::Importer,
     select::GroupSelection,
 };
-use crate::{
-    error::TsdbError,
-    keys::FamilyKind,
-    volume::{IndexId, Volume},
-};
+use crate::{error::TsdbError, keys::FamilyKind};
 
 /// Where stored data is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,9 +108,9 @@ impl Importer<'_> {
                 .read_all_series(group, slots, &self.tombstones.current(), on_damage)?;
         let intact = intact.iter().flat_map(|slice| &slice.rows);
         let intact: HashSet<Timestamp> = intact.map(|row| row.slot).collect();
-        let (mut batch, mut indexes, mut are_all_replaced) = (Batch::new(), HashSet::new(), true);
-        let shelf = self.families.volumes.shelf();
-        for family in &self.families.with_slots_in(&shelf, slots) {
+        let (mut batch, mut days, mut are_all_replaced) = (Batch::new(), HashSet::new(), true);
+        for (kind, span) in self.families.spans_of_slots(slots) {
+            let family = &kind.family(span);
             let purpose = ReadPurpose::Maintenance;
             for (id, head) in
                 self.blocks
@@ -131,8 +127,7 @@ impl Importer<'_> {
                 }
                 if head.rows.iter().all(|row| intact.contains(&row.slot)) {
                     id.delete(family, &head, &mut batch);
-                    let day = IndexId::Day(FamilyKind::Index.span_at(head.rows[0].slot));
-                    indexes.insert(Volume::of_family(family).map_or(day, IndexId::Volume));
+                    days.insert(FamilyKind::Index.span_at(head.rows[0].slot));
                 } else {
                     are_all_replaced = false;
                 }
@@ -141,8 +136,9 @@ impl Importer<'_> {
         if !batch.is_empty() {
             self.families.write_synced(batch)?;
             // The indexes may list series that have no other blocks.
-            indexes.retain(|index| self.families.contains(&index.family()));
-            self.damage.rebuild_indexes(indexes);
+            let indexed = self.families.spans(FamilyKind::Index);
+            days.retain(|day| indexed.contains(day));
+            self.damage.rebuild_indexes(days);
         }
         Ok(are_all_replaced)
     }

@@ -22,7 +22,6 @@ use crate::{
     keys::{DATA, FamilyKind, KeyParts},
     pushed, record,
     row::{DictionaryId, Ordinal},
-    volume::IndexId,
 };
 
 /// What [`Tsdb::verify`](super::Tsdb::verify) checked and found.
@@ -82,14 +81,14 @@ impl<'d> Inspector<'d> {
             let start = FamilyKind::Segments.start(period);
             let day = segments.entry(FamilyKind::Index.span_at(start));
             let day = day.or_default();
-            let series = self.verify_blocks(&FamilyKind::Segments.family(period), &mut report)?;
+            let series = self.verify_blocks(FamilyKind::Segments, period, &mut report)?;
             for (dictionary, ordinals) in series {
                 *day.entry(dictionary).or_default() |= ordinals;
             }
         }
         let mut blocks: BTreeMap<i64, SeriesSet> = BTreeMap::new();
         for day in self.families.spans(FamilyKind::Blocks) {
-            let series = self.verify_blocks(&FamilyKind::Blocks.family(day), &mut report)?;
+            let series = self.verify_blocks(FamilyKind::Blocks, day, &mut report)?;
             blocks.insert(day, series);
         }
         for day in self.families.spans(FamilyKind::Index) {
@@ -97,16 +96,7 @@ impl<'d> Inspector<'d> {
         }
         for (day, blocks) in blocks {
             let segments = segments.remove(&day).unwrap_or_default();
-            self.verify_index(IndexId::Day(day), &blocks, &segments, &mut report)?;
-        }
-        for volume in self.families.volumes.shelf().iter() {
-            let series = self.verify_blocks(&volume.family(), &mut report)?;
-            self.verify_index(
-                IndexId::Volume(volume),
-                &series,
-                &SeriesSet::new(),
-                &mut report,
-            )?;
+            self.verify_index(day, &blocks, &segments, &mut report)?;
         }
         self.verify_active_index(&mut report);
         let losses = self.damage.losses(TimeRange::ALL, |_| true);
@@ -133,33 +123,31 @@ impl<'d> Inspector<'d> {
     /// series.
     fn verify_blocks(
         &self,
-        family: &str,
+        kind: FamilyKind,
+        span: i64,
         report: &mut VerifyReport,
     ) -> Result<SeriesSet, TsdbError> {
-        let mut series = SeriesSet::new();
-        self.blocks.for_each_head(family, |head| {
-            let Ok((id, head)) = head.map_err(|error| report.add_error(&error)) else {
-                return Ok(());
-            };
+        let (family, mut series) = (kind.family(span), SeriesSet::new());
+        let heads = self
+            .blocks
+            .all_heads(&family, &mut |error| report.add_error(&error))?;
+        for (id, head) in &heads {
             let ordinals: RoaringBitmap = head.ordinals.iter().copied().collect();
             let block = StoredBlock {
-                family,
-                id,
-                head: &head,
+                family: &family,
+                id: *id,
+                head,
             };
             let on_damage = &mut |error: TsdbError| report.add_error(&error);
             let table =
                 self.blocks
                     .read_block(ReadPurpose::Maintenance, block, &ordinals, on_damage)?;
-            self.blocks.check_summaries(block, on_damage)?;
-            report.n_blocks += 1;
             report.n_columns += table.columns.len() as u64;
             *series.entry((id.group, id.dictionary)).or_default() |= ordinals;
-            Ok(())
-        })?;
+        }
+        report.n_blocks += heads.len() as u64;
         for ((group, id), ordinals) in &series {
-            let labels =
-                self.stored_labels(*group, *id, ordinals, FamilyKind::range_of(family), report)?;
+            let labels = self.stored_labels(*group, *id, ordinals, kind.range(span), report)?;
             let lacks_labels = |ordinal: &u32| labels.get(*id, Ordinal(*ordinal)).is_none();
             let n = ordinals.iter().filter(lacks_labels).count();
             if n > 0 {
@@ -182,31 +170,22 @@ impl<'d> Inspector<'d> {
         report: &mut VerifyReport,
     ) -> Result<SeriesLabels, TsdbError> {
         let on_damage = &mut |error: TsdbError| report.add_error(&error);
+        let dictionary = self.blocks.load_dictionary(group, id, range, on_damage)?;
         let mut labels = SeriesLabels::default();
-        if self.families.volumes.with_dictionary(id).is_some() {
-            let selection = BTreeMap::from([(id, ordinals.clone())]);
-            self.blocks
-                .load_missing_labels(group, &selection, range, &mut labels, on_damage)?;
-        } else {
-            // Unlike a query, this reads all chunks of the dictionary.
-            labels.insert(
-                &self.blocks.load_dictionary(group, id, range, on_damage)?,
-                ordinals,
-            );
-        }
+        labels.insert(&dictionary, ordinals);
         Ok(labels)
     }
 
-    /// Compares `index` with the series in its blocks, and with those in its segments, some of which it may
+    /// Compares the index of `day` with the series in its blocks, and with those in its segments, some of which it may
     /// list.
     fn verify_index(
         &self,
-        index: IndexId,
+        day: i64,
         blocks: &SeriesSet,
         segments: &SeriesSet,
         report: &mut VerifyReport,
     ) -> Result<(), TsdbError> {
-        let family = index.family();
+        let family = FamilyKind::Index.family(day);
         let contents = match DayIndex::new(self.store, family.clone()).contents() {
             Ok(contents) => contents,
             Err(error) => {
@@ -222,8 +201,7 @@ impl<'d> Inspector<'d> {
         }
         let ordinals_in = |set: &SeriesSet, key| set.get(key).cloned().unwrap_or_default();
         for (key, ordinals) in blocks {
-            // A compaction that a crash has interrupted is repeated from its segments.
-            let n = (ordinals - ordinals_in(&indexed, key) - ordinals_in(segments, key)).len();
+            let n = (ordinals - ordinals_in(&indexed, key)).len();
             if n > 0 {
                 let (group, dictionary) = key;
                 report.problems.push(format!(
@@ -232,20 +210,17 @@ impl<'d> Inspector<'d> {
                 ));
             }
         }
-        // The index of a day that was sealed is dropped after its rows.
-        let shelf = self.families.volumes.shelf();
-        let is_outlived = matches!(index, IndexId::Day(day) if shelf.of_day(day).is_some());
         let mut labels: BTreeMap<(GroupKey, DictionaryId), SeriesLabels> = BTreeMap::new();
         for (key, ordinals) in &indexed {
             let (group, dictionary) = *key;
             let n = (ordinals - (ordinals_in(blocks, key) | ordinals_in(segments, key))).len();
-            if n > 0 && !is_outlived {
+            if n > 0 {
                 report.problems.push(format!(
                     "{n} series of dictionary {} of group {group} are in the family {family} but have no blocks",
                     dictionary.0
                 ));
             }
-            let range = index.range();
+            let range = FamilyKind::Index.range(day);
             let stored = self.stored_labels(group, dictionary, ordinals, range, report)?;
             labels.insert(*key, stored);
         }

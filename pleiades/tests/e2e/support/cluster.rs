@@ -250,7 +250,12 @@ impl Cluster {
 
     /// Returns the value of a metric without labels of the member `id`.
     pub(crate) async fn metric(&self, id: &str, metric: &str) -> Result<u64, String> {
-        Api::new(&self.member(id).http).metric(metric).await
+        let api = Api::new(&self.member(id).http);
+        let (_, page) = api.send(http::Method::GET, "/metrics").await?;
+        let value = |line: &str| line.strip_prefix(metric)?.trim().parse().ok();
+        page.lines()
+            .find_map(value)
+            .ok_or_else(|| format!("{id} has no metric {metric}"))
     }
 
     /// Returns the IDs of all processes, including the supervisor.

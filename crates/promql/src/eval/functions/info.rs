@@ -17,7 +17,6 @@ use crate::{
         merge::SeriesMerger,
         select::SampleField,
         step_set::StepSet,
-        step_vec::StepVec,
     },
     plan::tree::InfoCall,
 };
@@ -48,7 +47,7 @@ impl StepError {
 #[derive(Default)]
 struct InfoMetric {
     series: Vec<Labels>,
-    latest: StepVec<Option<LatestInfo>>,
+    latest: Vec<Option<LatestInfo>>,
 }
 
 #[derive(Clone, Copy)]
@@ -70,7 +69,7 @@ impl InfoMetric {
         }
         for (step, time) in times.floats() {
             let at = (time * 1000.0).round() as i64;
-            match *self.latest.entry(step) {
+            match self.latest[step] {
                 Some(latest) if latest.at > at => {}
                 Some(latest) if latest.at == at => {
                     let series = Box::new([self.series[latest.series].clone(), labels.clone()]);
@@ -115,7 +114,7 @@ impl Evaluator<'_> {
                 .get(&identifying_labels(&series.labels))
                 .map(|by_name| by_name.values().collect())
                 .unwrap_or_default();
-            add_labels(call, &series, &infos, &mut merger)?;
+            add_labels(call, &series, &infos, grid, &mut merger)?;
         }
         self.set_samples(baseline + merger.size())?;
         merger.send_to(sink)
@@ -129,7 +128,7 @@ impl Evaluator<'_> {
         grid: Grid,
     ) -> Result<InfoMetrics, EvalError> {
         let mut infos = InfoMetrics::new();
-        let mut base_steps = StepSet::default();
+        let mut base_steps = StepSet::empty(grid.len);
         for series in base {
             base_steps.union(&series.column.steps());
         }
@@ -158,6 +157,7 @@ impl Evaluator<'_> {
             let metric = by_name
                 .entry(info.labels.metric_name().to_owned())
                 .or_default();
+            metric.latest.resize(grid.len, None);
             // Errors at steps without a series to add labels to do not matter.
             let mut times = info.column;
             times.retain(&base_steps);
@@ -182,6 +182,7 @@ fn add_labels(
     call: &InfoCall,
     series: &EvalSeries,
     infos: &[&InfoMetric],
+    grid: Grid,
     merger: &mut SeriesMerger,
 ) -> EvalResult {
     // For each distinct choice of one series per info metric, the values at the steps where it applies.
@@ -190,12 +191,12 @@ fn add_labels(
         let Some(value) = series.column.value(i) else {
             continue;
         };
-        let latest = |info: &&InfoMetric| Some(info.latest.get(i)?.as_ref()?.series);
+        let latest = |info: &&InfoMetric| info.latest[i].map(|latest| latest.series);
         let choice: Vec<Option<usize>> = infos.iter().map(latest).collect();
         let part = match parts.iter().position(|(other, _)| *other == choice) {
             Some(part) => part,
             None => {
-                parts.push((choice, Column::default()));
+                parts.push((choice, Column::empty(grid.len)));
                 parts.len() - 1
             }
         };

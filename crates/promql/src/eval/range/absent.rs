@@ -1,10 +1,7 @@
 //! `absent` and `absent_over_time`.
 use model::Labels;
 
-use super::{
-    thinned::OmittedCounts,
-    windows::{WindowIndexes, for_each_window},
-};
+use super::windows::{WindowIndexes, for_each_window};
 use crate::{
     eval::{
         EvalResult, Evaluator, Sink,
@@ -26,14 +23,12 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
-        let mut present = StepSet::default();
-        let (mut indexes, mut omitted) = (WindowIndexes::default(), OmittedCounts::default());
+        let mut present = StepSet::empty(grid.len);
+        let mut indexes = WindowIndexes::default();
         let accounting = StepAccounting::Ignored;
         self.range_samples(matrix, grid, accounting, &mut |labels, _, samples| {
             indexes.update(matrix, grid, samples);
-            omitted.update(samples);
-            let mut n_omitted = 0;
-            let mut sizes = for_each_window(
+            let sizes = for_each_window(
                 matrix,
                 grid,
                 labels,
@@ -42,11 +37,9 @@ impl Evaluator<'_> {
                 self.check,
                 |window| {
                     present.insert(window.step);
-                    n_omitted += omitted.in_window(&window);
                     Ok(())
                 },
             )?;
-            sizes.add_omitted(n_omitted);
             self.sample_stats.add_windows(grid, &sizes);
             self.add_temporary_samples(sizes.largest)
         })?;
@@ -62,9 +55,10 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
-        let mut present = StepSet::default();
-        self.consume(arg, grid, &mut |series| {
-            present.union(&series.column.steps())
+        let mut present = StepSet::empty(grid.len);
+        self.vector(arg, grid, &mut |series| {
+            present.union(&series.column.steps());
+            Ok(())
         })?;
         self.send_absent(&present, labels, baseline, grid, sink)
     }
@@ -78,8 +72,7 @@ impl Evaluator<'_> {
         grid: Grid,
         sink: &mut Sink<'_>,
     ) -> EvalResult {
-        let mut column = Column::full(vec![1.0; grid.len]);
-        column.remove(present);
+        let column = Column::new(vec![1.0; grid.len], present.complement());
         self.set_samples(baseline + column.size())?;
         EvalSeries::new(labels.clone(), column).unless_empty(sink)
     }
