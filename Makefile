@@ -4,7 +4,7 @@
 # run           Run a local cluster in the foreground. DATA=dir, WEB=host:port
 # test          Run all tests, with a short form of ui-test.
 # conformance   Run test data of Prometheus and other projects, which is not part of this repository. CORPUS=dir
-# kills         Repeat kill -9 under load and verify the stored data each time. KILLS=n
+# kills         Repeat kill -9 under load and during sealing, and verify the stored data each time. KILLS=n
 # soak          Check that memory stays flat during half an hour of series churn.
 # chaos         Inject faults into a local cluster under load and check that nothing is lost. CHAOS="flags"
 # twin          Compare scrapes, rules and alerts with those of Prometheus in random operation. PROMETHEUS=binary, TWIN="flags"

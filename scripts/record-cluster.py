@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the fixture of a whole cluster with the binary of a release, in about two minutes.
+"""Writes the fixture of a whole cluster with the binary of a release, in about three minutes.
 
 Usage: record-cluster.py BINARY testdata/release/COMMIT/cluster.tar.xz
 
@@ -55,6 +55,8 @@ RECORDING_RULES = "groups:\n- name: shop\n  rules:\n  - {record: shop:sales:sum,
 PENDING_ALERT = "  - {alert: Pending, expr: 'last_over_time(pushed{kind=\"kept\"}[1h])', for: 1d}\n"
 # The first run takes place this many seconds ago, so that its two hours have ended and can be compacted.
 FIRST_RUN_AGE = 5 * 3600
+# An even earlier run takes place on a day that can be sealed.
+SEALED_RUN_AGE = 40 * 3600
 SHIFTED_CLOCK = Path(__file__).absolute().parent.parent / "pleiades/tests/e2e/support/shifted_clock.c"
 STALE = struct.pack("<Q", 0x7FF0000000000002)
 
@@ -201,7 +203,7 @@ def answers(end: int) -> list[dict[str, Any]]:
         *(("query", {"query": f"{name}[3d]", "time": end}) for name in names),
         *(
             ("query_range", {"query": query, "start": last - 150, "end": last, "step": 1})
-            for last in [first_run, end]
+            for last in [end - SEALED_RUN_AGE, first_run, end]
             for query in ["count(sometimes)", "count(tracked)", "count(up)", "pushed_stale", "sum(sales_total)", "count by (by) (doomed)"]
         ),
         ("series", {"match[]": '{__name__=~".+"}', "end": end}),
@@ -229,6 +231,9 @@ def record() -> None:
     Path("prometheus.yml").write_text(CONFIG)
     Path("rules.yml").write_text(RECORDING_RULES)
     ingesters = [member for member in IDS if member.startswith("ingester")]
+
+    with cluster(SEALED_RUN_AGE, signal.SIGTERM):
+        push_for(40)
 
     # The samples of the first run go into blocks. More than 64 commits make the discoverers write a snapshot.
     with cluster(FIRST_RUN_AGE, signal.SIGTERM):

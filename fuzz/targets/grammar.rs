@@ -51,6 +51,7 @@ impl Engine for Recorder {
                 samples: stored.samples.clone(),
                 histograms: stored.histograms.clone(),
                 starts: stored.starts.clone(),
+                omitted: Vec::new(),
             })
         });
         *self.0.lock().expect("nothing panics here") = series.collect();

@@ -9,7 +9,7 @@ use cluster::Load;
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::EncodeLabelSet,
-    metrics::{family::Family, gauge::Gauge},
+    metrics::{counter::Counter, family::Family, gauge::Gauge},
 };
 use proto::v1;
 use tracing::warn;
@@ -96,6 +96,8 @@ pub(crate) struct LoadMetrics {
     active_series: Gauge,
     groups: Gauge,
     damaged: Gauge,
+    sealed_days: Counter,
+    unsealed_days: Gauge,
     file_bytes: Gauge,
     write_buffer_bytes: Gauge,
     block_cache_bytes: Gauge,
@@ -111,6 +113,14 @@ impl LoadMetrics {
             damaged: r.add(
                 "damaged",
                 "Damaged entries in the database, which are skipped",
+            ),
+            sealed_days: r.add(
+                "sealed_days",
+                "Days that were sealed, alone or again with others",
+            ),
+            unsealed_days: r.add(
+                "unsealed_days",
+                "Days that have ended and wait to be sealed",
             ),
             file_bytes: r.add(
                 "file_bytes",
@@ -131,6 +141,9 @@ impl LoadMetrics {
         self.active_series.set(stats.n_active_series as i64);
         self.groups.set(stats.n_groups as i64);
         self.damaged.set(stats.totals.damaged as i64);
+        self.sealed_days
+            .inc_by(stats.totals.sealed_days - self.sealed_days.get());
+        self.unsealed_days.set(stats.n_unsealed_days as i64);
         let store = &stats.store;
         self.file_bytes.set(store.file_bytes as i64);
         self.write_buffer_bytes.set(store.write_buffer_bytes as i64);

@@ -9,9 +9,11 @@ mod extras;
 mod packed;
 mod slice;
 mod summary;
+mod thinning;
 
 pub use convert::{WireError, metric_type};
 pub use extras::{SampleExtras, histogram, sample_extras, sample_extras_message};
+pub use thinning::windows;
 
 /// Returns the last word of the name of a protobuf enum value in lower case: `active` for `MEMBER_STATE_ACTIVE`.
 pub fn short_name(name: &str) -> String {

@@ -3,11 +3,11 @@ use std::borrow::Cow;
 
 use column::{EncodedRun, Values};
 use model::{
-    GroupKey, GroupSlice, Labels, NodeId, Outcome, Presence, RowHeader, SeriesSlice, Stamp,
-    Timestamp, TimestampRules,
+    GroupKey, GroupSlice, Labels, NodeId, Outcome, Presence, RowHeader, SeriesSlice, SparseColumn,
+    Stamp, Timestamp, TimestampRules,
 };
 
-use crate::{SampleExtras, WireError, sample_extras, sample_extras_message, v1};
+use crate::{SampleExtras, WireError, sample_extras, sample_extras_message, thinning, v1};
 
 impl From<&GroupSlice> for v1::GroupSlice {
     fn from(slice: &GroupSlice) -> Self {
@@ -80,6 +80,11 @@ impl TryFrom<&v1::GroupSlice> for GroupSlice {
             };
             let SampleExtras { histograms, starts } =
                 sample_extras(series.beside.as_ref(), &sums).ok_or_else(|| error("extras"))?;
+            let omitted = match &series.omitted {
+                Some(omitted) => thinning::omitted(omitted, values.len())
+                    .ok_or_else(|| error("omitted samples"))?,
+                None => SparseColumn::new(),
+            };
             Ok(SeriesSlice {
                 labels: series
                     .labels
@@ -90,6 +95,7 @@ impl TryFrom<&v1::GroupSlice> for GroupSlice {
                 times,
                 histograms,
                 starts,
+                omitted,
             })
         };
         let series = message
@@ -117,6 +123,7 @@ fn series_message(series: &SeriesSlice, n_rows: usize) -> v1::SeriesSlice {
             encode_times(series.times.iter().copied())
         },
         beside: sample_extras_message(&series.histograms, &series.starts),
+        omitted: thinning::omitted_message(&series.omitted),
     }
 }
 
@@ -242,7 +249,7 @@ fn decode_numbers(bytes: &[u8]) -> Option<Vec<f64>> {
 mod tests {
     use std::sync::Arc;
 
-    use model::{Histogram, ResetHint, STALE_NAN, histogram::Buckets};
+    use model::{Histogram, KahanSum, Omitted, ResetHint, STALE_NAN, histogram::Buckets};
     use proptest::prelude::*;
 
     use super::*;
@@ -266,7 +273,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_slice_survives_the_conversion(present in prop::collection::vec(any::<bool>(), 0..40), has_times: bool, has_extras: bool) {
+        fn a_slice_survives_the_conversion(present in prop::collection::vec(any::<bool>(), 0..40), has_times: bool, has_extras: bool, statistic in prop::array::uniform2(-1..2)) {
             let rows: Presence = (0..present.len() as u32).filter(|i| present[*i as usize]).collect();
             let times = if has_times { rows.iter().map(|i| Timestamp::from_millis(i64::from(i) * 3)).collect() } else { Vec::new() };
             let mut series = SeriesSlice {
@@ -289,6 +296,10 @@ mod tests {
                     negative: Buckets::from_first(9, vec![0.5; i]),
                     custom_values: [0.1, f64::INFINITY].into(),
                 }));
+            }
+            for i in (0..series.values.len() as u32).filter(|i| !has_extras && i % 3 != 1) {
+                let [sum, compensation] = statistic.map(|factor| f64::from(factor) * f64::from(i));
+                series.omitted.push(i, Omitted { n: i + 1, statistic: KahanSum { sum, compensation } });
             }
             let slice = GroupSlice {
                 group: GroupKey(u64::MAX),

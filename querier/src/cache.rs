@@ -95,6 +95,7 @@ impl Entry {
             samples: within(&series.samples, range, |sample| sample.at),
             histograms: within(&series.histograms, range, |sample| sample.at),
             starts: Vec::new(),
+            omitted: Vec::new(),
         };
         let mut all: Vec<Series> = self
             .series

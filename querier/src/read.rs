@@ -61,6 +61,15 @@ pub(crate) enum Purpose {
     State,
 }
 
+/// The shortcuts of an attempt. A read gives up those that do not suit its data.
+#[derive(Clone, Copy)]
+struct Shortcuts {
+    /// Whether replicas of pushed groups are compared without reading their samples, where possible.
+    running_digests: bool,
+    /// Whether the only replica that sends a group may thin its series.
+    thinned_samples: bool,
+}
+
 /// The series of a [`Request`].
 #[derive(Default)]
 pub(crate) struct Data {
@@ -122,7 +131,11 @@ impl Reader {
     /// A limit, the deadline, or [`ReadError::NoCluster`].
     pub(crate) async fn read(&self, mut request: Request<'_>) -> Result<Response, ReadError> {
         request.strategy = request.strategy.max(self.settings.strategy);
-        let (mut fallbacks, mut with_running_digests) = (Vec::new(), true);
+        let mut fallbacks = Vec::new();
+        let mut shortcuts = Shortcuts {
+            running_digests: true,
+            thinned_samples: true,
+        };
         loop {
             let span = tracing::info_span!(
                 "attempt",
@@ -130,7 +143,7 @@ impl Reader {
                 groups = field::Empty,
                 fallback = field::Empty
             );
-            let attempt = self.attempt(&request, with_running_digests);
+            let attempt = self.attempt(&request, shortcuts);
             let retry = match attempt.instrument(span.clone()).await {
                 Ok(mut response) => {
                     response.explanation.fallbacks = fallbacks;
@@ -142,7 +155,8 @@ impl Reader {
             span.record("fallback", retry.to_string());
             match retry {
                 Retry::Outdated => {}
-                Retry::DigestsDiffer => with_running_digests = false,
+                Retry::DigestsDiffer => shortcuts.running_digests = false,
+                Retry::NeedsRawSamples => shortcuts.thinned_samples = false,
                 Retry::Fallback(next, why) => {
                     self.metrics.fallbacks.inc();
                     fallbacks.push(why);
@@ -155,7 +169,7 @@ impl Reader {
     async fn attempt(
         &self,
         request: &Request<'_>,
-        with_running_digests: bool,
+        shortcuts: Shortcuts,
     ) -> Result<Response, ReadError> {
         let memory = self.new_request();
         let Some(range) = range_of(request.selections) else {
@@ -179,7 +193,7 @@ impl Reader {
             request,
             scope: self.scope(range, request.purpose, request.deadline),
             fetch: &fetch,
-            with_running_digests,
+            shortcuts,
             max_memory: max_memory.min(self.max_total_memory),
         };
         let response = distribution.run().await;

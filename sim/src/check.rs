@@ -98,6 +98,7 @@ impl Evidence<'_> {
         violations.extend(pushes::check_rivals(self));
         violations.extend(pushes::check_copies(self));
         violations.extend(pushes::check_stand_ins(self));
+        violations.extend(pushes::check_sealing(self));
         if let Some(last) = seen.queries.last().filter(|query| !query.is_healed) {
             let warnings = last.answer.as_ref().map(|answer| &answer.warnings);
             let unsettled = seen.unsettled.as_deref().unwrap_or_default();

@@ -113,26 +113,26 @@ impl Client<'_> {
         parse(&body)
     }
 
-    /// Pushes one sample, whose value is its time, and returns the status of the response with its text.
+    /// Pushes samples of one series, and returns the status of the response with its text.
     ///
     /// # Errors
     /// If the querier does not answer.
     pub(crate) async fn push(
         self,
         labels: &Labels,
-        time: i64,
-        value: f64,
+        samples: &[(i64, f64)],
     ) -> Result<(StatusCode, String), String> {
         let labels = labels.iter().map(|(name, value)| Label {
             name: name.to_owned(),
             value: value.to_owned(),
         });
+        let samples = samples.iter().map(|(time, value)| Sample {
+            value: *value,
+            timestamp: EPOCH.as_millis() + time,
+        });
         let series = TimeSeries {
             labels: labels.collect(),
-            samples: vec![Sample {
-                value,
-                timestamp: EPOCH.as_millis() + time,
-            }],
+            samples: samples.collect(),
             ..TimeSeries::default()
         };
         let message = WriteRequest {
@@ -156,6 +156,14 @@ impl Client<'_> {
         let request = request.body(Full::default()).expect("the path is valid");
         let response = self.send(request).await;
         response.is_ok_and(|(status, _)| status.is_success())
+    }
+
+    /// Returns the value of the member's own metric `name`, which has no labels.
+    pub(crate) async fn metric(self, name: &str) -> Option<u64> {
+        let request = Request::get("/metrics").body(Full::default()).ok()?;
+        let (_, page) = self.send(request).await.ok()?;
+        let mut lines = std::str::from_utf8(&page).ok()?.lines();
+        lines.find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
     }
 
     /// Sends a request on a new connection.

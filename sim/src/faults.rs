@@ -68,6 +68,8 @@ pub(crate) enum Kind {
     RollingRestart(Signal),
     /// Samples are pushed hours after their timestamps.
     LatePushes,
+    /// Samples are pushed for days long past, which the ingesters then seal.
+    OldPushes,
     /// Service discovery finds more targets.
     NewTargets,
     /// Service discovery no longer finds those targets.

@@ -265,6 +265,10 @@ impl Run {
                 self.user.with(|seen| seen.orders.expects_ends = true);
             }
             Kind::LatePushes => self.user.with(|seen| seen.orders.push_late = true),
+            Kind::OldPushes => self.user.with(|seen| {
+                seen.orders.push_old = true;
+                seen.orders.has_history = true;
+            }),
             Kind::Delete => self.user.with(|seen| seen.orders.delete = true),
             Kind::RollingRestart(signal) => {
                 self.rollout = Some(Rollout {
@@ -317,6 +321,7 @@ impl Run {
             Kind::Partition(scope) => self.cluster.network().heal(Partition { host, scope }),
             Kind::SlowTargets => self.cluster.fleet().slow_for = None,
             Kind::LatePushes => self.user.with(|seen| seen.orders.push_late = false),
+            Kind::OldPushes => self.user.with(|seen| seen.orders.push_old = false),
             _ => return,
         }
         info!(%host, ?kind, "fault ends");

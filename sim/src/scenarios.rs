@@ -45,6 +45,19 @@ pub const SCENARIOS: &[Scenario] = &[
         during(24, 25, Ingester(2), SizeLimit),
         at(38, Leave),
     ]),
+    scenario("sealed-days", &[
+        during(10, 23, Cluster, OldPushes),
+        during(44, 46, Ingester(0), PowerFailure),
+        at(48, Join),
+        during(64, 66, Ingester(1), LostDisk),
+        at(78, Leave),
+    ]),
+    scenario("pushes-to-sealed-days", &[
+        during(10, 23, Cluster, OldPushes),
+        during(44, 70, Cluster, OldPushes),
+        during(46, 62, Ingester(0), Kill),
+        during(66, 80, Ingester(1), FullDisk),
+    ]),
     scenario("removal-during-restart", &[
         at(10, NewTargets),
         during(24, 30, Ingester(0), Kill),

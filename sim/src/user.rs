@@ -56,6 +56,8 @@ pub(crate) struct Observations {
     pub(crate) departures: Vec<Host>,
     /// The last time at which all ingesters were ready.
     pub(crate) ready_at: Duration,
+    /// When each ingester first reported a sealed day.
+    pub(crate) sealed_at: BTreeMap<Host, Duration>,
     pub(crate) orders: Orders,
 }
 
@@ -82,6 +84,9 @@ pub(crate) struct Orders {
     /// The ingesters to remove.
     pub(crate) unwanted: Vec<Host>,
     pub(crate) push_late: bool,
+    pub(crate) push_old: bool,
+    /// Whether samples of old days were pushed, so that queries and audits must look at them.
+    pub(crate) has_history: bool,
     pub(crate) push_rivals: bool,
     pub(crate) delete: bool,
     /// Whether the series of the discovered targets must end.
@@ -121,6 +126,7 @@ impl User {
         tasks.spawn_until_stopped("scale", admin::scale(session.clone(), discoverers));
         tasks.spawn_until_stopped("delete", admin::delete(session.clone()));
         tasks.spawn_until_stopped("readiness", admin::probe_readiness(session.clone()));
+        tasks.spawn_until_stopped("sealing", admin::probe_sealing(session.clone()));
         for series in PushedSeries::all() {
             tasks.spawn_until_stopped("push", push::run(session.clone(), series));
         }

@@ -64,6 +64,12 @@ fn the_cluster_heals_itself() {
 }
 
 #[test]
+fn sealed_days_survive_faults_and_scaling() {
+    let (is_success, output) = simulate("0 sealed-days");
+    assert!(is_success, "{output}");
+}
+
+#[test]
 fn a_seed_always_gives_the_same_run() {
     // A run with a paused process may depend on real time; see the library.
     let [(_, once), (_, again)] = ["0 graceful-stop"; 2].map(simulate);

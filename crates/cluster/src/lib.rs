@@ -42,7 +42,7 @@ pub use identity::{Identity, Listeners, MemberSettings};
 pub use ingester_client::{IngesterClient, IngesterError, IngesterRpc, request_for};
 pub use local_ingester::LocalIngester;
 pub use membership::{Load, Membership};
-pub use reads::{Aggregation, Pin, ReadBatch, ReadBatches, SummaryRequest};
+pub use reads::{Aggregation, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest};
 pub use role::{check_role, role_name};
 pub use seen::Seen;
 pub use state::{Cluster, ring_members};

@@ -18,6 +18,8 @@ pub struct SummaryRequest {
     pub selections: Vec<(Selection, Option<SummaryOptions>)>,
     /// The memory that summaries and aggregations may take in the ingester, in bytes.
     pub max_memory: u64,
+    /// Whether the samples in the answer may be thinned for the windows of their selections.
+    pub accepts_thinned: bool,
 }
 
 /// A query whose aggregations ingesters may compute over their groups.
@@ -27,6 +29,17 @@ pub struct Aggregation {
     pub text: Arc<str>,
     /// The steps, windows and functions.
     pub plan: Arc<Plan>,
+}
+
+/// What [`Pin::read`] returns of each group.
+#[derive(Clone, Debug)]
+pub enum ReadMode {
+    /// All samples.
+    Raw,
+    /// The samples that the windows of the selection need. They cannot be merged with another replica.
+    Thinned,
+    /// The states of the cuts of a query.
+    Aggregated(Aggregation),
 }
 
 /// A part of an answer. The fields of all parts add up.
@@ -48,6 +61,8 @@ pub struct ReadBatch {
     pub n_series: u64,
     /// The number of their samples.
     pub n_samples: u64,
+    /// The number of samples that were left out of thinned series.
+    pub n_omitted: u64,
 }
 
 /// An answer. Dropping it ends the work.
@@ -55,12 +70,12 @@ pub type ReadBatches = BoxStream<'static, Result<ReadBatch, Status>>;
 
 /// The series that a [`SummaryRequest`] has found. The ingester keeps them until this is dropped.
 pub trait Pin: Send + Sync {
-    /// Returns `groups` of a selection, or the states of the cuts of `aggregation` over them.
+    /// Returns `groups` of a selection, or the states of aggregations over them.
     fn read(
         self: Arc<Self>,
         selection: usize,
         groups: Vec<GroupKey>,
-        aggregation: Option<Aggregation>,
+        mode: ReadMode,
     ) -> ReadBatches;
 }
 
@@ -75,11 +90,13 @@ impl From<&SummaryRequest> for v1::SummarizeRequest {
                 with_running_digests: options.with_running_digests,
                 without_content: options.without_content,
                 with_samples: wanted.is_none(),
+                windows: selection.windows.map(Into::into),
             }
         };
         Self {
             selections: request.selections.iter().map(message).collect(),
             max_memory: request.max_memory,
+            accepts_thinned: request.accepts_thinned,
         }
     }
 }
@@ -94,6 +111,7 @@ impl TryFrom<v1::SummarizeRequest> for SummaryRequest {
             let selection = Selection {
                 matchers: (&message.selector.unwrap_or_default()).try_into()?,
                 range: range.try_into()?,
+                windows: message.windows.and_then(proto::windows),
             };
             let options = SummaryOptions {
                 with_instances: message.with_instances,
@@ -106,6 +124,7 @@ impl TryFrom<v1::SummarizeRequest> for SummaryRequest {
         Ok(Self {
             selections: selections.collect::<Result<_, Status>>()?,
             max_memory: request.max_memory,
+            accepts_thinned: request.accepts_thinned,
         })
     }
 }

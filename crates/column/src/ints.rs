@@ -300,7 +300,17 @@ pub(super) fn decode_first(
         }
         if encoding.is_runs() {
             let run = Run::read(reader, n - n_read)?;
-            values.resize(from + run.length.min(end - n_read), run.value);
+            let length = run.length.min(end - n_read);
+            if order == 1 {
+                // Regular times are written in one pass.
+                let mut value = values[from - 1];
+                values.extend((0..length).map(|_| {
+                    value = value.wrapping_add(run.value);
+                    value
+                }));
+                continue;
+            }
+            values.resize(from + length, run.value);
         } else {
             Pack::read(reader, n - n_read)?.unpack(values)?;
         }

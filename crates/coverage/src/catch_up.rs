@@ -4,8 +4,8 @@ use std::ops::Range;
 use model::{Millis, NodeId, Timestamp};
 
 use crate::{
-    Coverage, Import, Lifetime, Peer, Repair, ShardSet, ShardTimes, handover::STALLED_AFTER,
-    missing, tracker::START_DELAY,
+    Coverage, Import, ImportSizes, Lifetime, Peer, Repair, ShardSet, ShardTimes,
+    handover::STALLED_AFTER, missing, tracker::START_DELAY,
 };
 
 /// How long the ingester waits before it asks the others again, if there was nothing to import and its coverage stays the same.
@@ -71,6 +71,8 @@ pub struct CatchUp {
     is_growing: bool,
     /// The version of the coverage when the others were last asked, and that time. An import that adds something changes the version.
     idle: Option<(u64, Timestamp)>,
+    /// The sizes that the imports since the last pause or failure suggest.
+    sizes: ImportSizes,
 }
 
 impl Holdings<'_> {
@@ -103,6 +105,7 @@ impl CatchUp {
             missed,
             is_growing: false,
             idle: None,
+            sizes: ImportSizes::default(),
         }
     }
 
@@ -118,9 +121,16 @@ impl CatchUp {
         }
     }
 
-    /// Makes the next check ask the other ingesters, even if the coverage has not changed.
+    /// Records that the source of `import` has sent `n_bytes` for it.
+    pub fn imported(&mut self, import: &Import, n_bytes: u64) {
+        self.sizes.adapt(import, n_bytes);
+    }
+
+    /// Records that an import failed. The next check asks the other ingesters even if the coverage has not changed, and the next
+    /// import is small.
     pub fn ask_again(&mut self) {
         self.idle = None;
+        self.sizes = ImportSizes::default();
     }
 
     /// Compares what the ingester has with what it should have.
@@ -146,6 +156,7 @@ impl CatchUp {
             version == holdings.version && (at..at + IDLE_PERIOD).contains(&now)
         };
         if lacking.shards().intersection(&importable).is_empty() {
+            self.sizes = ImportSizes::default();
             Check::Lacking(lacking)
         } else if self.idle.is_some_and(is_recent) {
             Check::Wait
@@ -172,7 +183,10 @@ impl CatchUp {
             n_copies: holdings.n_copies,
             peers: &peers.answered,
         };
-        let (wanted, import) = (repair.wanted(), repair.next());
+        let (wanted, import) = (repair.wanted(), repair.next(&self.sizes));
+        if import.is_none() {
+            self.sizes = ImportSizes::default();
+        }
         let is_early = !wanted.within(peers.watermark..Timestamp::MAX).is_empty();
         // If nobody who answers has more, only ingesters without a lease can.
         let is_hopeless = import.is_none() && !peers.is_incomplete && !is_early;

@@ -3,12 +3,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use model::{Millis, NodeId, Timestamp};
 
-use crate::{Coverage, ShardSet, ShardTimes};
-
-/// The longest time of one import: the period of a block.
-const MAX_PERIOD: Millis = Millis::from_seconds(2 * 3600);
-/// The number of shards of an import of the longest time; shorter ones have more. Progress is saved after each import.
-const MIN_SHARDS: i64 = 4096;
+use crate::{Coverage, ImportSizes, ShardSet, ShardTimes, import_size};
 
 /// Another ingester.
 #[derive(Clone, Debug)]
@@ -79,7 +74,7 @@ impl Repair<'_> {
     }
 
     /// Returns the next import: the newest rows of the peer that can add most. `None` if no peer can add anything.
-    pub fn next(&self) -> Option<Import> {
+    pub fn next(&self, sizes: &ImportSizes) -> Option<Import> {
         let wanted = self.wanted();
         if wanted.is_empty() {
             return None;
@@ -91,21 +86,11 @@ impl Repair<'_> {
             let complete = unheard.intersection(&peer.coverage.rows);
             let mut ranked = [offer, unheard, complete].into_iter().enumerate();
             let (rank, best) = ranked.rfind(|(_, pairs)| !pairs.is_empty())?;
-            Some(((rank, size(&best)), peer.node, best))
+            Some(((rank, size(&best)), peer, best))
         });
-        let (_, from, pairs) = offers.max_by_key(|(rank, node, _)| (*rank, *node))?;
+        let (_, peer, pairs) = offers.max_by_key(|(rank, peer, _)| (*rank, peer.node))?;
         let (range, shards) = pairs.pieces().next_back()?;
-        let first = range.start.max(range.end - MAX_PERIOD);
-        let period = (range.end - first).as_millis().max(1);
-        let max_shards = MIN_SHARDS * MAX_PERIOD.as_millis() / period;
-        Some(Import {
-            from,
-            shards: shards
-                .iter()
-                .take(max_shards as usize)
-                .collect::<ShardSet>(),
-            range: first..range.end,
-        })
+        Some(sizes.cut(peer, shards, range))
     }
 
     /// Returns the wanted pairs for which `peer` can add something.
@@ -118,11 +103,10 @@ impl Repair<'_> {
 
 /// Returns the number of pairs, in shards times milliseconds.
 fn size(pairs: &ShardTimes) -> u128 {
-    let sizes = pairs.pieces().map(|(range, shards)| {
-        let millis = (range.end - range.start).as_millis().unsigned_abs();
-        u128::from(millis) * shards.len() as u128
-    });
-    sizes.sum()
+    let pieces = pairs.pieces();
+    pieces
+        .map(|(range, shards)| import_size::size(shards, &range))
+        .sum()
 }
 
 #[cfg(test)]
@@ -270,7 +254,10 @@ mod tests {
             n_copies: N_COPIES,
             peers: &peers_of(me, &[(NodeId(2), theirs)].into()),
         };
-        assert_eq!(repair.next().unwrap().range, at(0)..at(50_000));
+        assert_eq!(
+            repair.next(&ImportSizes::default()).unwrap().range,
+            at(0)..at(50_000)
+        );
     }
 
     /// Imports for `me` until nothing is left to import, while the ingester `silent` does not answer. Returns the number of
@@ -297,7 +284,7 @@ mod tests {
                 from,
                 shards,
                 range,
-            }) = repair.next()
+            }) = repair.next(&ImportSizes::default())
             else {
                 return n_imports;
             };

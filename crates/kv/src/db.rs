@@ -1,24 +1,22 @@
 //! A store in a directory.
 use std::{
-    collections::BTreeSet,
     fmt, fs,
-    io::ErrorKind,
     path::{Path, PathBuf},
     sync::atomic::{AtomicU64, Ordering},
 };
 
 use parking_lot::Mutex;
 use rocksdb::{
-    BoundColumnFamily, ColumnFamilyDescriptor, DBRecoveryMode, DBWithThreadMode,
-    IngestExternalFileOptions, IteratorMode, MultiThreaded, Options, ReadOptions, SstFileWriter,
-    WriteBatch, WriteOptions, checkpoint::Checkpoint,
+    ColumnFamilyDescriptor, DBRecoveryMode, DBWithThreadMode, IngestExternalFileOptions,
+    IteratorMode, MultiThreaded, Options, ReadOptions, SstFileWriter, WriteBatch, WriteOptions,
+    checkpoint::Checkpoint,
 };
-use rustix::fs::{FallocateFlags, fallocate};
 use store::{Batch, Change, Entry, KeyRange, Scan, Store, StoreError, StoreErrorKind, StoreUsage};
 
 use crate::{
     Tuning,
     errors::{failed, open_error},
+    families::{Families, Place},
     folder,
     group_commit::GroupCommit,
     scan::Entries,
@@ -29,10 +27,6 @@ use crate::{
 /// have versions of their own.
 const FORMAT: u64 = 1;
 const FORMAT_KEY: &[u8] = b"format";
-/// A file that is written and removed to check that the disk has room …
-const PROBE: &str = ".room";
-/// … for a new manifest and options file, which grow with the number of families.
-const PROBE_BYTES: usize = 1 << 20;
 /// The family that every RocksDB database has.
 const DEFAULT: &str = "default";
 /// The directory in which files are built before they are ingested. A restart deletes what is left there.
@@ -45,8 +39,7 @@ pub struct Db {
     rocks: Rocks,
     path: PathBuf,
     shared: Shared,
-    /// The names of the families. Locked while a family is created or dropped.
-    families: Mutex<BTreeSet<String>>,
+    families: Families,
     next_file: AtomicU64,
     group_commit: GroupCommit,
     /// The corruption that was found on opening, until [`Store::take_damage`] returns it.
@@ -93,11 +86,12 @@ impl Db {
             }
             Err(error) => return Err(open_error(path, error)),
         };
+        let families = families.into_iter().filter(|f| f != DEFAULT).collect();
         let db = Self {
+            families: Families::load(&rocks, path, shared.clone(), families)?,
             rocks,
             path: path.to_owned(),
             shared,
-            families: Mutex::new(families.into_iter().filter(|f| f != DEFAULT).collect()),
             next_file: AtomicU64::new(0),
             group_commit: GroupCommit::default(),
             damage: Mutex::new(damage),
@@ -122,8 +116,7 @@ impl Db {
             .map_err(|e| failed(attempt(), e))?;
         let Some(found) = found else {
             // The format is the first key that is ever written.
-            let families = self.families.lock();
-            if let Some(family) = families.first() {
+            if let Some(family) = self.families.column_families().first() {
                 let why = format!(
                     "it is a RocksDB database of another program (with {family}): name an empty directory"
                 );
@@ -144,28 +137,12 @@ impl Db {
         }
     }
 
-    /// Checks that the disk has room for the files that RocksDB writes when a family is created. If creation fails
-    /// halfway, a family exists that cannot be used before a restart.
-    fn check_room(&self) -> Result<(), StoreError> {
-        let probe = self.path.join(PROBE);
-        // Allocating is cheaper than writing, but not all file systems support it.
-        let allocate = |file| fallocate(file, FallocateFlags::empty(), 0, PROBE_BYTES as u64);
-        let written = fs::File::create(&probe)
-            .and_then(|file| allocate(file).or_else(|_| fs::write(&probe, vec![0; PROBE_BYTES])));
-        let removed = fs::remove_file(&probe);
-        written.and(removed).map_err(|source| {
-            let kind = match source.kind() {
-                ErrorKind::StorageFull | ErrorKind::QuotaExceeded => StoreErrorKind::Full,
-                _ => StoreErrorKind::Unavailable,
-            };
-            let attempt = format!("write to the store at {}", self.path.display());
-            StoreError::new(kind, attempt).because(source)
-        })
+    fn find(&self, family: &str) -> Option<Place<'_>> {
+        self.families.find(&self.rocks, family)
     }
 
-    fn family(&self, name: &str) -> Result<std::sync::Arc<BoundColumnFamily<'_>>, StoreError> {
-        let family = self.rocks.cf_handle(name);
-        family.ok_or_else(|| StoreError::no_family(name))
+    fn family(&self, name: &str) -> Result<Place<'_>, StoreError> {
+        self.find(name).ok_or_else(|| StoreError::no_family(name))
     }
 
     fn property(
@@ -183,16 +160,16 @@ impl Db {
 
     fn write_with(&self, batch: Batch, options: &WriteOptions) -> Result<(), StoreError> {
         let mut changes = WriteBatch::default();
-        for (family, change) in batch.changes() {
-            let handle = self.family(family)?;
+        for (family, change) in batch.into_changes() {
+            let Place { handle, prefix } = self.family(&family)?;
             match change {
-                Change::Put((key, value)) => changes.put_cf(&handle, key, value),
-                Change::Delete(key) => changes.delete_cf(&handle, key),
+                Change::Put((key, value)) => changes.put_cf(&handle, prefix.key(key), value),
+                Change::Delete(key) => changes.delete_cf(&handle, prefix.key(key)),
                 Change::DeleteRange(range) => {
                     let to = match &range.to {
                         Some(to) => to.clone(),
                         // RocksDB needs an end: the key right after the last one.
-                        None => match self.last(family, range.clone())? {
+                        None => match self.last(&family, range.clone())? {
                             Some((mut last, _)) => {
                                 last.push(0);
                                 last
@@ -201,7 +178,7 @@ impl Db {
                         },
                     };
                     if range.from < to {
-                        changes.delete_range_cf(&handle, &range.from, &to);
+                        changes.delete_range_cf(&handle, prefix.key(range.from), prefix.key(to));
                     }
                 }
             }
@@ -218,10 +195,12 @@ impl Db {
         key: &[u8],
         options: &ReadOptions,
     ) -> Result<Option<Vec<u8>>, StoreError> {
-        let Some(handle) = self.rocks.cf_handle(family) else {
+        let Some(Place { handle, prefix }) = self.find(family) else {
             return Ok(None);
         };
-        let value = self.rocks.get_cf_opt(&handle, key, options);
+        let value = self
+            .rocks
+            .get_cf_opt(&handle, prefix.key(key.to_vec()), options);
         value.map_err(|e| failed(format!("read from the family {family}"), e))
     }
 
@@ -231,15 +210,18 @@ impl Db {
         range: KeyRange,
         options: fn(&KeyRange) -> ReadOptions,
     ) -> Result<Scan<'_>, StoreError> {
-        let Some(handle) = self.rocks.cf_handle(family).filter(|_| !range.is_empty()) else {
+        let Some(Place { handle, prefix }) = self.find(family).filter(|_| !range.is_empty()) else {
             return Ok(Box::new(std::iter::empty()));
         };
+        let range = prefix.range(range);
         let bounds = range.clone();
         let new_iterator = move || {
             let options = options(&bounds);
             self.rocks.raw_iterator_cf_opt(&handle, options)
         };
-        Ok(Box::new(Entries::new(new_iterator, range, family)))
+        let strip = move |(key, value)| (prefix.strip(key), value);
+        let entries = Entries::new(new_iterator, range, family);
+        Ok(Box::new(entries.map(move |entry| entry.map(strip))))
     }
 }
 
@@ -254,32 +236,15 @@ fn read_options(range: &KeyRange) -> ReadOptions {
 
 impl Store for Db {
     fn families(&self) -> Result<Vec<String>, StoreError> {
-        Ok(self.families.lock().iter().cloned().collect())
+        Ok(self.families.names())
     }
 
     fn create_family(&self, name: &str) -> Result<(), StoreError> {
-        let mut families = self.families.lock();
-        if !families.contains(name) {
-            self.check_room()?;
-            let created = self.rocks.create_cf(name, &self.shared.family(name));
-            created.map_err(|e| failed(format!("create the family {name}"), e))?;
-            families.insert(name.to_owned());
-        }
-        Ok(())
+        self.families.create(&self.rocks, name)
     }
 
     fn drop_family(&self, name: &str) -> Result<(), StoreError> {
-        let mut families = self.families.lock();
-        if families.contains(name) && self.rocks.cf_handle(name).is_none() {
-            // The family was dropped when the disk was full, and RocksDB failed to write its next files.
-            families.remove(name);
-        }
-        if families.contains(name) {
-            let dropped = self.rocks.drop_cf(name);
-            dropped.map_err(|e| failed(format!("drop the family {name}"), e))?;
-            families.remove(name);
-        }
-        Ok(())
+        self.families.remove(&self.rocks, name)
     }
 
     fn write(&self, batch: Batch) -> Result<(), StoreError> {
@@ -329,7 +294,7 @@ impl Store for Db {
             block_cache_bytes: self.shared.cache_bytes() as u64,
             ..StoreUsage::default()
         };
-        for name in self.families()? {
+        for name in self.families.column_families() {
             usage.file_bytes += self.property(&name, rocksdb::properties::LIVE_SST_FILES_SIZE)?;
             usage.write_buffer_bytes +=
                 self.property(&name, rocksdb::properties::CUR_SIZE_ALL_MEM_TABLES)?;
@@ -338,16 +303,16 @@ impl Store for Db {
     }
 
     fn last(&self, family: &str, range: KeyRange) -> Result<Option<Entry>, StoreError> {
-        let Some(handle) = self.rocks.cf_handle(family).filter(|_| !range.is_empty()) else {
+        let Some(Place { handle, prefix }) = self.find(family).filter(|_| !range.is_empty()) else {
             return Ok(None);
         };
-        let options = read_options(&range);
+        let options = read_options(&prefix.range(range));
         let mut entries = self
             .rocks
             .iterator_cf_opt(&handle, options, IteratorMode::End);
         match entries.next() {
             None => Ok(None),
-            Some(Ok((key, value))) => Ok(Some((key.into_vec(), value.into_vec()))),
+            Some(Ok((key, value))) => Ok(Some((prefix.strip(key.into_vec()), value.into_vec()))),
             Some(Err(error)) => Err(failed(format!("read from the family {family}"), error)),
         }
     }
@@ -357,8 +322,9 @@ impl Store for Db {
         family: &str,
         entries: &mut dyn Iterator<Item = Result<Entry, StoreError>>,
     ) -> Result<(), StoreError> {
-        let handle = self.family(family)?;
-        let mut entries = entries.peekable();
+        let Place { handle, prefix } = self.family(family)?;
+        let stored = |(key, value)| (prefix.key(key), value);
+        let mut entries = entries.map(|entry| entry.map(stored)).peekable();
         if entries.peek().is_none() {
             return Ok(());
         }
@@ -393,19 +359,26 @@ impl Store for Db {
     }
 
     fn truncate_log(&self) -> Result<(), StoreError> {
-        for name in self.families()?.iter().map(String::as_str).chain([DEFAULT]) {
+        for name in self
+            .families
+            .column_families()
+            .iter()
+            .map(String::as_str)
+            .chain([DEFAULT])
+        {
             if let Some(handle) = self.rocks.cf_handle(name) {
                 let flushed = self.rocks.flush_cf(&handle);
                 flushed.map_err(|e| failed(format!("flush the family {name}"), e))?;
             }
         }
+        self.families.reclaim(&self.rocks);
         Ok(())
     }
 
     fn compact(&self, family: &str) -> Result<(), StoreError> {
-        if let Some(handle) = self.rocks.cf_handle(family) {
-            self.rocks
-                .compact_range_cf(&handle, None::<&[u8]>, None::<&[u8]>);
+        if let Some(place) = self.find(family) {
+            let (from, to) = place.guest_bounds().unzip();
+            self.rocks.compact_range_cf(&place.handle, from, to);
         }
         Ok(())
     }
@@ -423,6 +396,12 @@ impl Store for Db {
     }
 
     fn size_bytes(&self, family: &str) -> Result<u64, StoreError> {
+        if let Some(place) = self.find(family)
+            && let Some((from, to)) = place.guest_bounds()
+        {
+            let range = [rocksdb::Range::new(&from, &to)];
+            return Ok(self.rocks.get_approximate_sizes_cf(&place.handle, &range)[0]);
+        }
         Ok(
             self.property(family, rocksdb::properties::LIVE_SST_FILES_SIZE)?
                 + self.property(family, rocksdb::properties::CUR_SIZE_ALL_MEM_TABLES)?,

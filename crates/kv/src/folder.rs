@@ -5,6 +5,7 @@ use std::{
     path::Path,
 };
 
+use rustix::fs::{FallocateFlags, fallocate};
 use store::{StoreError, StoreErrorKind};
 
 /// The file that names the current manifest. Every store has it.
@@ -70,6 +71,27 @@ pub(crate) fn has_room(path: &Path) -> bool {
     };
     let is_free = rustix::fs::statvfs(path).is_ok_and(|disk| disk.f_bavail * disk.f_frsize >= ROOM);
     is_free && write().and(fs::remove_file(&probe)).is_ok()
+}
+
+/// Checks that the disk has room for the files that RocksDB writes when a family is created. If creation fails
+/// halfway, a family exists that cannot be used before a restart.
+pub(crate) fn check_room(path: &Path) -> Result<(), StoreError> {
+    /// The size of a new manifest and options file.
+    const PROBE_BYTES: usize = 1 << 20;
+    let probe = path.join(PROBE);
+    // Allocating is cheaper than writing, but not all file systems support it.
+    let allocate = |file| fallocate(file, FallocateFlags::empty(), 0, PROBE_BYTES as u64);
+    let written = File::create(&probe)
+        .and_then(|file| allocate(file).or_else(|_| fs::write(&probe, vec![0; PROBE_BYTES])));
+    let removed = fs::remove_file(&probe);
+    written.and(removed).map_err(|source| {
+        let kind = match source.kind() {
+            ErrorKind::StorageFull | ErrorKind::QuotaExceeded => StoreErrorKind::Full,
+            _ => StoreErrorKind::Unavailable,
+        };
+        let attempt = format!("write to the store at {}", path.display());
+        StoreError::new(kind, attempt).because(source)
+    })
 }
 
 /// Returns the error of a directory that cannot be used because of `why`.

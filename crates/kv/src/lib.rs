@@ -4,8 +4,10 @@
 //! threads of an async runtime.
 mod db;
 mod errors;
+mod families;
 mod folder;
 mod group_commit;
+mod guests;
 mod scan;
 mod tuning;
 

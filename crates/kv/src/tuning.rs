@@ -103,7 +103,7 @@ impl Shared {
 }
 
 /// Returns true for a family that is written once and dropped as a whole: its name ends in `-<number>`.
-fn is_generation(name: &str) -> bool {
+pub(crate) fn is_generation(name: &str) -> bool {
     let number = name.rsplit_once('-').map(|(_, number)| number);
     number.is_some_and(|n| !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()))
 }

@@ -8,9 +8,9 @@ use promql::{
     source::{SelectionSize, SeriesVisitor, Source},
 };
 
-use crate::{expand::Rows, n_samples};
+use crate::{expand::Rows, n_omitted, n_samples};
 
-/// Reading a series takes about as long as evaluating this many samples.
+/// Reading a series takes about as long as evaluating this many samples, and as many again for each hour of its range.
 const SAMPLES_PER_READ: usize = 32;
 
 /// Some groups of a selection, which have no instance in common with any other group.
@@ -36,6 +36,8 @@ pub struct Aggregated {
     pub n_series: u64,
     /// The number of their samples.
     pub n_samples: u64,
+    /// The number of samples that were left out of thinned series.
+    pub n_omitted: u64,
 }
 
 /// Evaluates the cuts of a selection over `groups`.
@@ -68,16 +70,11 @@ where
         .filter_map(|(key, size)| Some((*key, *size.get()?)));
     Ok(Aggregated {
         partials,
-        n_series: sizes
-            .clone()
-            .map(|(_, (n_series, _))| n_series as u64)
-            .sum(),
-        n_samples: sizes
-            .clone()
-            .map(|(_, (_, n_samples))| n_samples as u64)
-            .sum(),
+        n_series: sizes.clone().map(|(_, size)| size.n_series).sum(),
+        n_samples: sizes.clone().map(|(_, size)| size.n_samples).sum(),
+        n_omitted: sizes.clone().map(|(_, size)| size.n_omitted).sum(),
         empty: sizes
-            .filter_map(|(key, (n_series, _))| (n_series == 0).then_some(key))
+            .filter_map(|(key, size)| (size.n_series == 0).then_some(key))
             .collect(),
     })
 }
@@ -87,20 +84,39 @@ struct GroupSource<'s, 'g, R> {
     groups: &'s Groups<'g, R>,
     range: TimeRange,
     check: &'s Check<'s>,
-    /// The numbers of series and samples of the groups that were read.
-    sizes: Vec<OnceLock<(usize, usize)>>,
+    /// The sizes of the groups that were read.
+    sizes: Vec<OnceLock<GroupSize>>,
     /// The groups that were read, if there are several cuts: `sum(x) / count(x)` must see the same rows twice.
     kept: Option<Vec<OnceLock<ReadResult<'g>>>>,
+}
+
+/// The numbers of series, samples and omitted samples of a group.
+#[derive(Clone, Copy, Default)]
+struct GroupSize {
+    n_series: u64,
+    n_samples: u64,
+    n_omitted: u64,
+}
+
+impl GroupSize {
+    fn of(slice: &GroupSlice) -> Self {
+        Self {
+            n_series: slice.series.len() as u64,
+            n_samples: n_samples(slice) as u64,
+            n_omitted: n_omitted(slice),
+        }
+    }
 }
 
 type ReadResult<'g> = Result<Option<Cow<'g, GroupSlice>>, EvalError>;
 
 impl<'g, R: Fn(GroupKey) -> ReadResult<'g> + Sync> Source for GroupSource<'_, 'g, R> {
     fn size(&self, _: usize) -> SelectionSize {
+        let hours = (self.range.end() - self.range.start()).as_seconds() / 3600.0;
         SelectionSize {
             n_parts: self.groups.keys.len(),
             n_series: self.groups.n_series,
-            n_samples: self.groups.n_series * SAMPLES_PER_READ,
+            n_samples: self.groups.n_series * SAMPLES_PER_READ * (1 + hours.min(1e5) as usize),
         }
     }
 
@@ -114,8 +130,7 @@ impl<'g, R: Fn(GroupKey) -> ReadResult<'g> + Sync> Source for GroupSource<'_, 'g
         let place = self.kept.as_ref().map_or(&temporary, |kept| &kept[part]);
         let read = place.get_or_init(|| (self.groups.read)(self.groups.keys[part]));
         let slice = read.as_ref().map_err(Clone::clone)?.as_deref();
-        self.sizes[part]
-            .get_or_init(|| slice.map_or((0, 0), |slice| (slice.series.len(), n_samples(slice))));
+        self.sizes[part].get_or_init(|| slice.map(GroupSize::of).unwrap_or_default());
         let Some(slice) = slice else {
             return Ok(());
         };

@@ -9,6 +9,7 @@ use promql::{EvalError, source::SeriesVisitor};
 use super::{
     points::{self, Point},
     sample::{FullSample, clear, finish},
+    thinned::add_omitted,
 };
 
 /// The times of a slice's rows, prepared for expanding its series.
@@ -67,6 +68,14 @@ impl<'s> Rows<'s> {
         let values = series.values.numbers(buffer);
         let has_deleted = !series.values.are_finite() && values.iter().any(|v| is_deleted_nan(*v));
         let is_plain = series.histograms.is_empty() && series.starts.is_empty();
+        if !series.omitted.is_empty() {
+            if has_deleted || !is_plain || !self.expand_runs(series, values, &mut expanded.samples)
+            {
+                expanded.samples.clear();
+                self.expand_slowly(series, values, expanded);
+            }
+            return add_omitted(series, |row| self.times[row], self.range, expanded);
+        }
         let is_simple = is_plain && !has_deleted && series.times.is_empty() && self.is_ascending;
         let Some(rows) = series.rows.as_range().filter(|_| is_simple) else {
             return self.expand_slowly(series, values, expanded);
@@ -92,12 +101,54 @@ impl<'s> Rows<'s> {
         }
     }
 
+    /// Expands a thinned series of floats, run by run of consecutive rows. Returns false if the times do not ascend; `samples` is
+    /// then invalid.
+    fn expand_runs(&self, series: &SeriesSlice, values: &[f64], samples: &mut Vec<Sample>) -> bool {
+        let mut continued = series.omitted.iter().map(|(i, _)| i as usize).peekable();
+        let mut end = 0;
+        for rows in series.rows.runs() {
+            let (first, after) = (rows.start as usize, rows.end as usize);
+            let indexes = end..end + rows.len();
+            end = indexes.end;
+            let explicit = series.times.get(indexes.clone());
+            let times = explicit.unwrap_or(&self.times[first..after]);
+            let points = times.iter().zip(&values[indexes]);
+            samples.extend(points.map(|(at, value)| Sample {
+                at: *at,
+                value: *value,
+            }));
+            let Some(next) = self.times.get(after).filter(|_| self.has_markers) else {
+                continue;
+            };
+            while continued.next_if(|i| *i < end - 1).is_some() {}
+            let row = &self.headers[after - 1];
+            let can_end = row.stamp.timestamps.tracks_staleness || times.last() == Some(&row.at);
+            if can_end && continued.peek() != Some(&(end - 1)) {
+                samples.push(Sample {
+                    at: *next,
+                    value: STALE_NAN,
+                });
+            }
+        }
+        if !(self.is_ascending && samples.is_sorted_by(|a, b| a.at < b.at)) {
+            return false;
+        }
+        samples.truncate(samples.partition_point(|s| s.at <= self.range.end()));
+        samples.drain(..samples.partition_point(|s| s.at < self.range.start()));
+        true
+    }
+
     /// Expands series with gaps, deleted samples, explicit timestamps, histograms or start timestamps.
     fn expand_slowly(&self, series: &SeriesSlice, values: &[f64], expanded: &mut Series) {
         let points = series.rows.iter().enumerate().map(|(i, index)| {
             let at = series.times.get(i).unwrap_or(&self.times[index as usize]);
             let full = FullSample::of_slice(series, values, i, *at);
-            Point { index, full }
+            let is_continued = series.omitted.get(i).is_some();
+            Point {
+                index,
+                full,
+                is_continued,
+            }
         });
         points::expand(points, self.headers, self.has_markers, self.range, expanded);
     }

@@ -121,6 +121,7 @@ impl<'s> Column<'s> {
                     i,
                     *explicit.get(i).unwrap_or(&chosen[index as usize].at),
                 ),
+                is_continued: false,
             })
         })
     }

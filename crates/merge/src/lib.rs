@@ -20,6 +20,8 @@
 //! A range may begin between two rows, so that a staleness marker in its first row is lost. That changes no result: the marker
 //! would only end a sample before the range.
 //!
+//! **Thinned series** ([`SeriesSlice::omitted`]) are expanded, but never merged: see [`Slices::needs_raw_samples`].
+//!
 //! [`Slices`] collects what arrives and drops duplicates. [`Merged`] expands it to samples, group by group, when the evaluation
 //! asks for it. An ingester whose replica of a group is the result of the merge can [`aggregate()`] the group itself.
 mod aggregate;
@@ -31,11 +33,12 @@ mod sample;
 mod shared;
 #[cfg(test)]
 mod tests;
+mod thinned;
 
 use std::{collections::BTreeMap, hash::BuildHasher as _, ops::Range};
 
 use foldhash::{HashMap, HashMapExt as _, HashSet, fast::FixedState};
-use model::{GroupKey, GroupSlice, Labels, Sample, Series, SeriesSlice, TimeRange};
+use model::{GroupKey, GroupSlice, Labels, Omitted, Sample, Series, SeriesSlice, TimeRange};
 use promql::{
     EvalError,
     source::{SelectionSize, SeriesVisitor},
@@ -44,6 +47,8 @@ use promql::{
 pub use aggregate::{Aggregated, Groups, aggregate};
 use expand::Rows;
 use sample::finish;
+use thinned::is_thinned;
+pub use thinned::n_omitted;
 
 /// Returns the merged series of one group that `wants` selects, sorted by labels, with the samples in `range`.
 fn group_series(
@@ -122,9 +127,20 @@ impl Slices {
         slices.flat_map(|slice| slice.series.iter().map(|s| (slice.group, &s.labels)))
     }
 
+    /// Returns true if a thinned series would have to be merged with another slice. The selection must then be read again, with all
+    /// samples.
+    pub fn needs_raw_samples(&self) -> bool {
+        thinned::needs_merge(self.groups.values())
+    }
+
     /// Adds a slice, and drops it or others if their samples are duplicates.
     pub fn add(&mut self, slice: GroupSlice) -> Dropped {
         let slices = self.groups.entry(slice.group).or_default();
+        // Omitted samples cannot be compared.
+        if slices.is_empty() || is_thinned(&slice) || slices.iter().any(is_thinned) {
+            slices.push(slice);
+            return Dropped::default();
+        }
         let adds_nothing = if slice.group.is_pushed() {
             pushed::adds_nothing
         } else {
@@ -169,12 +185,13 @@ pub fn n_bytes(slice: &GroupSlice) -> usize {
     let of_series = |series: &SeriesSlice| {
         let histograms: usize = series.histograms.iter().map(|(_, h)| h.n_bytes()).sum();
         let times = size_of_val(&series.times[..]);
-        size_of::<SeriesSlice>() + series.values.n_bytes() + times + histograms
+        let omitted = series.omitted.len() * size_of::<(u32, Omitted)>();
+        size_of::<SeriesSlice>() + series.values.n_bytes() + times + histograms + omitted
     };
     slice.series.iter().map(of_series).sum::<usize>() + size_of_val(&slice.rows[..])
 }
 
-/// Returns the number of samples in a slice.
+/// Returns the number of samples in a slice, without omitted ones.
 pub fn n_samples(slice: &GroupSlice) -> usize {
     slice.series.iter().map(|series| series.values.len()).sum()
 }

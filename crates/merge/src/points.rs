@@ -8,6 +8,8 @@ pub(super) struct Point<'s> {
     /// The index of the row.
     pub(super) index: u32,
     pub(super) full: FullSample<'s>,
+    /// Whether omitted samples follow, so that the series continues whatever the next row has.
+    pub(super) is_continued: bool,
 }
 
 /// Appends the `points` in `range` to the empty `series`, in strictly ascending order. If `has_markers`, a series that is absent from
@@ -31,14 +33,20 @@ pub(super) fn expand<'s>(
         }
     };
     let mut points = points.peekable();
-    while let Some(Point { index, full }) = points.next() {
+    while let Some(Point {
+        index,
+        full,
+        is_continued,
+    }) = points.next()
+    {
         if is_deleted_nan(full.sample.value) {
             continue;
         }
         let row = &rows[index as usize];
         let rules = row.stamp.timestamps;
         push(full, rules.allows_out_of_order);
-        let can_end = has_markers && (rules.tracks_staleness || full.sample.at == row.at);
+        let can_end =
+            has_markers && !is_continued && (rules.tracks_staleness || full.sample.at == row.at);
         let Some((next_index, next)) = row_after(rows, index).filter(|_| can_end) else {
             continue;
         };

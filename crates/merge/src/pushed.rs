@@ -2,7 +2,7 @@
 use foldhash::{HashMap, HashMapExt as _};
 use model::{GroupSlice, Labels, Series, SeriesSlice, Stamp, TimeRange};
 
-use super::{merge_columns, sample::FullSample};
+use super::{merge_columns, sample::FullSample, thinned::add_omitted};
 
 /// Returns the merged series that `wants` selects, sorted by labels, with the samples in `range`.
 pub(super) fn series<'s>(
@@ -20,9 +20,17 @@ pub(super) fn series<'s>(
         columns.collect(),
         |column| &column.series.labels,
         |columns, series| match columns {
-            [column] => (column.samples().map(|(full, _)| full))
-                .filter(|full| range.contains(full.sample.at))
-                .for_each(|full| full.push_to(series)),
+            [column] => {
+                (column.samples().map(|(full, _)| full))
+                    .filter(|full| range.contains(full.sample.at))
+                    .for_each(|full| full.push_to(series));
+                add_omitted(
+                    column.series,
+                    |row| column.slice.rows[row].at,
+                    range,
+                    series,
+                );
+            }
             _ => merge(columns, range, series),
         },
     )

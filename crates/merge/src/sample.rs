@@ -105,6 +105,7 @@ pub(super) fn clear(series: &mut Series) {
     series.samples.clear();
     series.histograms.clear();
     series.starts.clear();
+    series.omitted.clear();
 }
 
 /// Detects the counter resets of a merged series: the hints of single replicas no longer apply.

@@ -1,6 +1,7 @@
 //! Compares the merge of random rows with a naive one.
 mod pushed;
 mod scraped;
+mod thinned;
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -29,6 +29,7 @@ mod shrink;
 mod sparse;
 mod summary;
 mod target;
+mod thinning;
 mod time;
 
 pub use cardinality::CardinalitySketch;
@@ -55,8 +56,8 @@ pub use row::{
     end_delay,
 };
 pub use sample::{
-    DELETED_NAN, HistogramSample, STALE_NAN, Sample, Series, StartTimestamp, Value, is_deleted_nan,
-    is_stale_nan,
+    DELETED_NAN, HistogramSample, OmittedSamples, STALE_NAN, Sample, Series, StartTimestamp, Value,
+    is_deleted_nan, is_stale_nan,
 };
 pub use series_id::{Fingerprint, SamplesById, SeriesId};
 pub use shard::{GroupKey, N_SHARDS, ReplicationFactor, Shard};
@@ -64,4 +65,5 @@ pub use shrink::shrink_to_len;
 pub use sparse::SparseColumn;
 pub use summary::{GroupContent, GroupSummary, InstanceHash, RowRun, SummaryOptions};
 pub use target::{Target, TargetOverrides, TargetSettings};
+pub use thinning::{Omitted, Statistic, Windows};
 pub use time::{EmptyTimeRange, Millis, Steps, TimeRange, Timestamp};

@@ -1,5 +1,5 @@
 //! The rows of a table in which a series is present.
-use std::{iter::Copied, ops::Range, slice};
+use std::{borrow::Cow, iter::Copied, ops::Range, slice};
 
 /// A list of row indexes, which is nearly always one run of consecutive indexes and then needs no allocation.
 ///
@@ -135,6 +135,14 @@ impl Presence {
         }
     }
 
+    /// Returns all indexes.
+    pub fn to_list(&self) -> Cow<'_, [u32]> {
+        match &self.0 {
+            Form::Run(from, to) => (*from..*to).collect(),
+            Form::Listed(listed) => listed.into(),
+        }
+    }
+
     /// Appends `row`, which need not be greater than the last.
     #[inline]
     pub fn push(&mut self, row: u32) {
@@ -159,6 +167,18 @@ impl Presence {
 impl Extend<u32> for Presence {
     fn extend<I: IntoIterator<Item = u32>>(&mut self, rows: I) {
         rows.into_iter().for_each(|row| self.push(row));
+    }
+}
+
+impl From<Vec<u32>> for Presence {
+    fn from(rows: Vec<u32>) -> Self {
+        match rows[..] {
+            [] => Self::new(),
+            [first, ..] if rows.iter().copied().eq(first..first + rows.len() as u32) => {
+                Self::from_range(first..first + rows.len() as u32)
+            }
+            _ => Self(Form::Listed(rows)),
+        }
     }
 }
 

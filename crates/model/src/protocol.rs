@@ -3,6 +3,9 @@ use std::time::Duration;
 
 use crate::Millis;
 
+/// The largest number of days that are sealed together. Imports of old rows cover as many, so that they can copy them as they are.
+pub const MAX_VOLUME_DAYS: i64 = 16;
+
 /// The greatest difference between the clocks of two members.
 pub const CLOCK_MARGIN: Millis = Millis::new(500);
 /// How often a member renews its lease.

@@ -6,7 +6,7 @@ use crate::{GroupKey, Matcher, Millis, TimeRange, Timestamp};
 pub struct SeriesQuery {
     /// Selects the series that match all matchers of at least one selector; all series if there is no selector.
     pub selectors: Vec<Vec<Matcher>>,
-    /// Selects the series with samples in this range; older data is indexed by UTC day.
+    /// Selects the series with samples in this range; stored data is indexed by periods of two hours.
     pub range: TimeRange,
     /// The maximum number of results, the first in their order.
     pub limit: Option<usize>,

@@ -120,6 +120,9 @@ pub struct SeriesSlice {
     pub histograms: SparseColumn<Arc<Histogram>>,
     /// The known start timestamps of counters and histograms, by index into `values`.
     pub starts: SparseColumn<Timestamp>,
+    /// The samples that a read for [`Windows`](crate::Windows) has left out, by the index into `values` of the sample before them. A
+    /// series with any has no histograms and no start timestamps. Such a slice lacks rows, so it cannot be merged with another one.
+    pub omitted: SparseColumn<crate::Omitted>,
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Samples, and series of samples.
 use std::sync::Arc;
 
-use crate::{Histogram, Labels, Timestamp};
+use crate::{Histogram, Labels, Omitted, Timestamp};
 
 /// The staleness marker: the NaN that marks the end of a series.
 ///
@@ -58,6 +58,15 @@ pub struct StartTimestamp {
     pub start: Timestamp,
 }
 
+/// The samples that a thinned series lacks between two of its floats.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct OmittedSamples {
+    /// The timestamp of the float before them.
+    pub after: Timestamp,
+    /// Their number and statistic.
+    pub omitted: Omitted,
+}
+
 /// The value of a sample.
 #[derive(Clone, Debug)]
 pub enum Value {
@@ -89,6 +98,8 @@ pub struct Series {
     pub histograms: Vec<HistogramSample>,
     /// The known start timestamps, oldest first.
     pub starts: Vec<StartTimestamp>,
+    /// The samples that a read for [`Windows`](crate::Windows) has left out, oldest first.
+    pub omitted: Vec<OmittedSamples>,
 }
 
 impl Series {
@@ -99,6 +110,7 @@ impl Series {
             samples,
             histograms: Vec::new(),
             starts: Vec::new(),
+            omitted: Vec::new(),
         }
     }
 

@@ -16,6 +16,11 @@ impl<T> SparseColumn<T> {
         Self(Vec::new())
     }
 
+    /// Creates an empty column with room for `n` values.
+    pub fn with_capacity(n: usize) -> Self {
+        Self(Vec::with_capacity(n))
+    }
+
     /// Combines `indexes` with their `values`. Returns `None` unless there are equally many of both and the indexes
     /// ascend.
     pub fn from_parts(indexes: impl ExactSizeIterator<Item = u32>, values: Vec<T>) -> Option<Self> {

@@ -81,6 +81,23 @@ pub struct RowRun {
 }
 
 impl RowRun {
+    /// Appends a row to `runs`, whose slots are earlier.
+    #[inline]
+    pub fn push(runs: &mut Vec<Self>, slot: Timestamp, stamp: Stamp, is_in_range: bool) {
+        let last = runs.last_mut();
+        match last.filter(|run| (run.stamp, run.is_in_range) == (stamp, is_in_range)) {
+            Some(run) if run.n_rows == 1 => (run.interval, run.n_rows) = (slot - run.first, 2),
+            Some(run) if run.slot(run.n_rows) == slot => run.n_rows += 1,
+            _ => runs.push(Self {
+                first: slot,
+                interval: Millis::ZERO,
+                n_rows: 1,
+                stamp,
+                is_in_range,
+            }),
+        }
+    }
+
     fn slot(&self, i: u32) -> Timestamp {
         self.first + Millis::new(self.interval.as_millis().saturating_mul(i.into()))
     }
@@ -91,21 +108,7 @@ impl GroupContent {
     pub fn of_rows(rows: &[RowHeader], range: TimeRange) -> Self {
         let mut runs: Vec<RowRun> = Vec::new();
         for row in rows {
-            let is_in_range = range.contains(row.at);
-            let last = runs.last_mut();
-            match last.filter(|run| (run.stamp, run.is_in_range) == (row.stamp, is_in_range)) {
-                Some(run) if run.n_rows == 1 => {
-                    (run.interval, run.n_rows) = (row.slot - run.first, 2)
-                }
-                Some(run) if run.slot(run.n_rows) == row.slot => run.n_rows += 1,
-                _ => runs.push(RowRun {
-                    first: row.slot,
-                    interval: Millis::ZERO,
-                    n_rows: 1,
-                    stamp: row.stamp,
-                    is_in_range,
-                }),
-            }
+            RowRun::push(&mut runs, row.slot, row.stamp, range.contains(row.at));
         }
         Self::Rows(runs)
     }
@@ -118,8 +121,16 @@ impl GroupContent {
         let (Self::Rows(own), Self::Rows(others)) = (self, other) else {
             return false;
         };
-        let mut own = rows(own);
-        rows(others).all(|(slot, other)| {
+        // Replicas mostly differ only in their last rows, and a year has millions of others.
+        let n_equal = own.iter().zip(others).take_while(|(a, b)| a == b).count();
+        let (own, others) = (&own[n_equal..], &others[n_equal..]);
+        let start = |run: &RowRun| (run.first, run.interval, run.stamp, run.is_in_range);
+        let n_skipped = match (own.first(), others.first()) {
+            (Some(a), Some(b)) if start(a) == start(b) => a.n_rows.min(b.n_rows),
+            _ => 0,
+        };
+        let mut own = rows(own, n_skipped);
+        rows(others, n_skipped).all(|(slot, other)| {
             own.find(|(own_slot, _)| *own_slot >= slot)
                 .is_some_and(|(own_slot, own)| {
                     own_slot == slot
@@ -130,8 +141,9 @@ impl GroupContent {
     }
 }
 
-/// Iterates over the slots of all rows, each with its run.
-fn rows(runs: &[RowRun]) -> impl Iterator<Item = (Timestamp, &RowRun)> {
-    runs.iter()
-        .flat_map(|run| (0..run.n_rows).map(move |i| (run.slot(i), run)))
+/// Iterates over the slots of all rows, each with its run. Skips `n_skipped` rows of the first run.
+fn rows(runs: &[RowRun], mut n_skipped: u32) -> impl Iterator<Item = (Timestamp, &RowRun)> {
+    runs.iter().flat_map(move |run| {
+        (std::mem::take(&mut n_skipped)..run.n_rows).map(move |i| (run.slot(i), run))
+    })
 }

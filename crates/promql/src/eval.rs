@@ -2,7 +2,10 @@
 //!
 //! Each operator processes one series at a time, over all steps of the query, and sends the resulting series to a
 //! sink. Operators on single series therefore need little memory. Aggregations keep their groups; joins, sorts,
-//! quantiles and operators that change labels keep their input, which counts towards the query's sample limit.
+//! quantiles and operators that change labels keep their input.
+//!
+//! The query's sample limit counts what is kept. A series counts from its selector on, until an operator releases it. It takes memory and
+//! time only for the steps from its first to its last value.
 //!
 //! Source: Prometheus, `promql/engine.go`.
 mod aggregate;
@@ -24,8 +27,11 @@ mod sample_stats;
 mod select;
 mod smooth;
 mod step_set;
+mod step_vec;
 
 use std::cell::{Cell, RefCell};
+
+use model::Labels;
 
 use crate::{
     annotations::{Annotations, Note, Notes},
@@ -121,7 +127,7 @@ struct Evaluator<'a> {
     check: &'a Check<'a>,
     /// The size of the largest column so far in bytes.
     largest_column: Cell<usize>,
-    /// The number of samples in memory, counted as Prometheus does.
+    /// The number of samples in memory: the values of series, and the states of aggregations.
     current_samples: Cell<usize>,
     /// The maximum of `current_samples` so far.
     peak_samples: Cell<usize>,
@@ -182,7 +188,7 @@ impl<'a> Evaluator<'a> {
             }
             VectorOp::MapHistograms(f, arg) => {
                 let to_floats = |column: &mut Column| {
-                    let mut floats = Column::empty(grid.len);
+                    let mut floats = Column::over(column.span());
                     for (i, histogram) in column.histograms() {
                         floats.set_float(i, f(histogram));
                     }
@@ -208,11 +214,7 @@ impl<'a> Evaluator<'a> {
                 arg,
                 arg_span,
             } => self.bucket_function(function, arg, arg_span, grid, sink),
-            VectorOp::Discard(arg) => {
-                let baseline = self.current_samples.get();
-                self.vector(arg, grid, &mut |_| Ok(()))?;
-                self.set_samples(baseline)
-            }
+            VectorOp::Discard(arg) => self.consume(arg, grid, &mut |_| {}),
             VectorOp::Aggregate(call) => self.aggregate(call, grid, sink),
             VectorOp::VectorScalar(call) => self.vector_scalar_operator(call, grid, sink),
             VectorOp::VectorVector(call) => self.vector_vector_operator(call, grid, sink),
@@ -222,8 +224,9 @@ impl<'a> Evaluator<'a> {
             VectorOp::StepInvariant(inner) => {
                 self.vector(inner, grid.first_step(), &mut |mut series| {
                     if grid.len > 1 {
-                        self.add_samples(grid.len - 1)?;
-                        series.column = series.column.repeat_first(grid.len);
+                        self.update(&mut series.column, |column| {
+                            *column = column.repeat_first(grid.len)
+                        })?;
                     }
                     sink(series)
                 })
@@ -265,22 +268,44 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Evaluates `arg`, removes steps from each series with `remove`, and sends the series that still have values.
-    /// `baseline` is the number of samples in memory from before the operator evaluated its input.
     fn filter(
         &self,
         arg: &VectorOp,
         grid: Grid,
-        baseline: usize,
         sink: &mut Sink<'_>,
-        remove: &mut dyn FnMut(&mut EvalSeries),
+        remove: &mut dyn FnMut(&Labels, &mut Column),
     ) -> EvalResult {
-        let mut result_size = 0;
         self.vector(arg, grid, &mut |mut series| {
-            remove(&mut series);
-            result_size += series.column.size();
+            self.update(&mut series.column, |column| remove(&series.labels, column))?;
             series.unless_empty(&mut *sink)
+        })
+    }
+
+    /// Evaluates `arg` for an operator that keeps none of its values.
+    fn consume(
+        &self,
+        arg: &VectorOp,
+        grid: Grid,
+        visit: &mut dyn FnMut(&EvalSeries),
+    ) -> EvalResult {
+        let baseline = self.current_samples.get();
+        self.vector(arg, grid, &mut |series| {
+            visit(&series);
+            self.replace_samples(series.column.size(), 0)
         })?;
-        self.set_samples(baseline + result_size)
+        self.set_samples(baseline)
+    }
+
+    /// Applies `change` to a column, and counts its new size.
+    fn update(&self, column: &mut Column, change: impl FnOnce(&mut Column)) -> EvalResult {
+        let n_before = column.size();
+        change(column);
+        self.replace_samples(n_before, column.size())
+    }
+
+    /// Counts `n_new` samples in memory in place of `n_released`.
+    fn replace_samples(&self, n_released: usize, n_new: usize) -> EvalResult {
+        self.set_samples(self.current_samples.get().saturating_sub(n_released) + n_new)
     }
 
     /// Adds `n` to the number of samples in memory.
@@ -291,7 +316,7 @@ impl<'a> Evaluator<'a> {
     /// Sets the number of samples in memory, which must not exceed the query's limit.
     ///
     /// An operator that consumes its input remembers the number from before the input was evaluated, and sets it
-    /// again, plus the size of its own result.
+    /// again, plus the size of its own result, before it sends any series.
     fn set_samples(&self, n: usize) -> EvalResult {
         self.current_samples.set(n);
         self.peak_samples.set(self.peak_samples.get().max(n));

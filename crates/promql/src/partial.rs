@@ -8,6 +8,8 @@
 //!
 //! All series with the same [`model::InstanceHash`] must be in the same place: operators merge or reject series whose labels
 //! become equal.
+use std::ops::Range;
+
 use model::{Histogram, Labels};
 
 use crate::{PartCost, SampleCounts, annotations::Annotation};
@@ -66,6 +68,12 @@ impl PartialSeries {
         let histograms: usize = self.histograms.iter().map(|h| 2 * h.sum.n_bytes()).sum();
         let floats = size_of_val(&self.steps[..]) + size_of_val(&self.numbers[..]);
         size_of::<Self>() + self.labels.n_bytes() + floats + histograms
+    }
+
+    /// Returns the steps from the first to the last state of floats.
+    pub(crate) fn span(&self) -> Range<usize> {
+        let ends = self.steps.first().zip(self.steps.last());
+        ends.map_or(0..0, |(first, last)| *first as usize..*last as usize + 1)
     }
 
     /// Iterates over the steps with their states of `width` numbers.

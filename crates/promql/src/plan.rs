@@ -18,6 +18,7 @@ mod planner;
 pub(crate) mod selections;
 mod selectors;
 pub(crate) mod tree;
+mod windows;
 
 use std::num::NonZeroUsize;
 
@@ -119,6 +120,9 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
     }
     let mut planner = Planner::new(steps, options);
     let root = planner.root(expr)?;
+    if options.per_step_stats {
+        (planner.selections.list.iter_mut()).for_each(|selection| selection.windows = None);
+    }
     let matchers = planner.selections.list.iter().flat_map(|s| &s.matchers);
     let n_matcher_bytes: usize = matchers.map(|matcher| matcher.n_bytes()).sum();
     let looks_ahead = (planner.selections.list.iter()).any(|s| s.range.end() > steps.last());

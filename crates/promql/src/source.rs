@@ -1,7 +1,7 @@
 //! The series that evaluation reads.
 use std::sync::Arc;
 
-use model::{Matcher, Series, TimeRange};
+use model::{Matcher, Series, TimeRange, Windows};
 
 use crate::{EvalError, partial::Partial};
 
@@ -12,6 +12,8 @@ pub struct Selection {
     pub matchers: Vec<Matcher>,
     /// The time range of the samples that any step needs, with lookback, range and offset.
     pub range: TimeRange,
+    /// The windows in which all selectors read the samples, if thinned series give them the same result.
+    pub windows: Option<Windows>,
 }
 
 /// The size of a selection.
@@ -39,7 +41,8 @@ pub trait Source: Sync {
     /// Calls `visit` for each series of a part.
     ///
     /// Over all parts, each label set occurs once, with all samples in the range of the selection, staleness markers
-    /// included. The order of the series is the same for each call.
+    /// included. If the selection has [windows](Selection::windows), series may be thinned for them. The order of the series is the
+    /// same for each call.
     ///
     /// # Errors
     /// The first error of `visit`.

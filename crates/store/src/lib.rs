@@ -24,7 +24,8 @@ pub type Scan<'a> = Box<dyn Iterator<Item = Result<Entry, StoreError>> + Send + 
 /// A family that does not exist reads as empty, so that a reader may race with a drop.
 ///
 /// A family whose name ends in `-<number>` is a generation: each of its keys is written about once, and the family is
-/// dropped as a whole. A store may therefore skip compaction there.
+/// dropped as a whole. A store may therefore skip compaction there. The text before the first `-` is the kind of a generation;
+/// there may be any number of generations, but only a few kinds.
 pub trait Store: Send + Sync + fmt::Debug {
     /// Returns the names of all families, in no particular order.
     fn families(&self) -> Result<Vec<String>, StoreError>;
@@ -80,7 +81,7 @@ pub trait Store: Send + Sync + fmt::Debug {
         entries: &mut dyn Iterator<Item = Result<Entry, StoreError>>,
     ) -> Result<(), StoreError>;
 
-    /// Reclaims the space of the log, by moving the entries that only it contains to their families.
+    /// Reclaims the space of the log, by moving the entries that only it contains to their families, and all space of dropped families.
     fn truncate_log(&self) -> Result<(), StoreError>;
 
     /// Reclaims the space of overwritten and deleted entries of `family`.

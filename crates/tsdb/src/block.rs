@@ -7,25 +7,30 @@ mod builder;
 mod chain;
 mod order;
 mod ordinal_set;
+mod rows;
+mod sealed;
+pub(crate) mod summary;
 
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
 
 use column::Values;
 use model::{Presence, RowHeader, TimeRange, Timestamp};
-use roaring::RoaringBitmap;
 
-pub(crate) use self::{builder::BlockBuilder, order::compacted_order, ordinal_set::OrdinalSet};
+pub(crate) use self::{
+    builder::BlockBuilder, order::compacted_order, ordinal_set::OrdinalSet, rows::PackedRows,
+    sealed::SealedHead,
+};
 use self::{builder::encode_chunk, chain::Chain};
 use crate::{
     codec::{DecodeError, Reader, extras, open_any, presence, times},
-    record::{MAX_ORDINALS, read_stamp},
+    record::MAX_ORDINALS,
     row::{OWN_TIME, Ordinal},
     table::Column,
 };
 
 /// The largest number of rows that is decoded. No block has more.
 const MAX_ROWS: usize = 1 << 16;
-/// The number of columns in a chunk.
+/// The number of columns in a chunk, except in sealed blocks.
 pub(crate) const CHUNK: usize = 48;
 
 /// The columns follow in the head.
@@ -51,6 +56,8 @@ pub(crate) enum Compression {
     Fast = 1,
     /// For compacted blocks: with entropy coding, and with columns that are relative to the one before.
     Small = 2,
+    /// For sealed blocks: like [`Self::Small`], with a [`SealedHead`].
+    Sealed = 3,
 }
 
 /// Returns the compression and the body of a head or a chunk.
@@ -60,6 +67,7 @@ fn open(sealed: &[u8]) -> Result<(Compression, Reader<'_>), DecodeError> {
     match version {
         1 => Ok((Compression::Fast, reader)),
         2 => Ok((Compression::Small, reader)),
+        3 => Ok((Compression::Sealed, reader)),
         _ => Err(reader.error("unknown version")),
     }
 }
@@ -67,13 +75,14 @@ fn open(sealed: &[u8]) -> Result<(Compression, Reader<'_>), DecodeError> {
 /// The decoded head of a block.
 #[derive(Clone, Debug)]
 pub(crate) struct BlockHead {
-    /// Ascending by slot.
+    /// Ascending by slot. Empty in a sealed block until [`Self::unpack`].
     pub(crate) rows: Vec<RowHeader>,
-    /// The ordinals of the columns, in the order of the columns; each [`CHUNK`] of them are a chunk.
+    /// The ordinals of the columns, in the order of the columns; each [`Self::chunk_len`] of them are a chunk.
     pub(crate) ordinals: Vec<u32>,
     /// From the earliest to the latest time of any row or sample.
     pub(crate) bounds: TimeRange,
     pub(crate) compression: Compression,
+    pub(crate) sealed: Option<Arc<SealedHead>>,
     inline: Option<Vec<u8>>,
     /// The rows whose values are read. Columns with explicit timestamps are read whole.
     window: Range<usize>,
@@ -87,39 +96,14 @@ pub(crate) struct EncodedBlock {
     pub(crate) head: Vec<u8>,
     /// Empty if the head contains the columns.
     pub(crate) chunks: Vec<Vec<u8>>,
-}
-
-fn read_rows(reader: &mut Reader<'_>) -> Result<Vec<RowHeader>, DecodeError> {
-    let n = reader.count(MAX_ROWS)?;
-    if n == 0 {
-        return Err(reader.error("a block without rows"));
-    }
-    let slots = times::decode(reader, n)?;
-    let delays = times::decode(reader, n)?;
-    let mut rows: Vec<RowHeader> = Vec::with_capacity(n);
-    while rows.len() < n {
-        let stamp = read_stamp(reader)?;
-        let length = reader.count(n - rows.len())?;
-        if length == 0 {
-            return Err(reader.error("an empty run of stamps"));
-        }
-        rows.extend((rows.len()..rows.len() + length).map(|i| RowHeader {
-            slot: Timestamp::from_millis(slots[i]),
-            at: Timestamp::from_millis(slots[i].wrapping_add(delays[i])),
-            stamp,
-        }));
-    }
-    if rows.is_sorted_by(|a, b| a.slot < b.slot) {
-        Ok(rows)
-    } else {
-        Err(reader.error("rows out of order"))
-    }
+    /// The summaries of those chunks of a sealed block that have one, by the number of the chunk.
+    pub(crate) summaries: Vec<(u16, Vec<u8>)>,
 }
 
 fn read_times(
     reader: &mut Reader<'_>,
     present: &Presence,
-    rows: &[RowHeader],
+    head: &BlockHead,
 ) -> Result<Vec<i64>, DecodeError> {
     let samples = presence::decode(reader, present.len())?;
     if samples.is_empty() {
@@ -130,7 +114,7 @@ fn read_times(
     for (sample, distance) in samples.iter().zip(distances) {
         let sample = sample as usize;
         let row = present.get(sample).expect("each sample has a row");
-        times[sample] = rows[row as usize].at.as_millis().wrapping_add(distance);
+        times[sample] = head.time_of(row as usize).wrapping_add(distance);
     }
     Ok(times)
 }
@@ -140,13 +124,9 @@ impl BlockHead {
     pub(crate) fn decode(head: &[u8]) -> Result<Self, DecodeError> {
         let (compression, mut reader) = open(head)?;
         let flags = reader.u8()?;
-        let rows = read_rows(&mut reader)?;
+        let rows = PackedRows::decode(&mut reader)?;
         let bounds = match flags & EXPLICIT_TIMES {
-            0 => rows
-                .iter()
-                .map(|row| TimeRange::at(row.at))
-                .reduce(TimeRange::union)
-                .ok_or_else(|| reader.error("a block without rows"))?,
+            0 => rows.bounds(),
             _ => {
                 let start = Timestamp::from_millis(reader.varint()?);
                 let end = Timestamp::from_millis(reader.varint()?);
@@ -162,6 +142,14 @@ impl BlockHead {
             return Err(reader.error("ordinal out of bounds"));
         }
         let ordinals = ordinals.iter().map(|ordinal| *ordinal as u32).collect();
+        let n_rows = rows.len();
+        let (rows, sealed) = match compression {
+            Compression::Sealed => {
+                let sealed = SealedHead::decode(rows, &mut reader)?;
+                (Vec::new(), Some(Arc::new(sealed)))
+            }
+            _ => (rows.headers(0..n_rows), None),
+        };
         let inline = match flags & INLINE {
             0 => {
                 reader.finish()?;
@@ -170,21 +158,76 @@ impl BlockHead {
             _ => Some(reader.rest().to_vec()),
         };
         Ok(Self {
-            window: 0..rows.len(),
+            window: 0..n_rows,
             lazy: false,
             rows,
             ordinals,
             bounds,
             compression,
+            sealed,
             inline,
         })
+    }
+
+    /// Returns the head of a block whose columns are read from elsewhere.
+    fn of_rows(rows: Vec<RowHeader>) -> Self {
+        Self {
+            window: 0..rows.len(),
+            lazy: false,
+            rows,
+            ordinals: Vec::new(),
+            bounds: TimeRange::ALL,
+            compression: Compression::Small,
+            sealed: None,
+            inline: None,
+        }
+    }
+
+    /// Makes the rows of a sealed block available as [`Self::rows`].
+    pub(crate) fn unpack(&mut self) {
+        if let Some(sealed) = &self.sealed {
+            self.rows = sealed.rows.headers(0..sealed.rows.len());
+        }
+    }
+
+    fn n_rows(&self) -> usize {
+        let sealed = self.sealed.as_ref();
+        sealed.map_or(self.rows.len(), |sealed| sealed.rows.len())
+    }
+
+    fn time_of(&self, row: usize) -> i64 {
+        match &self.sealed {
+            Some(sealed) => sealed.rows.times[row],
+            None => self.rows[row].at.as_millis(),
+        }
+    }
+
+    /// Returns the range from the first to the last slot.
+    pub(crate) fn slots(&self) -> TimeRange {
+        let last = self.n_rows() - 1;
+        match &self.sealed {
+            Some(sealed) => sealed.rows.slots_of(0, last),
+            None => TimeRange::at(self.rows[0].slot).union(TimeRange::at(self.rows[last].slot)),
+        }
+    }
+
+    /// Returns the number of columns in a chunk.
+    fn chunk_len(&self) -> usize {
+        self.sealed
+            .as_ref()
+            .map_or(CHUNK, |sealed| sealed.chunk_len)
     }
 
     /// Restricts reading to the rows for which `is_in` returns true where possible, and leaves values encoded.
     pub(crate) fn narrow(&mut self, is_in: impl Fn(&RowHeader) -> bool) {
         let first = self.rows.iter().position(&is_in).unwrap_or(0);
         let end = self.rows.iter().rposition(is_in).map_or(0, |last| last + 1);
-        self.window = first..end;
+        self.narrow_to(first..end);
+    }
+
+    /// Like [`Self::narrow`], for the rows with the indexes `rows`.
+    pub(crate) fn narrow_to(&mut self, rows: Range<usize>) {
+        self.window = rows;
         self.lazy = true;
     }
 
@@ -204,13 +247,13 @@ impl BlockHead {
         if self.is_inline() {
             0
         } else {
-            self.ordinals.len().div_ceil(CHUNK) as u16
+            self.ordinals.len().div_ceil(self.chunk_len()) as u16
         }
     }
 
     /// Returns the numbers of the chunks that have a column of `wanted`.
     pub(crate) fn chunks_with(&self, wanted: &OrdinalSet) -> Vec<u16> {
-        let chunks = self.ordinals.chunks(CHUNK).zip(0..);
+        let chunks = self.ordinals.chunks(self.chunk_len()).zip(0..);
         chunks
             .filter(|(ordinals, _)| ordinals.iter().any(|o| wanted.contains(*o)))
             .map(|(_, number)| number)
@@ -218,10 +261,9 @@ impl BlockHead {
     }
 
     /// Returns the ordinals of the columns in the chunk `number`.
-    pub(crate) fn chunk_ordinals(&self, number: u16) -> RoaringBitmap {
-        let from = usize::from(number) * CHUNK;
-        let ordinals = self.ordinals.iter().skip(from).take(CHUNK);
-        ordinals.copied().collect()
+    pub(crate) fn chunk_ordinals(&self, number: u16) -> &[u32] {
+        let mut chunks = self.ordinals.chunks(self.chunk_len());
+        chunks.nth(number.into()).unwrap_or_default()
     }
 
     /// Encodes a chunk of `columns`.
@@ -250,9 +292,7 @@ impl BlockHead {
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
         let (_, reader) = open(chunk)?;
-        let from = (number as usize * CHUNK).min(self.ordinals.len());
-        let to = (from + CHUNK).min(self.ordinals.len());
-        self.read_columns(reader, &self.ordinals[from..to], wanted, dst)
+        self.read_columns(reader, self.chunk_ordinals(number), wanted, dst)
     }
 
     fn read_columns(
@@ -329,7 +369,7 @@ impl BlockHead {
     ) -> Result<Column, DecodeError> {
         let mut reader = Reader::new(body);
         let kind = reader.u8()?;
-        let mut rows = presence::decode(&mut reader, self.rows.len())?;
+        let mut rows = presence::decode(&mut reader, self.n_rows())?;
         if rows.is_empty() {
             return Err(reader.error("an empty column"));
         }
@@ -339,7 +379,7 @@ impl BlockHead {
         };
         let (n, times) = (rows.len(), kind & !EXTRAS);
         let (mut part, mut values, mut explicit) = (0..n, Values::default(), Vec::new());
-        if times == TIMES_OWN && self.window != (0..self.rows.len()) {
+        if times == TIMES_OWN && self.window != (0..self.n_rows()) {
             part = self.part_of(&rows);
             if !part.is_empty() {
                 values = self.read_values(&mut reader, n, part.clone(), extras.is_none())?;
@@ -350,7 +390,7 @@ impl BlockHead {
                 self.read_values(&mut reader, n, 0..n, times == TIMES_OWN && extras.is_none())?;
             explicit = match (times, before) {
                 (TIMES_OWN, _) => Vec::new(),
-                (TIMES_FOLLOW, _) => read_times(&mut reader, &rows, &self.rows)?,
+                (TIMES_FOLLOW, _) => read_times(&mut reader, &rows, self)?,
                 (TIMES_SAME, Some(before)) if before.times.len() == n => before.times.clone(),
                 _ => return Err(reader.error("shared times are missing")),
             };

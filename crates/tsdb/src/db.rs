@@ -6,9 +6,9 @@
 //! 3. groups, by ascending key;
 //! 4. the tombstones;
 //! 5. one of the other locks of the head, such as the index;
-//! 6. the names of the [`Families`], and then one of their caches.
+//! 6. the written days of the [`Families`], their names, and then one of their caches.
 //!
-//! Damage, arrivals and changes have locks under which no other one is taken.
+//! Damage, arrivals, changes and volumes have locks under which no other one is taken.
 mod api;
 mod append;
 mod arrivals;
@@ -30,19 +30,23 @@ mod families;
 mod flush;
 mod flush_marks;
 mod generations;
+mod graft;
 mod head;
 mod head_cache;
 mod import;
+mod indexer;
 mod label_queries;
 mod load;
 mod maintain;
 mod pinned;
 mod pushed;
 mod read_slots;
+mod read_volume;
 mod relay;
 mod repair;
 mod retention;
 mod running_digests;
+mod seal;
 mod select;
 mod series_labels;
 mod ship;
@@ -51,6 +55,7 @@ mod stats;
 mod time_bounds;
 mod unreplicated;
 mod verify;
+mod volumes;
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -66,6 +71,7 @@ use delete::Tombstones;
 use dictionary_ids::DictionaryIds;
 pub use export::Export;
 use families::Families;
+pub use graft::SealedGroup;
 use head::Head;
 pub use import::ImportOutcome;
 use maintain::Maintenance;
@@ -90,8 +96,8 @@ use crate::{
 };
 
 /// The version of the storage format that this release writes.
-const FORMAT: u64 = 4;
-/// The oldest format that is read. Later ones only add encodings, so that nothing is converted.
+pub const FORMAT: u64 = 5;
+/// The oldest format that is read. Later ones only add encodings and volumes, into which sealing converts old days.
 const OLDEST_FORMAT: u64 = 2;
 
 /// Rows further ahead of the clock are rejected: a single wrong clock must not advance retention.
@@ -201,6 +207,7 @@ impl Tsdb {
         };
         errors.iter().for_each(|error| inner.damage.report(error));
         load::load(&inner)?;
+        seal::Sealer::new(&inner).open()?;
         for kind in [FamilyKind::Blocks, FamilyKind::Index] {
             inner
                 .families
@@ -208,7 +215,7 @@ impl Tsdb {
                 .into_iter()
                 .for_each(|day| inner.times.note_inactive_day(day));
         }
-        if !inner.families.spans(FamilyKind::Series).is_empty() {
+        if !inner.families.stored_days().is_empty() {
             // After a crash, the time range may lack the newest blocks, which are older than `now`.
             inner.head.invalidate_digests(now.max(inner.times.latest()));
         }

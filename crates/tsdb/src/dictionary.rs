@@ -21,8 +21,6 @@ pub(crate) const OUT_OF_ORDER: DecodeError = DecodeError {
     offset: 0,
     what: "dictionary chunk is out of order",
 };
-/// For how many days a dictionary remembers how much of it is stored.
-const DAYS: usize = 128;
 
 /// The label sets of a group, in the order in which they first appeared.
 #[derive(Clone, Debug)]
@@ -190,10 +188,6 @@ impl Dictionary {
     /// Records that the label sets are written.
     pub(crate) fn confirm_stored(&mut self, pending: PendingLabels) {
         self.stored.insert(pending.day, pending.n_sets);
-        // A forgotten day is written again when it is needed, which does no harm.
-        while self.stored.len() > DAYS {
-            self.stored.pop_first();
-        }
     }
 
     /// Records that the family of `day` was dropped, so that a later sample of that day writes all label sets again.

@@ -5,7 +5,7 @@ mod day_index;
 
 pub(crate) use active_index::{ActiveIndex, SeriesRef};
 pub use cardinality::{CardinalityStats, LabelCardinality, LabelUsage};
-pub(crate) use day_index::{DayIndex, SeriesSet};
+pub(crate) use day_index::{DayIndex, PresentSeries, SeriesSet};
 use model::{MatchOp, Matcher};
 use roaring::RoaringBitmap;
 

@@ -12,6 +12,11 @@
 //! blocks-<day>        00 | group 8                                 -> dictionary of imported rows
 //!                     01 as in segments-<period>, of two hours
 //! index-<day>         see index/day_index.rs
+//! sealed-<volume>     00                                           -> the groups
+//!                     01 as in segments-<period>, of some days
+//!                     01 | group 8 | 02 | block 20 | chunk 2       -> summary of a chunk
+//!                     01 | group 8 | 03 | first ordinal 4          -> dictionary chunk
+//! postings-<volume>   as index-<day>
 //! ```
 //!
 //! A block's key consists of its latest time 8, its dictionary 4 and its position 8. The position says up to where the
@@ -22,7 +27,7 @@
 use model::{GroupKey, Millis, TimeRange, Timestamp};
 use store::KeyRange;
 
-use crate::row::DictionaryId;
+use crate::{row::DictionaryId, volume::Volume};
 
 /// The family of facts about the database itself.
 pub(crate) const META: &str = "meta";
@@ -52,7 +57,11 @@ pub(crate) enum FamilyKind {
 }
 
 impl FamilyKind {
-    const fn name(self) -> &'static str {
+    /// The kinds that are divided by the slots of their data.
+    pub(crate) const BY_SLOT: [Self; 4] = [Self::Segments, Self::Blocks, Self::Index, Self::Series];
+
+    /// Returns what the names of the families begin with.
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Rows => "rows-",
             Self::Segments => "segments-",
@@ -85,6 +94,11 @@ impl FamilyKind {
         Timestamp::from_millis(number.saturating_mul(self.span_millis()))
     }
 
+    /// Returns the day in which span `number` begins.
+    pub(crate) const fn day_of(self, number: i64) -> i64 {
+        Self::Blocks.span_at(self.start(number))
+    }
+
     /// Returns the time range of span `number`.
     pub(crate) fn range(self, number: i64) -> TimeRange {
         let (start, next) = (self.start(number), self.start(number.saturating_add(1)));
@@ -93,15 +107,11 @@ impl FamilyKind {
 
     /// Returns the time range of the span of `family`, which is of any kind; all time for other families.
     pub(crate) fn range_of(family: &str) -> TimeRange {
-        let kinds = [
-            Self::Rows,
-            Self::Segments,
-            Self::Series,
-            Self::Blocks,
-            Self::Index,
-        ];
+        let kinds = Self::BY_SLOT.into_iter().chain([Self::Rows]);
         let range = |kind: Self| Some(kind.range(kind.span_of(family)?));
-        kinds.into_iter().find_map(range).unwrap_or(TimeRange::ALL)
+        let range = kinds.into_iter().find_map(range);
+        let range = range.or_else(|| Volume::of_family(family).map(Volume::range));
+        range.unwrap_or(TimeRange::ALL)
     }
 
     /// Returns the name of the family for span `number`.

@@ -1,12 +1,12 @@
 //! A time series database for scraped and pushed samples, over any [`Store`](store::Store).
 //!
 //! ```text
-//!             every 32 rows            every two hours         after retention
-//! head + log ──── flush ────> segments ──── compact ────> blocks ──── drop ───>
+//!             every 32 rows            every two hours           every day         after retention
+//! head + log ──── flush ────> segments ──── compact ────> blocks ── seal ──> volumes ──── drop ───>
 //! ```
 //!
 //! A scrape is one row: [`Tsdb::append`] writes its record to the log and keeps a copy in the head. [`Tsdb::maintain`]
-//! does the rest: it flushes, compacts and drops. [`Tsdb::select`] reads in the same direction, head first, so that it
+//! does the rest: it flushes, compacts, seals and drops. [`Tsdb::select`] reads in the same direction, head first, so that it
 //! sees data that moves meanwhile at least once; rows that it sees twice are merged by group and slot.
 //!
 //! Pushed samples ([`Tsdb::append_pushed`]) take the same path in groups of their own, whose rows are partial: the
@@ -29,14 +29,17 @@ mod pushed;
 mod record;
 mod row;
 mod table;
+mod thin;
 mod tombstone;
+mod volume;
 
 pub use codec::DecodeError;
 pub use db::{
-    AppendOutcome, Arrival, DamagedRange, EncodedRow, Export, ImportOutcome, MaintenanceStats,
-    Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries,
-    RejectReason, RejectedSample, RelayGroup, Retention, Selection, SentSeries, SeriesName,
-    SeriesOrdinals, Stats, StoredDay, Totals, Tsdb, VerifyReport, explicit_times,
+    AppendOutcome, Arrival, DamagedRange, EncodedRow, Export, FORMAT, ImportOutcome,
+    MaintenanceStats, Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples,
+    ReceivedSeries, RejectReason, RejectedSample, RelayGroup, Retention, SealedGroup, Selection,
+    SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay, Totals, Tsdb, VerifyReport,
+    explicit_times,
 };
 pub use error::{ErrorKind, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

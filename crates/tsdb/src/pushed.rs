@@ -83,6 +83,8 @@ pub(crate) struct Page {
     pub(crate) records: BTreeMap<i64, Vec<u64>>,
     /// The periods of two hours that have segments of this page.
     pub(crate) periods: BTreeSet<i64>,
+    /// The number of label sets that the families of all [`Page::days`] are known to have.
+    pub(crate) n_labels_stored: usize,
     /// True if the series of the page move to another page with their next sample.
     pub(crate) closed: bool,
     /// The average number of samples per series at which the page is flushed.
@@ -245,6 +247,7 @@ impl Page {
             head: HeadSamples::default(),
             records: BTreeMap::new(),
             periods: BTreeSet::new(),
+            n_labels_stored: 0,
             flush_threshold: (rows_per_segment / 2 + spread).max(1),
         }
     }

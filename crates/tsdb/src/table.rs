@@ -11,7 +11,7 @@ use model::{
 };
 
 use crate::row::{DictionaryId, OWN_TIME, Ordinal, PackedRow, SampleExtras};
-use gather::{RowMapping, concat_columns, gather, keep_rows};
+use gather::{RowMapping, concat_columns, gather};
 
 /// For this many columns, or for columns that are close together, a row is unpacked once instead of being searched for each column.
 const MANY_COLUMNS: usize = 32;
@@ -22,6 +22,8 @@ pub(crate) struct Table {
     pub(crate) dictionary: DictionaryId,
     /// Orders the tables of a pushed group and dictionary: samples of a lower position were pushed first.
     pub(crate) position: i64,
+    /// Whether the table is from a volume. It then precedes all others, which are its sources or came later.
+    pub(crate) is_sealed: bool,
     /// Ascending by slot.
     pub(crate) rows: Vec<RowHeader>,
     pub(crate) columns: Vec<Column>,
@@ -47,6 +49,8 @@ pub(crate) struct Column {
     pub(crate) histograms: SparseColumn<Arc<Histogram>>,
     /// The start timestamps that are known, by their index in `values`.
     pub(crate) starts: SparseColumn<Timestamp>,
+    /// The samples that were left out, by the index of the sample before them.
+    pub(crate) omitted: SparseColumn<model::Omitted>,
 }
 
 impl Column {
@@ -83,6 +87,9 @@ impl Column {
         let index = self.values.len() as u32;
         let Samples { values, column } = part;
         self.push(row, values[i], column.time(i));
+        if let Some(omitted) = column.omitted.get(i) {
+            self.omitted.push(index, *omitted);
+        }
         if !column.is_plain() {
             if let Some(histogram) = column.histograms.get(i) {
                 self.histograms.push(index, Arc::clone(histogram));
@@ -141,6 +148,11 @@ impl Column {
         }
     }
 
+    /// Returns the indexes of the samples that are followed by omitted ones.
+    pub(crate) fn gaps(&self) -> impl Iterator<Item = u32> {
+        self.omitted.iter().map(|(i, _)| i)
+    }
+
     /// Returns the explicit timestamp of the sample `i`, or [`OWN_TIME`].
     fn time(&self, i: usize) -> i64 {
         self.times.get(i).copied().unwrap_or(OWN_TIME)
@@ -148,6 +160,35 @@ impl Column {
 }
 
 impl Table {
+    /// Returns a key that is lower for the table whose data was stored first.
+    fn age(&self) -> (bool, DictionaryId) {
+        (!self.is_sealed, self.dictionary)
+    }
+
+    /// Returns the table of `rows`, which are the rows from `first` on of the block that `columns` are from.
+    pub(crate) fn cropped(rows: Vec<RowHeader>, first: u32, mut columns: Vec<Column>) -> Self {
+        let kept = first..first + rows.len() as u32;
+        for column in &mut columns {
+            let bounds = [column.rows.get(0), column.rows.last()];
+            if !bounds.iter().flatten().all(|row| kept.contains(row)) {
+                column.retain(|row, _| kept.contains(&row));
+            }
+            if first > 0 {
+                let mut rows = Presence::new();
+                for run in column.rows.runs() {
+                    rows.push_run(run.start - first..run.end - first);
+                }
+                column.rows = rows;
+            }
+        }
+        columns.retain(|column| !column.rows.is_empty());
+        Self {
+            rows,
+            columns,
+            ..Self::default()
+        }
+    }
+
     /// Transposes `rows` into the columns of `ordinals`, without those that have no sample.
     pub(crate) fn of_rows(
         dictionary: DictionaryId,
@@ -185,6 +226,7 @@ impl Table {
         Self {
             dictionary,
             position: i64::MAX,
+            is_sealed: false,
             rows: rows.iter().map(|(head, _)| *head).collect(),
             columns,
         }
@@ -199,8 +241,29 @@ struct MergedRows {
     mappings: Vec<RowMapping>,
 }
 
+impl MergedRows {
+    /// Returns the rows of `tables` one after the other, if that sorts them.
+    fn of_disjoint(tables: &[Table]) -> Option<Self> {
+        let bounds = |t: &Table| Some((t.rows.first()?.slot, t.rows.last()?.slot));
+        let bounds = tables.iter().filter_map(bounds);
+        if !bounds.is_sorted_by(|a, b| a.1 < b.0) {
+            return None;
+        }
+        let mut rows = Vec::with_capacity(tables.iter().map(|table| table.rows.len()).sum());
+        let mapping = |table: &Table| {
+            rows.extend_from_slice(&table.rows);
+            RowMapping::consecutive(rows.len() - table.rows.len(), table.rows.len())
+        };
+        let mappings = tables.iter().map(mapping).collect();
+        Some(Self { rows, mappings })
+    }
+}
+
 /// Merges the rows of `tables`. The best row of each slot wins as a whole.
 fn merge_rows(tables: &[Table]) -> MergedRows {
+    if let Some(merged) = MergedRows::of_disjoint(tables) {
+        return merged;
+    }
     let mut all: Vec<(RowHeader, usize, usize)> = Vec::new();
     for (t, table) in tables.iter().enumerate() {
         all.extend(table.rows.iter().enumerate().map(|(r, head)| (*head, t, r)));
@@ -213,7 +276,7 @@ fn merge_rows(tables: &[Table]) -> MergedRows {
             let (a, b) = (&best.0.stamp, &row.0.stamp);
             // The same row is in two tables while it is being flushed, and if it was sent again after its group was
             // evicted. The first copy has the older dictionary.
-            let is_older = || tables[row.1].dictionary < tables[best.1].dictionary;
+            let is_older = || tables[row.1].age() < tables[best.1].age();
             if b.supersedes(a) || (!a.supersedes(b) && is_older()) {
                 row
             } else {
@@ -224,6 +287,7 @@ fn merge_rows(tables: &[Table]) -> MergedRows {
         mappings[*t][*r] = Some(rows.len() as u32);
         rows.push(*head);
     }
+    let mappings = mappings.into_iter().map(RowMapping::of).collect();
     MergedRows { rows, mappings }
 }
 
@@ -236,6 +300,7 @@ pub(crate) fn concat(tables: Vec<Table>) -> Table {
     Table {
         dictionary,
         position: 0,
+        is_sealed: false,
         rows,
         columns: concat_columns(tables, &mappings)
             .map(sort_rows)
@@ -265,7 +330,7 @@ impl RowRange {
             for column in table.columns.iter().filter(|c| !c.times.is_empty()) {
                 for (row, time) in column.rows.iter().zip(&column.times) {
                     let is_in = *time != OWN_TIME && range.contains(Timestamp::from_millis(*time));
-                    if let Some(merged) = mapping[row as usize].filter(|_| is_in) {
+                    if let Some(merged) = mapping.get(row).filter(|_| is_in) {
                         selected[merged as usize] = true;
                     }
                 }
@@ -286,15 +351,13 @@ pub(crate) fn slice<'a>(
 ) -> GroupSlice {
     // In this order most columns are merged by appending.
     tables.sort_by_key(|table| table.rows.first().map(|row| row.slot));
-    let MergedRows { rows, mut mappings } = merge_rows(&tables);
-    let kept = range.select(&rows, &tables, &mappings);
-    keep_rows(&kept, &mut mappings);
-    let kept_rows = rows.iter().zip(&kept).filter(|(_, kept)| **kept);
-    let kept_rows: Vec<RowHeader> = kept_rows.map(|(row, _)| *row).collect();
+    let mut merged = merge_rows(&tables);
+    merged.keep(&range.select(&merged.rows, &tables, &merged.mappings));
+    let MergedRows { rows, mappings } = merged;
     let series = |(labels, column): (&Labels, Column)| {
         let column = sort_rows(column);
         let sample_time = |(row, time): (u32, &i64)| match *time {
-            OWN_TIME => kept_rows[row as usize].at,
+            OWN_TIME => rows[row as usize].at,
             time => Timestamp::from_millis(time),
         };
         let times = column.rows.iter().zip(&column.times);
@@ -306,13 +369,14 @@ pub(crate) fn slice<'a>(
             times,
             histograms: column.histograms,
             starts: column.starts,
+            omitted: column.omitted,
         })
     };
     let columns = gather(tables, &mappings, labels);
     let series: Vec<SeriesSlice> = columns.into_iter().filter_map(series).collect();
     GroupSlice {
         group,
-        rows: kept_rows,
+        rows,
         series,
     }
 }

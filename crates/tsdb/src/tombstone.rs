@@ -15,8 +15,10 @@ use model::{GroupKey, Labels, MatchOp, Matcher, Millis, RowHeader, TimeRange, Ti
 
 use crate::{
     codec::{DecodeError, Reader, open_any, put_bytes, put_uvarint, put_varint, seal},
+    db::explicit_times,
     row::{DictionaryId, OWN_TIME, Ordinal},
     table::{Column, Table},
+    volume::Volume,
 };
 
 /// Version 1 has no time of the commit.
@@ -47,6 +49,13 @@ impl Tombstone {
     pub(crate) fn selects(&self, labels: &Labels) -> bool {
         let mut selectors = self.selectors.iter();
         selectors.any(|matchers| Matcher::all_match(matchers, labels))
+    }
+
+    /// Returns true if `volume` may have samples that this tombstone hides.
+    pub(crate) fn concerns(&self, volume: Volume) -> bool {
+        let slots = volume.range();
+        let times = explicit_times(slots.start()).union(explicit_times(slots.end()));
+        volume.dictionary < self.next_dictionary && self.range.overlaps(times)
     }
 
     /// Returns up to which position data of a dictionary is deleted, or `None` if the dictionary is newer than the

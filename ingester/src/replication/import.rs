@@ -2,12 +2,13 @@
 use std::time::Duration;
 
 use coverage::{Coverage, Import, ShardTimes};
-use model::{GroupSlice, Millis, TimeRange};
+use model::{GroupKey, GroupSlice, Millis, TimeRange};
 use prost::Message as _;
 use proto::{DELETION_KEY, WireError, v1};
 use tokio::time::Instant;
 use tonic::Status;
 use tracing::info;
+use tsdb::{SealedGroup, Tsdb, TsdbError};
 
 use super::{Replica, peers::rpc};
 use crate::error::status;
@@ -23,6 +24,8 @@ pub(crate) struct ImportResult {
     pub(crate) complete: ShardTimes,
     /// The number of samples that were new.
     pub(crate) n_samples: u64,
+    /// The encoded size of all that the source has sent.
+    pub(crate) n_bytes: u64,
 }
 
 /// Imports rows from the ingester at `address`.
@@ -35,6 +38,7 @@ pub(crate) async fn run(
     let request = v1::ExportRequest {
         shards: import.shards.encode(),
         range: range.ok().map(Into::into),
+        store_format: tsdb::FORMAT,
     };
     let request = cluster::request_for(import.from, 0, request);
     let answer = rpc(&replica.node, address)?.export(request).await?;
@@ -42,20 +46,32 @@ pub(crate) async fn run(
     let deletion = deletion.and_then(|v| v.to_str().ok()?.parse().ok());
     let deletion = deletion.unwrap_or(0);
     let mut messages = answer.into_inner();
-    let (mut groups, mut n_bytes, mut n_samples) = (Vec::new(), 0, 0);
+    let (mut groups, mut n_bytes) = (Vec::new(), 0);
+    let (mut n_stored_bytes, mut n_samples) = (0, 0);
+    let (mut sealed, mut entries) = (Vec::new(), Vec::new());
     let (mut begun, mut theirs) = (Instant::now(), None);
     while let Some(message) = messages.message().await? {
         n_bytes += message.encoded_len();
         for group in &message.groups {
             groups.push(GroupSlice::try_from(group)?);
         }
+        for part in message.sealed {
+            entries.extend(part.keys.into_iter().zip(part.values));
+            sealed.extend(part.is_last.then(|| SealedGroup {
+                group: GroupKey(part.group),
+                days: part.first_day..part.end_day,
+                entries: std::mem::take(&mut entries),
+            }));
+        }
         let is_last = message.coverage.is_some();
         if n_bytes >= STORED_BYTES || is_last {
             let arrivals = message.arrivals.into_iter().map(arrival);
             let arrivals = arrivals.collect::<Result<Vec<_>, WireError>>()?;
-            n_samples += store(replica, std::mem::take(&mut groups), arrivals, deletion).await?;
+            let (groups, sealed) = (std::mem::take(&mut groups), std::mem::take(&mut sealed));
+            n_samples += store(replica, groups, sealed, arrivals, deletion).await?;
             let least = Duration::from_secs_f64(n_bytes as f64 / MAX_RATE);
             tokio::time::sleep_until(begun + least).await;
+            n_stored_bytes += n_bytes as u64;
             (n_bytes, begun) = (0, Instant::now());
         }
         theirs = message.coverage;
@@ -74,6 +90,7 @@ pub(crate) async fn run(
     Ok(ImportResult {
         complete: theirs.rows.within(import.range.start..until),
         n_samples,
+        n_bytes: n_stored_bytes,
     })
 }
 
@@ -82,14 +99,16 @@ pub(crate) async fn run(
 async fn store(
     replica: &Replica,
     groups: Vec<GroupSlice>,
+    sealed: Vec<SealedGroup>,
     arrivals: Vec<tsdb::Arrival>,
     deletion: u64,
 ) -> Result<u64, Status> {
-    let imported = replica
-        .storage
-        .with_db(move |db| db.import(groups, &arrivals, deletion))
-        .await;
-    let n_samples = imported.map_err(|error| status(&error))?.n_samples;
+    let import = move |db: &Tsdb| -> Result<u64, TsdbError> {
+        let n_sealed = db.import_sealed(sealed, deletion)?.n_samples;
+        Ok(n_sealed + db.import(groups, &arrivals, deletion)?.n_samples)
+    };
+    let imported = replica.storage.with_db(import).await;
+    let n_samples = imported.map_err(|error| status(&error))?;
     replica.metrics.imported_samples.inc_by(n_samples);
     Ok(n_samples)
 }

@@ -79,7 +79,10 @@ impl Repairer {
             ticks.tick().await;
             while let Some((import, address)) = self.next_import().await {
                 match import::run(&self.replica, &import, &address).await {
-                    Ok(imported) => self.replace_damage(&imported.complete).await,
+                    Ok(imported) => {
+                        self.catch_up.imported(&import, imported.n_bytes);
+                        self.replace_damage(&imported.complete).await;
+                    }
                     Err(status) => {
                         self.catch_up.ask_again();
                         self.replica.metrics.import_failures.inc();

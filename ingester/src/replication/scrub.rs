@@ -81,6 +81,7 @@ async fn import_differences(replica: &Replica, part: Import, address: &str) -> R
     let request = v1::ExportRequest {
         shards: part.shards.encode(),
         range: Some(range.into()),
+        ..Default::default()
     };
     let theirs = rpc(&replica.node, address)?
         .digests(request)

@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use column::Values;
-use model::{GroupSlice, RowHeader, SeriesSlice, SparseColumn};
+use model::{GroupSlice, Omitted, RowHeader, SeriesSlice, SparseColumn};
 
 /// The estimated size of the index of a sample in bytes.
 const INDEX_BYTES: usize = 8;
@@ -63,7 +63,8 @@ fn n_bytes(series: &SeriesSlice) -> usize {
     let labels = series.labels.iter();
     let labels: usize = labels.map(|(name, value)| name.len() + value.len()).sum();
     let histograms: usize = series.histograms.iter().map(|(_, h)| h.n_bytes()).sum();
-    labels + series.values.n_bytes() + series.values.len() * INDEX_BYTES + histograms
+    let omitted = series.omitted.len() * size_of::<Omitted>();
+    labels + series.values.n_bytes() + series.values.len() * INDEX_BYTES + histograms + omitted
 }
 
 /// Splits the samples of `series` into ranges of about `max_bytes` or less.
@@ -97,6 +98,7 @@ fn slice(series: &SeriesSlice, samples: Range<usize>) -> SeriesSlice {
         },
         histograms: slice_extras(&series.histograms, &samples),
         starts: slice_extras(&series.starts, &samples),
+        omitted: slice_extras(&series.omitted, &samples),
     }
 }
 

@@ -1,5 +1,5 @@
 //! The response to `Export`: all rows of some shards, for an ingester that lacks them.
-use std::sync::Arc;
+use std::{collections::VecDeque, sync::Arc};
 
 use coverage::{Coverage, ShardSet};
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -9,7 +9,7 @@ use proto::{WireError, v1};
 use runtime::Chain;
 use tonic::Status;
 use tracing::warn;
-use tsdb::{ErrorKind, Export, TsdbError};
+use tsdb::{ErrorKind, Export, SealedGroup, TsdbError};
 
 use super::{
     batches::BATCH_BYTES,
@@ -38,7 +38,12 @@ pub(super) async fn export(
         db.export(shards.iter(), range)
     };
     let groups = offload.run(open).await.map_err(|error| status(&error))?;
-    let messages = stream::unfold(Some(Rest { groups, coverage }), move |rest| async move {
+    let rest = Rest {
+        groups,
+        coverage,
+        sealed: (request.store_format == tsdb::FORMAT).then(VecDeque::new),
+    };
+    let messages = stream::unfold(Some(rest), move |rest| async move {
         let rest = rest?;
         Some(offload.run(move || rest.next_message()).await)
     });
@@ -49,12 +54,27 @@ pub(super) async fn export(
 struct Rest {
     groups: Export,
     coverage: Coverage,
+    /// The remaining parts of a sealed group; `None` if no more such groups follow.
+    sealed: Option<VecDeque<v1::SealedPart>>,
 }
 
 impl Rest {
     /// Reads the next message. The last one has the coverage.
     fn next_message(mut self) -> (Result<v1::ExportResponse, Status>, Option<Self>) {
         let (mut message, mut n_bytes) = (v1::ExportResponse::default(), 0);
+        while n_bytes < BATCH_BYTES
+            && let Some(parts) = &mut self.sealed
+        {
+            if let Some(part) = parts.pop_front() {
+                n_bytes += part.encoded_len();
+                message.sealed.push(part);
+                continue;
+            }
+            match self.groups.next_sealed() {
+                Ok(sealed) => self.sealed = sealed.map(parts_of),
+                Err(error) => return (Err(status(&error)), None),
+            }
+        }
         while n_bytes < BATCH_BYTES {
             match self.groups.next() {
                 Some(Ok(group)) => {
@@ -85,6 +105,28 @@ impl Rest {
         let all = Timestamp::MIN..Timestamp::MAX;
         self.coverage.rows.remove(&shards, all);
     }
+}
+
+/// Divides a sealed group into parts of a bounded size.
+fn parts_of(sealed: SealedGroup) -> VecDeque<v1::SealedPart> {
+    let (mut parts, mut entries) = (VecDeque::new(), sealed.entries.into_iter().peekable());
+    while entries.peek().is_some() {
+        let (mut keys, mut values, mut n_bytes) = (Vec::new(), Vec::new(), 0);
+        while let Some((key, value)) = entries.next_if(|_| n_bytes < CHUNK_BYTES) {
+            n_bytes += key.len() + value.len();
+            keys.push(key);
+            values.push(value);
+        }
+        parts.push_back(v1::SealedPart {
+            group: sealed.group.0,
+            first_day: sealed.days.start,
+            end_day: sealed.days.end,
+            keys,
+            values,
+            is_last: entries.peek().is_none(),
+        });
+    }
+    parts
 }
 
 fn arrival(arrival: &tsdb::Arrival) -> v1::Arrival {

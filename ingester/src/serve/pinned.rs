@@ -1,10 +1,10 @@
 //! Reads or aggregates the groups that a query has pinned.
 use std::{borrow::Cow, num::NonZeroUsize, sync::Arc, time::Duration};
 
-use cluster::{Aggregation, Pin, ReadBatch, ReadBatches};
+use cluster::{Pin, ReadBatch, ReadBatches, ReadMode};
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use merge::Groups;
-use model::{Damage, GroupKey};
+use model::{Damage, GroupKey, GroupSlice, Windows};
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use promql::{Check, Clock, EvalError, Plan};
@@ -58,6 +58,8 @@ impl QueryResources {
 /// The selections of one query.
 pub(super) struct PinnedQuery {
     pub(super) selections: Vec<PinnedSelection>,
+    /// The windows of each selection, if its series may be thinned.
+    pub(super) windows: Vec<Option<Windows>>,
     pub(super) resources: Arc<QueryResources>,
     memory: RequestMemory,
     /// The limit of the querier.
@@ -72,12 +74,31 @@ pub(super) enum OnDamage {
     Report,
 }
 
+/// How the samples of groups are read.
+#[derive(Clone, Copy)]
+pub(super) struct SampleOptions {
+    pub(super) on_damage: OnDamage,
+    /// Whether series are thinned, if their selection has windows.
+    pub(super) is_thinned: bool,
+}
+
+impl SampleOptions {
+    /// Returns the options of `Read`, which fails if data is damaged.
+    pub(super) const fn of_read(is_thinned: bool) -> Self {
+        Self {
+            on_damage: OnDamage::Fail,
+            is_thinned,
+        }
+    }
+}
+
 impl PinnedQuery {
     /// Returns a query without selections, which counts in `n_open` until it is dropped.
     pub(super) fn new(resources: &Arc<QueryResources>, max_memory: u64, n_open: &Gauge) -> Self {
         n_open.inc();
         Self {
             selections: Vec::new(),
+            windows: Vec::new(),
             resources: Arc::clone(resources),
             memory: resources.memory.new_request(),
             max_memory,
@@ -104,7 +125,7 @@ impl PinnedQuery {
         self: Arc<Self>,
         selection: usize,
         keys: Vec<GroupKey>,
-        on_damage: OnDamage,
+        options: SampleOptions,
         encode: Encode<M>,
     ) -> Messages<M> {
         let n_series: u64 = keys
@@ -122,7 +143,7 @@ impl PinnedQuery {
             let (offload, has_more) = (query.resources.offload, !keys.lock().is_empty());
             let read = move || {
                 query
-                    .batch(selection, || keys.lock().pop(), on_damage)
+                    .batch(selection, || keys.lock().pop(), options)
                     .map(encode)
             };
             has_more.then(|| offload.run(read))
@@ -139,9 +160,9 @@ impl PinnedQuery {
         &self,
         selection: usize,
         mut next_key: impl FnMut() -> Option<GroupKey>,
-        on_damage: OnDamage,
+        options: SampleOptions,
     ) -> Result<ReadBatch, Status> {
-        let (pinned, mut errors, mut n_bytes) = (&self.selections[selection], Vec::new(), 0);
+        let (mut errors, mut n_bytes) = (Vec::new(), 0);
         let mut batch = ReadBatch {
             selection,
             ..ReadBatch::default()
@@ -149,12 +170,15 @@ impl PinnedQuery {
         while n_bytes < BATCH_BYTES
             && let Some(key) = next_key()
         {
-            let slice = match on_damage {
-                OnDamage::Fail => pinned
-                    .read(key)
-                    .map_err(|e| status(&e))?
-                    .map(Cow::into_owned),
-                OnDamage::Report => pinned.read_intact(key, &mut errors),
+            let slice = match (
+                self.group(selection, key, options.is_thinned),
+                options.on_damage,
+            ) {
+                (Ok(slice), _) => slice.map(Cow::into_owned),
+                (Err(error), OnDamage::Fail) => return Err(status(&error)),
+                (Err(_), OnDamage::Report) => {
+                    self.selections[selection].read_intact(key, &mut errors)
+                }
             };
             let Some(slice) = slice else {
                 batch.empty.push(key);
@@ -163,10 +187,25 @@ impl PinnedQuery {
             n_bytes += merge::n_bytes(&slice);
             batch.n_series += slice.series.len() as u64;
             batch.n_samples += merge::n_samples(&slice) as u64;
+            batch.n_omitted += merge::n_omitted(&slice);
             batch.slices.push(slice);
         }
         batch.damage = damage(&errors)?;
         Ok(batch)
+    }
+
+    /// Reads a group, or returns `None` if it has no selected sample.
+    fn group(
+        &self,
+        selection: usize,
+        key: GroupKey,
+        is_thinned: bool,
+    ) -> Result<Option<Cow<'_, GroupSlice>>, TsdbError> {
+        let pinned = &self.selections[selection];
+        match &self.windows[selection] {
+            Some(windows) if is_thinned => pinned.read_thinned(key, windows),
+            _ => pinned.read(key),
+        }
     }
 
     /// Returns the states of the cuts over the groups `keys`. After any error, the querier evaluates the query itself, and so finds the
@@ -213,8 +252,7 @@ impl PinnedQuery {
             keys,
             n_series: keys.iter().map(|key| pinned.n_series(*key) as usize).sum(),
             read: |key| {
-                pinned
-                    .read(key)
+                self.group(selection, key, true)
                     .map_err(|_| EvalError::Indivisible("a group cannot be read"))
             },
         };
@@ -226,6 +264,7 @@ impl PinnedQuery {
             empty: aggregated.empty,
             n_series: aggregated.n_series,
             n_samples: aggregated.n_samples,
+            n_omitted: aggregated.n_omitted,
             ..ReadBatch::default()
         };
         let states = aggregated.partials.into_iter().map(|state| ReadBatch {
@@ -241,12 +280,13 @@ impl Pin for PinnedQuery {
         self: Arc<Self>,
         selection: usize,
         groups: Vec<GroupKey>,
-        aggregation: Option<Aggregation>,
+        mode: ReadMode,
     ) -> ReadBatches {
-        match aggregation {
-            Some(query) => self.aggregates(selection, groups, || Ok(query.plan), unencoded),
-            None => self.samples(selection, groups, OnDamage::Fail, unencoded),
+        if let ReadMode::Aggregated(query) = mode {
+            return self.aggregates(selection, groups, || Ok(query.plan), unencoded);
         }
+        let options = SampleOptions::of_read(matches!(mode, ReadMode::Thinned));
+        self.samples(selection, groups, options, unencoded)
     }
 }
 

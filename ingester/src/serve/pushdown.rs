@@ -22,7 +22,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     batches::Messages,
-    pinned::{OnDamage, PinnedQuery, decline},
+    pinned::{PinnedQuery, SampleOptions, decline},
     sample_messages,
     service::Service,
 };
@@ -113,7 +113,10 @@ impl Pushdown for PushdownService {
                 };
                 pinned.aggregates(selection, keys, plan, encode)
             }
-            None => pinned.samples(selection, keys, OnDamage::Fail, encode),
+            None => {
+                let options = SampleOptions::of_read(request.accepts_thinned);
+                pinned.samples(selection, keys, options, encode)
+            }
         };
         Ok(Response::new(self.service.counted(messages)))
     }

@@ -123,7 +123,7 @@ impl Ingester for Service {
                 with_samples: true,
                 ..Default::default()
             }],
-            max_memory: 0,
+            ..Default::default()
         });
         let (version, answer) = self.summarize(request, sample_messages::select).await?;
         Ok(self.with_version(self.counted(answer.messages), version))
@@ -258,7 +258,7 @@ impl Ingester for Service {
         request: Request<v1::ExportRequest>,
     ) -> Result<Response<v1::DigestsResponse>, Status> {
         self.0.metrics.count_call("Digests");
-        let v1::ExportRequest { shards, range } = request.into_inner();
+        let v1::ExportRequest { shards, range, .. } = request.into_inner();
         let shards = ShardSet::decode(&shards).map_err(WireError::from)?;
         let digests = scrub::digests(&self.0.storage, shards, time_range(range)?).await?;
         Ok(Response::new(digests))

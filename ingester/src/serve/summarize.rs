@@ -12,7 +12,7 @@ use tsdb::Tsdb;
 use super::{
     Serving,
     batches::Messages,
-    pinned::{Encode, OnDamage, PinnedQuery, damage, decline},
+    pinned::{Encode, OnDamage, PinnedQuery, SampleOptions, damage, decline},
 };
 use crate::error::status;
 
@@ -32,8 +32,7 @@ pub(super) async fn summarize<M: Send + 'static>(
 ) -> Result<Summarized<M>, Status> {
     let (db, n_open) = (serving.storage.db.clone(), &serving.metrics.open_selects);
     let mut query = PinnedQuery::new(&serving.resources, request.max_memory, n_open);
-    let is_small =
-        |db: &Tsdb, Selection { matchers, range }: &Selection| db.is_small_select(matchers, *range);
+    let is_small = |db: &Tsdb, s: &Selection| db.is_small_select(&s.matchers, s.range);
     let is_quick = matches!(&request.selections[..], [(only, _)] if is_small(&db, only));
     let canceled = Canceled::default();
     let _guard = canceled.on_drop();
@@ -58,26 +57,31 @@ pub(super) async fn summarize<M: Send + 'static>(
             query
                 .selections
                 .push(selected.pin().map_err(|error| status(&error))?);
+            query.windows.push(selection.windows);
+            let samples = SampleOptions {
+                on_damage,
+                is_thinned: request.accepts_thinned,
+            };
             if is_quick || is_small(&db, selection) {
                 let mut keys = query.selections[index].groups().peekable();
                 while keys.peek().is_some() {
-                    batches.push(query.batch(index, || keys.next(), on_damage)?);
+                    batches.push(query.batch(index, || keys.next(), samples)?);
                 }
             } else if let Some(options) = *summary {
                 batches.push(
                     query.limit(&canceled, |check| summaries(&query, index, options, check))?,
                 );
             } else {
-                later.push(index);
+                later.push((index, samples));
             }
         }
         let has_summaries = batches.iter().any(|batch| !batch.summaries.is_empty());
         let first: Vec<M> = batches.into_iter().flat_map(encode).collect();
         let query = Arc::new(query);
         let pinned = Arc::clone(&query);
-        let samples = stream::iter(later).flat_map(move |index| {
+        let samples = stream::iter(later).flat_map(move |(index, options)| {
             let keys = pinned.selections[index].groups().collect();
-            Arc::clone(&pinned).samples(index, keys, OnDamage::Report, encode)
+            Arc::clone(&pinned).samples(index, keys, options, encode)
         });
         Ok(Summarized {
             messages: stream::iter(first).map(Ok).chain(samples).boxed(),

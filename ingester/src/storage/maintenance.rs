@@ -19,6 +19,9 @@ const VERSION_PERIOD: Duration = Duration::from_secs(3600);
 /// How often the database checks what is due.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The time between two steps of sealing, in which imports and deletions get their turn.
+const SEALING_PAUSE: Duration = Duration::from_millis(20);
+
 /// How often the same jump of the clock is reported.
 const REPORT_INTERVAL: Millis = Millis::from_seconds(3600);
 
@@ -78,6 +81,9 @@ async fn maintain(storage: Arc<Storage>) {
         {
             warn!(jump = ?jump.to_std(), "time has jumped ahead: check the clock. Old data is kept for another day");
             reported = Some(now);
+        }
+        if result.as_ref().is_ok_and(|stats| stats.has_more) {
+            ticks.reset_after(SEALING_PAUSE);
         }
         log.record(metrics, result.map(drop));
     }

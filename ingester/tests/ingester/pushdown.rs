@@ -2,7 +2,8 @@
 use std::{num::NonZeroU64, sync::Arc};
 
 use cluster::{
-    Aggregation, CoverageCache, IngesterClient, IngesterError, Pin, ReadBatch, SummaryRequest,
+    Aggregation, CoverageCache, IngesterClient, IngesterError, Pin, ReadBatch, ReadMode,
+    SummaryRequest,
 };
 use futures::TryStreamExt as _;
 use model::{Millis, NodeId, Steps, SummaryOptions, TimeRange};
@@ -35,6 +36,7 @@ async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, 
     let request = Arc::new(SummaryRequest {
         selections: vec![(plan.selections[0].clone(), Some(SummaryOptions::default()))],
         max_memory: 4 << 20,
+        accepts_thinned: false,
     });
     let client = IngesterClient::new(
         &harness.components,
@@ -54,7 +56,7 @@ async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, 
         text: text.into(),
         plan: Arc::new(plan),
     };
-    let read = Arc::clone(&pin).read(0, groups, Some(aggregation));
+    let read = Arc::clone(&pin).read(0, groups, ReadMode::Aggregated(aggregation));
     let states = read.try_filter_map(async |batch| Ok(batch.partial));
     let states: Result<Vec<_>, _> = states.map_err(IngesterError::of_read).try_collect().await;
     (pin, states.map(|states| states[0].1.series[0].numbers[0]))

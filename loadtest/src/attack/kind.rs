@@ -69,7 +69,8 @@ impl Attack {
         const HUGE_PAGE: &str = "metrics_path: /many-series, params: {series: ['18000000']}";
         match self {
             Self::Aggregation => {
-                let form = r#"start=0&end=10999&step=1&query=topk by (v) (1, count_values("v", vector(time())))"#;
+                // Each series has a value at the first and at the last steps, and so a slot for most steps.
+                let form = r#"start=0&end=10999&step=1&query=topk by (v) (1, count_values("v", vector(time() %25 5500)))"#;
                 requests::form(cluster, "query_range", form, MEMORY).await
             }
             Self::Subquery => {

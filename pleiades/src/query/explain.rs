@@ -70,6 +70,8 @@ fn ingesters(ingesters: &[Value]) -> String {
     let row = |ingester: &Value| {
         let [shards, series, samples, bytes] =
             ["shards", "series", "samples", "bytes"].map(|name| ingester[name].to_string());
+        // Earlier releases do not have this field.
+        let summarized = ingester["summarizedSamples"].as_u64().unwrap_or(0);
         let hedged = (ingester["hedged"] == true).then_some("slow, replaced by other replicas");
         let note = ingester["error"].as_str().or(hedged).unwrap_or_default();
         [
@@ -77,6 +79,7 @@ fn ingesters(ingesters: &[Value]) -> String {
             shards,
             series,
             samples,
+            summarized.to_string(),
             bytes,
             millis(&ingester["seconds"]),
             note.to_owned(),
@@ -87,6 +90,7 @@ fn ingesters(ingesters: &[Value]) -> String {
         ("SHARDS", Right),
         ("SERIES", Right),
         ("SAMPLES", Right),
+        ("SUMMARIZED", Right),
         ("BYTES", Right),
         ("TIME", Right),
         ("", Left),

@@ -46,6 +46,7 @@ impl OpenMetrics {
         };
         let imported = import.pages(Pages::new(input));
         import.db.sync()?;
+        import.db.compact(open::now())?;
         imported.map_err(|error| match import.n_samples - import.n_rejected {
             0 => anyhow!("import {name}: {error:#}; nothing was stored"),
             n => anyhow!(

@@ -76,7 +76,7 @@ impl Dump {
                     }
                     let values = series.values.to_numbers();
                     for (i, at) in times(&slice, series).enumerate() {
-                        if !range.contains(at) {
+                        if !range.contains(at) || model::is_deleted_nan(values[i]) {
                             continue;
                         }
                         let value = match series.histograms.get(i) {

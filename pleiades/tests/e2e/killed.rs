@@ -1,5 +1,7 @@
 //! Repeated `kill -9` under load: samples that a query returned are not lost, no wrong samples appear, and the store
 //! stays consistent.
+mod sealing;
+
 use std::{collections::BTreeMap, fs, time::Duration};
 
 use rustix::process::Signal;
@@ -13,6 +15,11 @@ const KILLS: u64 = 3;
 
 /// Values by labels and timestamp in milliseconds.
 type Samples = BTreeMap<(String, i64), f64>;
+
+fn n_kills() -> u64 {
+    let n_kills = std::env::var("KILLS").ok().and_then(|n| n.parse().ok());
+    n_kills.unwrap_or(KILLS)
+}
 
 /// Returns all stored samples. Asserts that each has the value that the target had at that time.
 async fn samples(api: &Api) -> Result<Samples, String> {
@@ -42,10 +49,9 @@ async fn a_process_killed_at_any_time_loses_no_sample_and_stores_no_wrong_one() 
     let pages = Pages::start().await;
     let config = dir.path().join("prometheus.yml");
     fs::write(&config, pages.config_with_known_values(TARGETS, "200ms")).unwrap();
-    let kills = std::env::var("KILLS").ok().and_then(|n| n.parse().ok());
     let data = dir.path().join("data");
     let mut before = Samples::new();
-    for kill in 0..kills.unwrap_or(KILLS) {
+    for kill in 0..n_kills() {
         let (process, api) = start_all(&config, &data, &[]).await;
         let answered = until(
             "all samples are back, and new ones are stored",

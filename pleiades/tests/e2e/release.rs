@@ -1,15 +1,15 @@
 //! What a release has stored has the same content in this build.
 //!
 //! `testdata/release/README.md` describes the fixtures.
-use std::{collections::BTreeMap, fs, path::Path, time::Duration};
+use std::{collections::BTreeMap, fs, time::Duration};
 
 use rustix::process::Signal;
 use serde::Deserialize;
 use serde_json::Value;
-use tempfile::TempDir;
-use tokio::process::Command;
 
-use crate::support::{Api, BINARY, Cluster, clean, equal, now, pleiades, start_all, turn, until};
+use crate::support::{
+    Api, Cluster, assert_samples, equal, pleiades_at, start_all, turn, unpack, until,
+};
 
 const SOON: Duration = Duration::from_secs(20);
 
@@ -32,45 +32,6 @@ struct Answer {
     path: String,
     key: String,
     value: Value,
-}
-
-async fn unpack(archive: &Path) -> TempDir {
-    let dir = tempfile::tempdir().unwrap();
-    let mut unpack = clean(Command::new("tar"));
-    unpack.arg("-xf").arg(archive).arg("-C").arg(dir.path());
-    assert!(unpack.status().await.unwrap().success());
-    dir
-}
-
-/// Asserts that the data directory `data` is undamaged and has exactly the sorted samples `expected`.
-async fn assert_samples(data: &Path, expected: &[impl AsRef<str>]) {
-    let data = data.display().to_string();
-    let verified = pleiades(&["tsdb", "verify", "--data-dir", &data]).await;
-    assert!(verified.status.success(), "{verified:?}");
-    let dumped = pleiades(&["tsdb", "dump", &data]).await;
-    assert!(dumped.status.success(), "{dumped:?}");
-    let mut samples: Vec<&str> = std::str::from_utf8(&dumped.stdout)
-        .unwrap()
-        .lines()
-        .collect();
-    samples.sort_unstable();
-    let mut pairs = samples.iter().zip(expected.iter().map(AsRef::as_ref));
-    assert_eq!(pairs.find(|(have, wanted)| *have != wanted), None, "{data}");
-    assert_eq!(samples.len(), expected.len(), "{data}");
-}
-
-/// Returns a command for `pleiades` whose wall clock starts at `seconds`.
-async fn pleiades_at(seconds: i64, dir: &Path) -> Command {
-    fs::write(dir.join("clock.c"), include_str!("support/shifted_clock.c")).unwrap();
-    let mut compile = clean(Command::new("cc"));
-    compile
-        .current_dir(dir)
-        .args(["-shared", "-fPIC", "-oclock.so", "clock.c"]);
-    compile.arg(format!("-DOFFSET={}L", seconds - now() as i64));
-    assert!(compile.status().await.unwrap().success());
-    let mut command = clean(Command::new(BINARY));
-    command.env("LD_PRELOAD", dir.join("clock.so"));
-    command
 }
 
 #[tokio::test(flavor = "multi_thread")]

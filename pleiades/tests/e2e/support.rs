@@ -4,6 +4,8 @@ mod cluster;
 mod native;
 mod pages;
 mod process;
+mod stored;
+mod write_request;
 
 use std::{
     fmt::Debug,
@@ -20,6 +22,8 @@ pub(crate) use self::{
     cluster::Cluster,
     pages::{Pages, known_value},
     process::{BINARY, Process, clean, free_address, has_ended, pleiades, without_privileges},
+    stored::{assert_same_samples, assert_samples, pleiades_at, problems, stored_samples, unpack},
+    write_request::write_request,
 };
 
 /// How long a server may take to start.

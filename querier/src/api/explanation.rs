@@ -31,6 +31,7 @@ pub(super) fn write(fields: &mut Fields<'_>, explanation: &Explanation, text: &s
             .integer("shards", work.shards.len() as i64)
             .integer("series", work.n_series as i64)
             .integer("samples", work.n_samples as i64)
+            .integer("summarizedSamples", work.n_omitted as i64)
             .integer("bytes", work.n_bytes as i64);
         fields.boolean("hedged", work.is_hedged);
     });

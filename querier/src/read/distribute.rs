@@ -19,6 +19,7 @@ use cluster::{
 };
 use coverage::Coverage;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use merge::Slices;
 use model::{Damage, GroupContent, GroupSummary, NodeId, Outcome, SummaryOptions};
 use parking_lot::Mutex;
 use proto::v1;
@@ -30,7 +31,7 @@ use self::{
     jobs::PinnedReplicas,
 };
 use super::{
-    Answers, Data, Gaps, Ingesters, Purpose, ReadError, Request, Response, Retry,
+    Answers, Data, Gaps, Ingesters, Purpose, ReadError, Request, Response, Retry, Shortcuts,
     completeness::Needed,
     damage,
     explain::{Explanation, id_of},
@@ -53,8 +54,7 @@ pub(super) struct Distribution<'a> {
     pub(super) scope: Scope,
     /// Receives the samples.
     pub(super) fetch: &'a Arc<Fetch>,
-    /// Whether replicas of pushed groups are compared without reading their samples, where possible.
-    pub(super) with_running_digests: bool,
+    pub(super) shortcuts: Shortcuts,
     /// The memory that the query may take in each ingester, in bytes.
     pub(super) max_memory: u64,
 }
@@ -131,6 +131,9 @@ impl Distribution<'_> {
             data.partials.entry(cut).or_default().push(partial);
         }
         data.slices = self.fetch.take();
+        if data.slices.iter().any(Slices::needs_raw_samples) {
+            return Err(Retry::NeedsRawSamples.into());
+        }
         let mut response = self.response(data, answers, needed);
         tracing::Span::current().record("groups", tracing::field::debug(&counts));
         response.explanation.groups = counts;
@@ -158,7 +161,7 @@ impl Distribution<'_> {
             let is_aggregated = self.aggregation_of(selection).is_some();
             (is_aggregated || !(is_alone || is_last_strategy)).then_some(SummaryOptions {
                 with_instances: is_aggregated,
-                with_running_digests: self.with_running_digests,
+                with_running_digests: self.shortcuts.running_digests,
                 without_content: is_alone,
             })
         };
@@ -168,6 +171,7 @@ impl Distribution<'_> {
                 .map(|(i, selection)| (selection.clone(), options(i)))
                 .collect(),
             max_memory: self.max_memory,
+            accepts_thinned: is_alone && !is_last_strategy && self.shortcuts.thinned_samples,
         };
         let survey = |(_, options): &(_, Option<_>)| Mutex::new(options.map(|_| Survey::default()));
         let reports = Arc::new(Reports {

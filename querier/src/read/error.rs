@@ -35,6 +35,9 @@ pub(crate) enum Retry {
     /// Too many running digests differ, so that exact ones are cheaper.
     #[error("running digests differ")]
     DigestsDiffer,
+    /// A thinned series would have to be merged with another group or replica.
+    #[error("a thinned series must be merged")]
+    NeedsRawSamples,
     /// The next attempt must use this strategy, for this reason.
     #[error("{1}")]
     Fallback(Strategy, String),

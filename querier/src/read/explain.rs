@@ -68,6 +68,8 @@ pub(crate) struct Work {
     pub(crate) shards: BTreeSet<Shard>,
     pub(crate) n_series: u64,
     pub(crate) n_samples: u64,
+    /// The number of further samples, for which summaries stood.
+    pub(crate) n_omitted: u64,
     /// The size of its responses.
     pub(crate) n_bytes: u64,
     /// The time until its last response was complete.
@@ -79,10 +81,17 @@ pub(crate) struct Work {
 }
 
 impl Work {
-    pub(crate) fn add(&mut self, groups: &[GroupKey], n_series: u64, n_samples: u64) {
+    pub(crate) fn add(
+        &mut self,
+        groups: &[GroupKey],
+        n_series: u64,
+        n_samples: u64,
+        n_omitted: u64,
+    ) {
         self.shards.extend(groups.iter().map(|key| key.shard()));
         self.n_series += n_series;
         self.n_samples += n_samples;
+        self.n_omitted += n_omitted;
     }
 }
 

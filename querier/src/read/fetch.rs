@@ -7,7 +7,7 @@ use std::{
     },
 };
 
-use merge::{Slices, n_bytes, n_samples};
+use merge::{Slices, n_bytes, n_omitted, n_samples};
 use model::{GroupSlice, NodeId};
 use parking_lot::Mutex;
 use runtime::RequestMemory;
@@ -56,7 +56,10 @@ impl Fetch {
     /// Adds `slice` like [`Self::add`], as the work of an ingester.
     pub(crate) fn receive(&self, node: NodeId, selection: usize, slice: GroupSlice) {
         let (n_series, n_samples) = (slice.series.len() as u64, n_samples(&slice) as u64);
-        self.record(node, |work| work.add(&[slice.group], n_series, n_samples));
+        let n_omitted = n_omitted(&slice);
+        self.record(node, |work| {
+            work.add(&[slice.group], n_series, n_samples, n_omitted)
+        });
         self.add(selection, slice);
     }
 

@@ -96,7 +96,10 @@ impl Gaps {
     /// Returns what is missing of `selections`, and in which shards.
     fn missing(&self, selections: &[Selection]) -> Option<(Missing, ShardSet)> {
         let (mut silent, mut lost) = (ShardTimes::new(), ShardTimes::new());
-        for Selection { matchers, range } in selections {
+        for Selection {
+            matchers, range, ..
+        } in selections
+        {
             let mut coverages = self.answers.all_coverages();
             let excluded = (self.catalogs.iter()).filter(|(_, last)| last.names.excludes(matchers));
             coverages.extend(excluded.map(|(node, last)| (*node, &*last.coverage)));

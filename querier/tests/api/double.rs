@@ -2,6 +2,7 @@
 mod discoverer;
 mod ingester;
 mod ruler;
+mod thinning;
 
 use std::{num::NonZeroU16, sync::Arc};
 

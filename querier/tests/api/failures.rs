@@ -276,10 +276,18 @@ async fn requests_end_at_the_memory_limit() {
     };
     let setup = Setup::default().query(settings);
     let cluster = setup.ingester(Healthy, one()).start().await;
-    let states =
-        r#"start=0&end=10999&step=1&query=topk by (v) (1, count_values("v", vector(time())))"#;
+    let ranked = |value: &str| {
+        format!(
+            r#"start=0&end=10999&step=1&query=topk by (v) (1, count_values("v", vector({value})))"#
+        )
+    };
+    // Each value is a series with one step.
+    let (status, body) = cluster.post("/api/v1/query_range", &ranked("time()")).await;
+    assert_eq!(status, 200, "{body}");
+    // Each value returns, so that its series spans thousands of steps.
+    let states = ranked("time() %25 5000");
     for (path, form) in [
-        ("query_range", states),
+        ("query_range", states.as_str()),
         ("query", "query=vector(time()^time()^time())[49999s:1ms]"),
         ("query", &format!("query=1{}", "&a".repeat(100_000))),
     ] {

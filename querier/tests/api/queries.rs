@@ -240,3 +240,30 @@ async fn errors_have_the_messages_and_codes_of_prometheus() {
     "#]],
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn thinned_series_are_read_again_if_they_must_be_merged() {
+    let count = async |instances: [&str; 2], parameters: &str| {
+        let slice = |(key, instance)| {
+            let labels = [("__name__", "x"), ("instance", instance)];
+            group(key, 0, &[(&labels, &[Some(1.0); 5])])
+        };
+        let slices = (1..).zip(instances).map(slice).collect();
+        let cluster = Setup::default()
+            .ingester(Behaviour::Thinning, slices)
+            .start()
+            .await;
+        let path =
+            format!("/api/v1/query?query=sum(count_over_time(x[5m]))&explain=true{parameters}");
+        let (_, body) = cluster.get(&path).await;
+        let body: serde_json::Value = serde_json::from_str(&body).unwrap();
+        let summarized = &body["data"]["explanation"]["ingesters"][0]["summarizedSamples"];
+        format!("{} {summarized}", body["data"]["result"][0]["value"][1])
+    };
+    assert_eq!(count(["a", "b"], "").await, r#""10" 6"#);
+    assert_eq!(count(["a", "a"], "").await, r#""5" 0"#);
+    assert_eq!(
+        count(["a", "b"], "&strategy=all-replicas").await,
+        r#""10" 0"#
+    );
+}

@@ -136,6 +136,22 @@ pub(super) fn check_stand_ins(evidence: &Evidence<'_>) -> Option<String> {
     ))
 }
 
+/// Checks that old samples are sealed before the next fault starts, which would otherwise meet no sealed day.
+pub(super) fn check_sealing(evidence: &Evidence<'_>) -> Option<String> {
+    let pushes = evidence.faults.iter().find(|f| f.kind == Kind::OldPushes)?;
+    let starts = evidence.faults.iter().map(|fault| fault.from);
+    let next = starts.filter(|from| *from > pushes.to).min();
+    let next = next.unwrap_or(evidence.end);
+    let n_sealed = evidence
+        .seen
+        .sealed_at
+        .values()
+        .filter(|at| **at < next)
+        .count();
+    (n_sealed < REPLICATION_FACTOR.get())
+        .then(|| format!("only {n_sealed} ingesters have sealed a day until {next:?}"))
+}
+
 fn lacks_copies(audit: &Audit, push: &Push) -> bool {
     let sample = (group(push), push.time);
     let inventories = audit.inventories.iter();

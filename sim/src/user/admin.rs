@@ -10,6 +10,9 @@ use tracing::info;
 use super::{Push, RETRY, Session, millis, push::DELETED};
 use crate::{cluster::EPOCH, host::Host};
 
+/// The counter of the days that an ingester has sealed.
+const SEALED_DAYS: &str = "pleiades_ingester_sealed_days_total";
+
 /// A deletion of the samples of [`DELETED`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deletion {
@@ -103,6 +106,22 @@ pub(super) async fn probe_readiness(session: Session) {
         }
         if is_ready {
             session.user.with(|seen| seen.ready_at = at);
+        }
+    }
+}
+
+/// Records when each ingester first reports a sealed day, if there is a history.
+pub(super) async fn probe_sealing(session: Session) {
+    loop {
+        sleep(4 * RETRY).await;
+        for host in session.ingesters() {
+            let is_awaited = session
+                .user
+                .with(|seen| seen.orders.has_history && !seen.sealed_at.contains_key(&host));
+            if is_awaited && session.client(host).metric(SEALED_DAYS).await > Some(0) {
+                let at = session.now();
+                session.user.with(|seen| seen.sealed_at.insert(host, at));
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{
     START, Session,
-    push::{DELETED, LATE, PUSHED},
+    push::{DELETED, LATE, OLD, PUSHED},
 };
 use crate::{
     cluster::{EPOCH, grpc},
@@ -67,7 +67,7 @@ async fn inventory(session: &Session, channels: &Channels, host: Host) -> Option
     let mut rpc = IngesterRpc::new(channels.to(&grpc(host)).ok()?);
     let answer = rpc.coverage(v1::CoverageRequest::default()).await.ok()?;
     let coverage = Coverage::try_from(answer.into_inner().coverage?).expect("coverage decodes");
-    let names = format!("up|{PUSHED}|{DELETED}|{LATE}");
+    let names = format!("up|{PUSHED}|{DELETED}|{LATE}|{OLD}");
     let matcher = Matcher::new(MatchOp::Regex, "__name__", &names).expect("names are literals");
     let request = v1::SelectRequest {
         selector: Some([matcher].as_slice().into()),

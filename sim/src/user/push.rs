@@ -7,12 +7,20 @@ use tokio::time::sleep;
 use super::{RETRY, START, Session, millis};
 use crate::{client::Series, host::Host};
 
-/// The metrics: an ordinary one, the one that deletions select, and one whose samples arrive late.
+/// The metrics: an ordinary one, the one that deletions select, one whose samples arrive hours late, and one of old days.
 pub(super) const PUSHED: &str = "pushed";
 pub(super) const DELETED: &str = "deleted";
 pub(super) const LATE: &str = "late";
+pub(super) const OLD: &str = "old";
 /// The age of the samples of [`LATE`] when they are pushed, in milliseconds.
 pub(super) const LATE_AGE: i64 = 3 * 3_600_000;
+/// The ages in days of the first writes of [`OLD`], which lie in several volumes. Further writes have the last age.
+const OLD_DAYS: [i64; 8] = [40, 39, 24, 12, 7, 6, 3, 2];
+const DAY: i64 = 24 * 3_600_000;
+/// The greatest age of a sample of [`OLD`] when it is pushed, in milliseconds.
+pub(super) const MAX_OLD_AGE: i64 = OLD_DAYS[0] * DAY;
+/// The number of samples in a write of [`OLD`]. Fewer would stay in the head, which is not sealed.
+const N_OLD_SAMPLES: i64 = 64;
 /// The number of series of each metric.
 const N_SERIES: usize = 4;
 /// The pause between two writes of a series.
@@ -28,11 +36,12 @@ pub(crate) struct PushedSeries {
 impl PushedSeries {
     pub(super) fn all() -> impl Iterator<Item = Self> {
         let of_metric = |metric| (0..N_SERIES).map(move |number| Self { metric, number });
-        [PUSHED, DELETED, LATE].into_iter().flat_map(of_metric)
+        [PUSHED, DELETED, LATE, OLD].into_iter().flat_map(of_metric)
     }
 
+    /// Returns true if the samples are pushed long after their timestamps.
     pub(crate) fn is_late(self) -> bool {
-        self.metric == LATE
+        [LATE, OLD].contains(&self.metric)
     }
 
     /// Returns the series as an answer names it.
@@ -85,21 +94,37 @@ impl fmt::Display for Push {
 /// Pushes one sample after the other, and repeats each write until it is acknowledged.
 pub(super) async fn run(session: Session, series: PushedSeries) {
     let (querier, labels) = (session.client(Host::Querier(0)), series.labels());
-    let age = if series.is_late() { LATE_AGE } else { 0 };
+    let mut old_days = OLD_DAYS.into_iter();
     sleep(START + PAUSE * series.number as u32 / N_SERIES as u32).await;
     loop {
         sleep(PAUSE).await;
-        if series.is_late() && !session.user.with(|seen| seen.orders.push_late) {
+        let age = session.user.with(|seen| match series.metric {
+            LATE => seen.orders.push_late.then_some(LATE_AGE),
+            OLD if seen.orders.push_old => {
+                Some(old_days.next().unwrap_or(OLD_DAYS[OLD_DAYS.len() - 1]) * DAY)
+            }
+            OLD => None,
+            _ => Some(0),
+        });
+        let Some(age) = age else {
             continue;
-        }
+        };
         if series.metric == PUSHED && session.user.with(|seen| seen.orders.push_rivals) {
             push_rival(&session, series).await;
         }
         let first_attempt = session.now();
         let time = millis(first_attempt) - age;
+        let n_samples = if series.metric == OLD {
+            N_OLD_SAMPLES
+        } else {
+            1
+        };
+        // The last sample stands for the whole write in the checks.
+        let times = time + 1 - n_samples..=time;
+        let samples = Vec::from_iter(times.map(|time| (time, time as f64)));
         let (last_attempt, rejection) = loop {
             let attempt = session.now();
-            match querier.push(&labels, time, time as f64).await {
+            match querier.push(&labels, &samples).await {
                 Ok((status, _)) if status.is_success() => break (attempt, None),
                 Ok((status, text)) if status.is_client_error() => break (attempt, Some(text)),
                 Ok(_) | Err(_) => sleep(4 * RETRY).await,
@@ -127,7 +152,7 @@ async fn push_rival(session: &Session, series: PushedSeries) {
         return;
     };
     let (querier, labels) = (session.client(Host::Querier(0)), series.labels());
-    let answer = querier.push(&labels, of.time, -1.0).await;
+    let answer = querier.push(&labels, &[(of.time, -1.0)]).await;
     let status = answer.ok().map(|(status, _)| status);
     if !status.is_some_and(|status| status.is_client_error()) {
         let is_accepted = status.is_some_and(|status| status.is_success());

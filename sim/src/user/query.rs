@@ -5,7 +5,7 @@ use tokio::time::sleep;
 
 use super::{
     START, Session, millis,
-    push::{DELETED, LATE, LATE_AGE, PUSHED},
+    push::{DELETED, LATE, LATE_AGE, MAX_OLD_AGE, OLD, PUSHED},
     settled,
 };
 use crate::{
@@ -62,7 +62,8 @@ pub(super) async fn run(session: Session, network: Network, seed: u64) {
         let ingesters = session.ingesters();
         let without = ingesters.get(rng.below(2 * ingesters.len().max(1)));
         if !user.with(|seen| seen.orders.finish) {
-            let is_late = user.with(|seen| seen.orders.push_late) && rng.below(2) == 0;
+            let is_late = user.with(|seen| seen.orders.push_late || seen.orders.has_history);
+            let is_late = is_late && rng.below(2) == 0;
             ask(&session, &network, without.copied(), is_late).await;
         } else if is_healed(&session, &network, ingesters).await {
             return std::future::pending().await;
@@ -74,12 +75,13 @@ pub(super) async fn run(session: Session, network: Network, seed: u64) {
 async fn is_healed(session: &Session, network: &Network, ingesters: Vec<Host>) -> bool {
     let unsettled = settled::check(session).await.err();
     let is_settled = unsettled.is_none();
-    let first = session.user.with(|seen| {
+    let (first, has_history) = session.user.with(|seen| {
         seen.unsettled = unsettled;
-        seen.queries.len()
+        (seen.queries.len(), seen.orders.has_history)
     });
     for without in [None].into_iter().chain(ingesters.into_iter().map(Some)) {
-        if !ask(session, network, without, false).await {
+        let is_repaired = async |is_late| ask(session, network, without, is_late).await;
+        if !is_repaired(false).await || (has_history && !is_repaired(true).await) {
             return false;
         }
     }
@@ -97,9 +99,16 @@ async fn ask(session: &Session, network: &Network, without: Option<Host>, is_lat
     network.refuse(without.map(|host| [querier, host]));
     let at = session.now();
     let age = if is_late { LATE_AGE } else { 0 };
-    let range = (millis(START) - age, millis(at) - age);
-    let selector =
-        format!("{{__name__=~\"up|{CLOCK}|{DERIVED}|{PUSHED}|{DELETED}|{LATE}|{RECORDED}\"}}");
+    let has_history = session.user.with(|seen| seen.orders.has_history);
+    let greatest_age = if is_late && has_history {
+        MAX_OLD_AGE
+    } else {
+        age
+    };
+    let range = (millis(START) - greatest_age, millis(at) - age);
+    let selector = format!(
+        "{{__name__=~\"up|{CLOCK}|{DERIVED}|{PUSHED}|{DELETED}|{LATE}|{OLD}|{RECORDED}\"}}"
+    );
     let answer = session.client(querier).query(&selector, range).await;
     network.refuse(None);
     let query = Query {

@@ -32,7 +32,7 @@ export type Value =
 export interface Explanation {
   /** The vectors in the expression, each before its operands. */
   parts: Part[];
-  ingesters: { id: string; seconds?: number; error?: string; shards: number; series: number; samples: number; bytes: number; hedged: boolean }[];
+  ingesters: { id: string; seconds?: number; error?: string; shards: number; series: number; samples: number; summarizedSamples?: number; bytes: number; hedged: boolean }[];
   /** The number of ingesters that have none of the selected metrics or jobs, and were not asked. */
   /** The number of targets by how their samples were read. */
   groups: { handling: string; count: number }[];

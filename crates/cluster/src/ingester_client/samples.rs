@@ -15,7 +15,7 @@ use runtime::TracedChannel;
 use tonic::{Code, Status, Streaming};
 
 use super::{IngesterClient, IngesterError};
-use crate::{Aggregation, Pin, ReadBatch, ReadBatches, SummaryRequest, partial};
+use crate::{Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest, partial};
 
 /// The coverage of an ingester, and a pin if it has sent summaries.
 type Summarized = (Arc<Coverage>, Option<Arc<dyn Pin>>);
@@ -192,13 +192,19 @@ impl Pin for RemotePin {
         self: Arc<Self>,
         selection: usize,
         groups: Vec<GroupKey>,
-        aggregation: Option<Aggregation>,
+        mode: ReadMode,
     ) -> ReadBatches {
         let request = v1::ReadRequest {
             pin: self.id,
             selection: selection as u32,
             groups: groups.iter().map(|key| key.0).collect(),
-            query: aggregation.map(|query| partial::query_message(&query.text, &query.plan)),
+            query: match &mode {
+                ReadMode::Aggregated(query) => {
+                    Some(partial::query_message(&query.text, &query.plan))
+                }
+                ReadMode::Raw | ReadMode::Thinned => None,
+            },
+            accepts_thinned: matches!(mode, ReadMode::Thinned),
         };
         let mut client = self.client.pushdown();
         let call = async move { Ok(client.read(request).await?.into_inner()) };
@@ -212,6 +218,7 @@ impl Pin for RemotePin {
                 empty: message.empty_groups.into_iter().map(GroupKey).collect(),
                 n_series: message.n_series,
                 n_samples: message.n_samples,
+                n_omitted: message.n_omitted,
                 ..ReadBatch::default()
             })
         };

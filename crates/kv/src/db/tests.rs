@@ -298,3 +298,88 @@ fn compaction_frees_the_space_of_overwritten_entries() {
         Some(b"x".to_vec())
     );
 }
+
+#[test]
+fn any_number_of_generations_takes_a_bounded_number_of_column_families() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open(folder.path());
+    let name = |i: usize| format!("days-{i}");
+    for i in 0..40 {
+        db.create_family(&name(i)).unwrap();
+        let own = i.to_string();
+        db.write(put(&name(i), &[("", ""), (&own, "written")]))
+            .unwrap();
+        let ingested = (b"z".to_vec(), vec![i as u8; 1 << 10]);
+        db.ingest(&name(i), &mut [Ok(ingested)].into_iter())
+            .unwrap();
+    }
+    db.drop_family(&name(20)).unwrap();
+    drop(db);
+
+    let db = open(folder.path());
+    assert_eq!(
+        (
+            db.families().unwrap().len(),
+            db.families.column_families().len()
+        ),
+        (39, 7)
+    );
+    assert_eq!(keys(&db, &name(20), KeyRange::ALL), [""; 0]);
+    for i in [19, 21, 39] {
+        assert_eq!(
+            keys(&db, &name(i), KeyRange::ALL),
+            ["", &i.to_string(), "z"]
+        );
+        assert_eq!(
+            keys(&db, &name(i), KeyRange::between("0", "z")),
+            [i.to_string()]
+        );
+        let last = db.last(&name(i), KeyRange::ALL).unwrap();
+        assert_eq!(last, Some((b"z".to_vec(), vec![i as u8; 1 << 10])));
+        assert!(db.size_bytes(&name(i)).unwrap() > 0);
+    }
+    let mut batch = Batch::new();
+    batch.delete_range(&name(21), KeyRange::starting_at("1"));
+    db.write(batch).unwrap();
+    assert_eq!(keys(&db, &name(21), KeyRange::ALL), [""]);
+    assert_eq!(db.get(&name(22), b"22").unwrap().unwrap(), b"written");
+
+    (0..40).for_each(|i| db.drop_family(&name(i)).unwrap());
+    assert_eq!(db.families.column_families(), [""; 0]);
+    db.create_family(&name(39)).unwrap();
+    assert_eq!(keys(&db, &name(39), KeyRange::ALL), [""; 0]);
+}
+
+#[test]
+fn the_space_of_dropped_guests_is_reclaimed() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open(folder.path());
+    let noise = |i: u64| {
+        Vec::from_iter((0..1 << 13).flat_map(|n: u64| (n + i).wrapping_pow(9).to_le_bytes()))
+    };
+    for i in 0..12 {
+        let (written, ingested, mut batch) = (
+            format!("written-{i}"),
+            format!("ingested-{i}"),
+            Batch::new(),
+        );
+        db.create_family(&written).unwrap();
+        db.create_family(&ingested).unwrap();
+        batch.put(&written, "key", noise(i));
+        db.write(batch).unwrap();
+        db.ingest(
+            &ingested,
+            &mut [Ok((b"key".to_vec(), noise(i)))].into_iter(),
+        )
+        .unwrap();
+    }
+    db.truncate_log().unwrap();
+    let before = db.usage().unwrap().file_bytes;
+    for i in 0..11 {
+        db.drop_family(&format!("written-{i}")).unwrap();
+        db.drop_family(&format!("ingested-{i}")).unwrap();
+    }
+    db.truncate_log().unwrap();
+    assert!(db.usage().unwrap().file_bytes < before / 10);
+    assert_eq!(db.get("ingested-11", b"key").unwrap(), Some(noise(11)));
+}

@@ -82,34 +82,32 @@ impl Evaluator<'_> {
     ) -> Result<Groups<GroupAccumulator<A>>, EvalError> {
         let is_sum = matches!(A::HISTOGRAMS, HistogramPolicy::Sum | HistogramPolicy::Avg);
         let mut may_overflow = false;
-        let new = || GroupAccumulator::<A>::new(grid.len);
         let add = |group: &mut GroupAccumulator<A>, series: &EvalSeries, notes: &mut Notes| {
             // With `NameRemoval::Optional`, a series may still have a name that annotations must not mention.
             let has_name = self.options.delayed_name_removal || !series.drop_name;
             let name = has_name.then(|| series.labels.metric_name());
-            group.add(&series.column, name.unwrap_or_default(), notes);
             may_overflow |= is_divided && is_sum && series.column.has_finite_above(MAX_SUMMAND);
+            group.add(&series.column, name.unwrap_or_default(), notes)
         };
-        let groups = self.collect_groups(call, grid, new, add)?;
+        let groups = self.collect_groups(call, grid, GroupAccumulator::new, add)?;
         if may_overflow {
             return Err(EvalError::Indivisible("the sum may overflow"));
         }
         Ok(groups)
     }
 
-    /// Evaluates the argument and adds each series to the state of its group.
+    /// Evaluates the argument and adds each series to the state of its group. `add` returns by how many samples the state has grown.
     fn collect_groups<G>(
         &self,
         call: &AggregateCall,
         grid: Grid,
         new: impl Fn() -> G,
-        mut add: impl FnMut(&mut G, &EvalSeries, &mut Notes),
+        mut add: impl FnMut(&mut G, &EvalSeries, &mut Notes) -> usize,
     ) -> Result<Groups<G>, EvalError> {
         let (mut groups, mut notes) = (Groups::new(), Notes::default());
         let mut add_series = |series: EvalSeries| {
             let group = groups.of_series(&call.grouping, &series.labels, series.drop_name, &new);
-            add(group, &series, &mut notes);
-            Ok(())
+            self.replace_samples(series.column.size(), add(group, &series, &mut notes))
         };
         let (part, arg) = match &*call.arg {
             VectorOp::Measured(part, arg) => (Some(*part), &**arg),

@@ -69,7 +69,7 @@ impl Evaluator<'_> {
         };
         let mut notes = StepNotes::default();
         let mut apply_to_values = |column: &Column| {
-            let mut results = Column::empty(grid.len);
+            let mut results = Column::default();
             for i in column.steps().iter() {
                 let Some(value) = column.value(i) else {
                     continue;
@@ -99,11 +99,13 @@ impl Evaluator<'_> {
         let mut names = drops_name(*op, *return_bool)
             .then(|| NameRemover::new(vector.has_one_name(), self.options.delayed_name_removal));
         self.vector(vector, grid, &mut |mut series: EvalSeries| {
-            if series.column.has_histograms() || op.is_trim() {
-                series.column = apply_to_values(&series.column);
-            } else {
-                series.column.filter_map_floats(apply_to_float);
-            }
+            self.update(&mut series.column, |column| {
+                if column.has_histograms() || op.is_trim() {
+                    *column = apply_to_values(column);
+                } else {
+                    column.filter_map_floats(apply_to_float);
+                }
+            })?;
             if series.column.is_empty() {
                 return Ok(());
             }

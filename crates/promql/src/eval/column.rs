@@ -1,11 +1,11 @@
 //! The values of one series at the steps of a grid.
-use std::{borrow::Cow, sync::Arc};
+use std::{borrow::Cow, ops::Range, sync::Arc};
 
 use model::{Histogram, Labels, Value};
 
-use super::{EvalResult, step_set::StepSet};
+use super::{EvalResult, step_set::StepSet, step_vec::StepVec};
 
-/// Grids with more steps than this are charged for steps without a value too, see [`Column::size`].
+/// Columns that span more steps than this are charged for steps without a value too, see [`Column::size`].
 const HUGE_GRID: usize = 20_000;
 
 /// A series under evaluation.
@@ -38,36 +38,37 @@ impl EvalSeries {
 }
 
 /// An optional value per step, either a float or a histogram.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Column {
-    /// One float per step; arbitrary at steps that are not in `float_steps`.
-    floats: Vec<f64>,
+    /// The floats of at least `float_steps`; arbitrary at other steps.
+    floats: StepVec<f64>,
     float_steps: StepSet,
     /// `None` for most series, which have floats only.
     histograms: Option<Box<Histograms>>,
 }
 
 /// The histograms of a column. No step has both a float and a histogram.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Histograms {
-    by_step: Vec<Option<Arc<Histogram>>>,
+    by_step: StepVec<Option<Arc<Histogram>>>,
     steps: StepSet,
 }
 
 impl Column {
-    /// Returns a column without a value at any of `len` steps.
-    pub(crate) fn empty(len: usize) -> Self {
-        Self::new(vec![0.0; len], StepSet::empty(len))
+    /// Returns a column without values that has room for floats at `steps`.
+    pub(crate) fn over(steps: Range<usize>) -> Self {
+        let floats = StepVec::new(steps.start, vec![0.0; steps.len()]);
+        Self::new(floats, StepSet::with_room(&steps))
     }
 
     /// Returns a column that has a float at every step.
     pub(crate) fn full(floats: Vec<f64>) -> Self {
         let steps = StepSet::full(floats.len());
-        Self::new(floats, steps)
+        Self::new(StepVec::new(0, floats), steps)
     }
 
     /// Returns a column that has the float in `floats` at each of `steps`.
-    pub(crate) fn new(floats: Vec<f64>, steps: StepSet) -> Self {
+    pub(crate) fn new(floats: StepVec<f64>, steps: StepSet) -> Self {
         Self {
             floats,
             float_steps: steps,
@@ -75,9 +76,14 @@ impl Column {
         }
     }
 
-    /// Returns a float for each step, which is arbitrary at steps without one.
-    pub(crate) fn all_floats(&self) -> &[f64] {
+    /// Returns a float for each step from the first to the last one that has a float. It is arbitrary at steps without one.
+    pub(crate) fn all_floats(&self) -> &StepVec<f64> {
         &self.floats
+    }
+
+    /// Returns the steps from the first to the last value.
+    pub(crate) fn span(&self) -> Range<usize> {
+        self.steps().span()
     }
 
     /// Returns the float at step `i`.
@@ -87,7 +93,7 @@ impl Column {
 
     /// Returns the histogram at step `i`.
     pub(crate) fn histogram(&self, i: usize) -> Option<&Arc<Histogram>> {
-        self.histograms.as_ref()?.by_step[i].as_ref()
+        self.histograms.as_ref()?.by_step.get(i)?.as_ref()
     }
 
     /// Returns the float or histogram at step `i`.
@@ -99,21 +105,16 @@ impl Column {
     }
 
     /// Sets the float of step `i`, which must not have a histogram.
+    #[inline]
     pub(crate) fn set_float(&mut self, i: usize, value: f64) {
-        self.floats[i] = value;
+        *self.floats.entry(i) = value;
         self.float_steps.insert(i);
     }
 
     /// Sets the histogram of step `i`, which must not have a float.
     pub(crate) fn set_histogram(&mut self, i: usize, histogram: Arc<Histogram>) {
-        let len = self.floats.len();
-        let histograms = self.histograms.get_or_insert_with(|| {
-            Box::new(Histograms {
-                by_step: vec![None; len],
-                steps: StepSet::empty(len),
-            })
-        });
-        histograms.by_step[i] = Some(histogram);
+        let histograms = self.histograms.get_or_insert_default();
+        *histograms.by_step.entry(i) = Some(histogram);
         histograms.steps.insert(i);
     }
 
@@ -150,9 +151,7 @@ impl Column {
     /// Returns the steps that have a histogram, with the histograms, in ascending order.
     pub(crate) fn histograms(&self) -> impl Iterator<Item = (usize, &Arc<Histogram>)> {
         let by_step = self.histograms.iter().flat_map(|h| h.by_step.iter());
-        by_step
-            .enumerate()
-            .filter_map(|(i, histogram)| Some((i, histogram.as_ref()?)))
+        by_step.filter_map(|(i, histogram)| Some((i, histogram.as_ref()?)))
     }
 
     /// Returns whether a finite float has a greater magnitude than `limit`.
@@ -160,6 +159,7 @@ impl Column {
         let is_above = |value: f64| (value.abs() > limit) & value.is_finite();
         // The first pass includes steps without a value, which allows vectorization.
         self.floats
+            .items()
             .iter()
             .fold(false, |any, value| any | is_above(*value))
             && self.floats().any(|(_, value)| is_above(value))
@@ -178,9 +178,9 @@ impl Column {
     /// Returns the size of the column in samples, the unit of the query's sample limit.
     ///
     /// Steps without a value are free up to [`HUGE_GRID`]. No range query has more steps, but a subquery such as
-    /// `x[1y:1s]` does, and its columns take memory even where they are empty.
+    /// `x[1y:1s]` does, and its columns take memory even in the gaps between their values.
     pub(crate) fn size(&self) -> usize {
-        let n_floats = match self.floats.len() {
+        let n_floats = match self.floats.items().len() {
             len if len > HUGE_GRID => self.float_steps.count().max(len / 4),
             _ => self.float_steps.count(),
         };
@@ -204,7 +204,7 @@ impl Column {
         let Some(histograms) = &mut self.histograms else {
             return;
         };
-        for (i, histogram) in histograms.by_step.iter_mut().enumerate() {
+        for (i, histogram) in histograms.by_step.iter_mut() {
             if !keep(i) && histogram.take().is_some() {
                 histograms.steps.remove(i);
             }
@@ -222,14 +222,14 @@ impl Column {
     /// Applies `f` to each float and removes all histograms.
     pub(crate) fn map_floats(&mut self, f: impl Fn(f64) -> f64) {
         // Computing steps without a value too is harmless and allows vectorization.
-        self.floats.iter_mut().for_each(|v| *v = f(*v));
+        self.floats.iter_mut().for_each(|(_, v)| *v = f(*v));
         self.histograms = None;
     }
 
     /// Replaces each float by `f(step, float)`, if that returns one, and removes all histograms.
     pub(crate) fn filter_map_floats(&mut self, f: impl Fn(usize, f64) -> Option<f64>) {
         self.histograms = None;
-        for i in 0..self.floats.len() {
+        for i in self.floats.span() {
             if self.float_steps.contains(i) {
                 match f(i, self.floats[i]) {
                     Some(value) => self.floats[i] = value,
@@ -242,14 +242,14 @@ impl Column {
     /// Applies `f` to each histogram.
     pub(crate) fn map_histograms(&mut self, f: impl Fn(&Arc<Histogram>) -> Arc<Histogram>) {
         if let Some(histograms) = &mut self.histograms {
-            let by_step = histograms.by_step.iter_mut();
+            let by_step = histograms.by_step.iter_mut().map(|(_, h)| h);
             by_step.flatten().for_each(|h| *h = f(h));
         }
     }
 
     /// Negates all values.
     pub(crate) fn negate(&mut self) {
-        self.floats.iter_mut().for_each(|v| *v = -*v);
+        self.floats.iter_mut().for_each(|(_, v)| *v = -*v);
         self.map_histograms(|histogram| {
             let mut negative = (**histogram).clone();
             negative.multiply(-1.0);
@@ -262,6 +262,7 @@ impl Column {
         if self.steps().overlaps(&other.steps()) {
             return false;
         }
+        self.floats.cover(other.float_steps.span(), 0.0);
         for (i, value) in other.floats() {
             self.floats[i] = value;
         }
@@ -276,7 +277,7 @@ impl Column {
     pub(crate) fn repeat_first(&self, len: usize) -> Self {
         let mut column = match self.float(0) {
             Some(value) => return Self::full(vec![value; len]),
-            None => Self::empty(len),
+            None => Self::default(),
         };
         if let Some(histogram) = self.histogram(0) {
             (0..len).for_each(|i| column.set_histogram(i, Arc::clone(histogram)));

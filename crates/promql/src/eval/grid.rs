@@ -1,5 +1,7 @@
 //! The instants at which an expression is evaluated.
-use model::{Millis, Steps};
+use std::ops::Range;
+
+use model::{HistogramSample, Millis, Sample, Steps};
 
 use super::sample_stats::StepAccounting;
 use crate::plan::{QueryOptions, selections::next_multiple, tree::ReferenceTime};
@@ -66,6 +68,37 @@ impl Grid {
         (0..self.len).map(move |i| self.time(i))
     }
 
+    /// Returns the steps whose windows overlap the [`lifetime`] of a series. `window` returns the exclusive start and the inclusive end
+    /// for the time of a step.
+    pub(crate) fn steps_between(
+        self,
+        lifetime: Option<(i64, i64)>,
+        window: impl Fn(i64) -> (i64, i64),
+    ) -> Range<usize> {
+        let Some((first, last)) = lifetime else {
+            return 0..0;
+        };
+        let start = self.partition_point(|time| window(time).1 < first);
+        start
+            ..self
+                .partition_point(|time| window(time).0 < last)
+                .max(start)
+    }
+
+    /// Returns the number of leading steps for whose time `holds` is true.
+    fn partition_point(self, holds: impl Fn(i64) -> bool) -> usize {
+        let (mut low, mut high) = (0, self.len);
+        while low < high {
+            let middle = low.midpoint(high);
+            if holds(self.time(middle)) {
+                low = middle + 1;
+            } else {
+                high = middle;
+            }
+        }
+        low
+    }
+
     /// Returns a grid of the first step only, for expressions that have the same value at every step.
     pub(crate) fn first_step(self) -> Self {
         let accounting = match self.accounting {
@@ -78,4 +111,12 @@ impl Grid {
             ..self
         }
     }
+}
+
+/// Returns the times of the first and the last sample in milliseconds, if there is any.
+pub(super) fn lifetime(floats: &[Sample], histograms: &[HistogramSample]) -> Option<(i64, i64)> {
+    let floats = [floats.first(), floats.last()].map(|s| Some(s?.at));
+    let histograms = [histograms.first(), histograms.last()].map(|s| Some(s?.at));
+    let times = floats.into_iter().chain(histograms).flatten();
+    Some((times.clone().min()?.as_millis(), times.max()?.as_millis()))
 }

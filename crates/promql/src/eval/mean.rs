@@ -40,6 +40,24 @@ impl Mean {
         self.value = weighted.plus(value / self.count);
     }
 
+    /// Adds `count` values with the finite sum `sum`.
+    pub(crate) fn add_sum(&mut self, sum: KahanSum, count: f64) {
+        let previous_count = self.count;
+        self.count += count;
+        if !self.incremental {
+            let next = self.value.merged(sum);
+            if !next.sum.is_infinite() {
+                self.value = next;
+                return;
+            }
+            self.incremental = true;
+            self.value = self.value.map(|part| part / previous_count);
+        }
+        let weight = previous_count / self.count;
+        let weighted = self.value.map(|part| weight * part);
+        self.value = weighted.merged(sum.map(|part| part / self.count));
+    }
+
     /// Returns the mean of `count` values with the sum `value`.
     pub(crate) const fn of_sum(value: KahanSum, count: f64) -> Self {
         Self {
@@ -74,6 +92,9 @@ mod tests {
         mean.add(f64::MAX);
         mean.add(f64::MAX);
         assert!((mean.get() / f64::MAX - 1.0).abs() < 1e-12);
+        let mut mean = Mean::new(f64::MAX);
+        mean.add_sum(KahanSum::of(1e299), 3.0);
+        assert!((mean.get() / (f64::MAX / 4.0 + 1e299 / 4.0) - 1.0).abs() < 1e-12);
         let mut mean = Mean::new(1.0);
         mean.add(2.0);
         assert_eq!(mean.get(), 1.5);

@@ -9,7 +9,7 @@ pub(crate) fn compare_nan_first(a: f64, b: f64) -> Ordering {
     }
 }
 
-/// Returns the `q`-quantile of `values`, interpolated between neighbors. Sorts `values`.
+/// Returns the `q`-quantile of `values`, interpolated between neighbors. Reorders `values`.
 ///
 /// The result is NaN if `values` is empty or `q` is NaN, and infinite if `q` is below 0 or above 1.
 pub(crate) fn quantile(q: f64, values: &mut [f64]) -> f64 {
@@ -23,12 +23,16 @@ pub(crate) fn quantile(q: f64, values: &mut [f64]) -> f64 {
         return f64::INFINITY;
     }
     // The order of 0 and -0 must not depend on that of the input.
-    values.sort_unstable_by(|a, b| compare_nan_first(*a, *b).then_with(|| a.total_cmp(b)));
+    let order = |a: &f64, b: &f64| compare_nan_first(*a, *b).then_with(|| a.total_cmp(b));
     let rank = q * (values.len() - 1) as f64;
-    let lower = rank.floor() as usize;
-    let upper = (lower + 1).min(values.len() - 1);
-    let weight = rank - rank.floor();
-    values[lower] * (1.0 - weight) + values[upper] * weight
+    let (index, weight) = (rank.floor() as usize, rank - rank.floor());
+    let (_, lower, greater) = if values.iter().any(|value| value.is_nan()) {
+        values.select_nth_unstable_by(index, order)
+    } else {
+        values.select_nth_unstable_by(index, f64::total_cmp)
+    };
+    let upper = greater.iter().copied().min_by(order).unwrap_or(*lower);
+    *lower * (1.0 - weight) + upper * weight
 }
 
 #[cfg(test)]

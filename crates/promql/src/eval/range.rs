@@ -15,6 +15,7 @@ mod resets;
 mod samples;
 mod series_function;
 mod smoothing;
+mod thinned;
 mod window;
 mod windows;
 

@@ -56,6 +56,11 @@ impl WindowSizes {
             self.by_step.push(size as u64);
         }
     }
+
+    /// Counts `n` samples that thinned windows stand for. They are read, but not held in memory.
+    pub(super) fn add_omitted(&mut self, n: usize) {
+        self.total += n as u64;
+    }
 }
 
 /// Collects the [`SampleCounts`] of a query during its evaluation.

@@ -6,7 +6,7 @@ use model::{Labels, Series, is_stale_nan};
 use super::{
     EvalResult, Evaluator, Sink,
     column::{Column, EvalSeries},
-    grid::Grid,
+    grid::{Grid, lifetime},
     histogram_stats::without_buckets,
     merge::NameRemover,
 };
@@ -42,7 +42,7 @@ impl Evaluator<'_> {
     /// Evaluates `timestamp` of any other expression: the time of each step that has a value.
     pub(super) fn step_times(&self, arg: &VectorOp, grid: Grid, sink: &mut Sink<'_>) -> EvalResult {
         let to_times = |column: &mut Column| {
-            let mut times = Column::empty(grid.len);
+            let mut times = Column::over(column.span());
             for i in column.steps().iter() {
                 times.set_float(i, grid.time(i) as f64 / 1000.0);
             }
@@ -97,12 +97,16 @@ fn latest_samples(
     if select.stats && !histograms.is_empty() {
         histograms = Cow::Owned(without_buckets(&histograms));
     }
-    let mut column = Column::empty(grid.len);
+    let window = |step_time| {
+        let time = select.reference.at_step(step_time);
+        (time.saturating_sub(select.lookback.as_millis()), time)
+    };
+    let steps = grid.steps_between(lifetime(samples, &histograms), window);
+    let mut column = Column::over(steps.clone());
     // The numbers of samples up to the time of the step.
     let (mut n_floats, mut n_histograms) = (0, 0);
-    for (i, step_time) in grid.times().enumerate() {
-        let time = select.reference.at_step(step_time);
-        let oldest = time.saturating_sub(select.lookback.as_millis());
+    for i in steps {
+        let (oldest, time) = window(grid.time(i));
         while n_floats < samples.len() && samples[n_floats].at.as_millis() <= time {
             n_floats += 1;
         }

@@ -8,7 +8,7 @@ use model::{Histogram, HistogramSample, Labels, ResetHint, Sample, Timestamp};
 use super::{
     EvalResult, Evaluator, Sink,
     column::Column,
-    grid::Grid,
+    grid::{Grid, lifetime},
     range::{SeriesSamples, interpolate, interpolate_histograms},
 };
 use crate::{
@@ -51,9 +51,14 @@ fn smoothed_values(
     grid: Grid,
 ) -> (Column, Notes) {
     let lookback = select.lookback.as_millis();
-    let (mut column, mut notes) = (Column::empty(grid.len), Notes::default());
-    for (step, step_time) in grid.times().enumerate() {
+    let window = |step_time| {
         let time = select.reference.at_step(step_time);
+        (time.saturating_sub(lookback), time.saturating_add(lookback))
+    };
+    let steps = grid.steps_between(lifetime(&samples.floats, &samples.histograms), window);
+    let (mut column, mut notes) = (Column::over(steps.clone()), Notes::default());
+    for step in steps {
+        let time = select.reference.at_step(grid.time(step));
         let floats = neighbors(&samples.floats, |s: &Sample| s.at, time, lookback);
         let histograms = neighbors(
             &samples.histograms,

@@ -1,30 +1,45 @@
 //! Sets of steps.
-use smallvec::{SmallVec, smallvec};
+use std::ops::Range;
 
-/// A set of steps of a grid, one bit per step.
-#[derive(Clone, Debug, PartialEq, Eq)]
+use smallvec::SmallVec;
+
+/// A set of steps of a grid, with one bit for each step from its first to its last one.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct StepSet {
+    /// The index of the first of `words` among those of the grid, each of which has 64 steps.
+    first_word: usize,
     words: SmallVec<[u64; 2]>,
-    /// The number of steps of the grid, whether or not the set contains them.
-    n_steps: usize,
+}
+
+/// Returns the indexes of the words of `steps`.
+const fn words_of(steps: &Range<usize>) -> Range<usize> {
+    steps.start / 64..steps.end.div_ceil(64)
+}
+
+/// Returns the bits of the word with `index` that stand for `steps`.
+fn mask(steps: &Range<usize>, index: usize) -> u64 {
+    let below = |step: usize| match step.saturating_sub(index * 64) {
+        n @ 0..64 => (1 << n) - 1,
+        _ => u64::MAX,
+    };
+    below(steps.end) & !below(steps.start)
 }
 
 impl StepSet {
-    /// Returns a set that contains none of `n_steps` steps.
-    pub(crate) fn empty(n_steps: usize) -> Self {
-        Self {
-            words: smallvec![0; n_steps.div_ceil(64)],
-            n_steps,
-        }
+    /// Returns an empty set with room for `steps`.
+    pub(crate) fn with_room(steps: &Range<usize>) -> Self {
+        let mut set = Self::default();
+        set.cover(words_of(steps));
+        set
     }
 
     /// Returns a set that contains all of `n_steps` steps.
     pub(crate) fn full(n_steps: usize) -> Self {
-        let mut words: SmallVec<_> = smallvec![u64::MAX; n_steps.div_ceil(64)];
-        if let Some(last) = words.last_mut().filter(|_| !n_steps.is_multiple_of(64)) {
-            *last = (1 << (n_steps % 64)) - 1;
+        let all = 0..n_steps;
+        Self {
+            first_word: 0,
+            words: words_of(&all).map(|index| mask(&all, index)).collect(),
         }
-        Self { words, n_steps }
     }
 
     /// Returns the number of steps in the set.
@@ -37,55 +52,81 @@ impl StepSet {
         self.words.iter().all(|w| *w == 0)
     }
 
+    /// Returns the range from the first to the last step in the set.
+    pub(crate) fn span(&self) -> Range<usize> {
+        let is_used = |word: &u64| *word != 0;
+        let (first, last) = (
+            self.words.iter().position(is_used),
+            self.words.iter().rposition(is_used),
+        );
+        let Some((first, last)) = first.zip(last) else {
+            return 0..0;
+        };
+        let start = (self.first_word + first) * 64 + self.words[first].trailing_zeros() as usize;
+        start..(self.first_word + last + 1) * 64 - self.words[last].leading_zeros() as usize
+    }
+
     /// Returns whether the set contains `step`.
+    #[inline]
     pub(crate) fn contains(&self, step: usize) -> bool {
-        self.words[step / 64] >> (step % 64) & 1 == 1
+        self.word(step / 64) >> (step % 64) & 1 == 1
     }
 
     /// Adds `step`.
+    #[inline]
     pub(crate) fn insert(&mut self, step: usize) {
-        self.words[step / 64] |= 1 << (step % 64);
+        match self.word_mut(step / 64) {
+            Some(word) => *word |= 1 << (step % 64),
+            None => self.insert_outside(step),
+        }
+    }
+
+    #[cold]
+    fn insert_outside(&mut self, step: usize) {
+        self.cover(step / 64..step / 64 + 1);
+        self.insert(step);
     }
 
     /// Removes `step`.
     pub(crate) fn remove(&mut self, step: usize) {
-        self.words[step / 64] &= !(1 << (step % 64));
+        if let Some(word) = self.word_mut(step / 64) {
+            *word &= !(1 << (step % 64));
+        }
     }
 
     /// Returns whether the two sets have a step in common.
     pub(crate) fn overlaps(&self, other: &Self) -> bool {
-        self.words.iter().zip(&other.words).any(|(a, b)| a & b != 0)
+        other
+            .indexed()
+            .any(|(index, word)| self.word(index) & word != 0)
+    }
+
+    /// Returns whether the two sets contain the same of `steps`.
+    pub(crate) fn equals_within(&self, other: &Self, steps: &Range<usize>) -> bool {
+        words_of(steps)
+            .all(|index| (self.word(index) ^ other.word(index)) & mask(steps, index) == 0)
     }
 
     /// Adds the steps of `other`.
     pub(crate) fn union(&mut self, other: &Self) {
-        self.words
-            .iter_mut()
-            .zip(&other.words)
-            .for_each(|(a, b)| *a |= b);
+        self.cover(other.first_word..other.first_word + other.words.len());
+        for (index, word) in other.indexed() {
+            self.words[index - self.first_word] |= word;
+        }
     }
 
     /// Removes the steps that are not in `other`.
     pub(crate) fn intersect(&mut self, other: &Self) {
-        self.words
-            .iter_mut()
-            .zip(&other.words)
-            .for_each(|(a, b)| *a &= b);
+        for (index, word) in (self.first_word..).zip(&mut self.words) {
+            *word &= other.word(index);
+        }
     }
 
     /// Removes the steps of `other`.
     pub(crate) fn subtract(&mut self, other: &Self) {
-        self.words
-            .iter_mut()
-            .zip(&other.words)
-            .for_each(|(a, b)| *a &= !b);
-    }
-
-    /// Returns the set of the steps that this set does not contain.
-    pub(crate) fn complement(&self) -> Self {
-        let mut all = Self::full(self.n_steps);
-        all.subtract(self);
-        all
+        for (index, word) in (self.first_word..).zip(&mut self.words) {
+            *word &= !other.word(index);
+        }
     }
 
     /// Returns the first step in the set.
@@ -95,41 +136,88 @@ impl StepSet {
 
     /// Returns the steps in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = usize> + '_ {
-        self.words.iter().enumerate().flat_map(|(i, word)| {
-            let mut left = *word;
+        self.indexed().flat_map(|(index, mut left)| {
             std::iter::from_fn(move || {
                 let bit = (left != 0).then(|| left.trailing_zeros() as usize)?;
                 left &= left - 1;
-                Some(i * 64 + bit)
+                Some(index * 64 + bit)
             })
         })
+    }
+
+    /// Returns the words with their indexes.
+    fn indexed(&self) -> impl Iterator<Item = (usize, u64)> {
+        (self.first_word..).zip(self.words.iter().copied())
+    }
+
+    #[inline]
+    fn word(&self, index: usize) -> u64 {
+        let word = self.words.get(index.wrapping_sub(self.first_word));
+        word.copied().unwrap_or(0)
+    }
+
+    #[inline]
+    fn word_mut(&mut self, index: usize) -> Option<&mut u64> {
+        self.words.get_mut(index.wrapping_sub(self.first_word))
+    }
+
+    /// Makes room for the words with `indexes`.
+    fn cover(&mut self, indexes: Range<usize>) {
+        if indexes.is_empty() {
+            return;
+        }
+        if self.words.is_empty() {
+            self.first_word = indexes.start;
+        } else if indexes.start < self.first_word {
+            let before = std::iter::repeat_n(0, self.first_word - indexes.start);
+            self.words.insert_many(0, before);
+            self.first_word = indexes.start;
+        }
+        let n_words = self.words.len().max(indexes.end - self.first_word);
+        self.words.resize(n_words, 0);
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::prelude::*;
+
     use super::*;
 
-    #[test]
-    fn steps_can_be_inserted_and_removed() {
-        let mut steps = StepSet::empty(130);
-        for step in [0, 63, 64, 129] {
-            steps.insert(step);
-        }
-        assert_eq!(steps.iter().collect::<Vec<_>>(), [0, 63, 64, 129]);
-        steps.remove(64);
-        assert_eq!(steps.count(), 3);
-        assert!(!steps.contains(64) && steps.contains(129));
+    fn set_of(steps: &[usize]) -> (StepSet, BTreeSet<usize>) {
+        let mut set = StepSet::default();
+        steps.iter().for_each(|step| set.insert(*step));
+        (set, steps.iter().copied().collect())
     }
 
-    #[test]
-    fn a_set_and_its_complement_cover_the_grid_without_overlap() {
-        let mut steps = StepSet::empty(130);
-        steps.insert(129);
-        assert_eq!(steps.complement().count(), 129);
-        assert!(!steps.overlaps(&steps.complement()));
-        steps.union(&steps.complement());
-        assert_eq!(steps, StepSet::full(130));
-        assert_eq!(StepSet::full(128).count(), 128);
+    proptest! {
+        #[test]
+        fn it_behaves_like_a_set_of_numbers(
+            a in prop::collection::vec(0..400_usize, 0..5),
+            b in prop::collection::vec(0..400_usize, 0..5),
+            n_common in 0..3_usize, start in 0..400_usize, len in 0..130_usize,
+        ) {
+            let b: Vec<usize> = b.into_iter().chain(a.iter().copied().take(n_common)).collect();
+            let ((set, numbers), (other, other_numbers)) = (set_of(&a), set_of(&b));
+            let after = |change: &dyn Fn(&mut StepSet)| {
+                let mut set = set.clone();
+                change(&mut set);
+                BTreeSet::from_iter(set.iter())
+            };
+            prop_assert_eq!(after(&|set| set.union(&other)), &numbers | &other_numbers);
+            prop_assert_eq!(after(&|set| set.intersect(&other)), &numbers & &other_numbers);
+            prop_assert_eq!(after(&|set| set.subtract(&other)), &numbers - &other_numbers);
+            prop_assert_eq!(after(&|set| b.iter().for_each(|step| set.remove(*step))), &numbers - &other_numbers);
+            prop_assert_eq!(set.overlaps(&other), !numbers.is_disjoint(&other_numbers));
+            prop_assert!((0..500).all(|step| set.contains(step) == numbers.contains(&step)));
+            let span = numbers.first().zip(numbers.last()).map(|(first, last)| *first..last + 1);
+            prop_assert_eq!((set.span(), set.count()), (span.unwrap_or(0..0), numbers.len()));
+            let steps = start..start + len;
+            let are_equal = numbers.range(steps.clone()).eq(other_numbers.range(steps.clone()));
+            prop_assert_eq!(set.equals_within(&other, &steps), are_equal);
+            prop_assert!(StepSet::full(len).iter().eq(0..len));
+        }
     }
 }

@@ -16,6 +16,7 @@ use crate::{
 mod profile;
 mod range_matches_instants;
 mod sample_stats;
+mod short_lives;
 
 /// Returns a series with the labels of `selector` and one sample per minute.
 fn series(selector: &str, values: &[f64]) -> Series {
@@ -318,7 +319,52 @@ fn a_query_fails_above_the_sample_limit() {
     let query = |query| query_with(&store(), query, minutes(3), &options, &|_| Ok(()));
     assert!(query("b").is_ok());
     assert_eq!(query("a").unwrap_err(), EvalError::TooManySamples);
-    assert_eq!(query("sum(a)").unwrap_err(), EvalError::TooManySamples);
+    assert_eq!(
+        query("quantile(0.5, a)").unwrap_err(),
+        EvalError::TooManySamples
+    );
+}
+
+#[test]
+fn the_sample_limit_counts_what_is_held_at_once() {
+    let values: Vec<f64> = (0..10).map(f64::from).collect();
+    let store: Vec<Series> = (0..100)
+        .map(|i| series(&format!("m{{i=\"{i}\"}}"), &values))
+        .collect();
+    let options = QueryOptions {
+        max_samples: 150,
+        ..QueryOptions::default()
+    };
+    let query = |query| query_with(&store, query, minutes(9), &options, &|_| Ok(()));
+    for text in [
+        "sum(m)",
+        "avg(rate(m[5m]))",
+        "sum(clamp(m > 5, 1, 0))",
+        "count(m @ 60)",
+        "max(max_over_time(m[5m:1m]))",
+        "topk(1, m)",
+        r#"count_values("v", m)"#,
+        "count(m unless m > 1)",
+        "count(limit_ratio(0.5, m))",
+        "absent(m)",
+        "scalar(m)",
+    ] {
+        assert!(query(text).is_ok(), "{text}");
+    }
+    for text in [
+        "count(sum by (i) (m))",
+        "count(topk by (i) (1, m))",
+        r#"count(count_values by (i) ("v", m))"#,
+        r#"count(label_replace(m, "a", "b", "", ""))"#,
+        "count(m + m)",
+        "rate(m[5m])",
+    ] {
+        assert_eq!(
+            query(text).unwrap_err(),
+            EvalError::TooManySamples,
+            "{text}"
+        );
+    }
 }
 
 #[test]

@@ -11,6 +11,7 @@ use super::{
     edges,
     planner::{Planner, string, type_error},
     tree::{MatrixOp, RangeCall, ScalarOp, VectorOp},
+    windows::statistic_of,
 };
 use crate::{
     ast::{Call, Expr, Span, ValueType},
@@ -102,7 +103,9 @@ impl<'c> Arguments<'c, '_> {
     }
 
     fn matrix(&mut self, i: usize) -> Result<MatrixOp, EvalError> {
-        self.planner.matrix(&self.call.args[i], self.context)
+        let statistic = statistic_of(self.call.function);
+        self.planner
+            .matrix(&self.call.args[i], statistic, self.context)
     }
 
     fn string(&self, i: usize) -> Result<&'c str, EvalError> {

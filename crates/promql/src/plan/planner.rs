@@ -1,7 +1,7 @@
 //! Plans expressions by the type of their value.
 use std::cell::Cell;
 
-use model::{Millis, Steps};
+use model::{Millis, Statistic, Steps};
 
 use super::{
     Cut, Part, QueryOptions,
@@ -61,7 +61,7 @@ impl<'a> Planner<'a> {
             ValueType::Scalar => Root::Scalar(self.scalar(expr, context)?),
             ValueType::String => Root::String(string("query", expr)?.to_owned()),
             ValueType::Vector => Root::Vector(self.vector(expr, context)?),
-            ValueType::Matrix => Root::Matrix(self.matrix(expr, context)?),
+            ValueType::Matrix => Root::Matrix(self.matrix(expr, None, context)?),
         })
     }
 
@@ -144,11 +144,18 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Plans a range vector.
-    pub(super) fn matrix(&mut self, expr: &Expr, context: Context) -> Result<MatrixOp, EvalError> {
+    /// Plans a range vector for a function that needs `statistic` of each window, or every sample.
+    pub(super) fn matrix(
+        &mut self,
+        expr: &Expr,
+        statistic: Option<Statistic>,
+        context: Context,
+    ) -> Result<MatrixOp, EvalError> {
         let expr = expr.unparenthesized();
         match &expr.node {
-            Node::MatrixSelector(matrix) => self.range_select(matrix, &expr.span, context),
+            Node::MatrixSelector(matrix) => {
+                self.range_select(matrix, statistic, &expr.span, context)
+            }
             Node::Subquery(subquery) => self.subquery(subquery, context),
             _ => Err(type_error("range expression", ValueType::Matrix, expr)),
         }

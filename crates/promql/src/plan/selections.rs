@@ -1,7 +1,7 @@
 //! The series and time ranges that the selectors of a plan need.
-use model::{METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp};
+use model::{METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp, Windows};
 
-use super::tree::ReferenceTime;
+use super::{tree::ReferenceTime, windows::common};
 use crate::source::Selection;
 
 /// The first and the last time at which an expression is evaluated, in milliseconds.
@@ -53,8 +53,14 @@ pub(super) struct Selections {
 impl Selections {
     /// Adds a selection for windows that end within `times` and returns its index.
     ///
-    /// A window has `width` milliseconds and excludes its start.
-    pub(super) fn add(&mut self, matchers: &[Matcher], times: TimeBounds, width: i64) -> usize {
+    /// A window has `width` milliseconds and excludes its start. `windows` is `None` if the selector needs every sample.
+    pub(super) fn add(
+        &mut self,
+        matchers: &[Matcher],
+        times: TimeBounds,
+        width: i64,
+        windows: Option<Windows>,
+    ) -> usize {
         let start = times.first.saturating_sub(width).saturating_add(1);
         let last = Timestamp::from_millis(times.last);
         // The range is empty for a subquery without steps, whose selection is never read.
@@ -63,12 +69,15 @@ impl Selections {
         let is_same = |s: &Selection| s.matchers == matchers && s.range == range;
         if let Some(index) = self.list.iter().position(is_same) {
             self.n_selectors[index] += 1;
+            let shared = &mut self.list[index].windows;
+            *shared = shared.zip(windows).and_then(|(a, b)| common(a, b));
             return index;
         }
         self.n_selectors.push(1);
         self.list.push(Selection {
             matchers: matchers.to_vec(),
             range,
+            windows,
         });
         self.list.len() - 1
     }

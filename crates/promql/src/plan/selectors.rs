@@ -1,5 +1,5 @@
 //! Plans selectors and subqueries: the samples that each step needs, and the time range that all steps need.
-use model::Matcher;
+use model::{Matcher, Statistic};
 
 use super::{
     context::{Context, HistogramDetail},
@@ -22,15 +22,25 @@ impl Planner<'_> {
     ) -> Result<InstantSelector, EvalError> {
         let reference = self.reference(&selector.time)?;
         let smoothed = selector.edges == Edges::Smoothed;
-        Ok(self.instant_select(&selector.matchers, reference, smoothed, span, context))
+        let statistic = (!smoothed).then_some(Statistic::Count);
+        Ok(self.instant_select(
+            &selector.matchers,
+            reference,
+            smoothed,
+            statistic,
+            span,
+            context,
+        ))
     }
 
-    /// Plans the selection of the latest samples at `reference`, or of interpolated values if `smoothed`.
+    /// Plans the selection of the latest samples at `reference`, or of interpolated values if `smoothed`. Without a `statistic`, series
+    /// are not thinned.
     pub(super) fn instant_select(
         &mut self,
         matchers: &[Matcher],
         reference: ReferenceTime,
         smoothed: bool,
+        statistic: Option<Statistic>,
         span: &Span,
         context: Context,
     ) -> InstantSelector {
@@ -40,8 +50,9 @@ impl Planner<'_> {
         let after = if smoothed { before } else { 0 };
         let times = context.bounds.shifted(reference).extended(after);
         let width = before.saturating_add(after);
+        let windows = statistic.and_then(|needed| context.windows(reference, lookback, needed));
         InstantSelector {
-            selection: self.selections.add(matchers, times, width),
+            selection: self.selections.add(matchers, times, width, windows),
             reference,
             lookback,
             smoothed,
@@ -51,10 +62,11 @@ impl Planner<'_> {
         }
     }
 
-    /// Plans a range selector.
+    /// Plans a range selector. `statistic` is what its function needs of each window, unless that is every sample.
     pub(super) fn range_select(
         &mut self,
         matrix: &MatrixSelector,
+        statistic: Option<Statistic>,
         span: &Span,
         context: Context,
     ) -> Result<MatrixOp, EvalError> {
@@ -72,11 +84,13 @@ impl Planner<'_> {
             .as_millis()
             .saturating_add(before)
             .saturating_add(after);
+        let statistic = statistic.filter(|_| edges == Edges::Plain);
+        let windows = statistic.and_then(|needed| context.windows(reference, range, needed));
         let matchers = &matrix.selector.matchers;
         Ok(MatrixOp {
             samples: SampleSource::Select {
                 stats: context.histograms == HistogramDetail::Stats,
-                selection: self.selections.add(matchers, times, width),
+                selection: self.selections.add(matchers, times, width, windows),
                 one_name: has_one_name(matchers),
             },
             range,

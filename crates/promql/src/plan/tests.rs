@@ -5,19 +5,22 @@ use expect_test::{Expect, expect};
 use model::{Steps, TimeRange, Timestamp};
 
 use super::{QueryOptions, plan};
-use crate::parse;
+use crate::{Options, parse_with, source::Selection};
 
-/// Checks the selections of `query` for a range query from 1000 s to 1100 s.
-#[track_caller]
-fn check(query: &str, expected: Expect) {
+/// Returns the selections of `query` for a range query from 1000 s to 1100 s.
+fn selections(query: &str, options: &QueryOptions) -> Vec<Selection> {
     let seconds = |s: i64| Timestamp::from_millis(s * 1000);
     let steps = Steps::Range {
         range: TimeRange::new(seconds(1000), seconds(1100)).unwrap(),
         step: NonZeroU64::new(30_000).unwrap(),
     };
-    let plan = plan(&parse(query).unwrap(), steps, &QueryOptions::default()).unwrap();
-    let selections: String = plan
-        .selections
+    let expr = parse_with(query, Options::ALL).unwrap();
+    plan(&expr, steps, options).unwrap().selections
+}
+
+#[track_caller]
+fn check(query: &str, expected: Expect) {
+    let selections: String = selections(query, &QueryOptions::default())
         .iter()
         .map(|s| {
             let (start, end) = (s.range.start(), s.range.end());
@@ -79,4 +82,57 @@ fn equal_selections_are_fetched_once() {
             [__name__="x"] 700.001 to 1090.000
         "#]],
     );
+}
+
+#[test]
+fn selections_have_windows_if_all_their_selectors_accept_thinned_series() {
+    let describe = |query: &str| {
+        let windows = |selection: &Selection| match selection.windows {
+            Some(w) => format!(
+                "{:?} of {} ms until {} + {} ms * 0..{}",
+                w.statistic,
+                w.width.as_millis(),
+                w.first_end,
+                w.step.as_millis(),
+                w.n_steps
+            ),
+            None => "raw".to_owned(),
+        };
+        let all = selections(query, &QueryOptions::default());
+        let all: Vec<String> = all.iter().map(windows).collect();
+        format!("{query}: {}\n", all.join(", "))
+    };
+    let queries = [
+        "timestamp(x)",
+        "rate(x[1m] offset 10s)",
+        "irate(x[1m] @ 500)",
+        "absent_over_time(x[1m])",
+        "max_over_time(changes(x[30s])[2m:50s] offset 1m)",
+        "sum_over_time(x[5m]) / count_over_time(x[5m]) - x",
+        "max_over_time(x[1m]) - min_over_time(x[1m])",
+        "rate(x[1m]) + deriv(x[1m])",
+        "x + last_over_time(x[1ms:10s])",
+        "ts_of_max_over_time(x[1m])",
+        "rate(x[1m] anchored) + y smoothed",
+        "info(x)",
+    ];
+    expect![[r#"
+        timestamp(x): Count of 300000 ms until 1000.000 + 30000 ms * 0..4
+        rate(x[1m] offset 10s): Resets of 60000 ms until 990.000 + 30000 ms * 0..4
+        irate(x[1m] @ 500): LastTwo of 60000 ms until 500.000 + 1 ms * 0..1
+        absent_over_time(x[1m]): Count of 60000 ms until 1000.000 + 30000 ms * 0..4
+        max_over_time(changes(x[30s])[2m:50s] offset 1m): Changes of 30000 ms until 850.000 + 50000 ms * 0..4
+        sum_over_time(x[5m]) / count_over_time(x[5m]) - x: Sum of 300000 ms until 1000.000 + 30000 ms * 0..4
+        max_over_time(x[1m]) - min_over_time(x[1m]): raw
+        rate(x[1m]) + deriv(x[1m]): raw
+        x + last_over_time(x[1ms:10s]): raw
+        ts_of_max_over_time(x[1m]): raw
+        rate(x[1m] anchored) + y smoothed: raw, raw
+        info(x): Count of 300000 ms until 1000.000 + 30000 ms * 0..4, raw
+    "#]].assert_eq(&queries.map(describe).concat());
+    let options = QueryOptions {
+        per_step_stats: true,
+        ..QueryOptions::default()
+    };
+    assert_eq!(selections("x", &options)[0].windows, None);
 }

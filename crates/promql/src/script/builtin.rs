@@ -100,6 +100,7 @@ fn fetch(store: &Store, selection: &Selection) -> Vec<Arc<Series>> {
                 histograms: (stored.histograms.iter().filter(|s| in_range(s.at)).cloned())
                     .collect(),
                 starts: (stored.starts.iter().filter(|s| in_range(s.at)).copied()).collect(),
+                omitted: Vec::new(),
             })
         })
         .filter(|series| !series.is_empty())

@@ -75,6 +75,7 @@ impl Storage {
                 samples: Vec::new(),
                 histograms: Vec::new(),
                 starts: Vec::new(),
+                omitted: Vec::new(),
             };
             for (&at, value) in samples.range(range.start()..=range.end()) {
                 match value.clone() {

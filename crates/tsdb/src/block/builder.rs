@@ -1,13 +1,12 @@
 //! Encodes blocks.
-use model::{Presence, RowHeader, TimeRange, Timestamp};
+use model::{GroupKey, Presence, RowHeader, TimeRange, Timestamp};
 
 use super::{
-    CHUNK, Compression, EXPLICIT_TIMES, EXTRAS, EncodedBlock, INLINE, TIMES_FOLLOW, TIMES_OWN,
-    TIMES_SAME, chain,
+    CHUNK, Compression, EXPLICIT_TIMES, EXTRAS, EncodedBlock, INLINE, PackedRows, SealedHead,
+    TIMES_FOLLOW, TIMES_OWN, TIMES_SAME, chain, summary::Summarizer,
 };
 use crate::{
     codec::{extras, floats, presence, put_bytes, put_uvarint, put_varint, seal, times},
-    record::put_stamp,
     row::OWN_TIME,
     table::Column,
 };
@@ -22,6 +21,16 @@ pub(crate) struct BlockBuilder {
     has_explicit_times: bool,
     chunks: Vec<Vec<u8>>,
     pending: Vec<Column>,
+    sealing: Option<Sealing>,
+}
+
+/// What is collected for a sealed block.
+#[derive(Debug)]
+struct Sealing {
+    head: SealedHead,
+    lifetimes: Vec<(i64, i64)>,
+    summarizer: Option<Summarizer>,
+    summaries: Vec<(u16, Vec<u8>)>,
 }
 
 impl BlockBuilder {
@@ -37,6 +46,29 @@ impl BlockBuilder {
             has_explicit_times: false,
             chunks: Vec::new(),
             pending: Vec::new(),
+            sealing: None,
+        }
+    }
+
+    /// Begins a sealed block of `group` with at most `n_columns` columns.
+    pub(crate) fn sealed(group: GroupKey, rows: Vec<RowHeader>, n_columns: usize) -> Self {
+        let packed = PackedRows::pack(&rows);
+        let sealing = Sealing {
+            summarizer: Summarizer::new(group, &packed),
+            head: SealedHead::new(packed, n_columns),
+            lifetimes: Vec::new(),
+            summaries: Vec::new(),
+        };
+        Self {
+            sealing: Some(sealing),
+            ..Self::new(rows, Compression::Sealed)
+        }
+    }
+
+    /// Adds the hash of some samples to the digest of a sealed block.
+    pub(crate) fn add_to_digest(&mut self, hash: u64) {
+        if let Some(Sealing { head, .. }) = &mut self.sealing {
+            head.digest = head.digest.wrapping_add(hash);
         }
     }
 
@@ -49,7 +81,7 @@ impl BlockBuilder {
             self.has_explicit_times = true;
         }
         self.pending.push(column);
-        if self.pending.len() > CHUNK {
+        if self.pending.len() > self.sealing.as_ref().map_or(CHUNK, |s| s.head.chunk_len) {
             // There are more columns than the head can contain.
             let last = self.pending.pop();
             self.finish_chunk();
@@ -58,14 +90,29 @@ impl BlockBuilder {
     }
 
     fn finish_chunk(&mut self) {
-        self.chunks
-            .push(encode_chunk(&self.pending, &self.rows, self.compression));
+        let chunk = encode_chunk(&self.pending, &self.rows, self.compression);
+        if let Some(sealing) = &mut self.sealing {
+            let lifetimes = self.pending.iter().map(SealedHead::lifetime);
+            sealing.lifetimes.extend(lifetimes);
+            sealing.head.n_samples += self
+                .pending
+                .iter()
+                .map(|c| c.rows.len() as u64)
+                .sum::<u64>();
+            let (summarizer, rows) = (sealing.summarizer.as_mut(), &sealing.head.rows);
+            let summary = summarizer.and_then(|s| s.encode(rows, &self.pending, chunk.len()));
+            let number = self.chunks.len() as u16;
+            sealing
+                .summaries
+                .extend(summary.map(|bytes| (number, bytes)));
+        }
+        self.chunks.push(chunk);
         self.pending.clear();
     }
 
     /// Returns the latest time of any row or sample, and the block.
     pub(crate) fn finish(mut self) -> (Timestamp, EncodedBlock) {
-        let inline = self.chunks.is_empty();
+        let inline = self.chunks.is_empty() && self.sealing.is_none();
         if !inline && !self.pending.is_empty() {
             self.finish_chunk();
         }
@@ -73,7 +120,7 @@ impl BlockBuilder {
             self.compression as u8,
             u8::from(inline) * INLINE + u8::from(self.has_explicit_times) * EXPLICIT_TIMES,
         ];
-        put_rows(&mut dst, &self.rows);
+        PackedRows::pack(&self.rows).encode(&mut dst);
         if self.has_explicit_times {
             put_varint(&mut dst, self.bounds.start().as_millis());
             put_varint(&mut dst, self.bounds.end().as_millis());
@@ -82,29 +129,18 @@ impl BlockBuilder {
         if !self.ordinals.is_empty() {
             times::encode(&mut dst, &self.ordinals);
         }
+        if let Some(sealing) = &self.sealing {
+            sealing.head.encode(&mut dst, &sealing.lifetimes);
+        }
         if inline {
             put_columns(&mut dst, &self.pending, &self.rows, self.compression);
         }
         let encoded = EncodedBlock {
             head: seal(dst),
             chunks: self.chunks,
+            summaries: self.sealing.map(|s| s.summaries).unwrap_or_default(),
         };
         (self.bounds.end(), encoded)
-    }
-}
-
-fn put_rows(dst: &mut Vec<u8>, rows: &[RowHeader]) {
-    put_uvarint(dst, rows.len() as u64);
-    let slots: Vec<i64> = rows.iter().map(|row| row.slot.as_millis()).collect();
-    let delays: Vec<i64> = rows
-        .iter()
-        .map(|row| row.at.as_millis().wrapping_sub(row.slot.as_millis()))
-        .collect();
-    times::encode(dst, &slots);
-    times::encode(dst, &delays);
-    for run in rows.chunk_by(|a, b| a.stamp == b.stamp) {
-        put_stamp(dst, &run[0].stamp);
-        put_uvarint(dst, run.len() as u64);
     }
 }
 
@@ -118,7 +154,7 @@ pub(super) fn encode_chunk(
     seal(body)
 }
 
-fn put_columns(
+pub(super) fn put_columns(
     dst: &mut Vec<u8>,
     columns: &[Column],
     rows: &[RowHeader],
@@ -129,7 +165,7 @@ fn put_columns(
     for column in columns {
         body.clear();
         let before = last.replace(column);
-        let base = before.filter(|_| compression == Compression::Small);
+        let base = before.filter(|_| compression != Compression::Fast);
         if let Some(relative) = base.and_then(|base| chain::encode(column, base)) {
             put_bytes(dst, &relative);
             continue;
@@ -152,7 +188,9 @@ fn put_columns(
         }
         match compression {
             Compression::Fast => floats::encode(&mut body, &column.values.to_numbers()),
-            Compression::Small => floats::compress(&mut body, &column.values.to_numbers()),
+            Compression::Small | Compression::Sealed => {
+                floats::compress(&mut body, &column.values.to_numbers())
+            }
         }
         if kind == TIMES_FOLLOW {
             put_times(&mut body, column, rows);

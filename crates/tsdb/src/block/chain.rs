@@ -112,7 +112,7 @@ impl<'a> Chain<'a> {
         if reader.u8()? != TIMES_OWN {
             return Err(reader.error("the base of a relative column has times or extras"));
         }
-        self.rows = presence::decode(reader, head.rows.len())?;
+        self.rows = presence::decode(reader, head.n_rows())?;
         self.part = head.part_of(&self.rows);
         self.numbers.clear();
         if !self.part.is_empty() {

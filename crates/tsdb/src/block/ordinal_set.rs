@@ -5,7 +5,7 @@ use roaring::RoaringBitmap;
 pub(crate) struct OrdinalSet(Vec<u64>);
 
 impl OrdinalSet {
-    pub(super) fn contains(&self, ordinal: u32) -> bool {
+    pub(crate) fn contains(&self, ordinal: u32) -> bool {
         let word = self.0.get(ordinal as usize / 64);
         word.is_some_and(|word| word >> (ordinal % 64) & 1 == 1)
     }

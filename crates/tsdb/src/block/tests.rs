@@ -1,4 +1,6 @@
 //! Golden bytes, round trips and corrupt input.
+use roaring::RoaringBitmap;
+
 use super::*;
 use crate::codec::{hex, histograms::tests::histogram, seal};
 use expect_test::expect;
@@ -166,14 +168,14 @@ proptest! {
     fn any_bytes_decode_or_fail_without_panic(mut body: Vec<u8>, columns in columns(3), at: prop::sample::Index, byte: u8) {
         let all = RoaringBitmap::from_iter(0..200);
         body.insert(0, Compression::Small as u8);
-        let mut corrupt = EncodedBlock { head: seal(body), chunks: Vec::new() };
+        let mut corrupt = EncodedBlock { head: seal(body), chunks: Vec::new(), summaries: Vec::new() };
         let _ = read(&corrupt, &all);
         // Changes one byte of a block and corrects its checksum.
         let whole = block(&[row(0, 0), row(1, 1), row(2, 1)], &columns);
         let mut head = whole.head[..whole.head.len() - 4].to_vec();
         let at = at.index(head.len());
         head[at] = byte;
-        corrupt = EncodedBlock { head: seal(head), chunks: whole.chunks };
+        corrupt = EncodedBlock { head: seal(head), ..whole };
         let _ = read(&corrupt, &all);
     }
 }

@@ -20,8 +20,11 @@ use crate::{
     table::{Column, Table},
 };
 
-const HEAD: u8 = 0;
-const CHUNK: u8 = 1;
+pub(super) const HEAD: u8 = 0;
+pub(super) const CHUNK: u8 = 1;
+const SUMMARY: u8 = 2;
+/// The part of a group in a volume that has its label sets.
+pub(super) const LABELS: u8 = 3;
 
 /// The identity of a block within its family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +48,7 @@ impl BlockId {
             .time(Timestamp::from_millis(self.position))
     }
 
-    fn from_key(key: &[u8]) -> Option<Self> {
+    pub(super) fn from_key(key: &[u8]) -> Option<Self> {
         let mut parts = KeyParts(key);
         parts.tag()?;
         let group = parts.group()?;
@@ -58,11 +61,26 @@ impl BlockId {
         })
     }
 
+    /// Returns the key of the summary of the chunk `number`.
+    pub(super) fn summary_key(self, number: u16) -> Vec<u8> {
+        self.key(SUMMARY).u16(number).bytes()
+    }
+
+    /// Replaces the dictionary in the key of any entry of a volume.
+    pub(super) fn set_dictionary(key: &mut [u8], dictionary: DictionaryId) {
+        if let Some([HEAD | CHUNK | SUMMARY, rest @ ..]) = key.get_mut(9..22) {
+            rest[8..].copy_from_slice(&dictionary.0.to_be_bytes());
+        }
+    }
+
     /// Returns the entries of the block, the head first.
     pub(super) fn entries(self, block: EncodedBlock) -> impl Iterator<Item = Entry> {
         let chunks = block.chunks.into_iter().zip(0u16..);
         let chunks = chunks.map(move |(chunk, i)| (self.key(CHUNK).u16(i).bytes(), chunk));
-        std::iter::once((self.key(HEAD).bytes(), block.head)).chain(chunks)
+        let summaries = block.summaries.into_iter();
+        let summaries = summaries.map(move |(i, summary)| (self.summary_key(i), summary));
+        let head = std::iter::once((self.key(HEAD).bytes(), block.head));
+        head.chain(chunks).chain(summaries)
     }
 
     /// Returns the entry that replaces the columns of a chunk, or of the head if `chunk` is `None`.
@@ -89,10 +107,13 @@ impl BlockId {
         batch.delete(family, self.key(HEAD).bytes());
         for number in 0..head.n_chunks() {
             batch.delete(family, self.key(CHUNK).u16(number).bytes());
+            if head.sealed.is_some() {
+                batch.delete(family, self.summary_key(number));
+            }
         }
     }
 
-    fn description(self) -> String {
+    pub(super) fn description(self) -> String {
         let Self {
             group,
             end,
@@ -116,11 +137,20 @@ pub(super) struct StoredBlock<'a> {
 
 impl StoredBlock<'_> {
     fn table(&self, columns: Vec<Column>) -> Table {
+        self.own(Table {
+            rows: self.head.rows.clone(),
+            columns,
+            ..Table::default()
+        })
+    }
+
+    /// Marks `table` as a part of this block.
+    pub(super) fn own(&self, table: Table) -> Table {
         Table {
             dictionary: self.id.dictionary,
             position: self.id.position,
-            rows: self.head.rows.clone(),
-            columns,
+            is_sealed: self.head.sealed.is_some(),
+            ..table
         }
     }
 
@@ -145,6 +175,8 @@ impl StoredBlock<'_> {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ReadPurpose {
     Query,
+    /// A query that reads a volume. The heads are not unpacked.
+    LongQuery,
     Maintenance,
 }
 
@@ -188,7 +220,7 @@ impl BlockReader {
         range: KeyRange,
     ) -> Result<Scan<'_>, StoreError> {
         match purpose {
-            ReadPurpose::Query => self.families.store.scan(family, range),
+            ReadPurpose::Query | ReadPurpose::LongQuery => self.families.store.scan(family, range),
             ReadPurpose::Maintenance => self.families.store.scan_once(family, range),
         }
     }
@@ -202,9 +234,9 @@ impl BlockReader {
         range: TimeRange,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Vec<(BlockId, BlockHead)>, TsdbError> {
-        // No block is longer than a span of segments, so the blocks after one that begins this late lie after the range.
+        // Blocks overlap by less than a span of segments, so the blocks after one that begins this late lie after the range.
         let last_start = range.end() + EXPLICIT_BEFORE + FamilyKind::Segments.span_length();
-        let is_far_ahead = |head: &BlockHead| head.rows[0].slot > last_start;
+        let is_far_ahead = |head: &BlockHead| head.slots().start() > last_start;
         let is_query = matches!(purpose, ReadPurpose::Query);
         let cached = is_query.then(|| self.families.head_cache.get(family, group, range.start()));
         if let Some(Ok(heads)) = &cached {
@@ -233,7 +265,7 @@ impl BlockReader {
                 on_damage(TsdbError::corrupt(family, "a block's key", source));
                 continue;
             };
-            let head = match BlockHead::decode(&value) {
+            let mut head = match BlockHead::decode(&value) {
                 Ok(head) => head,
                 Err(source) => {
                     on_damage(TsdbError::corrupt(family, id.description(), source));
@@ -243,6 +275,9 @@ impl BlockReader {
             if is_far_ahead(&head) {
                 return Ok(heads);
             }
+            if !matches!(purpose, ReadPurpose::LongQuery) {
+                head.unpack();
+            }
             heads.push((id, head));
         }
         if let Some(Err(insert)) = cached.filter(|_| is_intact) {
@@ -251,27 +286,40 @@ impl BlockReader {
         Ok(heads)
     }
 
-    /// Returns the heads of all blocks in `family`.
-    pub(super) fn all_heads(
+    /// Returns the groups that have a block in `family`, ascending.
+    pub(super) fn groups(
         &self,
         family: &str,
         on_damage: &mut dyn FnMut(TsdbError),
-    ) -> Result<Vec<(BlockId, BlockHead)>, TsdbError> {
-        let mut heads = Vec::new();
+    ) -> Result<Vec<GroupKey>, TsdbError> {
+        let (mut groups, mut next) = (Vec::new(), Some(GroupKey(0)));
+        while let Some(from) = next {
+            let group = self.first_group(family, from, on_damage)?;
+            groups.extend(group);
+            next = group.and_then(|group| group.0.checked_add(1).map(GroupKey));
+        }
+        Ok(groups)
+    }
+
+    /// Calls `visit` with the head of each block in `family`, or with the error of a damaged one.
+    pub(super) fn for_each_head(
+        &self,
+        family: &str,
+        mut visit: impl FnMut(Result<(BlockId, BlockHead), TsdbError>) -> Result<(), TsdbError>,
+    ) -> Result<(), TsdbError> {
         for entry in self.scan(ReadPurpose::Maintenance, family, KeyRange::prefix(&[DATA]))? {
-            let Some((key, value)) = skip_damaged(entry, on_damage)? else {
+            let mut damage = None;
+            let Some((key, value)) = skip_damaged(entry, &mut |error| damage = Some(error))? else {
+                damage.map_or(Ok(()), |error| visit(Err(error)))?;
                 continue;
             };
             // The byte after the tag and the group tells heads from chunks.
-            let Some(id) = BlockId::from_key(&key).filter(|_| key[9] == HEAD) else {
-                continue;
-            };
-            match BlockHead::decode(&value) {
-                Ok(head) => heads.push((id, head)),
-                Err(source) => on_damage(TsdbError::corrupt(family, id.description(), source)),
+            if let Some(id) = BlockId::from_key(&key).filter(|_| key[9] == HEAD) {
+                let corrupt = |source| TsdbError::corrupt(family, id.description(), source);
+                visit(BlockHead::decode(&value).map(|h| (id, h)).map_err(corrupt))?;
             }
         }
-        Ok(heads)
+        Ok(())
     }
 
     /// Returns the rows of a block with the columns of `wanted`.
@@ -309,9 +357,9 @@ impl BlockReader {
             return Ok(None);
         }
         if !errors.is_empty() {
-            // No block has rows of two periods.
-            let kind = FamilyKind::Segments;
-            let slots = kind.range(kind.span_at(block.head.rows[0].slot));
+            let period = |slot| FamilyKind::Segments.range(FamilyKind::Segments.span_at(slot));
+            let slots = block.head.slots();
+            let slots = period(slots.start()).union(period(slots.end()));
             let group = block.id.group;
             if self.damage.note(Some(group), slots) || !group.is_pushed() {
                 errors.into_iter().for_each(on_damage);
@@ -320,11 +368,12 @@ impl BlockReader {
         Ok(Some(table))
     }
 
-    /// Returns a chunk of a block, or its inline columns if `chunk` is `None`. `ordinals` are those of all its columns.
+    /// Returns the columns `ordinals` of a chunk of a block, or of its inline columns if `chunk` is `None`.
     ///
     /// Returns `None` if any column is damaged.
     pub(super) fn read_whole_chunk(
         &self,
+        purpose: ReadPurpose,
         block: StoredBlock<'_>,
         chunk: Option<u16>,
         ordinals: &RoaringBitmap,
@@ -337,7 +386,6 @@ impl BlockReader {
             on_damage(error);
         };
         if let Some(number) = chunk {
-            let purpose = ReadPurpose::Maintenance;
             self.read_chunk(
                 purpose,
                 block,
@@ -363,6 +411,7 @@ impl BlockReader {
         Ok(EncodedBlock {
             head: read(id.key(HEAD))?,
             chunks: chunks.collect::<Result<_, StoreError>>()?,
+            summaries: Vec::new(),
         })
     }
 
@@ -379,7 +428,7 @@ impl BlockReader {
         let StoredBlock { family, id, head } = block;
         let key = id.key(CHUNK).u16(number).bytes();
         let read = match purpose {
-            ReadPurpose::Query => self.families.store.get(family, &key),
+            ReadPurpose::Query | ReadPurpose::LongQuery => self.families.store.get(family, &key),
             ReadPurpose::Maintenance => self.families.store.get_once(family, &key),
         };
         let chunk = match read {

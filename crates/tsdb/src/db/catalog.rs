@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use model::{Catalog, TimeRange};
 
 use super::label_queries::LabelReader;
-use crate::{error::TsdbError, keys::FamilyKind};
+use crate::{error::TsdbError, volume::IndexId};
 
 impl LabelReader<'_> {
     pub(super) fn catalog(&self) -> Result<Option<Catalog>, TsdbError> {
@@ -20,21 +20,22 @@ impl LabelReader<'_> {
     }
 
     fn load_catalog(&self) -> Result<(), TsdbError> {
-        for day in self.families.spans(FamilyKind::Index) {
-            self.load_catalog_of(day)?;
+        let shelf = self.families.volumes.shelf();
+        for index in self.families.indexes_in(&shelf, TimeRange::ALL) {
+            self.load_catalog_of(index)?;
         }
         self.head.index.write().is_catalog_loaded = true;
         Ok(())
     }
 
-    /// Adds the names in the index of `day`.
-    pub(super) fn load_catalog_of(&self, day: i64) -> Result<(), TsdbError> {
-        let index = self.families.day_index(day);
+    /// Adds the names in an index.
+    pub(super) fn load_catalog_of(&self, id: IndexId) -> Result<(), TsdbError> {
+        let index = self.families.index(id);
         for name in Catalog::LABELS {
             let mut values = BTreeSet::new();
             index
                 .values(name, None, usize::MAX, &mut values)
-                .inspect_err(|error| self.damage.mark_index_damaged(day, error))?;
+                .inspect_err(|error| self.damage.mark_index_damaged(id, error))?;
             self.head
                 .add_to_catalog(values.iter().map(|value| (name, value.as_str())));
         }
@@ -88,7 +89,7 @@ mod tests {
             .unwrap();
         let db = open(&store, 0);
         assert_eq!(names(&db), "a");
-        db.inner.damage.rebuild_indexes([0]);
+        db.inner.damage.rebuild_indexes([IndexId::Day(0)]);
         assert_eq!(db.catalog().unwrap(), None);
     }
 }

@@ -4,18 +4,18 @@ use std::{
     sync::atomic::Ordering::Relaxed,
 };
 
-use model::{GroupKey, Labels, Millis, TimeRange, Timestamp};
+use model::{GroupKey, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
-use store::{Entry, MemoryStore, StoreError, StoreErrorKind};
+use store::{Entry, StoreError, StoreErrorKind};
 
 use super::{
     Database,
     blocks::{BlockId, BlockReader, ReadPurpose, StoredBlock},
     damage::Damage,
-    delete::{TombstoneSet, Tombstones, hide_deleted},
+    delete::{TombstoneSet, Tombstones, hide_deleted, is_removable},
     families::Families,
     head::Head,
-    label_queries::LabelReader,
+    indexer::{Indexer, SkippedEntry, add_block},
     select::SeriesReader,
     series_labels::SeriesLabels,
     stats::Counters,
@@ -24,35 +24,25 @@ use super::{
 use crate::{
     block::{BlockBuilder, BlockHead, Compression, EncodedBlock, compacted_order},
     error::{ErrorKind, TsdbError},
-    index::{DayIndex, SeriesSet},
-    keys::{FamilyKind, GroupKeyRange},
+    index::{PresentSeries, SeriesSet},
+    keys::FamilyKind,
     pushed::MAX_RUNS,
     row::DictionaryId,
     table::{self, Column, Table},
+    volume::IndexId,
 };
 
 /// The largest number of rows in a block: two hours with more than one row per second. Denser data becomes several
 /// blocks.
 pub(super) const MAX_ROWS: usize = 8192;
-/// The time before a block within which its group surely has another row.
-const MAX_ROW_DISTANCE: Millis = Millis::from_seconds(3600);
 /// The number of columns that are in memory at once.
 const COLUMNS_AT_ONCE: usize = 960;
-
-/// A damaged entry that was skipped.
-#[derive(Debug)]
-pub(super) struct SkippedEntry {
-    /// The group of the entry, if it is known.
-    pub(super) group: Option<GroupKey>,
-    pub(super) error: TsdbError,
-}
 
 /// The segments of one group and dictionary.
 type Segments = Vec<(BlockId, BlockHead)>;
 
-/// Turns segments into blocks, and builds the indexes of days.
+/// Turns segments into blocks.
 pub(super) struct Compactor<'d> {
-    head: &'d Head,
     families: &'d Families,
     blocks: &'d BlockReader,
     times: &'d TimeBounds,
@@ -60,13 +50,12 @@ pub(super) struct Compactor<'d> {
     tombstones: &'d Tombstones,
     counters: &'d Counters,
     reader: SeriesReader<'d>,
-    labels: LabelReader<'d>,
+    indexer: Indexer<'d>,
 }
 
 impl<'d> Compactor<'d> {
     pub(super) fn new(db: &'d Database) -> Self {
         Self {
-            head: &db.head,
             families: &db.families,
             blocks: &db.blocks,
             times: &db.times,
@@ -74,47 +63,59 @@ impl<'d> Compactor<'d> {
             tombstones: &db.tombstones,
             counters: &db.counters,
             reader: SeriesReader::new(db),
-            labels: LabelReader::new(db),
+            indexer: Indexer::new(db),
         }
+    }
+
+    /// Compacts the periods that `is_due` accepts, whose rows must be flushed. Returns the number of blocks.
+    ///
+    /// Skips those that `will_be_sealed`, unless they have scraped rows. These must leave the segments in the order of their slots, since a
+    /// start reads a scraped dictionary from the days of its segments, and only later days have all of it.
+    pub(super) fn compact(
+        &self,
+        is_due: impl Fn(i64) -> bool,
+        will_be_sealed: impl Fn(i64) -> bool,
+    ) -> Result<usize, TsdbError> {
+        let (mut n_blocks, periods) = (0, self.families.spans(FamilyKind::Segments));
+        for period in periods.into_iter().filter(|period| is_due(*period)) {
+            let groups = self.blocks.flushed_groups(period)?;
+            if !will_be_sealed(period) || groups.iter().any(|group| !group.is_pushed()) {
+                // Blocks bypass the log. The dictionaries that they refer to must be durable first.
+                self.families.store.sync()?;
+                n_blocks += self.compact_period(period, groups)?;
+            }
+        }
+        Ok(n_blocks)
     }
 
     /// Compacts the segments of `period`, whose rows must be flushed and synced. Returns the number of blocks.
     ///
     /// Writes the blocks, adds their series to the day's index, releases the dictionaries that only the segments
     /// needed, and drops the segments. All steps can be repeated after a crash.
-    pub(super) fn compact_period(&self, period: i64) -> Result<usize, TsdbError> {
+    fn compact_period(&self, period: i64, groups: BTreeSet<GroupKey>) -> Result<usize, TsdbError> {
         let family = FamilyKind::Segments.family(period);
         let day = FamilyKind::Blocks.span_at(FamilyKind::Segments.start(period));
-        let marks = self.blocks.flush_marks(&family, GroupKeyRange::ALL)?;
-        let groups: BTreeSet<GroupKey> = marks.iter().map(|mark| mark.group).collect();
-        self.families.ensure(&FamilyKind::Index.family(day))?;
         let mut entries = BlockEntries {
             compactor: self,
             indexed: self.indexed_series(day)?,
             family: &family,
             groups: groups.iter().copied().collect(),
             pending: VecDeque::new(),
-            series: SeriesSet::new(),
+            series: PresentSeries::default(),
             n_blocks: 0,
             skipped: Vec::new(),
             error: None,
         };
         let blocks = FamilyKind::Blocks.family(day);
         self.families.ensure(&blocks)?;
+        self.families.note_ingestion(&blocks)?;
         let ingested = self.families.ingest(&blocks, &mut entries);
         if let Some(error) = entries.error {
             return Err(error);
         }
         ingested?;
-        let index_entries = self.index_entries(
-            FamilyKind::Segments.start(period),
-            &entries.series,
-            &mut entries.skipped,
-        )?;
-        self.families.ingest(
-            &FamilyKind::Index.family(day),
-            index_entries.into_iter().map(Ok),
-        )?;
+        self.indexer
+            .add(day, &entries.series, &mut entries.skipped)?;
         for SkippedEntry { group, error } in entries.skipped {
             self.times
                 .note_inactive_sample(FamilyKind::Segments.start(period + 1));
@@ -122,14 +123,7 @@ impl<'d> Compactor<'d> {
                 .record_loss(group, FamilyKind::Segments.range(period), &error)?;
         }
         let n_blocks = entries.n_blocks;
-        for group in groups {
-            if group.is_pushed() {
-                self.head.release_compacted_pushed(group, period)
-            } else {
-                self.head.release_compacted(group, period)
-            }
-        }
-        self.families.remove(&family)?;
+        drop_segments(self.reader.head, self.families, period, groups)?;
         self.counters.blocks.fetch_add(n_blocks as u64, Relaxed);
         Ok(n_blocks)
     }
@@ -140,114 +134,13 @@ impl<'d> Compactor<'d> {
         if self.tombstones.current().is_empty() {
             return Ok(SeriesSet::new());
         }
-        match self.families.day_index(day).all_series() {
+        match self.families.index(IndexId::Day(day)).all_series() {
             Err(error) if error.kind() == ErrorKind::Corrupt => {
-                self.damage.mark_index_damaged(day, &error);
+                self.damage.mark_index_damaged(IndexId::Day(day), &error);
                 Ok(SeriesSet::new())
             }
             series => series,
         }
-    }
-
-    /// Returns the entries that add `series` to the index of the day that contains `start`.
-    fn index_entries(
-        &self,
-        start: Timestamp,
-        series: &SeriesSet,
-        skipped: &mut Vec<SkippedEntry>,
-    ) -> Result<Vec<Entry>, TsdbError> {
-        let day = FamilyKind::Index.span_at(start);
-        let index = self.families.day_index(day);
-        let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
-            self.find_labels(start, group, dictionary, ordinals, skipped)
-        };
-        match index.additions(series, &mut labels) {
-            Err(error) if error.kind() == ErrorKind::Corrupt => {
-                // The index will be rebuilt from all blocks, including the new ones.
-                self.damage.mark_index_damaged(day, &error);
-                Ok(Vec::new())
-            }
-            entries => entries,
-        }
-    }
-
-    /// Rebuilds the index of `day` from the blocks and dictionaries of that day.
-    pub(super) fn rebuild_index(&self, day: i64) -> Result<(), TsdbError> {
-        let mut skipped: Vec<SkippedEntry> = Vec::new();
-        let heads = self
-            .blocks
-            .all_heads(&FamilyKind::Blocks.family(day), &mut |error| {
-                skipped.push(SkippedEntry { group: None, error })
-            })?;
-        let mut series = SeriesSet::new();
-        let mut add = |heads: Vec<(BlockId, BlockHead)>| {
-            for (id, head) in heads {
-                let ordinals = series.entry((id.group, id.dictionary)).or_default();
-                ordinals.extend(head.ordinals);
-            }
-        };
-        add(heads);
-        // Segments count only if their dictionary was evicted: otherwise the active index lists their series.
-        for period in self.families.spans(FamilyKind::Segments) {
-            if FamilyKind::Index.span_at(FamilyKind::Segments.start(period)) == day {
-                let family = FamilyKind::Segments.family(period);
-                let mut heads = self
-                    .blocks
-                    .all_heads(&family, &mut |error| self.damage.report(&error))?;
-                heads.retain(|(id, _)| !self.head.is_in_memory(id.group, id.dictionary));
-                add(heads);
-            }
-        }
-        let (empty, family) = (MemoryStore::new(), FamilyKind::Index.family(day));
-        let start = FamilyKind::Index.start(day);
-        let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
-            self.find_labels(start, group, dictionary, ordinals, &mut skipped)
-        };
-        let entries = DayIndex::new(&empty, family.clone()).additions(&series, &mut labels)?;
-        for SkippedEntry { group, error } in skipped {
-            self.damage
-                .record_loss(group, FamilyKind::Index.range(day), &error)?;
-        }
-        self.families.remove(&family)?;
-        self.families.ensure(&family)?;
-        self.families.ingest(&family, entries.into_iter().map(Ok))?;
-        self.labels.load_catalog_of(day)?;
-        self.damage.mark_index_intact(day);
-        Ok(())
-    }
-
-    /// Returns the labels of `ordinals`, ascending, without those that are lost. `start` is within the day of their
-    /// data.
-    pub(super) fn find_labels(
-        &self,
-        start: Timestamp,
-        group: GroupKey,
-        dictionary: DictionaryId,
-        ordinals: &RoaringBitmap,
-        skipped: &mut Vec<SkippedEntry>,
-    ) -> Result<Vec<(u32, Labels)>, TsdbError> {
-        let mut found = None;
-        self.head.for_each_dictionary(group, |in_memory| {
-            if in_memory.id == dictionary {
-                found = Some(in_memory.labels_of(ordinals));
-            }
-        });
-        let on_damage = &mut |error| {
-            let group = Some(group);
-            skipped.push(SkippedEntry { group, error });
-        };
-        found.map_or_else(
-            || {
-                self.blocks.load_labels(
-                    group,
-                    dictionary,
-                    ordinals,
-                    TimeRange::at(start),
-                    on_damage,
-                )
-            },
-            Ok,
-        )
     }
 
     /// Returns the blocks that replace the segments of `group` in `family`, and adds their series to `series`.
@@ -258,7 +151,7 @@ impl<'d> Compactor<'d> {
         family: &str,
         group: GroupKey,
         indexed: &SeriesSet,
-        series: &mut SeriesSet,
+        series: &mut PresentSeries,
         skipped: &mut Vec<SkippedEntry>,
     ) -> Result<Vec<(BlockId, EncodedBlock)>, TsdbError> {
         let mut on_damage = |error| {
@@ -313,7 +206,7 @@ impl<'d> Compactor<'d> {
                     self.damage.note(Some(group), FamilyKind::range_of(family));
                     for (id, head) in &part {
                         let id = *id;
-                        series.entry(key).or_default().extend(&head.ordinals);
+                        add_block(series, id, head);
                         blocks.push((
                             id,
                             self.blocks.copy_block(StoredBlock { family, id, head })?,
@@ -322,7 +215,7 @@ impl<'d> Compactor<'d> {
                     continue;
                 }
                 errors.into_iter().for_each(&mut on_damage);
-                *series.entry(key).or_default() |= present;
+                series.add(key, FamilyKind::range_of(family), present);
                 let positions = part.iter().map(|(id, _)| id.position);
                 let id = BlockId {
                     group,
@@ -345,8 +238,11 @@ impl<'d> Compactor<'d> {
         start: Timestamp,
     ) -> Result<Vec<u32>, TsdbError> {
         // Damaged labels are reported when the series are indexed. Their columns come last.
-        let mut order =
-            compacted_order(self.find_labels(start, group, id, ordinals, &mut Vec::new())?);
+        let day = IndexId::Day(FamilyKind::Index.span_at(start));
+        let labels = self
+            .indexer
+            .find_labels(day, group, id, ordinals, &mut Vec::new())?;
+        let mut order = compacted_order(labels);
         order.extend(ordinals - RoaringBitmap::from_iter(&order));
         Ok(order)
     }
@@ -401,6 +297,23 @@ impl<'d> Compactor<'d> {
     }
 }
 
+/// Drops the segments of `period`, whose data is stored elsewhere, and releases the dictionaries of `groups` that only they needed.
+pub(super) fn drop_segments(
+    head: &Head,
+    families: &Families,
+    period: i64,
+    groups: BTreeSet<GroupKey>,
+) -> Result<(), TsdbError> {
+    for group in groups {
+        if group.is_pushed() {
+            head.release_compacted_pushed(group, period);
+        } else {
+            head.release_compacted(group, period);
+        }
+    }
+    families.remove(&FamilyKind::Segments.family(period))
+}
+
 /// Distributes segments to blocks of a bounded number of rows.
 fn split_into_blocks(mut segments: Segments, is_pushed: bool) -> Vec<Segments> {
     let max_rows = if is_pushed { MAX_RUNS } else { MAX_ROWS };
@@ -441,21 +354,10 @@ impl Deletions<'_> {
     }
 
     /// Returns true if a column can be removed from a block whose first row is at `first`.
-    ///
-    /// All its samples must be deleted, and also those shortly before the block. Otherwise the absence of the series
-    /// from the block would look like its end.
     fn cover(&self, dictionary: DictionaryId, first: Timestamp, column: &Column) -> bool {
-        let values = column.values.to_numbers();
-        if self.indexed.contains(column.ordinal.0)
-            || !values.iter().all(|value| model::is_deleted_nan(*value))
-        {
-            return false;
-        }
         let labels = self.labels.get(dictionary, column.ordinal);
-        labels.is_some_and(|labels| {
-            let mut tombstones = self.tombstones.values();
-            tombstones.any(|t| t.range.start() + MAX_ROW_DISTANCE <= first && t.selects(labels))
-        })
+        !self.indexed.contains(column.ordinal.0)
+            && labels.is_some_and(|labels| is_removable(self.tombstones, labels, first, column))
     }
 }
 
@@ -470,7 +372,7 @@ struct BlockEntries<'a> {
     /// The remaining entries of the current group.
     pending: VecDeque<Entry>,
     /// The series of all blocks so far.
-    series: SeriesSet,
+    series: PresentSeries,
     n_blocks: usize,
     skipped: Vec<SkippedEntry>,
     /// Why the iteration ended early.

@@ -14,6 +14,7 @@ use crate::{
     codec::{DecodeError, Reader, open, put_bytes, put_varint, seal},
     error::{ErrorKind, TsdbError},
     keys::META,
+    volume::IndexId,
 };
 
 /// The prefix of the keys of losses in [`META`]; a number follows.
@@ -38,8 +39,8 @@ struct DamageState {
     new: Vec<String>,
     losses: Vec<(u32, Loss)>,
     places: DamagedPlaces,
-    /// The days whose index must be rebuilt.
-    indexes: BTreeSet<i64>,
+    /// The indexes that must be rebuilt.
+    indexes: BTreeSet<IndexId>,
 }
 
 /// Data that is lost.
@@ -77,9 +78,9 @@ impl Damage {
         self.state.lock().places.set_repaired(place);
     }
 
-    /// Excludes the indexes of `days` from queries until they are rebuilt.
-    pub(super) fn rebuild_indexes(&self, days: impl IntoIterator<Item = i64>) {
-        self.state.lock().indexes.extend(days);
+    /// Excludes `indexes` from queries until they are rebuilt.
+    pub(super) fn rebuild_indexes(&self, indexes: impl IntoIterator<Item = IndexId>) {
+        self.state.lock().indexes.extend(indexes);
     }
 
     /// Records where data is damaged: with slots in `slots`, and of any group if `group` is `None`. Returns false if the rows
@@ -206,22 +207,22 @@ impl Damage {
             .collect()
     }
 
-    /// Excludes the index of `day` from queries until it is rebuilt, if `error` says that it is corrupt.
-    pub(super) fn mark_index_damaged(&self, day: i64, error: &TsdbError) {
+    /// Excludes `index` from queries until it is rebuilt, if `error` says that it is corrupt.
+    pub(super) fn mark_index_damaged(&self, index: IndexId, error: &TsdbError) {
         if error.kind() == ErrorKind::Corrupt {
             self.report(error);
-            self.state.lock().indexes.insert(day);
+            self.state.lock().indexes.insert(index);
         }
     }
 
-    /// Returns the days whose index is damaged.
-    pub(super) fn damaged_indexes(&self) -> BTreeSet<i64> {
+    /// Returns the indexes that are damaged.
+    pub(super) fn damaged_indexes(&self) -> BTreeSet<IndexId> {
         self.state.lock().indexes.clone()
     }
 
-    /// Allows queries to use the index of `day` after it was rebuilt.
-    pub(super) fn mark_index_intact(&self, day: i64) {
-        self.state.lock().indexes.remove(&day);
+    /// Allows queries to use `index` after it was rebuilt.
+    pub(super) fn mark_index_intact(&self, index: IndexId) {
+        self.state.lock().indexes.remove(&index);
     }
 }
 

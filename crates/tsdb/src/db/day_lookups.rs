@@ -1,33 +1,36 @@
-//! Caches look-ups in the indexes of days, which rules and dashboards repeat much more often than these indexes change.
+//! Caches look-ups in the indexes of days and volumes, which rules and dashboards repeat much more often than these indexes change.
 use std::{collections::BTreeSet, fmt::Write as _, sync::Arc};
 
 use foldhash::HashMap;
-use model::Matcher;
+use model::{Matcher, TimeRange};
 use parking_lot::RwLock;
 use quick_cache::{Weighter, sync::Cache};
 
-use super::families::Families;
+use super::families::{Families, slots_around};
 use crate::{
     error::TsdbError,
     index::{DayIndex, SeriesSet, matching},
     keys::FamilyKind,
+    volume::IndexId,
 };
 
 /// The size of each of the two caches in bytes.
 const MAX_BYTES: u64 = 16 << 20;
-/// A cache has a lock for every 32 expected entries, and no entry is larger than the share of a lock.
+/// Gives each cache four locks. More would lower the size of the largest entry, which is the share of one lock.
 const N_EXPECTED: usize = 4 * 32;
 /// The approximate size of an entry or a bitmap without its contents.
 const OVERHEAD_BYTES: usize = 128;
 
-/// A day, the version of its index before the look-up, and what was looked up.
-type Key = (i64, u64, String);
+/// An index, its version before the look-up, the periods, and what was looked up.
+type Key = (IndexId, u64, Periods, String);
+/// The first and the last period of two hours whose series count; `None` for all.
+pub(super) type Periods = Option<(i64, i64)>;
 
 /// The recent results of look-ups.
 #[derive(Debug)]
 pub(super) struct DayLookups {
-    /// The number of changes to the index of each day. Results of earlier versions are no longer found, and so are evicted first.
-    versions: RwLock<HashMap<i64, u64>>,
+    /// The number of changes to each index. Results of earlier versions are no longer found, and so are evicted first.
+    versions: RwLock<HashMap<IndexId, u64>>,
     /// The series that a selector matches.
     series: Cache<Key, Arc<SeriesSet>, Bytes>,
     /// All values of a label.
@@ -64,27 +67,35 @@ impl Default for DayLookups {
 }
 
 impl DayLookups {
-    /// Returns the result of [`Families::series_of_day`] if it is cached.
-    pub(super) fn cached_series(&self, day: i64, matchers: &[Matcher]) -> Option<Arc<SeriesSet>> {
-        self.series.get(&self.key(day, text_of(matchers)))
+    /// Returns the result of [`Families::series_in`] if it is cached.
+    pub(super) fn cached_series(
+        &self,
+        index: IndexId,
+        periods: Periods,
+        matchers: &[Matcher],
+    ) -> Option<Arc<SeriesSet>> {
+        self.series
+            .get(&self.key(index, periods, text_of(matchers)))
     }
 
-    /// Returns the result of [`Families::values_of_day`] if it is cached.
-    pub(super) fn cached_values(&self, day: i64, name: &str) -> Option<Arc<Vec<String>>> {
-        self.values.get(&self.key(day, name.to_owned()))
+    /// Returns the result of [`Families::values_in`] if it is cached.
+    pub(super) fn cached_values(
+        &self,
+        index: IndexId,
+        periods: Periods,
+        name: &str,
+    ) -> Option<Arc<Vec<String>>> {
+        self.values.get(&self.key(index, periods, name.to_owned()))
     }
 
-    /// Hides the results of `day`. Must be called after its index has changed.
-    pub(super) fn invalidate(&self, day: i64) {
-        *self.versions.write().entry(day).or_default() += 1;
+    /// Hides the results of `index`. Must be called after it has changed.
+    pub(super) fn invalidate(&self, index: IndexId) {
+        *self.versions.write().entry(index).or_default() += 1;
     }
 
-    fn key(&self, day: i64, text: String) -> Key {
-        (
-            day,
-            self.versions.read().get(&day).copied().unwrap_or(0),
-            text,
-        )
+    fn key(&self, index: IndexId, periods: Periods, text: String) -> Key {
+        let version = self.versions.read().get(&index).copied();
+        (index, version.unwrap_or(0), periods, text)
     }
 }
 
@@ -101,37 +112,49 @@ fn text_of(matchers: &[Matcher]) -> String {
 }
 
 impl Families {
-    pub(super) fn day_index(&self, day: i64) -> DayIndex<'_> {
-        DayIndex::new(&*self.store, FamilyKind::Index.family(day))
+    pub(super) fn index(&self, index: IndexId) -> DayIndex<'_> {
+        DayIndex::new(&*self.store, index.family())
     }
 
-    /// Returns the series in the index of `day` that match all of `matchers`.
-    pub(super) fn series_of_day(
+    /// Returns the series in `index` and `periods` that match all of `matchers`.
+    pub(super) fn series_in(
         &self,
-        day: i64,
+        index: IndexId,
+        periods: Periods,
         matchers: &[Matcher],
     ) -> Result<Arc<SeriesSet>, TsdbError> {
-        let key = self.day_lookups.key(day, text_of(matchers));
+        let key = self.day_lookups.key(index, periods, text_of(matchers));
         self.day_lookups.series.get_or_insert_with(&key, || {
-            let index = self.day_index(day);
-            index.series(&matching(&index, matchers)?).map(Arc::new)
+            let index = self.index(index);
+            let ids = index.within(Some(matching(&index, matchers)?), periods)?;
+            index.series(&ids.unwrap_or_default()).map(Arc::new)
         })
     }
 
-    /// Returns the values of the label `name` in the index of `day`, sorted.
-    pub(super) fn values_of_day(
+    /// Returns the values of the label `name` in `index` and `periods`, sorted.
+    pub(super) fn values_in(
         &self,
-        day: i64,
+        index: IndexId,
+        periods: Periods,
         name: &str,
     ) -> Result<Arc<Vec<String>>, TsdbError> {
-        let key = self.day_lookups.key(day, name.to_owned());
+        let key = self.day_lookups.key(index, periods, name.to_owned());
         self.day_lookups.values.get_or_insert_with(&key, || {
-            let mut values = BTreeSet::new();
-            self.day_index(day)
-                .values(name, None, usize::MAX, &mut values)?;
+            let (index, mut values) = (self.index(index), BTreeSet::new());
+            let ids = index.within(None, periods)?;
+            index.values(name, ids.as_ref(), usize::MAX, &mut values)?;
             Ok(Arc::new(values.into_iter().collect()))
         })
     }
+}
+
+/// Returns the periods of `index` that may have samples in `range`.
+pub(super) fn periods_of(index: IndexId, range: TimeRange) -> Periods {
+    let period = |slot| FamilyKind::Segments.span_at(slot);
+    let (all, slots) = (index.range(), slots_around(range));
+    let (first, last) = (slots.start().max(all.start()), slots.end().min(all.end()));
+    let periods = (period(first), period(last));
+    (periods != (period(all.start()), period(all.end()))).then_some(periods)
 }
 
 #[cfg(test)]
@@ -141,13 +164,14 @@ mod tests {
     #[test]
     fn a_change_hides_the_results_of_its_day_and_those_that_are_being_loaded() {
         let lookups = DayLookups::default();
-        let key = |day, name: &str| lookups.key(day, name.to_owned());
+        let key = |day, name: &str| lookups.key(IndexId::Day(day), None, name.to_owned());
         let keys = [key(1, "a"), key(1, "b"), key(2, "a")];
         lookups.values.insert(keys[0].clone(), Arc::default());
         lookups.values.insert(keys[2].clone(), Arc::default());
-        lookups.invalidate(1);
+        lookups.invalidate(IndexId::Day(1));
         lookups.values.insert(keys[1].clone(), Arc::default());
-        let is_cached = keys.map(|(day, _, name)| lookups.cached_values(day, &name).is_some());
+        let is_cached =
+            keys.map(|(day, .., name)| lookups.cached_values(day, None, &name).is_some());
         assert_eq!(is_cached, [false, false, true]);
     }
 }

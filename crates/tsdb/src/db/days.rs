@@ -1,5 +1,4 @@
 //! The stored data by day, for tools that inspect a data directory.
-use std::collections::BTreeSet;
 
 use model::TimeRange;
 use store::KeyRange;
@@ -8,9 +7,10 @@ use super::verify::Inspector;
 use crate::{
     error::TsdbError,
     keys::{DATA, FamilyKind},
+    volume::range_of_days,
 };
 
-/// The stored data of one UTC day.
+/// The stored data of one UTC day. Days that were sealed together have equal shares of the entries and bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoredDay {
     /// The time range of the day.
@@ -23,41 +23,25 @@ pub struct StoredDay {
 
 impl Inspector<'_> {
     pub(super) fn days(&self) -> Result<Vec<StoredDay>, TsdbError> {
-        let day_of = |kind: FamilyKind, span: i64| FamilyKind::Blocks.span_at(kind.start(span));
-        let kinds = [
-            FamilyKind::Segments,
-            FamilyKind::Blocks,
-            FamilyKind::Series,
-            FamilyKind::Index,
-        ];
-        let mut days: BTreeSet<i64> = BTreeSet::new();
-        for kind in kinds {
-            let spans = self.families.spans(kind).into_iter();
-            days.extend(spans.map(|span| day_of(kind, span)));
-        }
-        let mut stored = Vec::new();
-        for day in days {
-            let (mut n_blocks, mut n_bytes) = (0, 0);
-            for kind in kinds {
-                for span in self.families.spans(kind) {
-                    if day_of(kind, span) != day {
-                        continue;
-                    }
-                    let family = kind.family(span);
-                    n_bytes += self.store.size_bytes(&family)?;
-                    if matches!(kind, FamilyKind::Segments | FamilyKind::Blocks) {
-                        for entry in self.store.scan_once(&family, KeyRange::prefix(&[DATA]))? {
-                            entry?;
-                            n_blocks += 1;
-                        }
-                    }
+        let (mut stored, shelf) = (Vec::new(), self.families.volumes.shelf());
+        for (days, volume) in self.families.stored_days() {
+            let (range, mut n_blocks) = (range_of_days(&days), 0);
+            for family in self.families.with_slots_in(&shelf, range) {
+                for entry in self.store.scan_once(&family, KeyRange::prefix(&[DATA]))? {
+                    entry?;
+                    n_blocks += 1;
                 }
             }
-            stored.push(StoredDay {
+            let sealed = volume.map_or(Ok(0), |volume| self.families.volume_bytes(volume))?;
+            let (n_bytes, n_days) = (
+                sealed + self.families.unsealed_bytes(&days)?,
+                days.clone().count() as u64,
+            );
+            stored.extend(days.map(|day| StoredDay {
                 range: FamilyKind::Blocks.range(day),
-                n_blocks,
-                n_bytes,
-            });
+                n_blocks: u64::div_ceil(n_blocks, n_days),
+                n_bytes: n_bytes / n_days,
+            }));
         }
         Ok(stored)
     }

@@ -13,7 +13,7 @@ use std::{
     },
 };
 
-use model::{Deletion, GroupKey, Labels, TimeRange};
+use model::{Deletion, GroupKey, Labels, Millis, TimeRange, Timestamp};
 use parking_lot::{Mutex, RwLock};
 use roaring::RoaringBitmap;
 use store::{Batch, KeyRange, Store};
@@ -29,6 +29,7 @@ use super::{
     select::{GroupSelection, SeriesReader},
     series_labels::SeriesLabels,
     time_bounds::TimeBounds,
+    volumes::Shelf,
 };
 use crate::{
     block::BlockHead,
@@ -36,7 +37,7 @@ use crate::{
     index::matching,
     keys::{FamilyKind, META},
     row::{DictionaryId, Ordinal},
-    table::Table,
+    table::{Column, Table},
     tombstone::Tombstone,
 };
 
@@ -52,7 +53,7 @@ pub(super) struct Tombstones {
     /// Whether there are any, so that readers need no lock if there are none.
     any: AtomicBool,
     /// The number of the last deletion that was applied.
-    pub(super) last_deletion: AtomicU64,
+    last_deletion: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -105,6 +106,11 @@ impl Tombstones {
         Arc::clone(&self.state.read().deletions)
     }
 
+    /// Returns the number of the last deletion that was applied, or 0.
+    pub(super) fn last_deletion(&self) -> u64 {
+        self.last_deletion.load(Acquire)
+    }
+
     /// Returns the current tombstones.
     pub(super) fn current(&self) -> TombstoneSet {
         if self.any.load(Relaxed) {
@@ -143,7 +149,7 @@ pub(super) struct Deleter<'d> {
     blocks: &'d BlockReader,
     times: &'d TimeBounds,
     damage: &'d Damage,
-    tombstones: &'d Tombstones,
+    pub(super) tombstones: &'d Tombstones,
     maintenance: &'d Mutex<Maintenance>,
     reader: SeriesReader<'d>,
     flusher: Flusher<'d>,
@@ -168,7 +174,7 @@ impl<'d> Deleter<'d> {
     pub(super) fn apply_deletions(&self, deletions: &Arc<Vec<Deletion>>) -> Result<(), TsdbError> {
         // Nothing else may flush, compact or import meanwhile.
         let _maintenance = self.maintenance.lock();
-        let last = self.tombstones.last_deletion.load(Acquire);
+        let last = self.tombstones.last_deletion();
         for deletion in deletions.iter().filter(|deletion| deletion.number > last) {
             self.delete(deletion)?;
         }
@@ -176,20 +182,23 @@ impl<'d> Deleter<'d> {
         Ok(())
     }
 
-    pub(super) fn clean_tombstones(&self) -> Result<(), TsdbError> {
-        let _maintenance = self.maintenance.lock();
-        let tombstones = self.tombstones.current();
+    /// Removes the samples that `tombstones` cover from segments and blocks, and then the tombstones. No volume may have such samples. The
+    /// caller must hold the lock of maintenance.
+    pub(super) fn clean(&self, tombstones: &TombstoneSet) -> Result<(), TsdbError> {
         let ranges = tombstones.values().map(|tombstone| tombstone.range);
         let Some(range) = ranges.reduce(TimeRange::union) else {
             return Ok(());
         };
         let mut groups: BTreeMap<GroupKey, GroupSelection> = BTreeMap::new();
-        let mut damage = None;
+        let (mut damage, no_volumes) = (None, Shelf::default());
         for tombstone in tombstones.values() {
             for matchers in &tombstone.selectors {
                 let on_damage = &mut |error| damage = Some(error);
+                self.reader.find_active(matchers, &mut groups)?;
+                let days = self.reader.indexes(&no_volumes, tombstone.range);
+                let days = days.map(|index| (index, None));
                 self.reader
-                    .find_series(matchers, tombstone.range, true, &mut groups, on_damage)?;
+                    .find_stored(matchers, days, &mut groups, on_damage)?;
             }
         }
         if let Some(error) = damage {
@@ -203,7 +212,7 @@ impl<'d> Deleter<'d> {
             for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
                 for span in self.families.spans_in(kind, range) {
                     let family = kind.family(span);
-                    if self.clean_group(&family, *group, selection, &labels, &tombstones)? {
+                    if self.clean_group(&family, *group, selection, &labels, tombstones)? {
                         changed_families.insert(family);
                     }
                 }
@@ -319,9 +328,13 @@ impl<'d> Deleter<'d> {
             };
             let block = StoredBlock { family, id, head };
             for (chunk, ordinals) in chunks_to_clean(head, selected) {
-                let table =
-                    self.blocks
-                        .read_whole_chunk(block, chunk, &ordinals, &mut on_damage)?;
+                let table = self.blocks.read_whole_chunk(
+                    purpose,
+                    block,
+                    chunk,
+                    &ordinals,
+                    &mut on_damage,
+                )?;
                 let Some(mut table) = table else {
                     continue;
                 };
@@ -378,6 +391,23 @@ pub(super) fn hide_deleted<'a>(
     has_deleted
 }
 
+/// Returns true if the column of the series `labels` can be removed from a block whose first row is at `first`.
+///
+/// All its samples must be deleted, and also those shortly before the block. Otherwise the absence of the series from the block would look
+/// like its end.
+pub(super) fn is_removable(
+    tombstones: &TombstoneSet,
+    labels: &Labels,
+    first: Timestamp,
+    column: &Column,
+) -> bool {
+    /// The time before a block within which its group surely has another row.
+    const MAX_ROW_DISTANCE: Millis = Millis::from_seconds(3600);
+    let covers = |t: &Tombstone| t.range.start() + MAX_ROW_DISTANCE <= first && t.selects(labels);
+    tombstones.values().any(covers)
+        && (column.values.to_numbers().iter()).all(|value| model::is_deleted_nan(*value))
+}
+
 /// Returns the chunks of a block that have a selected column, each with the ordinals of all its columns. The inline
 /// columns of a head count as a chunk without a number.
 fn chunks_to_clean(
@@ -386,7 +416,9 @@ fn chunks_to_clean(
 ) -> Vec<(Option<u16>, RoaringBitmap)> {
     if !head.is_inline() {
         let numbers = head.chunks_with(&selected.into()).into_iter();
-        return numbers.map(|n| (Some(n), head.chunk_ordinals(n))).collect();
+        return numbers
+            .map(|n| (Some(n), head.chunk_ordinals(n).iter().collect()))
+            .collect();
     }
     let all: RoaringBitmap = head.ordinals.iter().copied().collect();
     if all.is_disjoint(selected) {

@@ -3,25 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{GroupKey, TimeRange, Timestamp};
-use roaring::RoaringBitmap;
 use store::Store;
 
 use super::{
     Database,
     blocks::{BlockReader, ReadPurpose},
-    compact::{Compactor, SkippedEntry},
     damage::Damage,
     families::Families,
     flush::Flusher,
     head::Head,
+    indexer::{Indexer, add_block},
     time_bounds::TimeBounds,
 };
-use crate::{
-    error::{ErrorKind, TsdbError},
-    index::SeriesSet,
-    keys::FamilyKind,
-    row::DictionaryId,
-};
+use crate::{error::TsdbError, index::PresentSeries, keys::FamilyKind, row::DictionaryId};
 
 /// The dictionaries to evict, by group.
 type IdleDictionaries = BTreeMap<GroupKey, BTreeSet<DictionaryId>>;
@@ -35,7 +29,7 @@ pub(super) struct Evictor<'d> {
     times: &'d TimeBounds,
     damage: &'d Damage,
     flusher: Flusher<'d>,
-    compactor: Compactor<'d>,
+    indexer: Indexer<'d>,
 }
 
 impl<'d> Evictor<'d> {
@@ -48,7 +42,7 @@ impl<'d> Evictor<'d> {
             times: &db.times,
             damage: &db.damage,
             flusher: Flusher::new(db),
-            compactor: Compactor::new(db),
+            indexer: Indexer::new(db),
         }
     }
 
@@ -76,7 +70,7 @@ impl<'d> Evictor<'d> {
         if idle.is_empty() {
             return Ok(n_segments);
         }
-        let mut by_day: BTreeMap<i64, SeriesSet> = BTreeMap::new();
+        let mut by_day: BTreeMap<i64, PresentSeries> = BTreeMap::new();
         for period in self.families.spans(FamilyKind::Segments) {
             let day = FamilyKind::Index.span_at(FamilyKind::Segments.start(period));
             let series = by_day.entry(day).or_default();
@@ -85,8 +79,8 @@ impl<'d> Evictor<'d> {
         }
         // The index bypasses the log. The segments that it refers to must be durable first.
         self.store.sync()?;
-        for (day, series) in by_day {
-            if !self.add_to_index(day, &series)? {
+        for (day, series) in by_day.into_iter().filter(|(_, series)| !series.is_empty()) {
+            if !self.indexer.add(day, &series, &mut Vec::new())? {
                 return Ok(n_segments);
             }
         }
@@ -114,7 +108,7 @@ impl<'d> Evictor<'d> {
         &self,
         family: &str,
         idle: &mut IdleDictionaries,
-        series: &mut SeriesSet,
+        series: &mut PresentSeries,
     ) -> Result<(), TsdbError> {
         let mut damaged = Vec::new();
         for (group, ids) in &*idle {
@@ -134,39 +128,12 @@ impl<'d> Evictor<'d> {
             for (id, head) in heads {
                 if ids.contains(&id.dictionary) {
                     self.times.note_inactive_sample(id.end);
-                    let ordinals = series.entry((*group, id.dictionary)).or_default();
-                    ordinals.extend(head.ordinals);
+                    add_block(series, id, &head);
                 }
             }
         }
         idle.retain(|group, _| !damaged.contains(group));
         Ok(())
-    }
-
-    /// Adds `series` to the index of `day`. Returns false if the index is damaged.
-    fn add_to_index(&self, day: i64, series: &SeriesSet) -> Result<bool, TsdbError> {
-        let family = FamilyKind::Index.family(day);
-        self.families.ensure(&family)?;
-        let mut skipped: Vec<SkippedEntry> = Vec::new();
-        let start = FamilyKind::Index.start(day);
-        let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
-            self.compactor
-                .find_labels(start, group, dictionary, ordinals, &mut skipped)
-        };
-        let entries = self.families.day_index(day).additions(series, &mut labels);
-        match entries {
-            Ok(entries) => {
-                if !entries.is_empty() {
-                    self.families.ingest(&family, entries.into_iter().map(Ok))?;
-                }
-                Ok(true)
-            }
-            Err(error) if error.kind() == ErrorKind::Corrupt => {
-                self.damage.mark_index_damaged(day, &error);
-                Ok(false)
-            }
-            Err(error) => Err(error),
-        }
     }
 
     /// Removes the dictionaries that are still idle from memory, and groups without any other.

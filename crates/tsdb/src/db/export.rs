@@ -4,15 +4,15 @@ use std::{
     sync::Arc,
 };
 
-use model::{GroupKey, GroupSlice, Shard, TimeRange};
+use model::{GroupKey, GroupSlice, Millis, Shard, TimeRange};
 
 use super::{
-    Database,
+    Database, SealedGroup,
     arrivals::{Arrival, sampled_range, with_spread},
     delete::TombstoneSet,
     select::SeriesReader,
 };
-use crate::{error::TsdbError, keys::FamilyKind};
+use crate::{error::TsdbError, keys::FamilyKind, volume::Volume};
 
 /// The data selected by [`Tsdb::export`](super::Tsdb::export). It is read during the iteration.
 #[derive(Debug)]
@@ -27,6 +27,9 @@ pub struct Export {
     arrivals: Vec<Arrival>,
     tombstones: TombstoneSet,
     errors: Vec<TsdbError>,
+    /// The groups of volumes that [`Self::next_sealed`] may still return, and those that it has returned.
+    sealed: BTreeSet<(Volume, GroupKey)>,
+    copied: BTreeSet<(Volume, GroupKey)>,
 }
 
 impl Export {
@@ -58,7 +61,20 @@ impl Export {
             .losses(range, |group| shards.contains(&group.shard()));
         let parts = SeriesReader::new(inner)
             .stored_parts(&shards, sampled, &mut |error| errors.push(error))?;
+        let shelf = inner.families.volumes.shelf();
+        let is_long =
+            range.end() - range.start() >= FamilyKind::Blocks.span_length() - Millis::new(1);
+        let whole = |(group, day): &(GroupKey, i64)| {
+            let volume = shelf.of_day(*day)?;
+            // More pushed samples do no harm, and a few of a volume would keep its other rows from being copied as they are.
+            let wanted = if group.is_pushed() { sampled } else { range };
+            let is_wanted =
+                wanted.union(volume.range()) == wanted || (group.is_pushed() && is_long);
+            is_wanted.then_some((volume, *group))
+        };
         Ok(Self {
+            sealed: parts.iter().filter_map(whole).collect(),
+            copied: BTreeSet::new(),
             inner: Arc::clone(inner),
             parts: parts.into_iter(),
             range,
@@ -67,6 +83,22 @@ impl Export {
             tombstones,
             errors,
         })
+    }
+
+    /// Returns the next group that can be copied from a volume without decoding it. The iteration leaves out what this has returned before.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn next_sealed(&mut self) -> Result<Option<SealedGroup>, TsdbError> {
+        while let Some((volume, group)) = self.sealed.pop_first() {
+            if !self.tombstones.values().any(|t| t.concerns(volume))
+                && let Some(sealed) = SealedGroup::read(&self.inner, volume, group)?
+            {
+                self.copied.insert((volume, group));
+                return Ok(Some(sealed));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns when pushed samples arrived that are much older or newer than their arrival. [`Tsdb::import`](super::Tsdb::import) needs it, so
@@ -98,7 +130,9 @@ impl Iterator for Export {
                 self.inner.damage.report(&error);
                 errors.push(error.for_group(group));
             };
-            let read = SeriesReader::new(&self.inner).read_all_series(
+            let shelf = self.inner.families.volumes.shelf();
+            let read = SeriesReader::new(&self.inner).read_all_series_on(
+                &shelf.filter(|volume| !self.copied.contains(&(volume, group))),
                 group,
                 slots,
                 &self.tombstones,
@@ -120,25 +154,28 @@ fn common_range(a: TimeRange, b: TimeRange) -> Option<TimeRange> {
 impl SeriesReader<'_> {
     /// Returns the groups in `shards` that may have data with slots in `range`, each with the days of that data.
     ///
-    /// Memory comes first, then segments, then blocks: data moves in this order, so that none is missed.
+    /// Memory comes first, then segments, blocks and volumes: data moves in this order, so that none is missed.
     pub(super) fn stored_parts(
         &self,
         shards: &BTreeSet<Shard>,
         range: TimeRange,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<BTreeSet<(GroupKey, i64)>, TsdbError> {
+        let shelf = self.families.volumes.shelf();
         let mut parts = self.head.parts_in_memory();
         parts.retain(|(group, _)| shards.contains(&group.shard()));
-        for (kind, span) in self.families.spans_of_slots(range) {
-            let family = kind.family(span);
-            let day = FamilyKind::Blocks.span_at(kind.start(span));
+        for family in self.families.with_slots_in(&shelf, range) {
+            let (slots, day) = (FamilyKind::range_of(&family), |at| {
+                FamilyKind::Blocks.span_at(at)
+            });
+            let days = day(slots.start().max(range.start()))..=day(slots.end().min(range.end()));
             let mut next = Some(GroupKey(0));
             while let Some(from) = next {
                 let Some(group) = self.blocks.first_group(&family, from, on_damage)? else {
                     break;
                 };
                 next = if shards.contains(&group.shard()) {
-                    parts.insert((group, day));
+                    parts.extend(days.clone().map(|day| (group, day)));
                     group.0.checked_add(1).map(GroupKey)
                 } else {
                     // Skips the groups of all shards that are not wanted.

@@ -1,14 +1,28 @@
 //! The column families of the store. Changes to segments, blocks and indexes go through here, which invalidates the caches afterwards.
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    ops::{
+        Bound::{Included, Unbounded},
+        Range,
+    },
+    sync::Arc,
+};
 
 use model::{GroupKey, TimeRange};
 use parking_lot::Mutex;
 use store::{Batch, Change, Entry, Store, StoreError};
 
-use super::{EXPLICIT_BEFORE, MAX_AHEAD, day_lookups::DayLookups, head_cache::HeadCache};
+use super::{
+    EXPLICIT_BEFORE, MAX_AHEAD,
+    day_lookups::DayLookups,
+    head_cache::HeadCache,
+    seal::WrittenDays,
+    volumes::{Shelf, Volumes},
+};
 use crate::{
     error::TsdbError,
-    keys::{FamilyKind, KeyParts},
+    keys::{FamilyKind, KeyParts, META},
+    volume::{IndexId, Volume},
 };
 
 /// The existing column families, and what is cached of them.
@@ -18,12 +32,17 @@ pub(super) struct Families {
     names: Mutex<BTreeSet<String>>,
     pub(super) day_lookups: DayLookups,
     pub(super) head_cache: HeadCache,
+    pub(super) volumes: Volumes,
+    pub(super) written: Mutex<WrittenDays>,
 }
 
 impl Families {
     pub(super) fn open(store: Arc<dyn Store>) -> Result<Self, TsdbError> {
+        let names = store.families()?;
         Ok(Self {
-            names: Mutex::new(store.families()?.into_iter().collect()),
+            volumes: Volumes::load(&*store, &names)?,
+            written: Mutex::default(),
+            names: Mutex::new(names.into_iter().collect()),
             store,
             day_lookups: DayLookups::default(),
             head_cache: HeadCache::default(),
@@ -36,30 +55,39 @@ impl Families {
 
     /// Returns the spans for which a family of `kind` exists, ascending.
     pub(super) fn spans(&self, kind: FamilyKind) -> Vec<i64> {
-        kind.spans(self.names.lock().iter())
+        let names = self.names.lock();
+        let later = names.range::<str, _>((Included(kind.name()), Unbounded));
+        kind.spans(later.take_while(|name| kind.includes(name)))
     }
 
     /// Returns the spans for which a family of `kind` exists and may have samples in `range`.
     pub(super) fn spans_in(&self, kind: FamilyKind, range: TimeRange) -> Vec<i64> {
-        let (first, last) = (range.start() - MAX_AHEAD, range.end() + EXPLICIT_BEFORE);
-        let (first, last) = (kind.span_at(first), kind.span_at(last));
+        let slots = slots_around(range);
+        let (first, last) = (kind.span_at(slots.start()), kind.span_at(slots.end()));
         let mut spans = self.spans(kind);
         spans.retain(|span| (first..=last).contains(span));
         spans
     }
 
-    /// Returns the spans of segments, then those of blocks, that may have rows with slots in `range`.
-    pub(super) fn spans_of_slots(
-        &self,
-        range: TimeRange,
-    ) -> impl Iterator<Item = (FamilyKind, i64)> {
+    /// Returns the indexes of days, then those on `shelf`, that may list series with samples in `range`.
+    pub(super) fn indexes_in(&self, shelf: &Shelf, range: TimeRange) -> Vec<IndexId> {
+        let days = self.spans_in(FamilyKind::Index, range).into_iter();
+        let volumes = shelf.with_slots_in(slots_around(range));
+        let volumes = volumes.map(|open| IndexId::Volume(open.volume));
+        days.map(IndexId::Day).chain(volumes).collect()
+    }
+
+    /// Returns the families of segments, then those of blocks, then those on `shelf`, that may have rows with slots in `range`.
+    pub(super) fn with_slots_in(&self, shelf: &Shelf, range: TimeRange) -> Vec<String> {
         let kinds = [FamilyKind::Segments, FamilyKind::Blocks].into_iter();
-        kinds.flat_map(move |kind| {
+        let unsealed = kinds.flat_map(move |kind| {
             let wanted = kind.span_at(range.start())..=kind.span_at(range.end());
             let mut spans = self.spans(kind);
             spans.retain(|span| wanted.contains(span));
-            spans.into_iter().map(move |span| (kind, span))
-        })
+            spans.into_iter().map(move |span| kind.family(span))
+        });
+        let sealed = shelf.with_slots_in(range).map(|open| open.family.clone());
+        unsealed.chain(sealed).collect()
     }
 
     /// Creates the column family `name` if it does not exist.
@@ -73,10 +101,11 @@ impl Families {
     }
 
     /// Writes `batch` and creates its column families where necessary.
-    pub(super) fn write(&self, batch: Batch) -> Result<(), TsdbError> {
+    pub(super) fn write(&self, mut batch: Batch) -> Result<(), TsdbError> {
         let families: BTreeSet<&str> = batch.changes().map(|(family, _)| family).collect();
-        let (mut days, mut groups) = (Vec::new(), Vec::new());
+        let (mut days, mut groups, mut watched) = (Vec::new(), Vec::new(), Vec::new());
         for family in families {
+            watched.extend(self.note_write(family));
             self.ensure(family)?;
             days.extend(FamilyKind::Index.span_of(family));
             if FamilyKind::Segments.includes(family) || FamilyKind::Blocks.includes(family) {
@@ -84,14 +113,36 @@ impl Families {
                     .extend(changed_groups(&batch, family).map(|group| (family.to_owned(), group)));
             }
         }
+        for day in watched {
+            batch.put(META, WrittenDays::key(day), []);
+        }
         let written = self.store.write(batch);
         for day in days {
-            self.day_lookups.invalidate(day);
+            self.day_lookups.invalidate(IndexId::Day(day));
         }
         for (family, group) in groups {
             self.head_cache.invalidate(&family, group);
         }
         Ok(written?)
+    }
+
+    /// Records that `family` is about to be written. Returns its day if that is being sealed.
+    fn note_write(&self, family: &str) -> Option<i64> {
+        let kinds = [FamilyKind::Segments, FamilyKind::Blocks, FamilyKind::Series];
+        let day = |kind: FamilyKind| Some(kind.day_of(kind.span_of(family)?));
+        let day = kinds.into_iter().find_map(day);
+        let day = day.or_else(|| Some(Volume::of_family(family)?.first_day))?;
+        self.written.lock().add(day).then_some(day)
+    }
+
+    /// Like [`Self::note_write`], before blocks are ingested.
+    pub(super) fn note_ingestion(&self, family: &str) -> Result<(), TsdbError> {
+        if let Some(day) = self.note_write(family) {
+            let mut batch = Batch::new();
+            batch.put(META, WrittenDays::key(day), []);
+            self.store.write_synced(batch)?;
+        }
+        Ok(())
     }
 
     /// Like [`Self::write`], but durable on return.
@@ -115,18 +166,71 @@ impl Families {
     pub(super) fn remove(&self, name: &str) -> Result<(), TsdbError> {
         let mut families = self.names.lock();
         self.store.drop_family(name)?;
-        families.remove(name);
-        self.invalidate_family(name);
+        if families.remove(name) {
+            self.invalidate_family(name);
+        }
         Ok(())
+    }
+
+    /// Drops `volume` with its index. If a crash leaves it without the index, that is rebuilt.
+    pub(super) fn remove_volume(&self, volume: Volume) -> Result<(), TsdbError> {
+        self.volumes.withdraw(volume);
+        self.remove(&IndexId::Volume(volume).family())?;
+        self.remove(&volume.family())?;
+        self.volumes.remove_stored(volume);
+        Ok(())
+    }
+
+    /// Returns the kind and the span of each family that has unsealed data of `days`.
+    pub(super) fn of_days(&self, days: &Range<i64>) -> Vec<(FamilyKind, i64)> {
+        let of_kind = |kind: FamilyKind| self.spans(kind).into_iter().map(move |span| (kind, span));
+        let all = FamilyKind::BY_SLOT.into_iter().flat_map(of_kind);
+        all.filter(|(kind, span)| days.contains(&kind.day_of(*span)))
+            .collect()
+    }
+
+    /// Returns the approximate size of the unsealed data of `days`.
+    pub(super) fn unsealed_bytes(&self, days: &Range<i64>) -> Result<u64, TsdbError> {
+        let size = |(kind, span): (FamilyKind, i64)| self.store.size_bytes(&kind.family(span));
+        Ok(self
+            .of_days(days)
+            .into_iter()
+            .map(size)
+            .sum::<Result<_, _>>()?)
+    }
+
+    /// Returns the approximate size of `volume` with its index.
+    pub(super) fn volume_bytes(&self, volume: Volume) -> Result<u64, TsdbError> {
+        let index = self.store.size_bytes(&IndexId::Volume(volume).family())?;
+        Ok(index + self.store.size_bytes(&volume.family())?)
+    }
+
+    /// Returns the stored days as they are dropped together, oldest first: those of each volume, and each other one by itself.
+    pub(super) fn stored_days(&self) -> Vec<(Range<i64>, Option<Volume>)> {
+        let shelf = self.volumes.shelf();
+        let unsealed = self.of_days(&(i64::MIN..i64::MAX)).into_iter();
+        let unsealed = unsealed.map(|(kind, span)| kind.day_of(span));
+        let unsealed = unsealed.filter(|day| shelf.of_day(*day).is_none());
+        let mut all: Vec<_> = unsealed.map(|day| (day..day + 1, None)).collect();
+        all.extend(shelf.iter().map(|volume| (volume.days(), Some(volume))));
+        all.sort_by_key(|(days, _)| days.start);
+        all.dedup();
+        all
     }
 
     /// Invalidates the cached data of a family. This clears all block heads, so that those of old data do not fill their cache forever.
     fn invalidate_family(&self, name: &str) {
-        match FamilyKind::Index.span_of(name) {
-            Some(day) => self.day_lookups.invalidate(day),
-            None => self.head_cache.clear(),
+        if let Some(day) = FamilyKind::Index.span_of(name) {
+            self.day_lookups.invalidate(IndexId::Day(day));
+        } else if FamilyKind::Segments.includes(name) || FamilyKind::Blocks.includes(name) {
+            self.head_cache.clear();
         }
     }
+}
+
+/// Returns the slots of the rows that may have samples in `range`.
+pub(super) fn slots_around(range: TimeRange) -> TimeRange {
+    TimeRange::at(range.start() - MAX_AHEAD).union(TimeRange::at(range.end() + EXPLICIT_BEFORE))
 }
 
 /// Returns the groups whose entries `batch` changes in a family of segments or blocks.

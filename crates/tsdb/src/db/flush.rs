@@ -82,6 +82,16 @@ impl<'d> Flusher<'d> {
         Ok(n_segments + self.flush_all_pushed(is_old)?)
     }
 
+    /// Flushes the rows of the periods of two hours that `is_due` accepts, which must be all up to some time.
+    pub(super) fn flush_before(&self, is_due: impl Fn(i64) -> bool) -> Result<usize, TsdbError> {
+        let is_due = |slot| is_due(FamilyKind::Segments.span_at(slot));
+        let n_segments = self.flush_all(|group| {
+            let last = group.rows.iter().rposition(|row| is_due(row.header.slot));
+            last.map_or(0, |last| last + 1)
+        })?;
+        Ok(n_segments + self.flush_all_pushed(|page| page.head.oldest().is_some_and(is_due))?)
+    }
+
     /// Flushes the first `n_rows(group)` rows of each scraped group.
     pub(super) fn flush_all(&self, n_rows: impl Fn(&Group) -> usize) -> Result<usize, TsdbError> {
         let mut n_segments = 0;

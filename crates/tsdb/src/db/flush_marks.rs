@@ -3,6 +3,8 @@
 //! The position is a slot, or the sequence number of a batch in a pushed group. Marks have two uses: in a family of
 //! segments they list the groups that have segments there; in a family of rows they tell a start which records to skip.
 //! They are kept by dictionary, since a group that was evicted may return with a new dictionary and older rows.
+use std::collections::BTreeSet;
+
 use model::{GroupKey, Timestamp};
 
 use super::{blocks::BlockReader, damage::skip_damaged};
@@ -44,6 +46,12 @@ pub(super) struct FlushMark {
 }
 
 impl BlockReader {
+    /// Returns the groups that have segments in `period`.
+    pub(super) fn flushed_groups(&self, period: i64) -> Result<BTreeSet<GroupKey>, TsdbError> {
+        let marks = self.flush_marks(&FamilyKind::Segments.family(period), GroupKeyRange::ALL)?;
+        Ok(marks.iter().map(|mark| mark.group).collect())
+    }
+
     /// Returns the marks in `family` of the groups in `range`.
     ///
     /// A corrupt mark has the lowest position, so that a start loads rows a second time, which does no harm. If marks
@@ -87,14 +95,18 @@ impl BlockReader {
             });
         }
         if !is_intact && FamilyKind::Segments.includes(family) {
-            let heads = self.all_heads(family, &mut |error| self.damage.report(&error))?;
-            let heads = heads.into_iter().filter(|(id, _)| range.contains(id.group));
-            marks.extend(heads.map(|(id, _)| FlushMark {
-                group: id.group,
-                dictionary: id.dictionary,
-                position: i64::MIN,
-                newest: None,
-            }));
+            self.for_each_head(family, |head| {
+                match head {
+                    Ok((id, _)) => marks.extend(range.contains(id.group).then_some(FlushMark {
+                        group: id.group,
+                        dictionary: id.dictionary,
+                        position: i64::MIN,
+                        newest: None,
+                    })),
+                    Err(error) => self.damage.report(&error),
+                }
+                Ok(())
+            })?;
         }
         Ok(marks)
     }

@@ -31,10 +31,11 @@ use crate::{
     block::{BlockBuilder, Compression, compacted_order},
     dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
-    index::SeriesSet,
+    index::PresentSeries,
     keys::FamilyKind,
     row::{DictionaryId, Ordinal},
     table::Column,
+    volume::IndexId,
 };
 
 /// What [`Tsdb::import`](super::Tsdb::import) stored.
@@ -53,7 +54,7 @@ struct PendingImport {
     /// have different keys.
     next_position: i64,
     /// The series of the blocks, by day.
-    series: BTreeMap<i64, SeriesSet>,
+    series: BTreeMap<i64, PresentSeries>,
     dictionaries: HashMap<DictionaryId, Dictionary>,
     /// The slots of all rows.
     slots: Option<TimeRange>,
@@ -287,8 +288,18 @@ impl<'d> Importer<'d> {
         let columns = in_order.filter_map(|o| Some((Ordinal(o), by_ordinal[o as usize]?)));
         let columns: Vec<(Ordinal, &Column)> = columns.collect();
         let series = import.series.entry(day).or_default();
-        let ordinals = series.entry((*group, dictionary.id)).or_default();
-        ordinals.extend(columns.iter().map(|(ordinal, _)| ordinal.0));
+        for (Ordinal(ordinal), column) in &columns {
+            let mut own = column.rows.iter().filter(|row| is_new(*row));
+            let slot = |row: u32| TimeRange::at(rows[row as usize].slot);
+            // The last row of the column may be stored already, or belong to a later day.
+            let last = column
+                .rows
+                .last()
+                .unwrap_or(0)
+                .min(new[new.len() - 1] as u32);
+            let slots = slot(own.next().unwrap_or(last)).union(slot(last));
+            series.add((*group, dictionary.id), slots, [*ordinal]);
+        }
         let period = |row: &usize| FamilyKind::Segments.span_at(rows[*row].slot);
         let runs = new.chunk_by(|a, b| period(a) == period(b));
         for new in runs.flat_map(|run| run.chunks(MAX_ROWS)) {
@@ -317,25 +328,26 @@ impl<'d> Importer<'d> {
 
     /// Adds the new series to the indexes of their days.
     fn stage_index_entries(&self, import: &mut PendingImport) -> Result<(), TsdbError> {
-        let damaged_days = self.damage.damaged_indexes();
+        let damaged = self.damage.damaged_indexes();
         let dictionaries = &import.dictionaries;
         let mut labels = |_, id: DictionaryId, ordinals: &RoaringBitmap| {
             Ok(dictionaries[&id].labels_of(ordinals))
         };
         for (day, series) in &import.series {
             // A damaged index will be rebuilt from all blocks, including the new ones.
-            if damaged_days.contains(day) {
+            let index = IndexId::Day(*day);
+            if damaged.contains(&index) {
                 continue;
             }
-            let family = FamilyKind::Index.family(*day);
-            match self.families.day_index(*day).additions(series, &mut labels) {
+            let family = index.family();
+            match self.families.index(index).additions(series, &mut labels) {
                 Ok(entries) => {
                     for (key, value) in entries {
                         import.batch.put(&family, key, value);
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::Corrupt => {
-                    self.damage.mark_index_damaged(*day, &error);
+                    self.damage.mark_index_damaged(index, &error);
                 }
                 Err(error) => return Err(error),
             }
@@ -353,6 +365,7 @@ fn column(series: SeriesSlice) -> (Labels, Column) {
         times: series.times.iter().map(|at| at.as_millis()).collect(),
         histograms: series.histograms,
         starts: series.starts,
+        omitted: series.omitted,
     };
     // Decodes the values once, since each block needs some of them.
     column.values.numbers_mut();

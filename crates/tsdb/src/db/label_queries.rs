@@ -5,13 +5,19 @@ use model::{Labels, Matcher, SeriesQuery, TimeRange};
 use roaring::RoaringBitmap;
 
 use super::{
-    Database, damage::Damage, families::Families, head::Head, select::SeriesReader,
+    Database,
+    damage::Damage,
+    day_lookups::{Periods, periods_of},
+    families::Families,
+    head::Head,
+    select::SeriesReader,
     time_bounds::TimeBounds,
+    volumes::Shelf,
 };
 use crate::{
     error::TsdbError,
     index::{Postings, matching},
-    keys::FamilyKind,
+    volume::IndexId,
 };
 
 /// Returns the `limit` least of `items`, sorted. The sort is fast for items that consist of a few sorted runs.
@@ -44,15 +50,15 @@ impl<'d> LabelReader<'d> {
 
     pub(super) fn label_names(&self, query: &SeriesQuery) -> Result<Vec<String>, TsdbError> {
         let limit = query.limit.unwrap_or(usize::MAX);
-        let mut names = BTreeSet::new();
+        let (shelf, mut names) = (self.families.volumes.shelf(), BTreeSet::new());
         if self.times.has_active_data(query.range) {
             let index = self.head.index.read();
             let ids = selected_ids(&*index, &query.selectors)?;
             names.extend(index.names(ids.as_ref()).map(str::to_owned));
         }
-        self.for_each_day(query.range, |day| {
-            let index = self.families.day_index(day);
-            let ids = selected_ids(&index, &query.selectors)?;
+        self.for_each_index(&shelf, query.range, |index, periods| {
+            let index = self.families.index(index);
+            let ids = index.within(selected_ids(&index, &query.selectors)?, periods)?;
             index.names(ids.as_ref(), &mut names)
         })?;
         Ok(names.into_iter().take(limit).collect())
@@ -66,19 +72,25 @@ impl<'d> LabelReader<'d> {
         let limit = query.limit.unwrap_or(usize::MAX);
         // The first `limit` values of the union are among the first `limit` values of each index.
         let (mut values, mut stored) = (Vec::new(), BTreeSet::new());
+        let shelf = self.families.volumes.shelf();
         if self.times.has_active_data(query.range) {
             let index = self.head.index.read();
             let ids = selected_ids(&*index, &query.selectors)?;
             let first = index.values(name, ids.as_ref()).take(limit);
             values.extend(first.map(str::to_owned));
         }
-        self.for_each_day(query.range, |day| {
+        self.for_each_index(&shelf, query.range, |index, periods| {
             if query.selectors.is_empty() && query.limit.is_none() {
-                stored.extend(self.families.values_of_day(day, name)?.iter().cloned());
+                stored.extend(
+                    self.families
+                        .values_in(index, periods, name)?
+                        .iter()
+                        .cloned(),
+                );
                 return Ok(());
             }
-            let index = self.families.day_index(day);
-            let ids = selected_ids(&index, &query.selectors)?;
+            let index = self.families.index(index);
+            let ids = index.within(selected_ids(&index, &query.selectors)?, periods)?;
             index.values(name, ids.as_ref(), limit, &mut stored)
         })?;
         values.extend(stored);
@@ -88,7 +100,7 @@ impl<'d> LabelReader<'d> {
     pub(super) fn series(&self, query: &SeriesQuery) -> Result<Vec<Labels>, TsdbError> {
         let limit = query.limit.unwrap_or(usize::MAX);
         let (mut groups, mut series) = (BTreeMap::new(), Vec::new());
-        let include_active = self.times.has_active_data(query.range);
+        let shelf = self.families.volumes.shelf();
         let all_series = [Vec::new()];
         let selectors = if query.selectors.is_empty() {
             &all_series[..]
@@ -98,13 +110,13 @@ impl<'d> LabelReader<'d> {
         let mut damage = None;
         for matchers in selectors {
             let on_damage = &mut |error| damage = Some(error);
-            self.reader.find_series(
-                matchers,
-                query.range,
-                include_active,
-                &mut groups,
-                on_damage,
-            )?;
+            if self.times.has_active_data(query.range) {
+                self.reader.find_active(matchers, &mut groups)?;
+            }
+            let indexes = self.reader.indexes(&shelf, query.range);
+            let indexes = indexes.map(|index| (index, periods_of(index, query.range)));
+            self.reader
+                .find_stored(matchers, indexes, &mut groups, on_damage)?;
         }
         if let Some(error) = damage {
             return Err(error);
@@ -120,14 +132,16 @@ impl<'d> LabelReader<'d> {
         Ok(first_distinct(series, limit))
     }
 
-    /// Calls `f` with each day in `range` that has an index. An index that turns out to be corrupt is marked as damaged.
-    fn for_each_day(
+    /// Calls `f` with each stored index and its periods in `range`. An index that turns out to be corrupt is marked as damaged.
+    fn for_each_index(
         &self,
+        shelf: &Shelf,
         range: TimeRange,
-        mut f: impl FnMut(i64) -> Result<(), TsdbError>,
+        mut f: impl FnMut(IndexId, Periods) -> Result<(), TsdbError>,
     ) -> Result<(), TsdbError> {
-        for day in self.reader.spans_with_samples(FamilyKind::Index, range) {
-            f(day).inspect_err(|error| self.damage.mark_index_damaged(day, error))?;
+        for index in self.reader.indexes(shelf, range) {
+            f(index, periods_of(index, range))
+                .inspect_err(|error| self.damage.mark_index_damaged(index, error))?;
         }
         Ok(())
     }

@@ -1,23 +1,25 @@
-//! Maintenance: flushes the head, compacts segments into blocks, evicts idle series and drops old data.
+//! Maintenance: flushes the head, compacts segments into blocks, seals days, evicts idle series and drops old data.
 use std::sync::atomic::Ordering::Relaxed;
 
 use model::{Millis, Timestamp};
 use parking_lot::Mutex;
-use store::Store;
 
 use super::{
     Database,
     clock::RetentionClock,
     compact::Compactor,
     damage::Damage,
+    delete::Deleter,
     evict::Evictor,
     families::Families,
     flush::Flusher,
     head::Head,
+    indexer::Indexer,
     retention::{Expirer, store_time_range},
+    seal::{Sealer, Sealing, Urgency},
     time_bounds::TimeBounds,
 };
-use crate::{error::TsdbError, keys::FamilyKind};
+use crate::{error::TsdbError, keys::FamilyKind, volume::IndexId};
 
 /// Rows whose record is this many generations old are flushed even if there are few, so that the generation can be
 /// dropped.
@@ -25,10 +27,9 @@ const MAX_GENERATION_AGE: i64 = 4;
 /// How long after its end a period of two hours is compacted, so that late rows can arrive.
 const COMPACTION_DELAY: Millis = Millis::from_seconds(15 * 60);
 
-/// If more periods than this have segments, they are compacted without waiting for the next generation. Backfilled data
-/// may create any number of them, and each is a column family.
+/// If more periods than this have segments, they are compacted without waiting for the next generation. Backfilled data may create any
+/// number of them.
 const MAX_PERIODS: usize = 48;
-
 /// A backfill of fewer samples is not compacted early.
 const MIN_BACKFILL: u64 = 100_000;
 
@@ -43,6 +44,7 @@ pub(super) struct Maintenance {
     /// When idle series were last evicted, or the first call if they never were.
     last_eviction: Option<Timestamp>,
     pub(super) retention_clock: RetentionClock,
+    sealing: Sealing,
 }
 
 /// What one call of [`Tsdb::maintain`](super::Tsdb::maintain) did.
@@ -56,11 +58,12 @@ pub struct MaintenanceStats {
     pub n_dropped: usize,
     /// How far time has jumped since data was last dropped. Nothing is dropped for a day then, in case that the clock is wrong.
     pub jump: Option<Millis>,
+    /// Whether days are being sealed, so that the next call should follow at once.
+    pub has_more: bool,
 }
 
 /// Decides when to flush, evict, compact and drop.
 pub(super) struct Maintainer<'d> {
-    store: &'d dyn Store,
     head: &'d Head,
     families: &'d Families,
     times: &'d TimeBounds,
@@ -70,12 +73,13 @@ pub(super) struct Maintainer<'d> {
     compactor: Compactor<'d>,
     evictor: Evictor<'d>,
     expirer: Expirer<'d>,
+    indexer: Indexer<'d>,
+    sealer: Sealer<'d>,
 }
 
 impl<'d> Maintainer<'d> {
     pub(super) fn new(db: &'d Database) -> Self {
         Self {
-            store: &*db.store,
             head: &db.head,
             families: &db.families,
             times: &db.times,
@@ -85,13 +89,29 @@ impl<'d> Maintainer<'d> {
             compactor: Compactor::new(db),
             evictor: Evictor::new(db),
             expirer: Expirer::new(db),
+            indexer: Indexer::new(db),
+            sealer: Sealer::new(db),
         }
     }
 
     pub(super) fn maintain(&self, now: Timestamp) -> Result<MaintenanceStats, TsdbError> {
         let mut maintenance = self.maintenance.lock();
+        let mut stats = self.maintain_recent(&mut maintenance, now)?;
+        stats.has_more = self.seal(&mut maintenance.sealing, Urgency::Background)?;
+        Ok(stats)
+    }
+
+    /// Does all that is due but sealing.
+    fn maintain_recent(
+        &self,
+        maintenance: &mut Maintenance,
+        now: Timestamp,
+    ) -> Result<MaintenanceStats, TsdbError> {
         self.times.set_clock(now);
-        self.head.dictionary_ids.lock().reserve(self.store)?;
+        self.head
+            .dictionary_ids
+            .lock()
+            .reserve(&*self.families.store)?;
         let now = self.times.now();
         let generation = {
             let mut generations = self.head.generations.lock();
@@ -102,8 +122,13 @@ impl<'d> Maintainer<'d> {
             n_segments: self.flusher.flush_due()?,
             ..MaintenanceStats::default()
         };
-        for day in self.damage.damaged_indexes() {
-            self.compactor.rebuild_index(day)?;
+        for index in self.damage.damaged_indexes() {
+            match index {
+                IndexId::Volume(volume) if !self.families.contains(&volume.family()) => {
+                    self.damage.mark_index_intact(index);
+                }
+                _ => self.indexer.build(index)?,
+            }
         }
         // The first call does not evict, so that targets can be scraped again after a start.
         if *maintenance.last_eviction.get_or_insert(now) + EVICTION_INTERVAL <= now {
@@ -118,13 +143,16 @@ impl<'d> Maintainer<'d> {
             .lock()
             .take_if_ended(n_head.max(MIN_BACKFILL), now)
         {
-            self.finish_backfill(&mut stats)?;
+            let finish = |sealing: &Sealing| self.finish_backfill(sealing, &mut stats);
+            self.sealer.silently(&mut maintenance.sealing, finish)?;
         }
         if maintenance.last_generation == Some(generation) {
             // A start reads all records that are left.
             stats.n_dropped += self.drop_generations()?;
-            if self.families.spans(FamilyKind::Segments).len() > MAX_PERIODS {
-                self.compact_due(now, &mut stats)?;
+            let mut periods = self.families.spans(FamilyKind::Segments);
+            periods.retain(|period| !self.will_be_sealed(&maintenance.sealing, *period));
+            if periods.len() > MAX_PERIODS {
+                self.compact_due(now, &maintenance.sealing, &mut stats)?;
             }
             return Ok(stats);
         }
@@ -132,43 +160,75 @@ impl<'d> Maintainer<'d> {
             .flusher
             .flush_generations_until(generation - MAX_GENERATION_AGE)?;
         stats.n_dropped += self.drop_generations()?;
-        self.compact_due(now, &mut stats)?;
+        self.compact_due(now, &maintenance.sealing, &mut stats)?;
         if let Some(newest) = self.times.newest() {
             stats.jump = maintenance.retention_clock.advance(newest, now);
         }
         if stats.jump.is_none() {
-            stats.n_dropped += self.expirer.apply_retention()?;
+            stats.n_dropped += self.expirer.apply_retention(&mut maintenance.sealing)?;
         }
-        store_time_range(self.store, self.times)?;
+        store_time_range(&*self.families.store, self.times)?;
         maintenance.last_generation = Some(generation);
         Ok(stats)
     }
 
     pub(super) fn close(&self) -> Result<(), TsdbError> {
-        self.store.sync()?;
+        self.families.store.sync()?;
         let _maintenance = self.maintenance.lock();
         self.flusher.flush_all_pushed(|_| true)?;
-        Ok(self.store.sync()?)
+        Ok(self.families.store.sync()?)
     }
 
     pub(super) fn compact(&self, now: Timestamp) -> Result<MaintenanceStats, TsdbError> {
-        let mut stats = self.maintain(now)?;
-        let _maintenance = self.maintenance.lock();
+        let mut maintenance = self.maintenance.lock();
+        let mut stats = self.maintain_recent(&mut maintenance, now)?;
         stats.n_segments += self.flusher.flush_all(|group| group.rows.len())?;
         stats.n_segments += self.flusher.flush_all_pushed(|_| true)?;
         self.head.generations.lock().start_next();
         stats.n_dropped += self.drop_generations()?;
-        self.compact_due(self.times.now(), &mut stats)?;
-        store_time_range(self.store, self.times)?;
+        self.compact_due(self.times.now(), &maintenance.sealing, &mut stats)?;
+        store_time_range(&*self.families.store, self.times)?;
+        while self.seal(&mut maintenance.sealing, Urgency::Now)? {}
         Ok(stats)
     }
 
+    pub(super) fn clean_tombstones(&self, deleter: &Deleter<'_>) -> Result<(), TsdbError> {
+        let sealing = &mut self.maintenance.lock().sealing;
+        while self.seal(sealing, Urgency::Now)? {}
+        let tombstones = deleter.tombstones.current();
+        for volume in self.families.volumes.shelf().iter() {
+            if tombstones.values().any(|t| t.concerns(volume)) {
+                let damage = sealing.damage_in(volume).cloned();
+                return Err(TsdbError::Lost {
+                    range: volume.range(),
+                    what: damage.unwrap_or_else(|| "it cannot be rewritten".to_owned()),
+                });
+            }
+        }
+        deleter.clean(&tombstones)
+    }
+
+    /// Takes a step of sealing. Returns true if more may be due.
+    fn seal(&self, sealing: &mut Sealing, urgency: Urgency) -> Result<bool, TsdbError> {
+        let first_period = || self.families.spans(FamilyKind::Segments).first().copied();
+        let before = first_period();
+        let has_more = self.sealer.step(sealing, urgency)?;
+        if first_period() != before {
+            self.update_active_since();
+        }
+        Ok(has_more)
+    }
+
     /// Flushes the head, compacts the periods that a backfill has passed, and frees the log.
-    fn finish_backfill(&self, stats: &mut MaintenanceStats) -> Result<(), TsdbError> {
+    fn finish_backfill(
+        &self,
+        sealing: &Sealing,
+        stats: &mut MaintenanceStats,
+    ) -> Result<(), TsdbError> {
         stats.n_segments += self.flusher.flush_all_pushed(|_| true)?;
         stats.n_segments += self.flusher.flush_all(|group| group.rows.len())?;
         stats.n_dropped += self.drop_generations()?;
-        self.store.sync()?;
+        self.families.store.sync()?;
         // The lock keeps out new records. If some have arrived already, the generation ends as usual.
         let mut generations = self.head.generations.lock();
         if generations.is_idle() {
@@ -179,9 +239,13 @@ impl<'d> Maintainer<'d> {
         }
         drop(generations);
         // The backfill may continue in the period of its newest sample.
-        self.compact_due(self.times.newest().unwrap_or(Timestamp::MIN), stats)?;
-        store_time_range(self.store, self.times)?;
-        Ok(self.store.truncate_log()?)
+        self.compact_due(
+            self.times.newest().unwrap_or(Timestamp::MIN),
+            sealing,
+            stats,
+        )?;
+        store_time_range(&*self.families.store, self.times)?;
+        Ok(self.families.store.truncate_log()?)
     }
 
     /// Drops the generations whose records are all flushed. Returns the number of dropped families.
@@ -189,7 +253,7 @@ impl<'d> Maintainer<'d> {
         let finished = self.head.generations.lock().finished();
         if !finished.is_empty() {
             // The segments must be durable before the records are dropped.
-            self.store.sync()?;
+            self.families.store.sync()?;
         }
         for generation in &finished {
             self.families
@@ -200,29 +264,28 @@ impl<'d> Maintainer<'d> {
     }
 
     /// Compacts the periods of two hours that ended some time ago, and flushes their rows before.
-    fn compact_due(&self, now: Timestamp, stats: &mut MaintenanceStats) -> Result<(), TsdbError> {
+    fn compact_due(
+        &self,
+        now: Timestamp,
+        sealing: &Sealing,
+        stats: &mut MaintenanceStats,
+    ) -> Result<(), TsdbError> {
         let is_due = |period| FamilyKind::Segments.start(period + 1) + COMPACTION_DELAY <= now;
-        stats.n_segments += self.flusher.flush_all(|group| {
-            let mut rows = group.rows.iter();
-            let last = rows.rposition(|row| is_due(FamilyKind::Segments.span_at(row.header.slot)));
-            last.map_or(0, |last| last + 1)
-        })?;
-        stats.n_segments += self.flusher.flush_all_pushed(|page| {
-            let oldest = page.head.oldest();
-            oldest.is_some_and(|at| is_due(FamilyKind::Segments.span_at(at)))
-        })?;
-        let mut n_blocks = 0;
-        let periods = self.families.spans(FamilyKind::Segments);
-        for period in periods.into_iter().filter(|period| is_due(*period)) {
-            // Blocks bypass the log. The dictionaries that they refer to must be durable first.
-            self.store.sync()?;
-            n_blocks += self.compactor.compact_period(period)?;
-        }
+        stats.n_segments += self.flusher.flush_before(is_due)?;
+        let is_sealed = |period| self.will_be_sealed(sealing, period);
+        let n_blocks = self.compactor.compact(is_due, is_sealed)?;
         if n_blocks > 0 {
             self.update_active_since();
         }
         stats.n_blocks += n_blocks;
         Ok(())
+    }
+
+    /// Returns true if the pushed segments of `period` need not become blocks, since their day is about to be sealed.
+    fn will_be_sealed(&self, sealing: &Sealing, period: i64) -> bool {
+        // Segments are larger than blocks, which would cost older data under a size limit.
+        self.times.retention.read().bytes.is_none()
+            && sealing.will_take(FamilyKind::Segments.day_of(period), self.times.now())
     }
 
     /// Raises the lower bound of the slots in the head and in segments after a compaction.

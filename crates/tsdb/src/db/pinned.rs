@@ -6,17 +6,23 @@ use std::{
 };
 
 use model::{
-    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, RowHeader, SummaryOptions,
-    TimeRange,
+    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, RowRun, SummaryOptions,
+    TimeRange, Timestamp, Windows,
 };
 use roaring::RoaringBitmap;
 
 use super::{
     Database, EXPLICIT_AFTER, EXPLICIT_BEFORE, Selection,
     blocks::ReadPurpose,
+    families::slots_around,
     select::{GroupSelection, ReadView, SeriesReader},
 };
-use crate::{error::TsdbError, keys::FamilyKind, pushed::digest};
+use crate::{
+    block::{PackedRows, SealedHead},
+    error::TsdbError,
+    keys::FamilyKind,
+    pushed::digest,
+};
 
 /// The series that a selection has found. Its groups can be read in any order, repeatedly and from any thread.
 ///
@@ -106,14 +112,19 @@ impl PinnedSelection {
             Some(GroupContent::Rows(Vec::new()))
         } else if let Some(digest) = running.flatten() {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
+        } else if key.is_pushed()
+            && options.with_running_digests
+            && let Some(digest) = intact(|errors| self.sealed_digest(key, &group.series, errors))?
+        {
+            Some(GroupContent::RunningDigest(digest))
         } else if key.is_pushed() {
             let slice = self
                 .read(key)?
                 .map(|slice| group.slice.get_or_init(|| slice.into_owned()));
             slice.map(|slice| GroupContent::Digest(digest::of_slice(slice)))
         } else {
-            let rows = intact(|errors| self.rows(key, errors))?;
-            (!rows.is_empty()).then(|| GroupContent::of_rows(&rows, self.range))
+            let runs = intact(|errors| self.row_runs(key, errors))?;
+            (!runs.is_empty()).then_some(GroupContent::Rows(runs))
         };
         let Some(content) = content else {
             return Ok(None);
@@ -141,16 +152,42 @@ impl PinnedSelection {
             return Ok(Some(Cow::Borrowed(slice)));
         }
         let slice = intact(|errors| {
-            SeriesReader::new(&self.inner).read_group(key, series, self.range, &self.view, errors)
+            SeriesReader::new(&self.inner)
+                .read_group(key, series, self.range, None, &self.view, errors)
         })?;
         Ok(slice.map(Cow::Owned))
+    }
+
+    /// Like [`Self::read`], but leaves out samples of sealed days that `windows` do not need one by one. The slice must not be merged
+    /// with another one.
+    ///
+    /// # Errors
+    /// An error of the store, or damaged data.
+    pub fn read_thinned(
+        &self,
+        key: GroupKey,
+        windows: &Windows,
+    ) -> Result<Option<Cow<'_, GroupSlice>>, TsdbError> {
+        let group = self.groups.get(&key);
+        let Some(PinnedGroup { series, .. }) = group.filter(|group| group.slice.get().is_none())
+        else {
+            return self.read(key);
+        };
+        let (reader, windows) = (SeriesReader::new(&self.inner), Some(windows));
+        let slice = intact(|errors| {
+            reader.read_group(key, series, self.range, windows, &self.view, errors)
+        })?;
+        match slice {
+            Some(slice) if !is_exact(&slice) => self.read(key),
+            slice => Ok(slice.map(Cow::Owned)),
+        }
     }
 
     /// Returns what is intact of a group, and adds the errors of the rest to `errors`.
     pub fn read_intact(&self, key: GroupKey, errors: &mut Vec<TsdbError>) -> Option<GroupSlice> {
         let series = &self.groups.get(&key)?.series;
-        let read =
-            SeriesReader::new(&self.inner).read_group(key, series, self.range, &self.view, errors);
+        let read = SeriesReader::new(&self.inner)
+            .read_group(key, series, self.range, None, &self.view, errors);
         read.map_err(|error| errors.push(error.for_group(key)))
             .ok()?
     }
@@ -164,12 +201,65 @@ impl PinnedSelection {
             .of(self.range)
     }
 
+    /// Returns the heads of the blocks of a group in volumes that may have data in `range`.
+    fn sealed_heads(
+        &self,
+        key: GroupKey,
+        range: TimeRange,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<Vec<Arc<SealedHead>>, TsdbError> {
+        let (mut all, on_damage) = (Vec::new(), &mut |error| errors.push(error));
+        for volume in self.view.shelf.with_slots_in(slots_around(range)) {
+            let heads = self
+                .inner
+                .blocks
+                .sealed_heads(volume, key, range, on_damage)?;
+            let heads = heads.into_iter().map(|(_, head)| head);
+            let heads = heads.filter(|head| head.slots().overlaps(slots_around(range)));
+            all.extend(heads.filter_map(|head| head.sealed));
+        }
+        Ok(all)
+    }
+
+    /// Returns the stored digests of the sealed blocks of a pushed group, plus that of its other selected samples. Returns `None` if it has
+    /// no sealed block, or may have deleted samples in one.
+    fn sealed_digest(
+        &self,
+        key: GroupKey,
+        series: &GroupSelection,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<Option<u64>, TsdbError> {
+        let mut volumes = self.view.shelf.with_slots_in(self.range);
+        if volumes.any(|open| {
+            self.view
+                .tombstones
+                .values()
+                .any(|t| t.concerns(open.volume))
+        }) {
+            return Ok(None);
+        }
+        let heads = self.sealed_heads(key, self.range, errors)?;
+        if heads.is_empty() {
+            return Ok(None);
+        }
+        let (volumes, mut unsealed) = (&self.inner.families.volumes, series.clone());
+        unsealed.retain(|id, _| volumes.with_dictionary(*id).is_none());
+        let reader = SeriesReader::new(&self.inner);
+        let rest = reader.read_group(key, &unsealed, self.range, None, &self.view, errors)?;
+        let rest = rest.as_ref().map_or(0, digest::of_slice);
+        Ok(Some(
+            heads
+                .iter()
+                .fold(rest, |sum, head| sum.wrapping_add(head.digest)),
+        ))
+    }
+
     /// Returns the best row of each slot of a scraped group that may have a sample in the range.
-    fn rows(
+    fn row_runs(
         &self,
         key: GroupKey,
         errors: &mut Vec<TsdbError>,
-    ) -> Result<Vec<RowHeader>, TsdbError> {
+    ) -> Result<Vec<RowRun>, TsdbError> {
         let (inner, range, known) = (&self.inner, self.range, &self.view.dictionaries);
         let slots = TimeRange::at(range.start() - EXPLICIT_AFTER)
             .union(TimeRange::at(range.end() + EXPLICIT_BEFORE));
@@ -203,6 +293,18 @@ impl PinnedSelection {
                 rows.extend(heads.flat_map(|(_, head)| head.rows));
             }
         }
+        let (mut runs, first_unsealed) = (Vec::new(), rows.iter().map(|row| row.slot).min());
+        let mut sealed = Vec::new();
+        for head in self.sealed_heads(key, times, errors)? {
+            let all = head.rows.slots_of(0, head.rows.len() - 1);
+            let is_before = first_unsealed.is_none_or(|first| all.end() < first);
+            if sealed.is_empty() && is_before {
+                push_sealed_runs(&mut runs, &head.rows, slots, range);
+            } else {
+                sealed.extend(head.rows.headers(0..head.rows.len()));
+            }
+        }
+        rows.extend(sealed);
         rows.sort_by_key(|row| row.slot);
         rows.dedup_by(|row, best| {
             if row.slot == best.slot && row.stamp.supersedes(&best.stamp) {
@@ -211,7 +313,10 @@ impl PinnedSelection {
             row.slot == best.slot
         });
         rows.retain(|row| slots.contains(row.slot) || range.contains(row.at));
-        Ok(rows)
+        for row in &rows {
+            RowRun::push(&mut runs, row.slot, row.stamp, range.contains(row.at));
+        }
+        Ok(runs)
     }
 
     /// Returns the instances of `series`, ascending.
@@ -240,6 +345,36 @@ impl PinnedSelection {
         instances.dedup();
         Ok(instances)
     }
+}
+
+/// Appends those `rows` to `runs` that have a slot in `slots` or a time in `range`.
+fn push_sealed_runs(runs: &mut Vec<RowRun>, rows: &PackedRows, slots: TimeRange, range: TimeRange) {
+    for (indexes, stamp) in &rows.stamps {
+        for (slot, at) in rows.slots[indexes.clone()]
+            .iter()
+            .zip(&rows.times[indexes.clone()])
+        {
+            let (slot, at) = (Timestamp::from_millis(*slot), Timestamp::from_millis(*at));
+            if range.contains(at) || slots.contains(slot) {
+                RowRun::push(runs, slot, *stamp, range.contains(at));
+            }
+        }
+    }
+}
+
+/// Returns false if a thinned series has samples elsewhere that may fall among its omitted ones, or need them one by one.
+fn is_exact(slice: &GroupSlice) -> bool {
+    let may_be_out_of_order =
+        || (slice.rows.iter()).any(|row| row.stamp.timestamps.allows_out_of_order);
+    let mut thinned = slice
+        .series
+        .iter()
+        .filter(|series| !series.omitted.is_empty());
+    thinned.all(|series| {
+        series.histograms.is_empty()
+            && series.starts.is_empty()
+            && (series.times.is_empty() || !may_be_out_of_order())
+    })
 }
 
 /// Returns the result of `read`, unless it appends errors for damaged data to its argument.

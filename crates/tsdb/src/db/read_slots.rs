@@ -8,6 +8,7 @@ use super::{
     blocks::{ReadPurpose, StoredBlock},
     delete::{TombstoneSet, hide_deleted},
     select::{GroupSelection, SeriesReader},
+    volumes::Shelf,
 };
 use crate::{
     error::TsdbError,
@@ -23,7 +24,20 @@ impl SeriesReader<'_> {
         tombstones: &TombstoneSet,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Option<GroupSlice>, TsdbError> {
-        let mut tables = self.read_slots(group, slots, on_damage)?;
+        let shelf = self.families.volumes.shelf();
+        self.read_all_series_on(&shelf, group, slots, tombstones, on_damage)
+    }
+
+    /// Like [`Self::read_all_series`], without other volumes than those on `shelf`.
+    pub(super) fn read_all_series_on(
+        &self,
+        shelf: &Shelf,
+        group: GroupKey,
+        slots: TimeRange,
+        tombstones: &TombstoneSet,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<Option<GroupSlice>, TsdbError> {
+        let mut tables = self.read_slots(shelf, group, slots, on_damage)?;
         let mut selection = GroupSelection::new();
         for table in &tables {
             let ordinals = table.columns.iter().map(|column| column.ordinal.0);
@@ -51,8 +65,9 @@ impl SeriesReader<'_> {
     }
 
     /// Returns the tables of `group` that have rows with slots in `slots`. They may have others, too.
-    pub(super) fn read_slots(
+    fn read_slots(
         &self,
+        shelf: &Shelf,
         group: GroupKey,
         slots: TimeRange,
         on_damage: &mut dyn FnMut(TsdbError),
@@ -63,8 +78,7 @@ impl SeriesReader<'_> {
         let times = TimeRange::at(slots.start() - MAX_SLOT_DISTANCE)
             .union(TimeRange::at(slots.end() + MAX_SLOT_DISTANCE));
         let purpose = ReadPurpose::Maintenance;
-        for (kind, span) in self.families.spans_of_slots(slots) {
-            let family = kind.family(span);
+        for family in self.families.with_slots_in(shelf, slots) {
             for (id, mut head) in self
                 .blocks
                 .heads(purpose, &family, group, times, on_damage)?

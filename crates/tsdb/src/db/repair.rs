@@ -10,7 +10,11 @@ use super::{
     import::Importer,
     select::GroupSelection,
 };
-use crate::{error::TsdbError, keys::FamilyKind};
+use crate::{
+    error::TsdbError,
+    keys::FamilyKind,
+    volume::{IndexId, Volume},
+};
 
 /// Where stored data is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,9 +112,9 @@ impl Importer<'_> {
                 .read_all_series(group, slots, &self.tombstones.current(), on_damage)?;
         let intact = intact.iter().flat_map(|slice| &slice.rows);
         let intact: HashSet<Timestamp> = intact.map(|row| row.slot).collect();
-        let (mut batch, mut days, mut are_all_replaced) = (Batch::new(), HashSet::new(), true);
-        for (kind, span) in self.families.spans_of_slots(slots) {
-            let family = &kind.family(span);
+        let (mut batch, mut indexes, mut are_all_replaced) = (Batch::new(), HashSet::new(), true);
+        let shelf = self.families.volumes.shelf();
+        for family in &self.families.with_slots_in(&shelf, slots) {
             let purpose = ReadPurpose::Maintenance;
             for (id, head) in
                 self.blocks
@@ -127,7 +131,8 @@ impl Importer<'_> {
                 }
                 if head.rows.iter().all(|row| intact.contains(&row.slot)) {
                     id.delete(family, &head, &mut batch);
-                    days.insert(FamilyKind::Index.span_at(head.rows[0].slot));
+                    let day = IndexId::Day(FamilyKind::Index.span_at(head.rows[0].slot));
+                    indexes.insert(Volume::of_family(family).map_or(day, IndexId::Volume));
                 } else {
                     are_all_replaced = false;
                 }
@@ -136,9 +141,8 @@ impl Importer<'_> {
         if !batch.is_empty() {
             self.families.write_synced(batch)?;
             // The indexes may list series that have no other blocks.
-            let indexed = self.families.spans(FamilyKind::Index);
-            days.retain(|day| indexed.contains(day));
-            self.damage.rebuild_indexes(days);
+            indexes.retain(|index| self.families.contains(&index.family()));
+            self.damage.rebuild_indexes(indexes);
         }
         Ok(are_all_replaced)
     }

@@ -1,19 +1,22 @@
 //! Selecting: merges the head, segments and blocks of each group.
 use std::{collections::BTreeMap, sync::Arc, vec};
 
-use model::{GroupKey, GroupSlice, Matcher, TimeRange};
+use model::{GroupKey, GroupSlice, Matcher, TimeRange, Windows};
 use roaring::RoaringBitmap;
 
 use super::{
     Database,
     blocks::BlockReader,
     damage::Damage,
+    day_lookups::Periods,
     delete::{TombstoneSet, hide_deleted},
     dictionary_ids::KnownDictionaries,
-    families::Families,
+    families::{Families, slots_around},
     head::Head,
+    read_volume::VolumeRead,
     series_labels::SeriesLabels,
     time_bounds::TimeBounds,
+    volumes::Shelf,
 };
 use crate::{
     dictionary::Dictionary,
@@ -22,6 +25,7 @@ use crate::{
     keys::FamilyKind,
     row::{DictionaryId, PackedRow},
     table::{RowRange, slice, union},
+    volume::IndexId,
 };
 
 /// The selected series of one group, as ordinals by dictionary.
@@ -40,7 +44,8 @@ pub struct Selection {
 /// What existed when a selection began.
 #[derive(Debug)]
 pub(super) struct ReadView {
-    tombstones: TombstoneSet,
+    pub(super) shelf: Shelf,
+    pub(super) tombstones: TombstoneSet,
     pub(super) dictionaries: KnownDictionaries,
     index_version: u64,
 }
@@ -63,12 +68,18 @@ impl Selection {
         // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
         let view = ReadView {
             tombstones: inner.tombstones.current(),
+            shelf: inner.families.volumes.shelf(),
             dictionaries: inner.head.dictionary_ids.lock().known(),
             index_version,
         };
         let (mut groups, mut errors) = (BTreeMap::new(), Vec::new());
         let on_damage = &mut |error| errors.push(error);
-        SeriesReader::new(inner).find_series(matchers, range, true, &mut groups, on_damage)?;
+        let reader = SeriesReader::new(inner);
+        let indexes = reader
+            .indexes(&view.shelf, range)
+            .map(|index| (index, None));
+        reader.find_active(matchers, &mut groups)?;
+        reader.find_stored(matchers, indexes, &mut groups, on_damage)?;
         let losses = inner
             .damage
             .losses(range, |group| groups.contains_key(&group));
@@ -94,7 +105,7 @@ impl Iterator for Selection {
             let (group, selection) = self.groups.next()?;
             let (range, errors) = (self.range, &mut self.errors);
             let read = SeriesReader::new(&self.inner)
-                .read_group(group, &selection, range, &self.view, errors);
+                .read_group(group, &selection, range, None, &self.view, errors);
             match read {
                 Ok(Some(slice)) => return Some(Ok(slice)),
                 Ok(None) => {}
@@ -124,52 +135,57 @@ impl<'d> SeriesReader<'d> {
         }
     }
 
-    /// Like [`Families::spans_in`], but without blocks and their indexes if `range` is newer than all of them, as it is for most rules.
-    pub(super) fn spans_with_samples(&self, kind: FamilyKind, range: TimeRange) -> Vec<i64> {
-        if matches!(kind, FamilyKind::Blocks | FamilyKind::Index)
-            && !self.times.has_inactive_data(range)
-        {
-            return Vec::new();
-        }
-        self.families.spans_in(kind, range)
+    /// Returns the indexes that may list series with samples in `range`. There are none if the range is newer than all blocks, as it is for
+    /// most rules. They are listed when the iteration begins.
+    pub(super) fn indexes(&self, shelf: &Shelf, range: TimeRange) -> impl Iterator<Item = IndexId> {
+        let list = move || {
+            let has_any = self.times.has_inactive_data(range);
+            has_any.then(|| self.families.indexes_in(shelf, range))
+        };
+        std::iter::once_with(list).flatten().flatten()
     }
 
-    /// Adds the series that match all of `matchers` to `groups`: the active ones if `include_active` is set, and those
-    /// in blocks of the days of `range`. Skips the days whose index is damaged and reports them to `on_damage`.
+    /// Adds the active series that match all of `matchers` to `groups`.
     ///
-    /// The active index comes first: series move from there to the index of a day, so that none is missed on its way.
-    pub(super) fn find_series(
+    /// This must precede [`Self::find_stored`]: series move from the active index to that of a day, so that none is missed on its way.
+    pub(super) fn find_active(
         &self,
         matchers: &[Matcher],
-        range: TimeRange,
-        include_active: bool,
+        groups: &mut BTreeMap<GroupKey, GroupSelection>,
+    ) -> Result<(), TsdbError> {
+        let index = self.head.index.read();
+        let series: Vec<SeriesRef> = index.series_refs(&matching(&*index, matchers)?).collect();
+        drop(index);
+        // The series of a dictionary mostly follow each other.
+        for run in series.chunk_by(|a, b| (a.group, a.dictionary) == (b.group, b.dictionary)) {
+            let selection = groups.entry(run[0].group).or_default();
+            let ordinals = selection.entry(run[0].dictionary).or_default();
+            let new = run.iter().map(|series| series.ordinal.0);
+            if ordinals.append(new.clone()).is_err() {
+                *ordinals |= RoaringBitmap::from_iter(new);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the series in `indexes` that match all of `matchers` to `groups`. Skips damaged indexes and reports them to `on_damage`.
+    pub(super) fn find_stored(
+        &self,
+        matchers: &[Matcher],
+        indexes: impl Iterator<Item = (IndexId, Periods)>,
         groups: &mut BTreeMap<GroupKey, GroupSelection>,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<(), TsdbError> {
-        if include_active {
-            let index = self.head.index.read();
-            let series: Vec<SeriesRef> = index.series_refs(&matching(&*index, matchers)?).collect();
-            drop(index);
-            // The series of a dictionary mostly follow each other.
-            for run in series.chunk_by(|a, b| (a.group, a.dictionary) == (b.group, b.dictionary)) {
-                let selection = groups.entry(run[0].group).or_default();
-                let ordinals = selection.entry(run[0].dictionary).or_default();
-                let new = run.iter().map(|series| series.ordinal.0);
-                if ordinals.append(new.clone()).is_err() {
-                    *ordinals |= RoaringBitmap::from_iter(new);
-                }
-            }
-        }
-        let damaged_days = self.damage.damaged_indexes();
-        for day in self.spans_with_samples(FamilyKind::Index, range) {
-            if damaged_days.contains(&day) {
+        let damaged = self.damage.damaged_indexes();
+        for (index, periods) in indexes {
+            if damaged.contains(&index) {
                 on_damage(TsdbError::Lost {
-                    range: FamilyKind::Index.range(day),
+                    range: index.range(),
                     what: "the index is being rebuilt".to_owned(),
                 });
                 continue;
             }
-            match self.families.series_of_day(day, matchers) {
+            match self.families.series_in(index, periods, matchers) {
                 Ok(series) => {
                     for ((group, dictionary), ordinals) in &*series {
                         *groups
@@ -180,7 +196,7 @@ impl<'d> SeriesReader<'d> {
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::Corrupt => {
-                    self.damage.mark_index_damaged(day, &error);
+                    self.damage.mark_index_damaged(index, &error);
                     on_damage(error);
                 }
                 Err(error) => return Err(error),
@@ -189,12 +205,13 @@ impl<'d> SeriesReader<'d> {
         Ok(())
     }
 
-    /// Reads the selected series of one group. Appends an error to `errors` for each damaged entry, which is skipped.
+    /// Reads the selected series of one group, thinned for `windows`. Appends an error to `errors` for each damaged entry, which is skipped.
     pub(super) fn read_group(
         &self,
         group: GroupKey,
         selection: &GroupSelection,
         range: TimeRange,
+        windows: Option<&Windows>,
         view: &ReadView,
         errors: &mut Vec<TsdbError>,
     ) -> Result<Option<GroupSlice>, TsdbError> {
@@ -214,7 +231,10 @@ impl<'d> SeriesReader<'d> {
             .load_missing_labels(group, selection, range, &mut labels, &mut on_damage)?;
         let mut has_blocks = false;
         for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
-            for span in self.spans_with_samples(kind, range) {
+            if kind == FamilyKind::Blocks && !self.times.has_inactive_data(range) {
+                break;
+            }
+            for span in self.families.spans_in(kind, range) {
                 let (family, n_before) = (kind.family(span), tables.len());
                 self.blocks.read_blocks(
                     &family,
@@ -228,6 +248,31 @@ impl<'d> SeriesReader<'d> {
             }
         }
         tables.retain(|table| view.dictionaries.contains(table.dictionary));
+        let no_columns = RoaringBitmap::new();
+        for volume in view.shelf.with_slots_in(slots_around(range)) {
+            let id = volume.volume.dictionary;
+            let Some(wanted) = selection
+                .get(&id)
+                .or((!group.is_pushed()).then_some(&no_columns))
+            else {
+                continue;
+            };
+            let mut tombstones = view
+                .tombstones
+                .values()
+                .filter(|t| t.concerns(volume.volume));
+            let has_deleted = tombstones.any(|t| labels.any(id, |labels| t.selects(labels)));
+            let read = VolumeRead {
+                volume,
+                group,
+                wanted,
+                range,
+                windows: windows.filter(|_| !has_deleted),
+            };
+            self.blocks
+                .read_volume(&read, &mut tables, &mut on_damage)?;
+            has_blocks = true;
+        }
         for table in &mut tables {
             let dictionary = table.dictionary;
             hide_deleted(&view.tombstones, group, table, |ordinal| {

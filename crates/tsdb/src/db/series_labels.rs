@@ -32,6 +32,16 @@ impl SeriesLabels {
             .insert(dictionary.id, dictionary.labels_of(ordinals));
     }
 
+    /// Returns true if `is_wanted` accepts any label set of `dictionary`.
+    pub(super) fn any(
+        &self,
+        dictionary: DictionaryId,
+        is_wanted: impl Fn(&Labels) -> bool,
+    ) -> bool {
+        let mut series = self.by_dictionary.get(&dictionary).into_iter().flatten();
+        series.any(|(_, labels)| is_wanted(labels))
+    }
+
     /// Returns all label sets.
     pub(super) fn into_sets(self) -> impl Iterator<Item = Labels> {
         self.by_dictionary
@@ -111,6 +121,9 @@ impl BlockReader {
         range: TimeRange,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Vec<(u32, Labels)>, TsdbError> {
+        if let Some(volume) = self.families.volumes.with_dictionary(id) {
+            return self.load_sealed_labels(volume, group, ordinals, on_damage);
+        }
         let (mut wanted, mut found, mut ends) = (ordinals.clone(), Vec::new(), BTreeMap::new());
         self.for_each_chunk(group, id, range, on_damage, |day, first, chunk| {
             let end: &mut u32 = ends.entry(day).or_default();
@@ -120,7 +133,7 @@ impl BlockReader {
             *end = dictionary::decode_some(chunk, first, &wanted, &mut found)?.max(*end);
             // Each day repeats the label sets.
             wanted.remove_range(..*end);
-            Ok(())
+            Ok(!wanted.is_empty())
         })?;
         Ok(found)
     }
@@ -135,19 +148,19 @@ impl BlockReader {
     ) -> Result<Dictionary, TsdbError> {
         let mut dictionary = Dictionary::new(id);
         self.for_each_chunk(group, id, range, on_damage, |day, first, chunk| {
-            dictionary.load(day, first, chunk)
+            dictionary.load(day, first, chunk).map(|()| true)
         })?;
         Ok(dictionary)
     }
 
-    /// Calls `decode` with the day, the first ordinal and the bytes of each chunk of a dictionary.
+    /// Calls `decode` with the day, the first ordinal and the bytes of each chunk of a dictionary, until it returns false.
     fn for_each_chunk(
         &self,
         group: GroupKey,
         id: DictionaryId,
         range: TimeRange,
         on_damage: &mut dyn FnMut(TsdbError),
-        mut decode: impl FnMut(i64, u32, &[u8]) -> Result<(), DecodeError>,
+        mut decode: impl FnMut(i64, u32, &[u8]) -> Result<bool, DecodeError>,
     ) -> Result<(), TsdbError> {
         for day in self.families.spans_in(FamilyKind::Series, range) {
             let family = FamilyKind::Series.family(day);
@@ -166,9 +179,13 @@ impl BlockReader {
                     continue;
                 };
                 let first = KeyParts(&key[prefix.len()..]).u32().unwrap_or(0);
-                if let Err(source) = decode(day, first, &value) {
-                    let what = format!("dictionary {} of group {group} from {first}", id.0);
-                    on_damage(TsdbError::corrupt(&family, what, source));
+                match decode(day, first, &value) {
+                    Ok(true) => {}
+                    Ok(false) => return Ok(()),
+                    Err(source) => {
+                        let what = format!("dictionary {} of group {group} from {first}", id.0);
+                        on_damage(TsdbError::corrupt(&family, what, source));
+                    }
                 }
             }
         }

@@ -3,8 +3,9 @@
 use model::{MatchOp, Matcher, Millis, SeriesQuery, TimeRange};
 use roaring::RoaringBitmap;
 
+use super::day_lookups::{Periods, periods_of};
 use super::label_queries::LabelReader;
-use crate::{index::matching, keys::FamilyKind};
+use crate::{index::matching, volume::IndexId};
 
 /// The largest number of series of a small select, and of dictionaries that a small query may read from the store.
 const MAX_SERIES: u64 = 32;
@@ -16,7 +17,7 @@ const MAX_RANGE: Millis = Millis::from_seconds(2 * 3600);
 impl LabelReader<'_> {
     pub(super) fn is_small_select(&self, matchers: &[Matcher], range: TimeRange) -> bool {
         range.end() - range.start() <= MAX_RANGE
-            && self.selects_at_most(MAX_SERIES, matchers, range)
+            && self.selects_at_most(MAX_SERIES, matchers, range, |_| None)
     }
 
     pub(super) fn has_few_series(&self, query: &SeriesQuery) -> bool {
@@ -24,40 +25,55 @@ impl LabelReader<'_> {
             return false;
         };
         query.range.end() - query.range.start() <= MAX_RANGE
-            && self.selects_at_most(MAX_ITEMS as u64, matchers, query.range)
+            && self.selects_at_most(MAX_ITEMS as u64, matchers, query.range, |index| {
+                periods_of(index, query.range)
+            })
     }
 
     /// Returns true if `matchers` need no scan of label values, and select at most `n` series in each index.
-    fn selects_at_most(&self, n: u64, matchers: &[Matcher], range: TimeRange) -> bool {
+    fn selects_at_most(
+        &self,
+        n: u64,
+        matchers: &[Matcher],
+        range: TimeRange,
+        periods: impl Fn(IndexId) -> Periods,
+    ) -> bool {
         let is_look_up = |m: &Matcher| m.op() == MatchOp::Equal && !m.value().is_empty();
-        let has_few = |day| match self.families.day_lookups.cached_series(day, matchers) {
-            Some(series) => {
-                series.len() as u64 <= MAX_SERIES
-                    && series.values().map(RoaringBitmap::len).sum::<u64>() <= n
-            }
-            None => matching(&self.families.day_index(day), matchers)
-                .is_ok_and(|ids| ids.len() <= MAX_SERIES),
-        };
+        let has_few =
+            |index| match self
+                .families
+                .day_lookups
+                .cached_series(index, periods(index), matchers)
+            {
+                Some(series) => {
+                    series.len() as u64 <= MAX_SERIES
+                        && series.values().map(RoaringBitmap::len).sum::<u64>() <= n
+                }
+                None => matching(&self.families.index(index), matchers)
+                    .is_ok_and(|ids| ids.len() <= MAX_SERIES),
+            };
         !matchers.is_empty()
             && matchers.iter().all(is_look_up)
             && matching(&*self.head.index.read(), matchers).is_ok_and(|ids| ids.len() <= n)
             && self
                 .reader
-                .spans_with_samples(FamilyKind::Index, range)
-                .into_iter()
+                .indexes(&self.families.volumes.shelf(), range)
                 .all(has_few)
     }
 
     pub(super) fn has_few_label_values(&self, name: &str, query: &SeriesQuery) -> bool {
-        let has_few = |day| {
-            let values = self.families.day_lookups.cached_values(day, name);
+        let has_few = |index| {
+            let periods = periods_of(index, query.range);
+            let values = self
+                .families
+                .day_lookups
+                .cached_values(index, periods, name);
             query.limit.is_none() && values.is_some_and(|values| values.len() <= MAX_ITEMS)
         };
         query.selectors.is_empty()
             && self
                 .reader
-                .spans_with_samples(FamilyKind::Index, query.range)
-                .into_iter()
+                .indexes(&self.families.volumes.shelf(), query.range)
                 .all(has_few)
             && self
                 .head

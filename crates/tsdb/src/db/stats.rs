@@ -23,6 +23,9 @@ pub(super) struct Counters {
     rejected_samples: [AtomicU64; RejectReason::ALL.len()],
     pub(super) segments: AtomicU64,
     pub(super) blocks: AtomicU64,
+    pub(super) sealed_days: AtomicU64,
+    /// The current number, as of the last step of sealing.
+    pub(super) unsealed_days: AtomicU64,
 }
 
 impl Counters {
@@ -44,6 +47,8 @@ pub struct Stats {
     pub active_series_by_shard: BTreeMap<Shard, u64>,
     /// Rows in the head.
     pub n_head_rows: u64,
+    /// Days that have ended and wait to be sealed.
+    pub n_unsealed_days: u64,
     /// The time range of all stored samples.
     pub time_range: Option<TimeRange>,
     /// The counts since the database was opened.
@@ -71,6 +76,8 @@ pub struct Totals {
     pub segments: u64,
     /// Blocks that were written by compactions.
     pub blocks: u64,
+    /// Days that were sealed, some of them more than once.
+    pub sealed_days: u64,
     /// Damaged entries that were found.
     pub damaged: u64,
 }
@@ -81,6 +88,7 @@ impl Inspector<'_> {
         let rejected = |reason| (reason, counters.rejected_samples(reason).load(Relaxed));
         let mut stats = Stats {
             n_series: self.head.index.read().len(),
+            n_unsealed_days: counters.unsealed_days.load(Relaxed),
             time_range: self.times.range(),
             totals: Totals {
                 rows: counters.rows.load(Relaxed),
@@ -91,6 +99,7 @@ impl Inspector<'_> {
                 samples_rejected: RejectReason::ALL.map(rejected).into(),
                 segments: counters.segments.load(Relaxed),
                 blocks: counters.blocks.load(Relaxed),
+                sealed_days: counters.sealed_days.load(Relaxed),
                 damaged: self.damage.n_entries(),
             },
             // A store that cannot report its usage fails elsewhere too, where the error is handled.

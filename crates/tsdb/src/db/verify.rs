@@ -22,6 +22,7 @@ use crate::{
     keys::{DATA, FamilyKind, KeyParts},
     pushed, record,
     row::{DictionaryId, Ordinal},
+    volume::IndexId,
 };
 
 /// What [`Tsdb::verify`](super::Tsdb::verify) checked and found.
@@ -81,14 +82,14 @@ impl<'d> Inspector<'d> {
             let start = FamilyKind::Segments.start(period);
             let day = segments.entry(FamilyKind::Index.span_at(start));
             let day = day.or_default();
-            let series = self.verify_blocks(FamilyKind::Segments, period, &mut report)?;
+            let series = self.verify_blocks(&FamilyKind::Segments.family(period), &mut report)?;
             for (dictionary, ordinals) in series {
                 *day.entry(dictionary).or_default() |= ordinals;
             }
         }
         let mut blocks: BTreeMap<i64, SeriesSet> = BTreeMap::new();
         for day in self.families.spans(FamilyKind::Blocks) {
-            let series = self.verify_blocks(FamilyKind::Blocks, day, &mut report)?;
+            let series = self.verify_blocks(&FamilyKind::Blocks.family(day), &mut report)?;
             blocks.insert(day, series);
         }
         for day in self.families.spans(FamilyKind::Index) {
@@ -96,7 +97,16 @@ impl<'d> Inspector<'d> {
         }
         for (day, blocks) in blocks {
             let segments = segments.remove(&day).unwrap_or_default();
-            self.verify_index(day, &blocks, &segments, &mut report)?;
+            self.verify_index(IndexId::Day(day), &blocks, &segments, &mut report)?;
+        }
+        for volume in self.families.volumes.shelf().iter() {
+            let series = self.verify_blocks(&volume.family(), &mut report)?;
+            self.verify_index(
+                IndexId::Volume(volume),
+                &series,
+                &SeriesSet::new(),
+                &mut report,
+            )?;
         }
         self.verify_active_index(&mut report);
         let losses = self.damage.losses(TimeRange::ALL, |_| true);
@@ -123,31 +133,33 @@ impl<'d> Inspector<'d> {
     /// series.
     fn verify_blocks(
         &self,
-        kind: FamilyKind,
-        span: i64,
+        family: &str,
         report: &mut VerifyReport,
     ) -> Result<SeriesSet, TsdbError> {
-        let (family, mut series) = (kind.family(span), SeriesSet::new());
-        let heads = self
-            .blocks
-            .all_heads(&family, &mut |error| report.add_error(&error))?;
-        for (id, head) in &heads {
+        let mut series = SeriesSet::new();
+        self.blocks.for_each_head(family, |head| {
+            let Ok((id, head)) = head.map_err(|error| report.add_error(&error)) else {
+                return Ok(());
+            };
             let ordinals: RoaringBitmap = head.ordinals.iter().copied().collect();
             let block = StoredBlock {
-                family: &family,
-                id: *id,
-                head,
+                family,
+                id,
+                head: &head,
             };
             let on_damage = &mut |error: TsdbError| report.add_error(&error);
             let table =
                 self.blocks
                     .read_block(ReadPurpose::Maintenance, block, &ordinals, on_damage)?;
+            self.blocks.check_summaries(block, on_damage)?;
+            report.n_blocks += 1;
             report.n_columns += table.columns.len() as u64;
             *series.entry((id.group, id.dictionary)).or_default() |= ordinals;
-        }
-        report.n_blocks += heads.len() as u64;
+            Ok(())
+        })?;
         for ((group, id), ordinals) in &series {
-            let labels = self.stored_labels(*group, *id, ordinals, kind.range(span), report)?;
+            let labels =
+                self.stored_labels(*group, *id, ordinals, FamilyKind::range_of(family), report)?;
             let lacks_labels = |ordinal: &u32| labels.get(*id, Ordinal(*ordinal)).is_none();
             let n = ordinals.iter().filter(lacks_labels).count();
             if n > 0 {
@@ -170,22 +182,31 @@ impl<'d> Inspector<'d> {
         report: &mut VerifyReport,
     ) -> Result<SeriesLabels, TsdbError> {
         let on_damage = &mut |error: TsdbError| report.add_error(&error);
-        let dictionary = self.blocks.load_dictionary(group, id, range, on_damage)?;
         let mut labels = SeriesLabels::default();
-        labels.insert(&dictionary, ordinals);
+        if self.families.volumes.with_dictionary(id).is_some() {
+            let selection = BTreeMap::from([(id, ordinals.clone())]);
+            self.blocks
+                .load_missing_labels(group, &selection, range, &mut labels, on_damage)?;
+        } else {
+            // Unlike a query, this reads all chunks of the dictionary.
+            labels.insert(
+                &self.blocks.load_dictionary(group, id, range, on_damage)?,
+                ordinals,
+            );
+        }
         Ok(labels)
     }
 
-    /// Compares the index of `day` with the series in its blocks, and with those in its segments, some of which it may
+    /// Compares `index` with the series in its blocks, and with those in its segments, some of which it may
     /// list.
     fn verify_index(
         &self,
-        day: i64,
+        index: IndexId,
         blocks: &SeriesSet,
         segments: &SeriesSet,
         report: &mut VerifyReport,
     ) -> Result<(), TsdbError> {
-        let family = FamilyKind::Index.family(day);
+        let family = index.family();
         let contents = match DayIndex::new(self.store, family.clone()).contents() {
             Ok(contents) => contents,
             Err(error) => {
@@ -201,7 +222,8 @@ impl<'d> Inspector<'d> {
         }
         let ordinals_in = |set: &SeriesSet, key| set.get(key).cloned().unwrap_or_default();
         for (key, ordinals) in blocks {
-            let n = (ordinals - ordinals_in(&indexed, key)).len();
+            // A compaction that a crash has interrupted is repeated from its segments.
+            let n = (ordinals - ordinals_in(&indexed, key) - ordinals_in(segments, key)).len();
             if n > 0 {
                 let (group, dictionary) = key;
                 report.problems.push(format!(
@@ -210,17 +232,20 @@ impl<'d> Inspector<'d> {
                 ));
             }
         }
+        // The index of a day that was sealed is dropped after its rows.
+        let shelf = self.families.volumes.shelf();
+        let is_outlived = matches!(index, IndexId::Day(day) if shelf.of_day(day).is_some());
         let mut labels: BTreeMap<(GroupKey, DictionaryId), SeriesLabels> = BTreeMap::new();
         for (key, ordinals) in &indexed {
             let (group, dictionary) = *key;
             let n = (ordinals - (ordinals_in(blocks, key) | ordinals_in(segments, key))).len();
-            if n > 0 {
+            if n > 0 && !is_outlived {
                 report.problems.push(format!(
                     "{n} series of dictionary {} of group {group} are in the family {family} but have no blocks",
                     dictionary.0
                 ));
             }
-            let range = FamilyKind::Index.range(day);
+            let range = index.range();
             let stored = self.stored_labels(group, dictionary, ordinals, range, report)?;
             labels.insert(*key, stored);
         }

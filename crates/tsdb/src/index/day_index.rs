@@ -1,30 +1,34 @@
-//! The index of the series in blocks: one family per UTC day, which grows with each compaction.
+//! The index of the series in blocks: one family per UTC day, which grows with each compaction, and one per volume.
 //!
 //! ```text
 //! 00 | first id 4                               -> series run: group, dictionary, its ordinals in the order of their ids
 //! 01 | name, value, escaped | first new id 4    -> ids of the series with that label pair
 //! 02 | name, escaped | first new id 4           -> ids of the series with that label name
+//! 03                                            -> nothing: the entries below are complete; absent in the formats 2 to 4
+//! 03 | start of a period 8 | hash of the ids 8  -> ids of series with rows in that period of two hours
 //! ```
 //!
 //! A compaction adds the series that are new on that day and changes no existing entry. A label has one entry for each
 //! compaction that added series with it, which is nearly always one.
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use model::{GroupKey, Labels};
+use model::{GroupKey, Labels, TimeRange};
 use roaring::RoaringBitmap;
 use store::{Entry, KeyRange, Store};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Postings, SeriesRef};
 use crate::{
     codec::{DecodeError, Reader, open, put_uvarint, seal},
     error::TsdbError,
-    keys::{Key, KeyParts},
+    keys::{FamilyKind, Key, KeyParts},
     row::{DictionaryId, Ordinal},
 };
 
 const SERIES: u8 = 0;
 const LABEL: u8 = 1;
 const NAME: u8 = 2;
+const PERIOD: u8 = 3;
 const VERSION: u8 = 1;
 /// Up to this many IDs are looked up one by one; for more, all series runs are read.
 const FEW_IDS: u64 = 256;
@@ -127,6 +131,66 @@ impl SeriesRun {
 
 /// A set of series, as ordinals by dictionary.
 pub(crate) type SeriesSet = BTreeMap<(GroupKey, DictionaryId), RoaringBitmap>;
+
+/// Series with the periods of two hours in which they have rows.
+#[derive(Debug, Default)]
+pub(crate) struct PresentSeries(BTreeMap<(i64, i64), SeriesSet>);
+
+impl PresentSeries {
+    /// Adds series of a dictionary whose rows lie within `slots`.
+    pub(crate) fn add(
+        &mut self,
+        dictionary: (GroupKey, DictionaryId),
+        slots: TimeRange,
+        ordinals: impl IntoIterator<Item = u32>,
+    ) {
+        let period = |slot| FamilyKind::Segments.span_at(slot);
+        let series = self.0.entry((period(slots.start()), period(slots.end())));
+        let series = series.or_default().entry(dictionary);
+        series.or_default().extend(ordinals);
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn all(&self) -> SeriesSet {
+        let mut all = SeriesSet::new();
+        for (dictionary, ordinals) in self.0.values().flatten() {
+            *all.entry(*dictionary).or_default() |= ordinals;
+        }
+        all
+    }
+
+    /// Returns the entries that list the series by period. `runs` has their IDs.
+    fn entries(&self, runs: &[SeriesRun]) -> impl Iterator<Item = Entry> {
+        let mut by_dictionary: HashMap<_, Vec<&SeriesRun>> = HashMap::new();
+        for run in runs {
+            let runs = by_dictionary.entry((run.group, run.dictionary));
+            runs.or_default().push(run);
+        }
+        let mut by_period: BTreeMap<i64, RoaringBitmap> = BTreeMap::new();
+        for ((first, last), series) in &self.0 {
+            let mut ids = RoaringBitmap::new();
+            for (dictionary, ordinals) in series {
+                for run in by_dictionary.get(dictionary).into_iter().flatten() {
+                    let id = |ordinal| run.first + run.ordinals.rank(ordinal) as u32 - 1;
+                    ids.extend((ordinals & &run.ordinals).into_iter().map(id));
+                }
+            }
+            (*first..=*last).for_each(|period| *by_period.entry(period).or_default() |= &ids);
+        }
+        by_period.into_iter().map(|(period, mut ids)| {
+            ids.optimize();
+            let (key, ids) = (period_key(period), seal_ids(&ids));
+            (key.u64(xxh3_64(&ids)).bytes(), ids)
+        })
+    }
+}
+
+fn period_key(period: i64) -> Key {
+    Key::tag(PERIOD).time(FamilyKind::Segments.start(period))
+}
 
 /// Returns the labels of some series of a dictionary.
 type LookUpLabels<'a> =
@@ -288,6 +352,32 @@ impl<'a> DayIndex<'a> {
         }))
     }
 
+    /// Returns true if the index lists its series by period, as each one does that this release has begun.
+    pub(crate) fn has_periods(&self) -> Result<bool, TsdbError> {
+        Ok(self.store.get(&self.family, &[PERIOD])?.is_some())
+    }
+
+    /// Removes the series from `ids`, which are all series if `None`, that have no row from the first to the last of `periods`.
+    pub(crate) fn within(
+        &self,
+        ids: Option<RoaringBitmap>,
+        periods: Option<(i64, i64)>,
+    ) -> Result<Option<RoaringBitmap>, TsdbError> {
+        let (Some((first, last)), true) = (periods, periods.is_some() && self.has_periods()?)
+        else {
+            return Ok(ids);
+        };
+        let keys = KeyRange::between(period_key(first).bytes(), period_key(last + 1).bytes());
+        let mut present = RoaringBitmap::new();
+        for entry in self.store.scan(&self.family, keys)? {
+            present |= open_ids(&entry?.1).map_err(|e| self.corrupt("a period", e))?;
+        }
+        Ok(match ids {
+            Some(ids) => Some(ids & present),
+            None => (present != self.all()?).then_some(present),
+        })
+    }
+
     /// Reads the whole index.
     pub(crate) fn contents(&self) -> Result<IndexContents, TsdbError> {
         let mut contents = IndexContents::default();
@@ -325,25 +415,24 @@ impl<'a> DayIndex<'a> {
         Ok(present)
     }
 
-    /// Returns the entries that add those series of `series` to the index that it lacks.
+    /// Returns the entries that add those series of `present` to the index that it lacks, and the periods of all.
     ///
     /// `labels` returns the labels of series of a dictionary by ascending ordinal, without those that are lost.
     pub(crate) fn additions(
         &self,
-        present: &SeriesSet,
+        by_period: &PresentSeries,
         labels: &mut LookUpLabels<'_>,
     ) -> Result<Vec<Entry>, TsdbError> {
-        let (mut indexed, mut next) = (HashMap::<_, RoaringBitmap>::new(), 0);
-        for run in self.series_runs()? {
-            next = next.max(run.end());
-            let dictionary = (run.group, run.dictionary);
-            if present.contains_key(&dictionary) {
-                *indexed.entry(dictionary).or_default() |= run.ordinals;
-            }
+        let (present, mut runs) = (&by_period.all(), self.series_runs()?);
+        let next = runs.iter().map(SeriesRun::end).max().unwrap_or(0);
+        runs.retain(|run| present.contains_key(&(run.group, run.dictionary)));
+        let mut indexed = HashMap::<_, RoaringBitmap>::new();
+        for run in &runs {
+            *indexed.entry((run.group, run.dictionary)).or_default() |= &run.ordinals;
         }
         let mut id = next as u32;
         let first_new = id;
-        let mut entries = BTreeMap::new();
+        let mut entries = BTreeMap::from_iter((next == 0).then(|| (vec![PERIOD], Vec::new())));
         let mut postings: BTreeMap<String, BTreeMap<String, RoaringBitmap>> = BTreeMap::new();
         for ((group, dictionary), ordinals) in present {
             let new = match indexed.get(&(*group, *dictionary)) {
@@ -377,6 +466,7 @@ impl<'a> DayIndex<'a> {
             }
             if !run.ordinals.is_empty() {
                 entries.extend([run.entry()]);
+                runs.push(run);
             }
         }
         for (name, values) in postings {
@@ -394,6 +484,7 @@ impl<'a> DayIndex<'a> {
             key.extend_from_slice(&first_new.to_be_bytes());
             entries.insert(key, seal_ids(&any));
         }
+        entries.extend(by_period.entries(&runs));
         Ok(entries.into_iter().collect())
     }
 }
@@ -459,15 +550,19 @@ mod tests {
         let names = [series("a", "1"), series("b", "1"), series("a", "2")];
         let key = |group| (GroupKey(group), DictionaryId(0));
         let merge = |present: &[(u64, &[u32])]| {
-            let present = present
-                .iter()
-                .map(|(group, ordinals)| (key(*group), ordinals.iter().copied().collect()))
-                .collect();
+            let mut by_period = PresentSeries::default();
+            for (group, ordinals) in present {
+                by_period.add(
+                    key(*group),
+                    FamilyKind::Segments.range(0),
+                    ordinals.iter().copied(),
+                );
+            }
             let mut labels = |_, _, ordinals: &RoaringBitmap| {
                 let named = ordinals.iter().map(|o| (o, names[o as usize].clone()));
                 Ok(named.collect())
             };
-            let entries = index.additions(&present, &mut labels).unwrap();
+            let entries = index.additions(&by_period, &mut labels).unwrap();
             store
                 .ingest("index-1", &mut entries.into_iter().map(Ok))
                 .unwrap();

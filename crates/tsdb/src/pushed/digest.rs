@@ -5,9 +5,10 @@ use std::hash::{BuildHasher as _, Hash as _, Hasher};
 
 use column::DecodeBuffer;
 use foldhash::quality::FixedState;
-use model::{Fingerprint, GroupSlice, Histogram};
+use model::{Fingerprint, GroupSlice, Histogram, Labels, RowHeader};
 
 use super::Point;
+use crate::table::Column;
 
 /// Returns the digest of `slice`.
 pub(crate) fn of_slice(slice: &GroupSlice) -> u64 {
@@ -30,6 +31,22 @@ pub(crate) fn of_slice(slice: &GroupSlice) -> u64 {
         hasher.finish()
     });
     series.fold(rows.finish(), u64::wrapping_add)
+}
+
+/// Returns the sum of the hashes of the samples of a series, which does not depend on how they are divided into blocks.
+pub(crate) fn of_column(labels: &Labels, rows: &[RowHeader], column: &Column) -> u64 {
+    let (series, values) = (labels.fingerprint(), column.values.to_numbers());
+    let hashes = column.rows.iter().enumerate().map(|(i, row)| {
+        let point = Point {
+            at: rows[row as usize].at,
+            ordinal: 0,
+            value: values[i],
+            histogram: column.histograms.get(i).cloned(),
+            start: column.starts.get(i).copied(),
+        };
+        of_point(series, &point)
+    });
+    hashes.fold(0, u64::wrapping_add)
 }
 
 /// Returns the hash of one sample of a series.

@@ -261,6 +261,7 @@ impl HeadSamples {
             stamp: self.stamp(runs[0]),
         };
         Table {
+            is_sealed: false,
             dictionary: id,
             position: i64::MAX,
             rows: rows.iter().map(head).collect(),

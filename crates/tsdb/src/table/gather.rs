@@ -4,23 +4,92 @@ use std::{collections::BTreeMap, ops::Range};
 use foldhash::{HashMap, HashMapExt as _};
 use model::Labels;
 
-use super::{Column, Table};
+use super::{Column, MergedRows, Table};
 use crate::row::{DictionaryId, Ordinal};
 
-/// For each row of a table, its index among the merged rows, or `None` if it is not among them.
-pub(super) type RowMapping = Vec<Option<u32>>;
+/// Where the rows of a table are among the merged rows.
+#[derive(Clone, Debug)]
+pub(super) enum RowMapping {
+    Run(RowRun),
+    /// For each row its index, or `None` if it is not among them.
+    Listed(Vec<Option<u32>>),
+}
 
-/// Removes the merged rows that are not `kept` from the mappings and closes the gaps.
-pub(super) fn keep_rows(kept: &[bool], mappings: &mut [RowMapping]) {
-    let mut next = 0;
-    let renumbered: RowMapping = (kept.iter())
-        .map(|kept| {
-            next += u32::from(*kept);
-            kept.then(|| next - 1)
+impl RowMapping {
+    /// Returns the mapping of rows to `merged`, as a run if it is one.
+    pub(super) fn of(merged: Vec<Option<u32>>) -> Self {
+        RowRun::of(&merged).map_or(Self::Listed(merged), Self::Run)
+    }
+
+    /// Returns the mapping of `n` rows that begin at the merged row `first`.
+    pub(super) fn consecutive(first: usize, n: usize) -> Self {
+        Self::Run(RowRun {
+            rows: 0..n as u32,
+            merged: first as u32,
         })
-        .collect();
-    for merged in mappings.iter_mut().flatten() {
-        *merged = merged.and_then(|merged| renumbered[merged as usize]);
+    }
+
+    /// Returns the merged row of `row`.
+    pub(super) fn get(&self, row: u32) -> Option<u32> {
+        match self {
+            Self::Run(RowRun { rows, merged }) => {
+                rows.contains(&row).then(|| merged + (row - rows.start))
+            }
+            Self::Listed(merged) => merged.get(row as usize).copied().flatten(),
+        }
+    }
+
+    fn renumber(&mut self, new: impl Fn(u32) -> Option<u32>) {
+        let n_rows = match self {
+            Self::Run(run) => run.rows.end,
+            Self::Listed(merged) => merged.len() as u32,
+        };
+        *self = Self::of(
+            (0..n_rows)
+                .map(|row| self.get(row).and_then(&new))
+                .collect(),
+        );
+    }
+}
+
+impl MergedRows {
+    /// Removes the rows that are not `kept`, and closes the gaps.
+    pub(super) fn keep(&mut self, kept: &[bool]) {
+        let first = kept.iter().position(|is_kept| *is_kept).unwrap_or(0);
+        let end = kept
+            .iter()
+            .rposition(|is_kept| *is_kept)
+            .map_or(0, |last| last + 1);
+        if !kept[first..end].contains(&false) {
+            return self.keep_range(first..end);
+        }
+        let mut next = 0;
+        let renumber = |is_kept: &bool| {
+            next += u32::from(*is_kept);
+            is_kept.then(|| next - 1)
+        };
+        let renumbered: Vec<Option<u32>> = kept.iter().map(renumber).collect();
+        for mapping in &mut self.mappings {
+            mapping.renumber(|merged| renumbered[merged as usize]);
+        }
+        let mut kept = kept.iter();
+        self.rows.retain(|_| kept.next() == Some(&true));
+    }
+
+    /// Removes the rows before and after `kept`.
+    pub(super) fn keep_range(&mut self, kept: Range<usize>) {
+        self.rows.truncate(kept.end);
+        self.rows.drain(..kept.start);
+        let (first, end) = (kept.start as u32, kept.end as u32);
+        for mapping in &mut self.mappings {
+            let RowMapping::Run(RowRun { rows, merged }) = mapping else {
+                mapping.renumber(|merged| (first..end).contains(&merged).then(|| merged - first));
+                continue;
+            };
+            let row =
+                |bound: u32| rows.start + bound.saturating_sub(*merged).min(rows.len() as u32);
+            (*rows, *merged) = (row(first)..row(end), merged.saturating_sub(first));
+        }
     }
 }
 
@@ -43,7 +112,6 @@ pub(super) fn gather<'a>(
         HashMap::with_capacity(n_columns);
     let mut by_labels: HashMap<&Labels, usize> = HashMap::default();
     for (table, mapping) in parts {
-        let run = RowRun::of(mapping);
         for column in table.columns {
             let index =
                 *(by_ordinal.entry((table.dictionary, column.ordinal))).or_insert_with(|| {
@@ -59,7 +127,7 @@ pub(super) fn gather<'a>(
                     })
                 });
             if let Some(index) = index {
-                append(&mut merged[index].1, column, mapping, run.as_ref());
+                append(&mut merged[index].1, column, mapping);
             }
         }
     }
@@ -73,34 +141,32 @@ pub(super) fn concat_columns(
 ) -> impl Iterator<Item = Column> {
     let mut merged = BTreeMap::new();
     for (table, mapping) in tables.into_iter().zip(mappings) {
-        let run = RowRun::of(mapping);
         for column in table.columns {
             let new = || Column::new(column.ordinal);
             append(
                 merged.entry(column.ordinal).or_insert_with(new),
                 column,
                 mapping,
-                run.as_ref(),
             );
         }
     }
     merged.into_values()
 }
 
-/// Appends `part` to `target`. `run` is the `mapping` of its rows, if that is a run.
+/// Appends `part` to `target`.
 #[inline]
-fn append(target: &mut Column, part: Column, mapping: &[Option<u32>], run: Option<&RowRun>) {
-    match run.filter(|_| is_appendable(target, &part)) {
-        Some(run) => run.append(target, part),
-        None => append_mapped(target, &part, mapping),
+fn append(target: &mut Column, part: Column, mapping: &RowMapping) {
+    match mapping {
+        RowMapping::Run(run) if is_appendable(target, &part) => run.append(target, part),
+        _ => append_mapped(target, &part, mapping),
     }
 }
 
 /// Appends the samples of `part` whose rows are among the merged rows.
-fn append_mapped(target: &mut Column, part: &Column, mapping: &[Option<u32>]) {
+fn append_mapped(target: &mut Column, part: &Column, mapping: &RowMapping) {
     let samples = part.samples();
     for (i, row) in part.rows.iter().enumerate() {
-        if let Some(merged) = mapping[row as usize] {
+        if let Some(merged) = mapping.get(row) {
             target.push_sample(merged, &samples, i);
         }
     }
@@ -113,7 +179,8 @@ fn is_appendable(target: &Column, part: &Column) -> bool {
 }
 
 /// A mapping of consecutive rows to consecutive merged rows.
-struct RowRun {
+#[derive(Clone, Debug)]
+pub(super) struct RowRun {
     /// The rows of the table; all others are not among the merged rows.
     rows: Range<u32>,
     /// The merged row of the first of them.
@@ -144,6 +211,12 @@ impl RowRun {
             let merged = self.merged + (from - self.rows.start);
             target.rows.push_run(merged..merged + (to - from));
             let values = (from - first) as usize..(to - first) as usize;
+            let shift = |i: u32| i - values.start as u32 + target.values.len() as u32;
+            for (i, omitted) in part.omitted {
+                if values.contains(&(i as usize)) {
+                    target.omitted.push(shift(i), omitted);
+                }
+            }
             target.values.append(part.values, values);
         }
     }

@@ -3,7 +3,7 @@ use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, TimeRange};
 
 use super::{
     Column, MergedRows, Table,
-    gather::{RowMapping, concat_columns, gather, keep_rows},
+    gather::{RowMapping, concat_columns, gather},
     sort_rows,
 };
 use crate::{
@@ -18,13 +18,22 @@ use crate::{
 fn merge_rows(tables: &mut [Table]) -> MergedRows {
     let columns = tables.iter_mut().flat_map(|table| &mut table.columns);
     columns.for_each(remove_deleted);
+    let first_slot = |table: &Table| table.rows.first().map(|row| row.slot);
+    let mut by_time: Vec<&Table> = tables.iter().filter(|t| !t.rows.is_empty()).collect();
+    by_time.sort_by_key(|table| first_slot(table));
+    if by_time.is_sorted_by(|a, b| a.rows.last().map(|row| row.slot) < first_slot(b)) {
+        tables.sort_by_key(first_slot);
+        return MergedRows::of_disjoint(tables).expect("the tables follow each other");
+    }
     // Blocks of different periods, and those that were flushed together, have no sample in common. Sorting them by time makes most
     // columns ascending. The head may have samples of any period.
     tables.sort_by_key(|table| {
-        let first = table.rows.first().map(|row| row.slot);
+        let first = first_slot(table);
         let period = first.map(|slot| FamilyKind::Segments.span_at(slot));
         let is_head = table.position == i64::MAX;
-        (table.dictionary, is_head, period, table.position, first)
+        // Volumes have no sample in common, either.
+        let dictionary = (!table.is_sealed).then_some(table.dictionary);
+        (dictionary, is_head, period, table.position, first)
     });
     let mut rows: Vec<RowHeader> = tables.iter().flat_map(|t| &t.rows).copied().collect();
     // The sort is stable, so the first head of each slot stays.
@@ -40,7 +49,7 @@ fn merge_rows(tables: &mut [Table]) -> MergedRows {
             next += 1;
             Some(next as u32 - 1)
         };
-        table.rows.iter().map(merged_index).collect()
+        RowMapping::of(table.rows.iter().map(merged_index).collect())
     };
     let mappings = tables.iter().map(mapping).collect();
     MergedRows { rows, mappings }
@@ -78,6 +87,7 @@ pub(crate) fn concat(mut tables: Vec<Table>) -> Table {
     Table {
         dictionary,
         position,
+        is_sealed: false,
         rows,
         columns: (concat_columns(tables, &mappings).map(first_of_each_row))
             .filter(|column| !column.rows.is_empty())
@@ -94,19 +104,27 @@ pub(crate) fn slice<'a>(
     range: TimeRange,
     labels: impl FnMut(DictionaryId, Ordinal) -> Option<&'a Labels>,
 ) -> Option<GroupSlice> {
-    let MergedRows { rows, mut mappings } = merge_rows(&mut tables);
-    // If the tables do not overlap, appending them one after the other keeps each column sorted.
-    let is_sorted = (mappings.iter().flatten().flatten()).is_sorted_by(|a, b| a < b);
-    let used = used_rows(rows.len(), &tables, &mappings);
-    let is_kept = |(row, used): (&RowHeader, &bool)| *used && range.contains(row.at);
-    let kept: Vec<bool> = rows.iter().zip(&used).map(is_kept).collect();
-    keep_rows(&kept, &mut mappings);
+    let mut merged = merge_rows(&mut tables);
+    let is_used = |table: &Table| {
+        table
+            .columns
+            .iter()
+            .any(|c| c.rows.len() == table.rows.len())
+    };
+    if tables
+        .iter()
+        .all(|table| table.rows.is_empty() || is_used(table))
+    {
+        let first = merged.rows.partition_point(|row| row.at < range.start());
+        merged.keep_range(first..merged.rows.partition_point(|row| row.at <= range.end()));
+    } else {
+        let used = used_rows(merged.rows.len(), &tables, &merged.mappings);
+        let is_kept = |(row, used): (&RowHeader, bool)| used && range.contains(row.at);
+        merged.keep(&Vec::from_iter(merged.rows.iter().zip(used).map(is_kept)));
+    }
+    let MergedRows { rows, mappings } = merged;
     let series = |(labels, column): (&Labels, Column)| {
-        let column = if is_sorted {
-            column
-        } else {
-            first_of_each_row(column)
-        };
+        let column = first_of_each_row(column);
         (!column.rows.is_empty()).then(|| SeriesSlice {
             labels: labels.clone(),
             rows: column.rows,
@@ -114,16 +132,14 @@ pub(crate) fn slice<'a>(
             times: Vec::new(),
             histograms: column.histograms,
             starts: column.starts,
+            omitted: column.omitted,
         })
     };
     let columns = gather(tables, &mappings, labels);
     let series: Vec<SeriesSlice> = columns.into_iter().filter_map(series).collect();
-    let rows = rows.iter().zip(&kept);
-    (!series.is_empty()).then(|| GroupSlice {
+    (!series.is_empty()).then_some(GroupSlice {
         group,
-        rows: rows
-            .filter_map(|(row, kept)| kept.then_some(*row))
-            .collect(),
+        rows,
         series,
     })
 }
@@ -145,9 +161,9 @@ fn used_rows(n_rows: usize, tables: &[Table], mappings: &[RowMapping]) -> Vec<bo
                 break;
             }
         }
-        for (merged, seen) in mapping.iter().zip(seen) {
-            if let Some(merged) = merged {
-                used[*merged as usize] |= seen;
+        for (row, seen) in (0..).zip(seen) {
+            if let Some(merged) = mapping.get(row) {
+                used[merged as usize] |= seen;
             }
         }
     }
@@ -187,6 +203,7 @@ mod tests {
             column
         };
         Table {
+            is_sealed: false,
             dictionary: DictionaryId(dictionary),
             position,
             rows: times.iter().map(row).collect(),

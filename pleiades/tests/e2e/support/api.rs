@@ -2,7 +2,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Method, Request};
+use http::{Method, Request, request::Builder};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::{
     client::legacy::{Client, connect::HttpConnector},
@@ -60,9 +60,20 @@ impl Api {
         if !form.is_empty() {
             request = request.header("Content-Type", "application/x-www-form-urlencoded");
         }
-        let request = request
-            .body(Full::from(form.to_owned()))
-            .expect("the path is a path");
+        self.exchange(request, form.to_owned().into()).await
+    }
+
+    /// Sends a remote write request, and returns the status and the body of the response.
+    pub(crate) async fn write(&self, body: Bytes) -> Result<(u16, String), String> {
+        let request = Request::post(format!("{}/api/v1/write", self.base))
+            .header("Content-Type", "application/x-protobuf")
+            .header("Content-Encoding", "snappy");
+        self.exchange(request, body).await
+    }
+
+    async fn exchange(&self, request: Builder, body: Bytes) -> Result<(u16, String), String> {
+        let request = request.body(Full::new(body)).expect("the path is a path");
+        let uri = request.uri().clone();
         let exchange = async {
             let answer = self
                 .client
@@ -75,7 +86,7 @@ impl Api {
             Ok((status, String::from_utf8_lossy(&body).into_owned()))
         };
         let result = tokio::time::timeout(LIMIT, exchange).await;
-        result.unwrap_or_else(|_| Err(format!("{path}: no response within {LIMIT:?}")))
+        result.unwrap_or_else(|_| Err(format!("{uri}: no response within {LIMIT:?}")))
     }
 
     /// Returns the status and the JSON at `path`.
@@ -97,6 +108,14 @@ impl Api {
         } else {
             Err(format!("{status} {path}: {answer}"))
         }
+    }
+
+    /// Returns the value of the server's own `metric`, which has no labels.
+    pub(crate) async fn metric(&self, metric: &str) -> Result<u64, String> {
+        let (_, page) = self.send(Method::GET, "/metrics").await?;
+        let value = |line: &str| line.strip_prefix(metric)?.trim().parse().ok();
+        let value = page.lines().find_map(value);
+        value.ok_or_else(|| format!("{} has no metric {metric}", self.base))
     }
 
     /// Returns the result of `expr` at `time`, by default now.

@@ -250,12 +250,7 @@ impl Cluster {
 
     /// Returns the value of a metric without labels of the member `id`.
     pub(crate) async fn metric(&self, id: &str, metric: &str) -> Result<u64, String> {
-        let api = Api::new(&self.member(id).http);
-        let (_, page) = api.send(http::Method::GET, "/metrics").await?;
-        let value = |line: &str| line.strip_prefix(metric)?.trim().parse().ok();
-        page.lines()
-            .find_map(value)
-            .ok_or_else(|| format!("{id} has no metric {metric}"))
+        Api::new(&self.member(id).http).metric(metric).await
     }
 
     /// Returns the IDs of all processes, including the supervisor.

@@ -37,6 +37,8 @@ pub(super) struct Job {
     pub(super) is_aggregated: bool,
     /// Whether other replicas have the same samples of all groups.
     pub(super) is_replaceable: bool,
+    /// Whether the querier uses no other replica of the groups, unless it discards the output of this job.
+    pub(super) is_only_copy: bool,
     pub(super) groups: Vec<Group>,
 }
 
@@ -168,14 +170,24 @@ pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Ve
         };
         for node in nodes {
             *loads.entry(node).or_default() += group.n_series;
-            let job = (node, group.handling == Handling::Aggregated, best.len() > 1);
+            let is_only_copy = !matches!(
+                group.handling,
+                Handling::SmallSelection | Handling::ReplicasDiffer
+            );
+            let job = (
+                node,
+                group.handling == Handling::Aggregated,
+                best.len() > 1,
+                is_only_copy,
+            );
             jobs.entry(job).or_default().push(group.clone());
         }
     }
-    let job = |((node, is_aggregated, is_replaceable), groups)| Job {
+    let job = |((node, is_aggregated, is_replaceable, is_only_copy), groups)| Job {
         node,
         is_aggregated,
         is_replaceable,
+        is_only_copy,
         groups,
     };
     jobs.into_iter().map(job).collect()

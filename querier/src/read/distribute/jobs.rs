@@ -1,7 +1,7 @@
 //! Runs jobs on the ingesters that have pinned a selection.
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use cluster::{Aggregation, IngesterError, Pin, ReadBatch};
+use cluster::{Aggregation, IngesterError, Pin, ReadBatch, ReadMode};
 use futures::TryStreamExt as _;
 use model::{GroupKey, NodeId};
 use promql::partial::{Partial, PartialSeries};
@@ -98,7 +98,13 @@ impl Replicas for PinnedReplicas<'_> {
         let (pin, is_local) = self.pinned(job.node).ok_or_else(unpinned)?;
         let (selection, fetch) = (self.selection, self.distribution.fetch);
         let keys: Vec<GroupKey> = job.groups.iter().map(|group| group.key).collect();
-        let aggregation = self.aggregation.filter(|_| job.is_aggregated).cloned();
+        let mode = match self.aggregation {
+            Some(aggregation) if job.is_aggregated => ReadMode::Aggregated(aggregation.clone()),
+            _ if job.is_only_copy && self.distribution.shortcuts.thinned_samples => {
+                ReadMode::Thinned
+            }
+            _ => ReadMode::Raw,
+        };
         let id = id_of(self.needed.cluster, job.node);
         let span = tracing::info_span!("read", ingester = %id, selection, aggregated = job.is_aggregated, groups = keys.len(), series = Empty, samples = Empty);
         let mut output = Output {
@@ -108,7 +114,7 @@ impl Replicas for PinnedReplicas<'_> {
             n_bytes: 0,
         };
         let mut answer = pin
-            .read(selection, keys.clone(), aggregation)
+            .read(selection, keys.clone(), mode)
             .map_err(move |status| match IngesterError::of_read(status) {
                 IngesterError::Rejected(why) => IngesterError::Rejected(format!("{id}: {why}")),
                 failed => failed,
@@ -123,9 +129,10 @@ impl Replicas for PinnedReplicas<'_> {
         let batches = output.batches.iter();
         let n_series: u64 = batches.clone().map(|batch| batch.n_series).sum();
         let n_samples: u64 = batches.clone().map(|batch| batch.n_samples).sum();
+        let n_omitted: u64 = batches.clone().map(|batch| batch.n_omitted).sum();
         span.record("series", n_series).record("samples", n_samples);
         fetch.record(job.node, |work| {
-            work.add(&keys, n_series, n_samples);
+            work.add(&keys, n_series, n_samples, n_omitted);
             work.time = self.begun.elapsed();
         });
         let empty = batches.flat_map(|batch| &batch.empty).copied().collect();

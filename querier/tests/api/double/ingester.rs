@@ -21,6 +21,8 @@ use proto::{
 };
 use tonic::{Request, Response, Status, service::Routes};
 
+use super::thinning;
+
 /// How an ingester behaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Behaviour {
@@ -40,6 +42,8 @@ pub(crate) enum Behaviour {
     Rejecting,
     /// Fails the first call, like an ingester that is still opening its database.
     Starting,
+    /// Serves `Summarize`, and thins every series to its first and last sample if the querier accepts that.
+    Thinning,
 }
 
 /// The write requests that all ingesters received, in order of arrival.
@@ -54,14 +58,16 @@ pub(super) fn routes(
     writes: Writes,
 ) -> Routes {
     let is_up = AtomicBool::new(behaviour != Behaviour::Starting);
-    Routes::new(IngesterServer::new(Double {
+    let thinning = (behaviour == Behaviour::Thinning).then(|| thinning::server(slices.clone()));
+    let routes = Routes::new(IngesterServer::new(Double {
         behaviour,
         is_up,
         slices,
         shards,
         state,
         writes,
-    }))
+    }));
+    thinning.into_iter().fold(routes, Routes::add_service)
 }
 
 struct Double {

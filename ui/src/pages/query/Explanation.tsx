@@ -6,6 +6,7 @@ export function Explanation({ label, explanation, expression }: { label: string;
   const { parts, ingesters, groups, fallbacks, totalSeconds, fetchSeconds } = explanation;
   const most = parts.reduce((a, { seconds }) => Math.max(a, seconds), 0);
   const answered = ingesters.filter(({ error }) => !error);
+  const summarized = ingesters.reduce((sum, { summarizedSamples = 0 }) => sum + summarizedSamples, 0);
   return (
     <aside aria-label={label}>
       <ol class="tree">
@@ -51,6 +52,7 @@ export function Explanation({ label, explanation, expression }: { label: string;
               </li>
             ))}
           </ol>
+          {summarized > 0 && <p class="quiet">{count(summarized, "sample")} from exact summaries</p>}
           {groups.map((group) => (
             <p key={group.handling} class="quiet">
               {count(group.count, "group")} {group.handling}
@@ -67,8 +69,9 @@ export function Explanation({ label, explanation, expression }: { label: string;
   );
 }
 
-function workOf({ id, shards, series, samples }: Data["ingesters"][number]): string {
-  return `${id}: ${count(shards, "shard")}, ${count(series, "series", "series")}, ${count(samples, "sample")}`;
+function workOf({ id, shards, series, samples, summarizedSamples = 0 }: Data["ingesters"][number]): string {
+  const read = `${id}: ${count(shards, "shard")}, ${count(series, "series", "series")}, ${count(samples, "sample")}`;
+  return summarizedSamples > 0 ? `${read}, and ${count(summarizedSamples, "sample")} from summaries` : read;
 }
 
 /** Returns the text of a part with dots in place of its operands. */

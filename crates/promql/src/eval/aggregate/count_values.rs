@@ -11,6 +11,9 @@ use crate::{
     plan::tree::AggregateCall,
 };
 
+/// The number of steps by which a column may grow without a check of the memory.
+const MAX_UNCHECKED: usize = 64;
+
 impl Evaluator<'_> {
     /// Evaluates `count_values`. `label` is the label that receives the value.
     pub(super) fn count_values(
@@ -39,32 +42,35 @@ impl Evaluator<'_> {
         }
         let mut groups: Groups<GroupAccumulator<Count>> = Groups::new();
         self.vector(&call.arg, grid, &mut |series| {
-            for (value, column) in self.split_by_value(&series.column, grid.len)? {
+            let mut n_new = 0;
+            for (value, column) in self.split_by_value(&series.column)? {
                 let labels = group_labels(&grouping, &series.labels.with(label, &value));
                 self.check()?;
-                let group = groups.of_labels(labels, false, || GroupAccumulator::new(grid.len));
-                group.add(&column, "", &mut Notes::default());
+                let group = groups.of_labels(labels, false, GroupAccumulator::new);
+                n_new += group.add(&column, "", &mut Notes::default());
             }
-            Ok(())
+            self.replace_samples(series.column.size(), n_new)
         })?;
         Ok(groups)
     }
 
     /// Returns the distinct values of a column as text, each with a column of the steps that have it.
-    fn split_by_value(
-        &self,
-        column: &Column,
-        len: usize,
-    ) -> Result<Vec<(String, Column)>, EvalError> {
+    fn split_by_value(&self, column: &Column) -> Result<Vec<(String, Column)>, EvalError> {
         let mut list: Vec<(String, Column)> = Vec::new();
         let mut float_indexes: HashMap<u64, usize> = HashMap::new();
         for (i, value) in column.floats() {
             // All NaN have the same text.
             let bits = if value.is_nan() { f64::NAN } else { value }.to_bits();
             let index = *float_indexes.entry(bits).or_insert(list.len());
-            if index == list.len() {
+            // A value that returns after many steps extends its column by all of them.
+            if list
+                .get(index)
+                .is_none_or(|(_, column)| column.all_floats().span().end + MAX_UNCHECKED < i)
+            {
                 self.check()?;
-                list.push((decimal(value), Column::empty(len)));
+            }
+            if index == list.len() {
+                list.push((decimal(value), Column::default()));
             }
             list[index].1.set_float(i, value);
         }
@@ -72,9 +78,9 @@ impl Evaluator<'_> {
         for (i, histogram) in column.histograms() {
             let text = histogram.to_string();
             let index = *histogram_indexes.entry(text.clone()).or_insert(list.len());
+            self.check()?;
             if index == list.len() {
-                self.check()?;
-                list.push((text, Column::empty(len)));
+                list.push((text, Column::default()));
             }
             list[index].1.set_float(i, 1.0);
         }

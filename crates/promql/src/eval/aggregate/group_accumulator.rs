@@ -11,15 +11,19 @@ use crate::{
     annotations::{HistogramOperation, Note, Notes},
     error::EvalError,
     eval::{
-        EvalResult, column::Column, histogram_accumulator::HistogramAccumulator, step_set::StepSet,
+        EvalResult,
+        column::{Column, histogram_size},
+        histogram_accumulator::HistogramAccumulator,
+        step_set::StepSet,
+        step_vec::StepVec,
     },
     partial::PartialSeries,
 };
 
 /// Aggregates the series of one group.
 pub(super) struct GroupAccumulator<A> {
-    /// One accumulator per step.
-    floats: Vec<A>,
+    /// The accumulators of at least `float_steps`.
+    floats: StepVec<A>,
     /// The steps at which `floats` has a value.
     float_steps: StepSet,
     /// The steps at which the group has histograms that must be summed or averaged.
@@ -39,43 +43,68 @@ enum HistogramState {
 }
 
 impl<A: Accumulator> GroupAccumulator<A> {
-    pub(super) fn new(len: usize) -> Self {
+    pub(super) fn new() -> Self {
         Self {
-            floats: vec![A::EMPTY; len],
-            float_steps: StepSet::empty(len),
+            floats: StepVec::default(),
+            float_steps: StepSet::default(),
             histograms: BTreeMap::new(),
         }
     }
 
-    /// Adds a series. `metric` is its name in annotations.
-    pub(super) fn add(&mut self, column: &Column, metric: &str, notes: &mut Notes) {
+    /// Adds a series, and returns by how many samples the state has grown. `metric` is its name in annotations.
+    pub(super) fn add(&mut self, column: &Column, metric: &str, notes: &mut Notes) -> usize {
+        let mut n_new = 0;
         for (i, histogram) in column.histograms() {
             match A::HISTOGRAMS {
                 HistogramPolicy::Ignore(name) => notes.add(Note::IgnoredInAggregation(name)),
-                HistogramPolicy::Count if self.float_steps.contains(i) => self.floats[i].add(0.0),
-                HistogramPolicy::Count => {
-                    self.floats[i] = A::new(0.0);
-                    self.float_steps.insert(i);
-                }
+                HistogramPolicy::Count => n_new += self.add_float(i, 0.0),
                 HistogramPolicy::Sum | HistogramPolicy::Avg => {
+                    if !self.histograms.contains_key(&i) {
+                        n_new += histogram_size(histogram);
+                    }
                     self.add_histogram(i, histogram, metric, notes);
                 }
             }
         }
-        // Most series have values at the same steps as their group. The accumulators of other steps are replaced before they are used.
-        if *column.float_steps() == self.float_steps {
-            let values = column.all_floats();
-            let accumulators = self.floats.iter_mut().zip(values);
-            return accumulators.for_each(|(accumulator, value)| accumulator.add(*value));
+        let span = column.float_steps().span();
+        if span.is_empty() {
+            return n_new;
+        }
+        self.floats.cover(span.clone(), A::EMPTY);
+        // Most series have values at the same steps as their group while they live. The accumulators of other steps are replaced before
+        // they are used.
+        if self.float_steps.equals_within(column.float_steps(), &span) {
+            let values = column.all_floats().slice(span.clone());
+            let accumulators = self.floats.slice_mut(span).iter_mut().zip(values);
+            accumulators.for_each(|(accumulator, value)| accumulator.add(*value));
+            return n_new;
         }
         for (i, value) in column.floats() {
             if self.float_steps.contains(i) {
                 self.floats[i].add(value);
             } else {
                 self.floats[i] = A::new(value);
+                n_new += 1;
             }
         }
         self.float_steps.union(column.float_steps());
+        n_new
+    }
+
+    /// Adds a value at step `i`. Returns 1 if it is the first one there, and otherwise 0.
+    fn add_float(&mut self, i: usize, value: f64) -> usize {
+        if self.float_steps.contains(i) {
+            self.floats[i].add(value);
+            return 0;
+        }
+        self.set(i, A::new(value));
+        1
+    }
+
+    fn set(&mut self, i: usize, accumulator: A) {
+        self.floats.cover(i..i + 1, A::EMPTY);
+        self.floats[i] = accumulator;
+        self.float_steps.insert(i);
     }
 
     fn add_histogram(&mut self, i: usize, histogram: &Histogram, metric: &str, notes: &mut Notes) {
@@ -111,9 +140,9 @@ impl<A: Accumulator> GroupAccumulator<A> {
 
     /// Returns the aggregated values. Steps that mix floats and histograms have none.
     pub(super) fn into_column(self, notes: &mut Notes) -> Column {
-        let floats = self.floats.iter().map(A::get).collect();
+        let floats = self.floats.map(A::get);
         let mut column = Column::new(floats, self.float_steps.clone());
-        let mut invalid = StepSet::empty(self.floats.len());
+        let mut invalid = StepSet::default();
         for (i, state) in self.histograms {
             match state {
                 HistogramState::Incompatible { after_float: false } => invalid.insert(i),
@@ -161,12 +190,12 @@ impl<A: Mergeable> GroupAccumulator<A> {
 
     /// Adds the series whose state is `series`.
     pub(super) fn merge(&mut self, series: &PartialSeries) -> EvalResult {
+        self.floats.cover(series.span(), A::EMPTY);
         for (i, state) in series.states(A::WIDTH) {
             if self.float_steps.contains(i) {
                 self.floats[i].merge(A::read(state));
             } else {
-                self.floats[i] = A::read(state);
-                self.float_steps.insert(i);
+                self.set(i, A::read(state));
             }
         }
         for sum in &series.histograms {

@@ -30,14 +30,14 @@ impl Evaluator<'_> {
         if ratios.min() < -1.0 {
             self.annotate(Note::InvalidRatio(ratios.min(), -1.0), &param.span);
         }
-        let baseline = self.current_samples.get();
-        self.filter(&call.arg, grid, baseline, sink, &mut |series| {
-            let offset = prometheus_hash(&series.labels) as f64 / u64::MAX as f64;
-            let mut selected = StepSet::empty(grid.len);
-            (0..grid.len)
+        self.filter(&call.arg, grid, sink, &mut |labels, column| {
+            let offset = prometheus_hash(labels) as f64 / u64::MAX as f64;
+            let mut selected = StepSet::default();
+            column
+                .span()
                 .filter(|i| is_selected(offset, ratios.0[*i].clamp(-1.0, 1.0)))
                 .for_each(|i| selected.insert(i));
-            series.column.retain(&selected);
+            column.retain(&selected);
         })
     }
 }

@@ -104,9 +104,8 @@ impl Evaluator<'_> {
     fn quantile_states(&self, call: &AggregateCall, grid: Grid) -> States {
         let mut states = Vec::new();
         for group in self.group_values(call, grid)?.list {
-            let by_step = (0_u32..).zip(group.state);
-            let mut values = by_step
-                .flat_map(|(i, values)| values.into_iter().map(move |value| (i, value)))
+            let mut values = (group.state.iter())
+                .flat_map(|(i, values)| values.iter().map(move |value| (i as u32, *value)))
                 .peekable();
             while values.peek().is_some() {
                 self.check()?;
@@ -161,9 +160,12 @@ impl Evaluator<'_> {
         groups: &mut Groups<GroupAccumulator<A>>,
     ) -> EvalResult {
         self.visit_partials(call, grid, A::WIDTH, |series| {
-            let new = || GroupAccumulator::new(grid.len);
             groups
-                .of_labels(series.labels.clone(), series.drop_name, new)
+                .of_labels(
+                    series.labels.clone(),
+                    series.drop_name,
+                    GroupAccumulator::new,
+                )
                 .merge(series)
         })
     }

@@ -8,6 +8,7 @@ use crate::{
         column::{Column, EvalSeries},
         grid::Grid,
         quantile::quantile,
+        step_vec::StepVec,
     },
     plan::tree::{AggregateCall, Param},
 };
@@ -34,17 +35,15 @@ impl Evaluator<'_> {
         }
         let mut groups = self.group_values(call, grid)?;
         self.visit_partials(call, grid, 1, |series| {
-            let group = groups.of_labels(series.labels.clone(), series.drop_name, || {
-                vec![Vec::new(); grid.len]
-            });
+            let group = groups.of_labels(series.labels.clone(), series.drop_name, StepVec::default);
             series
                 .states(1)
-                .for_each(|(i, value)| group[i].extend(value));
+                .for_each(|(i, value)| group.entry(i).extend(value));
             Ok(())
         })?;
-        let into_column = |mut group: Vec<Vec<f64>>, _: &mut Notes| {
-            let mut column = Column::empty(grid.len);
-            for (i, values) in group.iter_mut().enumerate() {
+        let into_column = |mut group: StepVec<Vec<f64>>, _: &mut Notes| {
+            let mut column = Column::over(group.span());
+            for (i, values) in group.iter_mut() {
                 if !values.is_empty() {
                     column.set_float(i, quantile(quantiles.0[i], values));
                 }
@@ -59,15 +58,17 @@ impl Evaluator<'_> {
         &self,
         call: &AggregateCall,
         grid: Grid,
-    ) -> Result<Groups<Vec<Vec<f64>>>, EvalError> {
-        let new = || vec![Vec::new(); grid.len];
-        let add = |group: &mut Vec<Vec<f64>>, series: &EvalSeries, notes: &mut Notes| {
+    ) -> Result<Groups<StepVec<Vec<f64>>>, EvalError> {
+        let add = |group: &mut StepVec<Vec<f64>>, series: &EvalSeries, notes: &mut Notes| {
+            let steps = series.column.float_steps();
+            group.cover(steps.span(), Vec::new());
             let floats = series.column.floats();
             floats.for_each(|(i, value)| group[i].push(value));
             if series.column.has_histograms() {
                 notes.add(Note::IgnoredInAggregation("quantile"));
             }
+            steps.count()
         };
-        self.collect_groups(call, grid, new, add)
+        self.collect_groups(call, grid, StepVec::default, add)
     }
 }

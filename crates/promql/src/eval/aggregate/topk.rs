@@ -14,6 +14,7 @@ use crate::{
         column::{Column, EvalSeries},
         grid::Grid,
         quantile::compare_nan_first,
+        step_vec::StepVec,
     },
     plan::tree::{AggregateCall, Param, Ranking},
 };
@@ -92,10 +93,12 @@ impl Evaluator<'_> {
         };
         let baseline = self.current_samples.get();
         let mut candidates: Vec<Candidate> = Vec::new();
-        let mut groups: Groups<Vec<BestValues>> = Groups::new();
+        let mut groups: Groups<StepVec<BestValues>> = Groups::new();
         let mut add = |series: EvalSeries| {
             let labels = group_labels(&call.grouping, &series.labels);
-            let group = groups.of_labels(labels, false, || vec![BestValues::default(); grid.len]);
+            let group = groups.of_labels(labels, false, StepVec::default);
+            group.cover(series.column.span(), BestValues::default());
+            let (mut n_released, mut n_new) = (series.column.size(), 0);
             let mut values: Vec<(usize, f64)> = series.column.floats().collect();
             let mut with_histograms = None;
             if series.column.has_histograms() {
@@ -104,6 +107,7 @@ impl Evaluator<'_> {
                     None => {
                         // `limitk` does not compare values, so any float can stand for a histogram.
                         values = series.column.steps().iter().map(|i| (i, 0.0)).collect();
+                        n_new += n_released;
                         with_histograms = Some(series.column);
                     }
                 }
@@ -125,22 +129,26 @@ impl Evaluator<'_> {
                 }
                 is_among_best = true;
                 best_values.list.push(ranked);
+                n_new += 1;
                 // Truncating only when the list has doubled keeps the cost per value constant for any limit.
                 if best_values.list.len() >= limit.saturating_mul(2).saturating_add(8) {
+                    n_released += best_values.list.len() - limit;
                     best_values.truncate(limit, compare);
                 }
             }
             if !is_among_best {
                 candidates.pop();
+                n_new = 0;
             }
-            Ok(())
+            self.replace_samples(n_released, n_new)
         };
         self.vector(&call.arg, grid, &mut add)?;
         self.visit_partials(call, grid, 1, |series| {
-            let mut column = Column::empty(grid.len);
+            let mut column = Column::over(series.span());
             series
                 .states(1)
                 .for_each(|(i, value)| column.set_float(i, value[0]));
+            self.add_samples(column.size())?;
             add(EvalSeries {
                 labels: series.labels.clone(),
                 drop_name: series.drop_name,
@@ -150,31 +158,30 @@ impl Evaluator<'_> {
         let mut groups = groups.into_sorted();
         let compare = |a: &RankedValue, b: &RankedValue| ranking.compare(&candidates, a, b);
         for group in &mut groups {
-            for (best_values, limit) in group.state.iter_mut().zip(&limits) {
-                best_values.truncate((*limit).max(1), compare);
+            for (i, best_values) in group.state.iter_mut() {
+                best_values.truncate(limits[i].max(1), compare);
                 best_values.list.sort_unstable_by(compare);
             }
         }
         self.set_samples(baseline)?;
-        self.send_best(&candidates, &groups, grid, sink)
+        self.send_best(&candidates, &groups, sink)
     }
 
     /// Sends the series of the result by group, best first at the first step at which each is in the result.
     fn send_best(
         &self,
         candidates: &[Candidate],
-        groups: &[Group<Vec<BestValues>>],
-        grid: Grid,
+        groups: &[Group<StepVec<BestValues>>],
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let mut columns: Vec<Option<Column>> = vec![None; candidates.len()];
         let mut order = Vec::new();
         for group in groups {
-            for (i, best_values) in group.state.iter().enumerate() {
+            for (i, best_values) in group.state.iter() {
                 for RankedValue { value, candidate } in &best_values.list {
                     let column = columns[*candidate].get_or_insert_with(|| {
                         order.push(*candidate);
-                        Column::empty(grid.len)
+                        Column::default()
                     });
                     let with_histograms = candidates[*candidate].with_histograms.as_ref();
                     let original = with_histograms.and_then(|column| column.value(i));

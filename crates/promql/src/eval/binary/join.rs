@@ -47,7 +47,7 @@ impl Evaluator<'_> {
         let mut groups = MatchGroups::new(&call.matching);
         let mut duplicates = Vec::new();
         self.vector(one, grid, &mut |series| {
-            let group = groups.get_or_insert_with(&series.labels, || OneSideGroup::new(grid.len));
+            let group = groups.get_or_insert_with(&series.labels, OneSideGroup::default);
             if group.steps.overlaps(&series.column.steps()) {
                 duplicates.push(duplicate(group, &series, &call.matching));
             }
@@ -55,13 +55,13 @@ impl Evaluator<'_> {
             group.series.push(series);
             Ok(())
         })?;
-        let mut joiner = Joiner::new(call, self.options.delayed_name_removal, grid.len);
-        let mut many_steps = StepSet::empty(grid.len);
+        let mut joiner = Joiner::new(call, self.options.delayed_name_removal);
+        let mut many_steps = StepSet::default();
         let mut first_error = None;
         self.vector(many, grid, &mut |series| {
             many_steps.union(&series.column.steps());
             let group = if fill_one.is_some() {
-                Some(groups.get_or_insert_with(&series.labels, || OneSideGroup::new(grid.len)))
+                Some(groups.get_or_insert_with(&series.labels, OneSideGroup::default))
             } else {
                 groups.get(&series.labels)
             };

@@ -1,5 +1,5 @@
 //! Joins pairs of series and collects the results.
-use foldhash::{HashMap, HashMapExt};
+use foldhash::HashMap;
 use model::{Labels, LabelsBuilder};
 
 use super::{
@@ -22,6 +22,7 @@ use crate::{
 };
 
 /// A match group of the "one" side.
+#[derive(Default)]
 pub(super) struct OneSideGroup {
     pub(super) series: Vec<EvalSeries>,
     /// The steps at which any of the series has a value.
@@ -33,36 +34,19 @@ pub(super) struct OneSideGroup {
     matched: HashMap<Labels, StepSet>,
 }
 
-impl OneSideGroup {
-    pub(super) fn new(len: usize) -> Self {
-        Self {
-            series: Vec::new(),
-            steps: StepSet::empty(len),
-            matched: HashMap::new(),
-        }
-    }
-}
-
 /// Applies the operator of a call to pairs of series.
 pub(super) struct Joiner<'c> {
     call: &'c VectorVectorBinary,
     delayed_name_removal: bool,
-    /// The number of steps.
-    len: usize,
     merger: SeriesMerger,
     notes: StepNotes,
 }
 
 impl<'c> Joiner<'c> {
-    pub(super) fn new(
-        call: &'c VectorVectorBinary,
-        delayed_name_removal: bool,
-        len: usize,
-    ) -> Self {
+    pub(super) fn new(call: &'c VectorVectorBinary, delayed_name_removal: bool) -> Self {
         Self {
             call,
             delayed_name_removal,
-            len,
             merger: SeriesMerger::default(),
             notes: StepNotes::default(),
         }
@@ -107,7 +91,7 @@ impl<'c> Joiner<'c> {
 
     /// Returns a series with `value` at `steps` that matches a series with `labels`.
     fn constant_series(&self, labels: &Labels, steps: &StepSet, value: f64) -> EvalSeries {
-        let mut column = Column::empty(self.len);
+        let mut column = Column::over(steps.span());
         steps.iter().for_each(|step| column.set_float(step, value));
         EvalSeries::new(match_labels(&self.call.matching, labels), column)
     }
@@ -155,7 +139,7 @@ impl<'c> Joiner<'c> {
     fn join_floats(&self, left: &Column, right: &Column, steps: &StepSet) -> Column {
         let f = scalar_operator(self.call.op);
         let is_filter = self.call.op.is_comparison() && !self.call.return_bool;
-        let mut results = Column::empty(self.len);
+        let mut results = Column::over(steps.span());
         for i in steps.iter() {
             let (Some(left), Some(right)) = (left.float(i), right.float(i)) else {
                 continue;
@@ -174,8 +158,8 @@ impl<'c> Joiner<'c> {
     ///
     /// Removes the steps for which the operator is not defined from `steps`, because they do not count as matches.
     fn join_values(&mut self, left: &Column, right: &Column, steps: &mut StepSet) -> Column {
-        let mut results = Column::empty(self.len);
-        let mut undefined = StepSet::empty(self.len);
+        let mut results = Column::default();
+        let mut undefined = StepSet::default();
         for i in steps.iter() {
             let (Some(left), Some(right)) = (left.value(i), right.value(i)) else {
                 continue;
@@ -216,9 +200,7 @@ impl<'c> Joiner<'c> {
             Cardinality::OneToOne => (Labels::empty(), EvalError::ImplicitManyToOne),
             _ => (labels.clone(), EvalError::AmbiguousGrouping),
         };
-        let matched_steps = matched
-            .entry(key)
-            .or_insert_with(|| StepSet::empty(self.len));
+        let matched_steps = matched.entry(key).or_default();
         if matched_steps.overlaps(steps) {
             return Err(error);
         }

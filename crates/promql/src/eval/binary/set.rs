@@ -20,22 +20,22 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let [lhs, rhs] = &*call.sides;
-        let baseline = self.current_samples.get();
         let mut right: MatchGroups<'_, StepSet> = MatchGroups::new(&call.matching);
-        self.vector(rhs, grid, &mut |series| {
-            let steps = right.get_or_insert_with(&series.labels, || StepSet::empty(grid.len));
+        self.consume(rhs, grid, &mut |series| {
+            let steps = right.get_or_insert_with(&series.labels, StepSet::default);
             steps.union(&series.column.steps());
-            Ok(())
         })?;
-        self.filter(lhs, grid, baseline, sink, &mut |series| match (
-            call.op,
-            right.get(&series.labels),
-        ) {
-            (BinaryOp::And, Some(steps)) => series.column.retain(steps),
-            (BinaryOp::And, None) => series.column = Column::empty(grid.len),
-            (_, Some(steps)) => series.column.remove(steps),
-            (_, None) => {}
-        })
+        self.filter(
+            lhs,
+            grid,
+            sink,
+            &mut |labels, column| match (call.op, right.get(labels)) {
+                (BinaryOp::And, Some(steps)) => column.retain(steps),
+                (BinaryOp::And, None) => *column = Column::default(),
+                (_, Some(steps)) => column.remove(steps),
+                (_, None) => {}
+            },
+        )
     }
 
     /// Evaluates `or`: the left side, and the right side where the left has no matching series.
@@ -51,13 +51,13 @@ impl Evaluator<'_> {
         let mut left: MatchGroups<'_, StepSet> = MatchGroups::new(&call.matching);
         let mut merger = SeriesMerger::default();
         self.vector(lhs, grid, &mut |series| {
-            let steps = left.get_or_insert_with(&series.labels, || StepSet::empty(grid.len));
+            let steps = left.get_or_insert_with(&series.labels, StepSet::default);
             steps.union(&series.column.steps());
             merger.add(series)
         })?;
         self.vector(rhs, grid, &mut |mut series| {
             if let Some(steps) = left.get(&series.labels) {
-                series.column.remove(steps);
+                self.update(&mut series.column, |column| column.remove(steps))?;
             }
             series.unless_empty(|series| merger.add(series))
         })?;

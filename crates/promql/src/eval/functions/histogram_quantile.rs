@@ -63,7 +63,7 @@ impl Evaluator<'_> {
                 for quantiles in &params {
                     for histogram in &histograms {
                         let column = self.histogram_quantile(histogram, quantiles, arg_span, grid);
-                        for (q, column) in split_by_quantile(quantiles, &column, grid.len) {
+                        for (q, column) in split_by_quantile(quantiles, &column) {
                             let labels = histogram.labels.with(label, &open_metrics(q));
                             add_result(labels, column)?;
                         }
@@ -78,8 +78,8 @@ impl Evaluator<'_> {
                     let of_native = |i: usize, native: &Histogram| {
                         native::fraction(lower[i], upper[i], native, &metric)
                     };
-                    let mut column = self.map_native(&histogram, arg_span, grid, of_native);
-                    column.merge(&map_classic(&histogram, grid, |i, buckets| {
+                    let mut column = self.map_native(&histogram, arg_span, of_native);
+                    column.merge(&map_classic(&histogram, |i, buckets| {
                         classic::fraction(lower[i], upper[i], buckets)
                     }));
                     add_result(histogram.labels, column)?;
@@ -121,10 +121,10 @@ impl Evaluator<'_> {
         grid: Grid,
     ) -> Column {
         let metric = self.metric_in_notes(&histogram.labels);
-        let mut column = self.map_native(histogram, arg_span, grid, |i, native| {
+        let mut column = self.map_native(histogram, arg_span, |i, native| {
             native::quantile(quantiles[i], native, &metric)
         });
-        column.merge(&map_classic(histogram, grid, |i, buckets| {
+        column.merge(&map_classic(histogram, |i, buckets| {
             let (value, fix) = classic::quantile(quantiles[i], buckets);
             if let Some(fix) = fix {
                 let note = Note::ForcedMonotonicity {
@@ -148,10 +148,9 @@ impl Evaluator<'_> {
         &self,
         histogram: &HistogramSeries,
         arg_span: &Span,
-        grid: Grid,
         f: impl Fn(usize, &Histogram) -> (f64, Option<Note>),
     ) -> Column {
-        let mut column = Column::empty(grid.len);
+        let mut column = Column::default();
         for (i, native) in histogram.native.iter().flat_map(Column::histograms) {
             let (value, note) = f(i, native);
             if let Some(note) = note {
@@ -164,14 +163,10 @@ impl Evaluator<'_> {
 }
 
 /// Applies `f` to the classic buckets of each step that has any.
-fn map_classic(
-    histogram: &HistogramSeries,
-    grid: Grid,
-    f: impl Fn(usize, &mut Vec<Bucket>) -> f64,
-) -> Column {
-    let mut column = Column::empty(grid.len);
-    let mut buckets = Vec::new();
-    for i in histogram.classic_steps(grid.len).iter() {
+fn map_classic(histogram: &HistogramSeries, f: impl Fn(usize, &mut Vec<Bucket>) -> f64) -> Column {
+    let steps = histogram.classic_steps();
+    let (mut column, mut buckets) = (Column::over(steps.span()), Vec::new());
+    for i in steps.iter() {
         histogram.classic_buckets(i, &mut buckets);
         column.set_float(i, f(i, &mut buckets));
     }
@@ -179,7 +174,7 @@ fn map_classic(
 }
 
 /// Splits a column into one per distinct quantile, because the quantile becomes a label of the result.
-fn split_by_quantile(quantiles: &[f64], column: &Column, len: usize) -> Vec<(f64, Column)> {
+fn split_by_quantile(quantiles: &[f64], column: &Column) -> Vec<(f64, Column)> {
     let mut parts: Vec<(f64, Column)> = Vec::new();
     for (i, value) in column.floats() {
         let quantile = quantiles[i];
@@ -188,7 +183,7 @@ fn split_by_quantile(quantiles: &[f64], column: &Column, len: usize) -> Vec<(f64
         match parts.iter_mut().find(is_same) {
             Some((_, part)) => part.set_float(i, value),
             None => {
-                let mut part = Column::empty(len);
+                let mut part = Column::default();
                 part.set_float(i, value);
                 parts.push((quantile, part));
             }

@@ -24,8 +24,8 @@ pub(super) struct HistogramSeries {
 
 impl HistogramSeries {
     /// Returns the steps that have a classic bucket.
-    pub(super) fn classic_steps(&self, len: usize) -> StepSet {
-        let mut steps = StepSet::empty(len);
+    pub(super) fn classic_steps(&self) -> StepSet {
+        let mut steps = StepSet::default();
         for (_, counts) in &self.buckets {
             steps.union(counts.float_steps());
         }
@@ -48,8 +48,8 @@ impl HistogramSeries {
     /// Adds native histograms. Steps that also have classic buckets are ambiguous and lose both.
     ///
     /// Returns whether there were such steps.
-    fn add_native(&mut self, mut native: Column, len: usize) -> bool {
-        let mut ambiguous = self.classic_steps(len);
+    fn add_native(&mut self, mut native: Column) -> bool {
+        let mut ambiguous = self.classic_steps();
         ambiguous.intersect(&native.steps());
         if !ambiguous.is_empty() {
             native.remove(&ambiguous);
@@ -75,7 +75,7 @@ impl Evaluator<'_> {
         let mut natives: Vec<(Labels, Column)> = Vec::new();
         self.vector(arg, grid, &mut |mut series| {
             if series.column.has_histograms() {
-                let mut native = Column::empty(grid.len);
+                let mut native = Column::default();
                 for (i, histogram) in series.column.histograms() {
                     native.set_histogram(i, Arc::clone(histogram));
                 }
@@ -114,7 +114,7 @@ impl Evaluator<'_> {
                     native: Some(native),
                 }),
                 Some(index) => {
-                    if list[*index].add_native(native, grid.len) {
+                    if list[*index].add_native(native) {
                         let metric = self.metric_in_notes(&labels);
                         self.annotate(Note::MixedClassicNative(metric), arg_span);
                     }

@@ -17,6 +17,7 @@ use crate::{
         merge::SeriesMerger,
         select::SampleField,
         step_set::StepSet,
+        step_vec::StepVec,
     },
     plan::tree::InfoCall,
 };
@@ -47,7 +48,7 @@ impl StepError {
 #[derive(Default)]
 struct InfoMetric {
     series: Vec<Labels>,
-    latest: Vec<Option<LatestInfo>>,
+    latest: StepVec<Option<LatestInfo>>,
 }
 
 #[derive(Clone, Copy)]
@@ -69,7 +70,7 @@ impl InfoMetric {
         }
         for (step, time) in times.floats() {
             let at = (time * 1000.0).round() as i64;
-            match self.latest[step] {
+            match *self.latest.entry(step) {
                 Some(latest) if latest.at > at => {}
                 Some(latest) if latest.at == at => {
                     let series = Box::new([self.series[latest.series].clone(), labels.clone()]);
@@ -114,7 +115,7 @@ impl Evaluator<'_> {
                 .get(&identifying_labels(&series.labels))
                 .map(|by_name| by_name.values().collect())
                 .unwrap_or_default();
-            add_labels(call, &series, &infos, grid, &mut merger)?;
+            add_labels(call, &series, &infos, &mut merger)?;
         }
         self.set_samples(baseline + merger.size())?;
         merger.send_to(sink)
@@ -128,7 +129,7 @@ impl Evaluator<'_> {
         grid: Grid,
     ) -> Result<InfoMetrics, EvalError> {
         let mut infos = InfoMetrics::new();
-        let mut base_steps = StepSet::empty(grid.len);
+        let mut base_steps = StepSet::default();
         for series in base {
             base_steps.union(&series.column.steps());
         }
@@ -157,7 +158,6 @@ impl Evaluator<'_> {
             let metric = by_name
                 .entry(info.labels.metric_name().to_owned())
                 .or_default();
-            metric.latest.resize(grid.len, None);
             // Errors at steps without a series to add labels to do not matter.
             let mut times = info.column;
             times.retain(&base_steps);
@@ -182,7 +182,6 @@ fn add_labels(
     call: &InfoCall,
     series: &EvalSeries,
     infos: &[&InfoMetric],
-    grid: Grid,
     merger: &mut SeriesMerger,
 ) -> EvalResult {
     // For each distinct choice of one series per info metric, the values at the steps where it applies.
@@ -191,12 +190,12 @@ fn add_labels(
         let Some(value) = series.column.value(i) else {
             continue;
         };
-        let latest = |info: &&InfoMetric| info.latest[i].map(|latest| latest.series);
+        let latest = |info: &&InfoMetric| Some(info.latest.get(i)?.as_ref()?.series);
         let choice: Vec<Option<usize>> = infos.iter().map(latest).collect();
         let part = match parts.iter().position(|(other, _)| *other == choice) {
             Some(part) => part,
             None => {
-                parts.push((choice, Column::empty(grid.len)));
+                parts.push((choice, Column::default()));
                 parts.len() - 1
             }
         };

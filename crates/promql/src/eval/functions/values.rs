@@ -24,7 +24,7 @@ impl Evaluator<'_> {
     ) -> EvalResult {
         let mut names = NameRemover::new(arg.has_one_name(), self.options.delayed_name_removal);
         self.vector(arg, grid, &mut |mut series| {
-            f(&mut series.column);
+            self.update(&mut series.column, f)?;
             series.unless_empty(|series| names.add(series, sink))
         })?;
         names.finish(sink)
@@ -91,16 +91,13 @@ impl Evaluator<'_> {
         arg: &VectorOp,
         grid: Grid,
     ) -> Result<Vec<f64>, EvalError> {
-        let baseline = self.current_samples.get();
         let mut values: Vec<Option<f64>> = vec![None; grid.len];
-        self.vector(arg, grid, &mut |series| {
+        self.consume(arg, grid, &mut |series| {
             for (i, value) in series.column.floats() {
                 let is_only = values[i].is_none();
                 values[i] = Some(if is_only { value } else { f64::NAN });
             }
-            Ok(())
         })?;
-        self.set_samples(baseline)?;
         Ok(values.into_iter().map(|v| v.unwrap_or(f64::NAN)).collect())
     }
 }

@@ -1,7 +1,10 @@
 //! `absent` and `absent_over_time`.
 use model::Labels;
 
-use super::windows::{WindowIndexes, for_each_window};
+use super::{
+    thinned::OmittedCounts,
+    windows::{WindowIndexes, for_each_window},
+};
 use crate::{
     eval::{
         EvalResult, Evaluator, Sink,
@@ -23,12 +26,14 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
-        let mut present = StepSet::empty(grid.len);
-        let mut indexes = WindowIndexes::default();
+        let mut present = StepSet::default();
+        let (mut indexes, mut omitted) = (WindowIndexes::default(), OmittedCounts::default());
         let accounting = StepAccounting::Ignored;
         self.range_samples(matrix, grid, accounting, &mut |labels, _, samples| {
             indexes.update(matrix, grid, samples);
-            let sizes = for_each_window(
+            omitted.update(samples);
+            let mut n_omitted = 0;
+            let mut sizes = for_each_window(
                 matrix,
                 grid,
                 labels,
@@ -37,9 +42,11 @@ impl Evaluator<'_> {
                 self.check,
                 |window| {
                     present.insert(window.step);
+                    n_omitted += omitted.in_window(&window);
                     Ok(())
                 },
             )?;
+            sizes.add_omitted(n_omitted);
             self.sample_stats.add_windows(grid, &sizes);
             self.add_temporary_samples(sizes.largest)
         })?;
@@ -55,10 +62,9 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
-        let mut present = StepSet::empty(grid.len);
-        self.vector(arg, grid, &mut |series| {
-            present.union(&series.column.steps());
-            Ok(())
+        let mut present = StepSet::default();
+        self.consume(arg, grid, &mut |series| {
+            present.union(&series.column.steps())
         })?;
         self.send_absent(&present, labels, baseline, grid, sink)
     }
@@ -72,7 +78,8 @@ impl Evaluator<'_> {
         grid: Grid,
         sink: &mut Sink<'_>,
     ) -> EvalResult {
-        let column = Column::new(vec![1.0; grid.len], present.complement());
+        let mut column = Column::full(vec![1.0; grid.len]);
+        column.remove(present);
         self.set_samples(baseline + column.size())?;
         EvalSeries::new(labels.clone(), column).unless_empty(sink)
     }

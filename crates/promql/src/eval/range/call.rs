@@ -31,8 +31,6 @@ struct CallOutput {
     /// Whether names can stay: they are all equal, and the consumer ignores them.
     keep_names: bool,
     labels: UniqueLabels,
-    /// The size of the series sent so far, in samples.
-    size: usize,
     /// The last metric with a warning that it might not be a counter.
     last_non_counter: String,
 }
@@ -46,7 +44,6 @@ impl Evaluator<'_> {
         grid: Grid,
         sink: &mut Sink<'_>,
     ) -> EvalResult {
-        let baseline = self.current_samples.get();
         let params = call
             .params
             .iter()
@@ -65,7 +62,6 @@ impl Evaluator<'_> {
         let mut output = CallOutput {
             keep_names: name_removal == NameRemoval::Optional && one_name,
             labels: UniqueLabels::default(),
-            size: 0,
             last_non_counter: String::new(),
         };
         match &call.matrix.samples {
@@ -101,7 +97,7 @@ impl Evaluator<'_> {
                 )?;
             }
         }
-        self.set_samples(baseline + output.size)
+        Ok(())
     }
 
     /// Updates statistics and annotations, and sends the result of one series to `sink`.
@@ -127,7 +123,6 @@ impl Evaluator<'_> {
             return Ok(());
         }
         self.add_samples(column.size())?;
-        output.size += column.size();
         if call.function.expects_counter() && !column.float_steps().is_empty() {
             self.annotate_non_counter(call, &labels, output);
         }

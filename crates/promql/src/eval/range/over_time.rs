@@ -8,7 +8,7 @@ use crate::{
 };
 
 pub(crate) fn count(window: Window<'_>) -> Option<f64> {
-    Some(window.floats.len() as f64)
+    Some(window.n_floats() as f64)
 }
 
 pub(crate) fn present(_window: Window<'_>) -> Option<f64> {

@@ -5,7 +5,7 @@ use super::{
     resets::EventCounts,
     window::{Window, WindowFunction},
 };
-use crate::error::EvalError;
+use crate::{error::EvalError, eval::step_vec::StepVec};
 
 /// The functions that extrapolate the change of a window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(super) struct ExtrapolatedRate {
     kind: Extrapolation,
     resets: EventCounts,
     /// The intervals of the window at each step, which are reused for series with the same timestamps.
-    intervals: Vec<Option<Intervals>>,
+    intervals: StepVec<Option<Intervals>>,
 }
 
 /// The part of the extrapolation that depends on timestamps only. All durations are in seconds.
@@ -53,13 +53,14 @@ impl Intervals {
         kind: Extrapolation,
         samples: &[Sample],
         first: usize,
+        n_omitted: usize,
         (start, end): (i64, i64),
     ) -> Self {
         let seconds = |from: i64, to: i64| to.saturating_sub(from) as f64 / 1000.0;
         let first_at = samples[0].at.as_millis();
         let last_at = samples[samples.len() - 1].at.as_millis();
         let sampled = seconds(first_at, last_at);
-        let average_interval = sampled / (samples.len() - 1) as f64;
+        let average_interval = sampled / (samples.len() + n_omitted - 1) as f64;
         // If a sample is missing before the edge, the series is assumed to start or end half an interval away.
         let threshold = average_interval * 1.1;
         let extrapolated = |distance: f64| {
@@ -117,7 +118,7 @@ impl ExtrapolatedRate {
         Self {
             kind,
             resets: EventCounts::resets(),
-            intervals: Vec::new(),
+            intervals: StepVec::default(),
         }
     }
 
@@ -162,30 +163,23 @@ impl WindowFunction for ExtrapolatedRate {
             return Ok(None);
         }
         let (change, first) = (self.change(&window), window.first().value);
-        if self.intervals.len() <= window.step {
-            self.intervals.resize(window.step + 1, None);
-        }
         let range = (window.start, window.end);
-        let new_intervals = || Intervals::new(self.kind, window.floats, window.first_index, range);
-        let intervals = self.intervals[window.step].get_or_insert_with(new_intervals);
+        let (index, n_omitted) = (window.first_index, window.n_omitted);
+        let new_intervals = || Intervals::new(self.kind, window.floats, index, n_omitted, range);
+        let intervals = self
+            .intervals
+            .entry(window.step)
+            .get_or_insert_with(new_intervals);
         Ok(Some(intervals.extrapolate(self.kind, first, change)))
     }
 
-    fn repeat(&self, floats: &[Sample], n_steps: usize) -> Option<Vec<f64>> {
+    fn repeat(&self, floats: &[Sample]) -> Option<StepVec<f64>> {
         let value = |intervals: &Intervals| {
             let [first, last] = intervals.indexes.map(|index| floats[index].value);
             intervals.extrapolate(self.kind, first, last - first)
         };
-        self.resets.is_empty().then(|| {
-            let mut values = Vec::with_capacity(n_steps);
-            values.extend(
-                self.intervals
-                    .iter()
-                    .map(|step| step.as_ref().map_or(0.0, value)),
-            );
-            values.resize(n_steps, 0.0);
-            values
-        })
+        let values = || self.intervals.map(|step| step.as_ref().map_or(0.0, value));
+        self.resets.is_empty().then(values)
     }
 }
 

@@ -1,7 +1,10 @@
 //! The samples behind the windows: those of a range selector, or the points of a subquery.
 use std::{borrow::Cow, sync::Arc};
 
-use model::{HistogramSample, Labels, ResetHint, Sample, Series, StartTimestamp, is_stale_nan};
+use model::{
+    HistogramSample, Labels, OmittedSamples, ResetHint, Sample, Series, StartTimestamp,
+    is_stale_nan,
+};
 
 use crate::{
     error::EvalError,
@@ -18,6 +21,8 @@ pub(in crate::eval) struct SeriesSamples<'a> {
     pub(in crate::eval) histograms: Cow<'a, [HistogramSample]>,
     /// The start timestamps; empty if the query does not use them.
     pub(in crate::eval) starts: &'a [StartTimestamp],
+    /// The samples that are left out between floats; empty unless the series is thinned.
+    pub(in crate::eval) omitted: &'a [OmittedSamples],
 }
 
 impl<'a> SeriesSamples<'a> {
@@ -31,6 +36,7 @@ impl<'a> SeriesSamples<'a> {
             floats: without_stale(&series.samples, |s| is_stale_nan(s.value)),
             histograms,
             starts: if use_starts { &series.starts } else { &[] },
+            omitted: &series.omitted,
         }
     }
 }
@@ -88,8 +94,10 @@ impl Evaluator<'_> {
                         floats: Cow::Owned(result::float_samples(&series.column, grid)),
                         histograms: Cow::Owned(result::histogram_samples(&series.column, grid)),
                         starts: &[],
+                        omitted: &[],
                     };
-                    sink(&series.labels, series.drop_name, &samples)
+                    sink(&series.labels, series.drop_name, &samples)?;
+                    self.replace_samples(series.column.size(), 0)
                 })
             }
         }

@@ -1,9 +1,12 @@
 //! Applies a range function to all windows of a series.
+use std::borrow::Cow;
+
 use model::Labels;
 
 use super::{
     mixed,
     samples::SeriesSamples,
+    thinned::{self, Correction, OmittedCounts},
     window::{Window, WindowFunction},
     windows::{WindowIndexes, for_each_window},
 };
@@ -58,6 +61,7 @@ pub(super) trait SeriesFunction {
 pub(super) struct WindowLoop<F> {
     function: F,
     indexes: WindowIndexes,
+    omitted: OmittedCounts,
     /// The steps with a value and the sizes of the windows, of a series of floats with the current `indexes`.
     earlier: Option<(StepSet, WindowSizes)>,
 }
@@ -67,6 +71,7 @@ impl<'f, F: WindowFunction + 'f> WindowLoop<F> {
         Box::new(Self {
             function,
             indexes: WindowIndexes::default(),
+            omitted: OmittedCounts::default(),
             earlier: None,
         })
     }
@@ -84,9 +89,10 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
         let Self {
             function,
             indexes,
+            omitted,
             earlier,
         } = self;
-        let same_windows = indexes.update(matrix, grid, samples);
+        let same_windows = indexes.update(matrix, grid, samples) & omitted.update(samples);
         function.start_series(&samples.floats, same_windows);
         let mut notes = Notes::default();
         let has_starts = !samples.starts.is_empty() && mixed.uses_starts();
@@ -95,7 +101,7 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
             *earlier = None;
         }
         if let Some((steps, sizes)) = earlier.as_ref().filter(|_| is_plain)
-            && let Some(floats) = function.repeat(&samples.floats, grid.len)
+            && let Some(floats) = function.repeat(&samples.floats)
         {
             let (column, sizes) = (Column::new(floats, steps.clone()), sizes.clone());
             return Ok(SeriesResult {
@@ -104,9 +110,36 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
                 notes,
             });
         }
-        let mut column = Column::empty(grid.len);
+        let mut column = Column::over(indexes.steps.clone());
         // Most series have floats only. Their loop does not check for anything else.
-        let sizes = if is_plain {
+        let sizes = if is_plain && !samples.omitted.is_empty() {
+            let correction = Correction::new(context.call, samples);
+            let floats = thinned::floats(context.call, samples);
+            let samples = &SeriesSamples {
+                floats,
+                histograms: Cow::default(),
+                ..*samples
+            };
+            let mut total = 0;
+            let mut sizes = for_each_window(
+                matrix,
+                grid,
+                labels,
+                samples,
+                indexes,
+                check,
+                |mut window| {
+                    window.n_omitted = omitted.in_window(&window);
+                    total += window.n_omitted;
+                    if let Some(value) = correction.value(function, window)? {
+                        column.set_float(window.step, value);
+                    }
+                    Ok(())
+                },
+            )?;
+            sizes.add_omitted(total);
+            Ok(sizes)
+        } else if is_plain {
             for_each_window(matrix, grid, labels, samples, indexes, check, |window| {
                 set_float(function, window, &mut column)
             })

@@ -1,7 +1,7 @@
 //! The window of one series at one step, and the trait of functions that are applied to it.
 use model::{HistogramSample, Labels, Sample, StartTimestamp};
 
-use crate::error::EvalError;
+use crate::{error::EvalError, eval::step_vec::StepVec};
 
 /// The samples of a series in the range of one step.
 #[derive(Clone, Copy, Debug)]
@@ -15,6 +15,8 @@ pub(crate) struct Window<'a> {
     pub(super) labels: &'a Labels,
     /// The index of the first float among all floats of the series.
     pub(super) first_index: usize,
+    /// The number of samples that a thinned series lacks between the floats.
+    pub(super) n_omitted: usize,
     /// The start of the range in milliseconds, exclusive.
     pub(super) start: i64,
     /// The end of the range in milliseconds, inclusive.
@@ -34,6 +36,11 @@ impl Window<'_> {
     /// Returns the last float sample. Panics if there is none.
     pub(super) fn last(&self) -> Sample {
         self.floats[self.floats.len() - 1]
+    }
+
+    /// Returns the number of floats, including omitted ones.
+    pub(super) fn n_floats(&self) -> usize {
+        self.floats.len() + self.n_omitted
     }
 
     /// Returns the index after the last float among all floats of the series.
@@ -56,17 +63,17 @@ impl Window<'_> {
 pub(super) trait WindowFunction {
     /// Prepares for the windows of another series.
     ///
-    /// `same_windows` states that its samples have the timestamps of the previous series.
+    /// `same_windows` states that its samples have the timestamps of the previous series, and as many omitted samples between them.
     fn start_series(&mut self, _floats: &[Sample], _same_windows: bool) {}
 
     /// Returns the value for a window that has at least one float. Windows are passed in the order of the steps.
     fn value(&mut self, window: Window<'_>) -> Result<Option<f64>, EvalError>;
 
-    /// Returns the values of all `n_steps` steps, reusing the windows of an earlier series with the same timestamps.
+    /// Returns the values of all steps, reusing the windows of an earlier series with the same timestamps.
     ///
     /// All windows of that series were passed to [`Self::value`], and the result has values at the same steps. Returns `None` if
     /// this series must be evaluated window by window.
-    fn repeat(&self, _floats: &[Sample], _n_steps: usize) -> Option<Vec<f64>> {
+    fn repeat(&self, _floats: &[Sample]) -> Option<StepVec<f64>> {
         None
     }
 }

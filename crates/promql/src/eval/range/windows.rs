@@ -6,18 +6,25 @@ use model::{Labels, Sample, Timestamp};
 use super::{samples::SeriesSamples, window::Window};
 use crate::{
     error::EvalError,
-    eval::{Check, EvalResult, column::histogram_size, grid::Grid, sample_stats::WindowSizes},
+    eval::{
+        Check, EvalResult,
+        column::histogram_size,
+        grid::{Grid, lifetime},
+        sample_stats::WindowSizes,
+    },
     plan::tree::MatrixOp,
 };
 
 /// How many samples are processed between two checks, which takes some milliseconds.
 const SAMPLES_PER_CHECK: usize = 1 << 20;
 
-/// The window of each step, as index ranges into the samples of a series.
+/// The window of each step that may have samples, as index ranges into the samples of a series.
 ///
 /// The series of one target usually have the same timestamps. Their windows are computed only once.
 #[derive(Debug, Default)]
 pub(super) struct WindowIndexes {
+    /// The steps whose windows overlap the lifetime of the series.
+    pub(super) steps: Range<usize>,
     /// The timestamps that `floats` was computed from.
     times: Vec<Timestamp>,
     floats: Vec<Range<usize>>,
@@ -36,18 +43,26 @@ impl WindowIndexes {
         samples: &SeriesSamples<'_>,
     ) -> bool {
         let (floats, histograms) = (&samples.floats, &samples.histograms);
+        let steps = grid.steps_between(lifetime(floats, histograms), |time| with_margins(op, time));
         self.histograms.clear();
         if !histograms.is_empty() {
             let times = histograms.iter().map(|s| s.at);
-            append_windows(op, grid, times, &mut self.histograms);
+            append_windows(op, grid, steps.clone(), times, &mut self.histograms);
         }
-        if self.floats.len() == grid.len && has_times(floats, &self.times) {
+        if self.steps == steps && has_times(floats, &self.times) {
             return true;
         }
+        self.steps = steps.clone();
         self.times.clear();
         self.times.extend(floats.iter().map(|s| s.at));
         self.floats.clear();
-        append_windows(op, grid, self.times.iter().copied(), &mut self.floats);
+        append_windows(
+            op,
+            grid,
+            steps,
+            self.times.iter().copied(),
+            &mut self.floats,
+        );
         false
     }
 }
@@ -62,21 +77,27 @@ fn has_times(samples: &[Sample], times: &[Timestamp]) -> bool {
         && times.iter().zip(samples).fold(true, |all, (time, s)| all & (*time == s.at))
 }
 
-/// Appends the window of each step to `windows`.
+/// Returns the exclusive start and the inclusive end of the samples that the step at `time` needs.
+fn with_margins(op: &MatrixOp, time: i64) -> (i64, i64) {
+    let (start, end) = op.window(time);
+    (
+        start.saturating_sub(op.before),
+        end.saturating_add(op.after),
+    )
+}
+
+/// Appends the window of each of `steps` to `windows`.
 fn append_windows(
     op: &MatrixOp,
     grid: Grid,
+    steps: Range<usize>,
     times: impl Iterator<Item = Timestamp> + Clone,
     windows: &mut Vec<Range<usize>>,
 ) {
     let (mut first, mut end) = (0, 0);
     let (mut leaving, mut entering) = (times.clone().peekable(), times.peekable());
-    windows.extend(grid.times().map(|time| {
-        let (start, stop) = op.window(time);
-        let (start, stop) = (
-            start.saturating_sub(op.before),
-            stop.saturating_add(op.after),
-        );
+    windows.extend(steps.map(|step| {
+        let (start, stop) = with_margins(op, grid.time(step));
         while entering.next_if(|at| at.as_millis() <= stop).is_some() {
             end += 1;
         }
@@ -98,12 +119,13 @@ pub(super) fn for_each_window(
     mut f: impl FnMut(Window<'_>) -> EvalResult,
 ) -> Result<WindowSizes, EvalError> {
     let (mut sizes, mut unchecked) = (WindowSizes::default(), 0);
-    for (step, (time, floats)) in grid.times().zip(&indexes.floats).enumerate() {
+    for (step, floats) in indexes.steps.clone().zip(&indexes.floats) {
+        let time = grid.time(step);
         let (start, end) = op.window(time);
         let histograms = if indexes.histograms.is_empty() {
             &[]
         } else {
-            &samples.histograms[indexes.histograms[step].clone()]
+            &samples.histograms[indexes.histograms[step - indexes.steps.start].clone()]
         };
         let histogram_sizes = histograms.iter().map(|s| histogram_size(&s.histogram));
         let size = floats.len() + histogram_sizes.sum::<usize>();
@@ -122,6 +144,7 @@ pub(super) fn for_each_window(
             starts: samples.starts,
             labels,
             first_index: floats.start,
+            n_omitted: 0,
             start,
             end,
             time,

@@ -36,9 +36,9 @@ pub(crate) fn info(args: &mut Arguments<'_, '_>) -> Result<VectorOp, EvalError> 
         .collect();
     let first_arg = args.expr(0);
     let reference = args.planner.time_of_first_selector(first_arg)?;
-    let infos = args
-        .planner
-        .instant_select(&all, reference, false, &first_arg.span, args.context);
+    let infos =
+        args.planner
+            .instant_select(&all, reference, false, None, &first_arg.span, args.context);
     Ok(VectorOp::Info(Box::new(InfoCall {
         arg,
         infos,

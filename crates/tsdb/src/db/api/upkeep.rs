@@ -21,7 +21,7 @@ impl Tsdb {
     ///
     /// Every call flushes the groups with enough rows, and drops flushed generations of log records. Every 5 minutes, idle series
     /// are evicted from memory. Every 15 minutes, periods that have ended are compacted, and retention is applied. A large
-    /// backfill is compacted as soon as it ends.
+    /// backfill is compacted as soon as it ends. Days that have ended are sealed, a part of them in each call.
     ///
     /// # Errors
     /// An error of the store. The next call repeats what failed.
@@ -38,7 +38,7 @@ impl Tsdb {
         Maintainer::new(&self.inner).close()
     }
 
-    /// Flushes the whole head and compacts every period of two hours that has ended, without waiting until that is due.
+    /// Flushes the whole head, and compacts and seals all that has ended, without waiting until that is due.
     ///
     /// # Errors
     /// An error of the store. A later call repeats what failed.

@@ -1,5 +1,5 @@
 //! Appends, pushes, imports and deletes.
-use std::sync::{Arc, atomic::Ordering::Acquire};
+use std::sync::Arc;
 
 use model::{Deletion, GroupKey, GroupSlice, Labels, RowHeader, SeriesId, Stamp, Timestamp};
 
@@ -9,7 +9,9 @@ use crate::{
         append::{AppendOutcome, Appender, SeriesOrdinals},
         arrivals::Arrival,
         delete::Deleter,
+        graft::{self, SealedGroup},
         import::{ImportOutcome, Importer},
+        maintain::Maintainer,
         pushed::{PushOutcome, PushedSamples, Pusher, RejectedSample, SeriesName},
         relay::RelayGroup,
         repair::DamagedRange,
@@ -154,6 +156,19 @@ impl Tsdb {
         Importer::new(&self.inner).import(slices, arrivals, deletion)
     }
 
+    /// Like [`Tsdb::import`], for what [`Export::next_sealed`](crate::Export::next_sealed) returned. Groups are decoded only if the volume
+    /// here has other days, other rows of them, or samples that wait for their deletion.
+    ///
+    /// # Errors
+    /// An error of the store, or a damaged group. The call can be repeated.
+    pub fn import_sealed(
+        &self,
+        groups: Vec<SealedGroup>,
+        deletion: u64,
+    ) -> Result<ImportOutcome, TsdbError> {
+        graft::import(&self.inner, groups, deletion)
+    }
+
     /// Returns where damaged data was found since the last call. Each range is returned once.
     ///
     /// Another database may have the rows. Once they are imported, [`Tsdb::finish_repair`] must be called.
@@ -184,7 +199,7 @@ impl Tsdb {
 
     /// Returns the number of the last deletion that was applied, or 0.
     pub fn last_deletion(&self) -> u64 {
-        self.inner.tombstones.last_deletion.load(Acquire)
+        self.inner.tombstones.last_deletion()
     }
 
     /// Removes the deleted samples from disk, and then the tombstones.
@@ -192,7 +207,7 @@ impl Tsdb {
     /// # Errors
     /// An error of the store. The tombstones then remain, and the call can be repeated.
     pub fn clean_tombstones(&self) -> Result<(), TsdbError> {
-        Deleter::new(&self.inner).clean_tombstones()
+        Maintainer::new(&self.inner).clean_tombstones(&Deleter::new(&self.inner))
     }
 
     /// Records that this database alone has some samples up to `until`.

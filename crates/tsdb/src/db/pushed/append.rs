@@ -1,6 +1,9 @@
 //! Appends a batch of pushed samples: checks them under the locks of their groups, writes them at once, and inserts
 //! them into the heads.
-use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering::Relaxed,
+};
 
 use model::{GroupKey, Labels, Sample, Stamp, TimeRange, Timestamp};
 use parking_lot::MutexGuard;
@@ -237,6 +240,7 @@ impl Pusher<'_> {
         for (p, staged) in pages.iter().filter(|(_, staged)| !staged.points.is_empty()) {
             let (page, points) = (&mut group.pages[*p], &staged.points);
             let was_due = page.is_due();
+            page.n_labels_stored = page.dictionary.len();
             page.head.extend(points, *stamp);
             group.digest.add(points, &page.fingerprints);
             if let Some(until) = staged.out_of_order_until {
@@ -375,7 +379,12 @@ impl GroupBatch<'_> {
             let key = record::key(group.key, group.sequence + 1, dictionary.id);
             let value = record::encode(&self.stamp, dictionary.len(), points);
             writes.put(&family, key, value);
-            let mut days = page.days();
+            let has_grown = page.n_labels_stored < dictionary.len();
+            let mut days = if has_grown {
+                page.days()
+            } else {
+                BTreeSet::new()
+            };
             let rows = points.chunk_by(|a, b| a.at == b.at);
             days.extend(rows.map(|row| FamilyKind::Series.span_at(row[0].at)));
             for day in days.into_iter().filter(|day| !dictionary.is_stored(*day)) {

@@ -156,7 +156,9 @@ fn a_rebuilt_index_lists_evicted_series() {
     let db = open(&store, 0);
     let end = 40 * MINUTE;
     run(&db, 0, end, |_, _| ());
-    compact::Compactor::new(&db.inner).rebuild_index(0).unwrap();
+    indexer::Indexer::new(&db.inner)
+        .build(crate::volume::IndexId::Day(0))
+        .unwrap();
     check(&db, end);
 }
 

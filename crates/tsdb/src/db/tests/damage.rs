@@ -144,7 +144,10 @@ fn a_damaged_index_is_rebuilt() {
     for tag in 0..3u8 {
         assert!(flip(&store, "index-0", &[tag]) > 0);
         // Cached look-ups would not notice the damage.
-        db.inner.families.day_lookups.invalidate(0);
+        db.inner
+            .families
+            .day_lookups
+            .invalidate(crate::volume::IndexId::Day(0));
         let (_, errors) = found(&db, "a", TimeRange::ALL);
         let query = SeriesQuery {
             selectors: vec![vec![Matcher::equal("pod", "1")]],

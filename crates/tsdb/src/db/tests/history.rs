@@ -55,7 +55,7 @@ fn rows_are_flushed_and_compacted_and_read_as_one() {
 }
 
 #[test]
-fn labels_of_old_data_are_found_by_day() {
+fn labels_of_old_data_are_found_by_period() {
     let db = open(&MemoryStore::new(), 0);
     run(&db, 0, 50 * HOUR);
     let values = |from, to, limit| {
@@ -81,7 +81,7 @@ fn labels_of_old_data_are_found_by_day() {
         values.sort();
         values
     };
-    assert_eq!(values(3 * HOUR, 4 * HOUR, None), sorted(0..24));
+    assert_eq!(values(3 * HOUR, 4 * HOUR, None), sorted(2..6));
     assert_eq!(values(0, 50 * HOUR, None), sorted(0..50));
     assert_eq!(values(0, 50 * HOUR, Some(3)), ["0", "1", "10"]);
 }

@@ -147,10 +147,8 @@ fn imported_rows_are_found_at_once_after_a_crash_and_after_compaction() {
             range: from_to(5 * HOUR, 6 * HOUR),
             limit: None,
         };
-        assert_eq!(
-            db.label_values("__name__", &query(vec![])).unwrap().len(),
-            3
-        );
+        let names = db.label_values("__name__", &query(vec![])).unwrap();
+        assert_eq!(names[names.len() - 2..], ["b", "up"]);
         let b = vec![vec![Matcher::equal("__name__", "b")]];
         assert_eq!(db.series(&query(b)).unwrap(), [series("b", "1")]);
         let up = select(db, &[Matcher::equal("__name__", "up")], TimeRange::ALL);

@@ -276,7 +276,7 @@ fn samples_pushed_after_a_restart_never_replace_older_ones() {
 }
 
 #[test]
-fn a_long_backfill_does_not_accumulate_families() {
+fn a_long_backfill_leaves_neither_segments_nor_log_records() {
     let store = MemoryStore::new();
     let db = open(&store, 14 * 24 * HOUR);
     let (labels, n_days) = (series("old", "1"), 13);
@@ -294,8 +294,6 @@ fn a_long_backfill_does_not_accumulate_families() {
     for day in (0..n_days).rev() {
         backfill(day);
         db.maintain(at(14 * 24 * HOUR)).unwrap();
-        let families = db.inner.store.families().unwrap();
-        assert!(FamilyKind::Segments.spans(&families).len() <= 60);
     }
     db.compact(at(14 * 24 * HOUR)).unwrap();
     let families = db.inner.store.families().unwrap();

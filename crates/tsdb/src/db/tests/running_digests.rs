@@ -9,8 +9,8 @@ use crate::PushedSamples;
 const STEP: i64 = 40 * 60_000;
 const N_STEPS: i64 = 12;
 const DAY: i64 = 86_400_000;
-/// The first step. A day ends after the third.
-const START: i64 = DAY - 3 * STEP;
+/// The first step. A day ends after the tenth, too late to be sealed.
+const START: i64 = DAY - 10 * STEP;
 const NOW: i64 = START + N_STEPS * STEP;
 
 /// The number of a series, a step and a value.
@@ -112,7 +112,7 @@ fn apply(operation: &Operation, db: &mut Tsdb, store: &MemoryStore) {
                 bytes: Some(1),
             });
             retention::Expirer::new(&db.inner)
-                .apply_retention()
+                .apply_retention(&mut seal::Sealing::default())
                 .unwrap();
         }
         Operation::Restart => *db = open(store, NOW),

@@ -113,10 +113,14 @@ impl Replicas for Selection<'_> {
             return Err(IngesterError::Failed("crashed".to_owned()).into());
         }
         let keys: Vec<_> = job.groups.iter().map(|group| group.key).collect();
+        let read = |key, is_thinned| match &self.trial.plan.selections[self.index].windows {
+            Some(windows) if is_thinned => pin.read_thinned(key, windows).unwrap(),
+            _ => pin.read(key).unwrap(),
+        };
         if !job.is_aggregated {
             let slices: Vec<_> = keys
                 .iter()
-                .filter_map(|key| Some(pin.read(*key).unwrap()?.into_owned()))
+                .filter_map(|key| Some(read(*key, job.is_only_copy)?.into_owned()))
                 .collect();
             let empty = keys
                 .into_iter()
@@ -133,7 +137,7 @@ impl Replicas for Selection<'_> {
             selection: self.index,
             keys: &keys,
             n_series: 0,
-            read: |key| Ok(pin.read(key).unwrap()),
+            read: |key| Ok(read(key, true)),
         };
         let aggregated = merge::aggregate(&plan, &groups, &|_| Ok(()), None);
         let aggregated = aggregated.map_err(|error| IngesterError::Rejected(error.to_string()))?;

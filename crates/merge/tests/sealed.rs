@@ -1,0 +1,310 @@
+//! Queries give the same results from hourly summaries and thinned blocks as from all samples.
+use std::{collections::BTreeMap, num::NonZeroU64, sync::Arc};
+
+use merge::{Merged, Slices};
+use model::{
+    Deletion, GroupKey, Labels, Matcher, NodeId, Outcome, RowHeader, STALE_NAN, Sample, Series,
+    Stamp, Steps, TimeRange, Timestamp, TimestampRules,
+};
+use promql::{
+    EvalError, QueryOptions, QueryValue,
+    source::{SelectionSize, SeriesVisitor, Source},
+};
+use proptest::{prelude::*, test_runner::TestRng};
+use store::{Batch, KeyRange, MemoryStore, Store};
+use tsdb::{Options, PushedSamples, RowValues, Tsdb, TsdbError};
+
+const MINUTE: i64 = 60_000;
+const HOUR: i64 = 60 * MINUTE;
+/// The samples lie around the end of a day, so that they are in two blocks.
+const START: i64 = 20 * HOUR;
+const END: i64 = 28 * HOUR;
+const SCRAPED: GroupKey = GroupKey(1);
+const KINDS: [&str; 5] = ["counter", "gauge", "signed", "steps", "stamped"];
+const FUNCTIONS: [&str; 15] = [
+    "rate",
+    "increase",
+    "delta",
+    "resets",
+    "irate",
+    "idelta",
+    "changes",
+    "count_over_time",
+    "first_over_time",
+    "last_over_time",
+    "present_over_time",
+    "min_over_time",
+    "max_over_time",
+    "sum_over_time",
+    "avg_over_time",
+];
+
+fn at(millis: i64) -> Timestamp {
+    Timestamp::from_millis(millis)
+}
+
+fn labels(kind: &str, job: &str) -> Labels {
+    Labels::from_pairs([("__name__", "x"), ("job", job), ("kind", kind)])
+}
+
+/// A row with the value and the explicit timestamp of each kind of series that it has.
+type Row = (RowHeader, BTreeMap<&'static str, (f64, Option<i64>)>);
+
+/// Returns a row for most minutes. One in `rarity` events is a reset, gap, end, odd value or odd time.
+fn history(rng: &mut TestRng, rarity: u64) -> Vec<Row> {
+    let mut below = |n: u64| rng.next_u64() % n;
+    let timestamps = TimestampRules {
+        tracks_staleness: below(2) == 0,
+        allows_out_of_order: below(8) == 0,
+    };
+    let (mut counter, mut level, mut rows) = (0.0, 0.0, Vec::new());
+    let phase = [0, 0, 7_000, 59_999][below(4) as usize];
+    for slot in (START + phase..END).step_by(MINUTE as usize) {
+        let is_end = below(2 * rarity) == 0;
+        let delay = match (is_end, below(rarity)) {
+            (true, _) => -[30_000, 70_000][below(2) as usize],
+            (false, 0) => 65_000,
+            (false, n) => (n % 3) as i64,
+        };
+        let stamp = Stamp {
+            outcome: [Outcome::Success, Outcome::End][usize::from(is_end)],
+            epoch: 1,
+            rank: 0,
+            node: NodeId(1),
+            timestamps,
+        };
+        counter = (counter + below(4) as f64 * 0.1) * f64::from(below(rarity.max(200)) != 0);
+        level += f64::from(below(10) == 0);
+        // The large values cancel out across hours, so that only the small ones remain.
+        let large = [(30, 1e30), (90, -1e30)].into_iter();
+        let large = large.filter(|(minute, _)| slot / MINUTE % 120 == *minute);
+        let signed = large.map(|(_, value)| value).next();
+        let values = [
+            counter,
+            below(1000) as f64 / 8.0,
+            signed.unwrap_or(below(9) as f64),
+            level,
+            counter,
+        ];
+        let mut samples = BTreeMap::new();
+        for (kind, value) in KINDS.into_iter().zip(values) {
+            let odd = [f64::NAN, STALE_NAN, f64::INFINITY, -0.0, 1.7e308][below(5) as usize];
+            let lag = match below(rarity) {
+                0 => [-9 * MINUTE, MINUTE, 20 * MINUTE][below(3) as usize],
+                n => (n % 2) as i64 * 20_000,
+            };
+            let value = if below(3 * rarity) == 0 { odd } else { value };
+            if !is_end && below(rarity) != 0 {
+                samples.insert(kind, (value, (kind == "stamped").then_some(slot - lag)));
+            }
+        }
+        if below(rarity) != 0 {
+            let (slot, at) = (at(slot), at(slot + delay));
+            rows.push((RowHeader { slot, at, stamp }, samples));
+        }
+    }
+    rows
+}
+
+/// Stores `rows` in a scraped and in a pushed group.
+fn store(db: &Tsdb, rows: &[Row]) {
+    let defined = db.define(SCRAPED, &KINDS.map(|kind| labels(kind, "scraped")));
+    for (header, samples) in rows {
+        let mut values = RowValues::new(defined.dictionary);
+        for (kind, ordinal) in KINDS.iter().zip(&defined.ordinals) {
+            if let Some((value, time)) = samples.get(kind) {
+                values.set(*ordinal, *value, time.map(at));
+            }
+        }
+        db.append(SCRAPED, *header, &values).unwrap();
+    }
+    for kind in KINDS {
+        push(
+            db,
+            kind,
+            rows.iter()
+                .filter_map(|(header, samples)| Some((header.slot, samples.get(kind)?.0))),
+        );
+    }
+}
+
+fn push(db: &Tsdb, kind: &str, samples: impl Iterator<Item = (Timestamp, f64)>) {
+    let stamp = Stamp {
+        outcome: Outcome::Success,
+        epoch: 1,
+        rank: 0,
+        node: NodeId(1),
+        timestamps: TimestampRules::NONE,
+    };
+    let samples: Vec<Sample> = samples.map(|(at, value)| Sample { at, value }).collect();
+    let labels = labels(kind, "pushed");
+    db.backfill(&[PushedSamples::floats(&labels, &samples)], &|_| stamp)
+        .unwrap();
+}
+
+struct OneSelection(Merged);
+
+impl Source for OneSelection {
+    fn size(&self, _: usize) -> SelectionSize {
+        self.0.size()
+    }
+
+    fn visit_part(
+        &self,
+        _: usize,
+        part: usize,
+        visit: &mut SeriesVisitor<'_>,
+    ) -> Result<(), EvalError> {
+        self.0.part(part, visit)
+    }
+}
+
+/// Returns the result of `query`, from thinned or from all samples.
+fn evaluate(
+    db: &Tsdb,
+    query: &str,
+    steps: Steps,
+    is_thinned: bool,
+) -> Result<Vec<Series>, TsdbError> {
+    let expr = promql::parse(query).unwrap();
+    let plan = promql::plan(&expr, steps, &QueryOptions::default()).unwrap();
+    let (selection, mut slices) = (&plan.selections[0], Slices::default());
+    let pinned = db.select(&selection.matchers, selection.range)?.pin()?;
+    for key in pinned.groups() {
+        let slice = if is_thinned {
+            pinned.read_thinned(key, &selection.windows.unwrap())?
+        } else {
+            pinned.read(key)?
+        };
+        slice
+            .into_iter()
+            .for_each(|slice| _ = slices.add(slice.into_owned()));
+    }
+    let source = OneSelection(Merged::new(slices, selection.range));
+    match promql::evaluate(&plan, &source, &|_| Ok(())).unwrap().value {
+        QueryValue::Matrix(series) => Ok(series),
+        other => panic!("a range query returned {other:?}"),
+    }
+}
+
+fn steps(first: i64, step: i64) -> Steps {
+    Steps::Range {
+        range: TimeRange::new(at(first), at(END + HOUR)).unwrap(),
+        step: NonZeroU64::new(step as u64).unwrap(),
+    }
+}
+
+fn assert_same(query: &str, found: &[Series], expected: &[Series]) {
+    let points = |all: &[Series]| -> Vec<(Labels, Timestamp, f64)> {
+        let points = all
+            .iter()
+            .flat_map(|s| s.samples.iter().map(move |p| (s, p)));
+        points
+            .map(|(s, p)| (s.labels.clone(), p.at, p.value))
+            .collect()
+    };
+    let (found, expected) = (points(found), points(expected));
+    let is_sum = query.starts_with("sum") || query.starts_with("avg");
+    for (a, b) in found.iter().zip(&expected) {
+        let is_rounded = (a.2 / b.2 - 1.0).abs() < 1e-14 || (a.2.is_nan() && b.2.is_nan());
+        let is_same = a.2.to_bits() == b.2.to_bits() || (is_sum && is_rounded);
+        assert!(
+            (&a.0, a.1) == (&b.0, b.1) && is_same,
+            "{query}: {a:?} is not {b:?}"
+        );
+    }
+    assert_eq!(found.len(), expected.len(), "{query}");
+}
+
+fn open(store: &MemoryStore, now: i64) -> Tsdb {
+    Tsdb::open(Arc::new(store.clone()), Options::default(), at(now)).unwrap()
+}
+
+fn rng(seed: [u8; 32]) -> TestRng {
+    TestRng::from_seed(prop::test_runner::RngAlgorithm::ChaCha, &seed)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn results_do_not_depend_on_summaries(
+        seed: [u8; 32],
+        rarity in prop::sample::select(vec![30, 150, 1000]),
+        now in prop::sample::select(vec![END + HOUR, 52 * HOUR]),
+        first in prop::sample::select(vec![START, START, START + 3 * HOUR, START + 1_234_567]),
+        step in prop::sample::select(vec![HOUR, HOUR, 2 * HOUR, 47 * MINUTE]),
+        width in prop::sample::select(vec!["1m", "5m", "1h", "1h15s", "2h", "2h1m", "1d", "100m"]),
+        later in 0..6,
+    ) {
+        let db = open(&MemoryStore::new(), now);
+        store(&db, &history(&mut rng(seed), rarity));
+        db.compact(at(now)).unwrap();
+        if later < 2 {
+            let deletion = Deletion {
+                number: 1,
+                selectors: vec![vec![Matcher::equal("kind", "counter")]],
+                range: TimeRange::new(at(START + 70 * MINUTE), at(START + 100 * MINUTE)).unwrap(),
+                committed: at(now),
+            };
+            db.apply_deletions(&Arc::new(vec![deletion])).unwrap();
+        } else if later == 2 {
+            push(&db, "gauge", [(at(START + 90 * MINUTE + 1), 1e6)].into_iter());
+        }
+        if later == 0 {
+            db.clean_tombstones().unwrap();
+        }
+        let queries = FUNCTIONS.map(|function| format!("{function}(x[{width}])"));
+        for query in queries.iter().map(String::as_str).chain(["x", "timestamp(x)"]) {
+            let [found, expected] = [true, false].map(|is_thinned| {
+                evaluate(&db, query, steps(first, step), is_thinned).unwrap()
+            });
+            assert_same(query, &found, &expected);
+        }
+    }
+}
+
+#[test]
+fn aligned_queries_need_only_the_summaries() {
+    let (disk, now) = (MemoryStore::new(), 52 * HOUR);
+    let db = open(&disk, now);
+    let mut rows = history(&mut rng([1; 32]), 1000);
+    for (header, _) in &mut rows {
+        header.stamp.timestamps.allows_out_of_order = false;
+    }
+    store(&db, &rows);
+    db.compact(at(now)).unwrap();
+    let query = |function: &&str| match *function {
+        "rate" | "increase" | "resets" => {
+            format!(r#"{function}(x{{kind=~"counter|stamped"}}[2h15s])"#)
+        }
+        _ => format!("{function}(x[2h])"),
+    };
+    let functions = FUNCTIONS
+        .iter()
+        .filter(|f| !["irate", "idelta"].contains(f));
+    let queries: Vec<String> = functions.map(query).chain(["x".to_owned()]).collect();
+    let results = |query: &String, is_thinned| evaluate(&db, query, steps(START, HOUR), is_thinned);
+    let expected = Vec::from_iter(queries.iter().map(|query| results(query, false).unwrap()));
+
+    let mut batch = Batch::new();
+    for family in disk
+        .families()
+        .unwrap()
+        .iter()
+        .filter(|f| f.starts_with("sealed-"))
+    {
+        let keys = disk
+            .scan(family, KeyRange::prefix(&[1]))
+            .unwrap()
+            .map(|entry| entry.unwrap().0);
+        // The byte after the tag and the group is 1 for the chunks of samples.
+        keys.filter(|key| key[9] == 1)
+            .for_each(|key| batch.delete(family, key));
+    }
+    disk.write(batch).unwrap();
+    for (query, expected) in queries.iter().zip(expected) {
+        assert_same(query, &results(query, true).unwrap(), &expected);
+        assert!(results(query, false).is_err());
+    }
+}

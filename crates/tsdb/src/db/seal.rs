@@ -1,0 +1,416 @@
+//! Sealing: the rows of days that have ended become a volume, in steps that a restart resumes.
+//!
+//! ```text
+//! segments, blocks and older volumes ──> plan: which days ──> job: group by group ──> index ──> publish ──> drop the sources
+//! ```
+//!
+//! A day that is written while it is sealed keeps its sources, and is sealed again later. Until then, readers merge both.
+mod group;
+mod job;
+mod plan;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::atomic::Ordering::Relaxed,
+};
+
+use model::{Millis, TimeRange, Timestamp};
+use parking_lot::Mutex;
+use store::Batch;
+
+use self::{job::Job, plan::Writes};
+use super::{
+    Database,
+    changes::ChangeLog,
+    compact::{Compactor, drop_segments},
+    delete::Tombstones,
+    flush::Flusher,
+    indexer::Indexer,
+    select::SeriesReader,
+    stats::Counters,
+    volumes::{groups_entry, sealing_key},
+};
+use crate::{
+    error::{ErrorKind, TsdbError},
+    keys::{FamilyKind, META},
+    volume::{IndexId, Volume},
+};
+
+/// How long sealing pauses when the disk is full. It needs room for the volume before it frees that of the sources.
+const FULL_DISK_PAUSE: Millis = Millis::from_seconds(15 * 60);
+
+/// The days whose segments, blocks or labels were written since sealing has last looked.
+#[derive(Debug, Default)]
+pub(super) struct WrittenDays {
+    days: BTreeSet<i64>,
+    /// The days that are being sealed. A write to them is also recorded in the store, for the next process.
+    watched: Range<i64>,
+}
+
+impl WrittenDays {
+    const PREFIX: &[u8] = b"written day ";
+
+    /// Returns the key in [`META`] that records a write to `day`.
+    pub(super) fn key(day: i64) -> Vec<u8> {
+        [Self::PREFIX, &day.to_be_bytes()].concat()
+    }
+
+    /// Adds `day`, and returns true if it is being sealed.
+    pub(super) fn add(&mut self, day: i64) -> bool {
+        self.days.insert(day);
+        self.watched.contains(&day)
+    }
+}
+
+/// The state of sealing between two steps.
+#[derive(Debug, Default)]
+pub(super) struct Sealing {
+    job: Option<Job>,
+    writes: BTreeMap<i64, Writes>,
+    /// The days whose segments and blocks are all in a volume, and wait for their last readers.
+    absorbed: BTreeSet<i64>,
+    /// The days that cannot be sealed before they are repaired, with the description of the damage.
+    damaged: BTreeMap<i64, String>,
+    /// The slot before which the oldest volume must lose its rows to meet the size limit.
+    pub(super) trim_until: Option<Timestamp>,
+    paused_until: Option<Timestamp>,
+    /// Whether sources were dropped whose space the store may not have reclaimed.
+    has_garbage: bool,
+}
+
+/// How long sealing waits for more writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Urgency {
+    /// Until a day is quiet, and a late write is worth the work.
+    Background,
+    Now,
+}
+
+impl Sealing {
+    /// Returns true if `day` is old enough to be sealed, and not known to be damaged.
+    pub(super) fn will_take(&self, day: i64, now: Timestamp) -> bool {
+        plan::has_ended(day, now) && !self.damaged.contains_key(&day)
+    }
+
+    /// Returns true while a volume is being trimmed or waits for that.
+    pub(super) fn is_trimming(&self) -> bool {
+        self.trim_until.is_some() || self.job.as_ref().is_some_and(|job| job.since.is_some())
+    }
+
+    /// Returns the damage that keeps a day of `volume` from being sealed.
+    pub(super) fn damage_in(&self, volume: Volume) -> Option<&String> {
+        self.damaged
+            .range(volume.days())
+            .next()
+            .map(|(_, what)| what)
+    }
+}
+
+/// Turns days into volumes. The caller must hold the lock of maintenance.
+pub(super) struct Sealer<'d> {
+    reader: SeriesReader<'d>,
+    tombstones: &'d Tombstones,
+    changes: &'d Mutex<ChangeLog>,
+    counters: &'d Counters,
+    flusher: Flusher<'d>,
+    compactor: Compactor<'d>,
+    indexer: Indexer<'d>,
+}
+
+impl<'d> Sealer<'d> {
+    pub(super) fn new(db: &'d Database) -> Self {
+        Self {
+            reader: SeriesReader::new(db),
+            tombstones: &db.tombstones,
+            changes: &db.changes,
+            counters: &db.counters,
+            flusher: Flusher::new(db),
+            compactor: Compactor::new(db),
+            indexer: Indexer::new(db),
+        }
+    }
+
+    /// Prepares a database that was just opened, before anything is written.
+    pub(super) fn open(&self) -> Result<(), TsdbError> {
+        let SeriesReader {
+            families,
+            times,
+            damage,
+            ..
+        } = self.reader;
+        for volume in families.volumes.shelf().iter() {
+            times.note_inactive_day(volume.days().end - 1);
+            // A crash may have interrupted the rebuilding of an index.
+            let index = IndexId::Volume(volume);
+            if !families.index(index).has_periods().unwrap_or(false) {
+                damage.rebuild_indexes([index]);
+            }
+        }
+        if let Some(volume) = self.incomplete()? {
+            families.written.lock().watched = volume.days();
+        }
+        Ok(())
+    }
+
+    /// Does the next part of the work, which takes a few seconds at most. Returns true if more may be due.
+    pub(super) fn step(&self, state: &mut Sealing, urgency: Urgency) -> Result<bool, TsdbError> {
+        let now = self.reader.times.now();
+        self.note_writes(state);
+        self.drop_replaced(state)?;
+        let n_waiting = self.unsealed_days(state).len() as u64;
+        self.counters.unsealed_days.store(n_waiting, Relaxed);
+        if urgency == Urgency::Background && state.paused_until.is_some_and(|until| now < until) {
+            return Ok(false);
+        }
+        match self.work(state, urgency) {
+            Err(error) if error.kind() == ErrorKind::Limit => {
+                state.paused_until = Some(now + FULL_DISK_PAUSE);
+                self.abandon(state, TimeRange::ALL).and(Err(error))
+            }
+            Ok(false) if n_waiting == 0 && std::mem::take(&mut state.has_garbage) => {
+                self.reader.families.store.truncate_log()?;
+                Ok(false)
+            }
+            result => result,
+        }
+    }
+
+    /// Continues the job, or begins one. After an error, the job is resumed from what the store has.
+    fn work(&self, state: &mut Sealing, urgency: Urgency) -> Result<bool, TsdbError> {
+        let job = match (state.job.take(), self.incomplete()?) {
+            (Some(job), _) => Ok(Some(job)),
+            (None, Some(volume)) => Job::resume(self, volume),
+            (None, None) => match self.next_days(state, urgency)? {
+                Some(days) => self.begin(state, days),
+                None => return Ok(false),
+            },
+        };
+        let advanced = job.and_then(|job| {
+            // A new tombstone would also hide samples that were pushed after it, once they are in the volume.
+            let Some(mut job) =
+                job.filter(|job| job.last_deletion == self.tombstones.last_deletion())
+            else {
+                return self.abandon(state, TimeRange::ALL);
+            };
+            job.advance(self)?;
+            if job.is_done() {
+                return self.commit(state, &job);
+            }
+            state.job = Some(job);
+            Ok(())
+        });
+        match (advanced, self.incomplete()?) {
+            (Err(error), Some(volume)) if error.kind() == ErrorKind::Corrupt => {
+                // The intact parts of damaged blocks remain readable where they are.
+                self.reader.damage.report(&error);
+                let days = volume.days().map(|day| (day, error.chain()));
+                state.damaged.extend(days);
+                self.abandon(state, TimeRange::ALL).map(|()| true)
+            }
+            (advanced, _) => advanced.map(|()| true),
+        }
+    }
+
+    /// Returns the volume that is being written.
+    pub(super) fn incomplete(&self) -> Result<Option<Volume>, TsdbError> {
+        let (families, shelf) = (self.reader.families, self.reader.families.volumes.shelf());
+        for volume in families.volumes.stored() {
+            if shelf.of_day(volume.first_day) != Some(volume)
+                && families
+                    .store
+                    .get(META, sealing_key(volume).as_bytes())?
+                    .is_some()
+            {
+                return Ok(Some(volume));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns a volume of `days` with an ID that was never used.
+    pub(super) fn new_volume(&self, days: &Range<i64>) -> Result<Volume, TsdbError> {
+        let mut ids = self.reader.head.dictionary_ids.lock();
+        ids.reserve(&*self.reader.families.store)?;
+        Ok(Volume {
+            first_day: days.start,
+            n_days: days.end - days.start,
+            dictionary: ids.allocate(),
+        })
+    }
+
+    /// Lists the groups and the series of the blocks of `volume`, so that it can be published.
+    pub(super) fn complete(&self, volume: Volume) -> Result<(), TsdbError> {
+        let SeriesReader {
+            families,
+            blocks,
+            times,
+            damage,
+            ..
+        } = self.reader;
+        let groups = blocks.groups(&volume.family(), &mut |error| damage.report(&error))?;
+        families.ingest(&volume.family(), [Ok(groups_entry(&groups))].into_iter())?;
+        times.note_inactive_day(volume.days().end - 1);
+        self.indexer.build(IndexId::Volume(volume))
+    }
+
+    /// Calls `flush`, whose rows have arrived long ago, so that their days stay silent.
+    pub(super) fn silently<T>(&self, state: &mut Sealing, flush: impl FnOnce(&Sealing) -> T) -> T {
+        self.note_writes(state);
+        let flushed = flush(state);
+        self.note_writes_at(state, self.reader.times.now() - plan::SILENCE);
+        flushed
+    }
+
+    fn note_writes(&self, state: &mut Sealing) {
+        self.note_writes_at(state, self.reader.times.now());
+    }
+
+    fn note_writes_at(&self, state: &mut Sealing, at: Timestamp) {
+        let days = std::mem::take(&mut self.reader.families.written.lock().days);
+        for day in days {
+            let writes = state.writes.entry(day).or_insert(Writes::at(at));
+            writes.last = writes.last.max(at);
+            state.absorbed.remove(&day);
+            if let Some(what) = state.damaged.remove(&day) {
+                state.damaged.retain(|_, other| *other != what);
+            }
+        }
+    }
+
+    fn begin(&self, state: &mut Sealing, days: Range<i64>) -> Result<Option<Job>, TsdbError> {
+        let end = FamilyKind::Blocks.start(days.end);
+        let is_due = |period| FamilyKind::Segments.start(period) < end;
+        self.silently(state, |_| {
+            self.flusher.flush_before(is_due)?;
+            self.compactor.compact(is_due, |_| true)
+        })?;
+        let volume = self.new_volume(&days)?;
+        let since = state.trim_until.take_if(|at| volume.range().contains(*at));
+        Job::begin(self, volume, since).map(Some)
+    }
+
+    /// Indexes and publishes the volume of a job that is done.
+    fn commit(&self, state: &mut Sealing, job: &Job) -> Result<(), TsdbError> {
+        let SeriesReader {
+            head,
+            families,
+            times,
+            ..
+        } = self.reader;
+        let volume = job.volume;
+        self.complete(volume)?;
+        self.note_writes(state);
+        let mut unchanged = Vec::new();
+        for day in volume.days() {
+            if families.store.get(META, &WrittenDays::key(day))?.is_none() {
+                unchanged.push(day);
+            }
+        }
+        self.end_job(volume)?;
+        families.volumes.publish(volume);
+        if let Some(since) = job.since {
+            head.invalidate_digests(since);
+            times.min_time.fetch_max(since.as_millis(), Relaxed);
+            self.changes.lock().record(Timestamp::MIN);
+        }
+        state.writes.retain(|day, _| !unchanged.contains(day));
+        state.absorbed.extend(unchanged);
+        self.counters
+            .sealed_days
+            .fetch_add(volume.n_days as u64, Relaxed);
+        self.drop_replaced(state)
+    }
+
+    /// Removes the records of the job for `volume`. From then on the volume counts, if it exists.
+    fn end_job(&self, volume: Volume) -> Result<(), TsdbError> {
+        let (families, mut batch) = (self.reader.families, Batch::new());
+        batch.delete(META, sealing_key(volume));
+        families.store.write_synced(batch)?;
+        families.written.lock().watched = 0..0;
+        Ok(())
+    }
+
+    /// Gives up the volume that is being written, if it overlaps `range`.
+    pub(super) fn abandon(&self, state: &mut Sealing, range: TimeRange) -> Result<(), TsdbError> {
+        let Some(volume) = self.incomplete()?.filter(|v| v.range().overlaps(range)) else {
+            return Ok(());
+        };
+        state.job = None;
+        self.reader.families.remove_volume(volume)?;
+        self.end_job(volume)
+    }
+
+    /// Drops the volumes, segments, blocks, indexes and labels that volumes have replaced, unless a reader may still need them.
+    fn drop_replaced(&self, state: &mut Sealing) -> Result<(), TsdbError> {
+        let SeriesReader {
+            head,
+            families,
+            blocks,
+            ..
+        } = self.reader;
+        if !families.volumes.are_settled() {
+            return Ok(());
+        }
+        let (shelf, incomplete) = (families.volumes.shelf(), self.incomplete()?);
+        for volume in families.volumes.stored() {
+            if shelf.of_day(volume.first_day) != Some(volume) && incomplete != Some(volume) {
+                families.remove_volume(volume)?;
+            }
+        }
+        for period in families.spans(FamilyKind::Segments) {
+            if state
+                .absorbed
+                .contains(&FamilyKind::Segments.day_of(period))
+            {
+                drop_segments(head, families, period, blocks.flushed_groups(period)?)?;
+            }
+        }
+        while let Some(day) = state.absorbed.first() {
+            families.remove(&FamilyKind::Blocks.family(*day))?;
+            state.absorbed.pop_first();
+            state.has_garbage = true;
+        }
+        let in_use = self.days_with_rows();
+        let is_unused = |day: &i64| shelf.of_day(*day).is_some() && !in_use.contains(day);
+        for day in families
+            .spans(FamilyKind::Index)
+            .into_iter()
+            .filter(is_unused)
+        {
+            families.remove(&FamilyKind::Index.family(day))?;
+            self.reader.damage.mark_index_intact(IndexId::Day(day));
+        }
+        let mut unused = families.spans(FamilyKind::Series);
+        unused.retain(is_unused);
+        if !unused.is_empty() {
+            // From here on, a new row of these days writes its labels again. Rows in memory rely on those that are there.
+            unused.iter().for_each(|day| head.forget_labels_of(*day));
+            let in_memory = head.parts_in_memory();
+            unused.retain(|day| in_memory.iter().all(|(_, other)| other != day));
+        }
+        for day in unused {
+            let written = families.written.lock();
+            if !written.days.contains(&day) {
+                families.remove(&FamilyKind::Series.family(day))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the days that have segments or blocks.
+    fn days_with_rows(&self) -> BTreeSet<i64> {
+        let days = |kind: FamilyKind| {
+            let spans = self.reader.families.spans(kind).into_iter();
+            spans.map(move |span| kind.day_of(span))
+        };
+        (days(FamilyKind::Segments).chain(days(FamilyKind::Blocks))).collect()
+    }
+
+    /// Returns the days that have ended, and have rows that no volume has.
+    fn unsealed_days(&self, state: &Sealing) -> BTreeSet<i64> {
+        let (mut days, now) = (self.days_with_rows(), self.reader.times.now());
+        days.retain(|day| plan::has_ended(*day, now) && !state.absorbed.contains(day));
+        days
+    }
+}
