@@ -40,8 +40,10 @@ pub(crate) fn load(rocks: &Rocks) -> Result<BTreeMap<String, Prefix>, StoreError
     let mut guests = BTreeMap::new();
     for entry in rocks.prefix_iterator(GUEST) {
         let (key, value) = entry.map_err(|e| failed("list the families", e))?;
-        let name = key.strip_prefix(GUEST.as_bytes());
-        if let (Some(name), Ok(number)) = (name, value[..].try_into()) {
+        let Some(name) = key.strip_prefix(GUEST.as_bytes()) else {
+            break;
+        };
+        if let Ok(number) = value[..].try_into() {
             let prefix = Prefix(Some(u32::from_be_bytes(number)));
             guests.insert(String::from_utf8_lossy(name).into_owned(), prefix);
         }
