@@ -19,6 +19,7 @@ use crate::{
     families::{Families, Place},
     folder,
     group_commit::GroupCommit,
+    guests::Prefix,
     scan::Entries,
     tuning::Shared,
 };
@@ -329,6 +330,10 @@ impl Store for Db {
             return Ok(());
         }
         let attempt = || format!("ingest entries into the family {family}");
+        if prefix != Prefix::default() {
+            // The file outlives a damaged log. So must the name of its guest, or a start would take the file for garbage.
+            self.rocks.flush().map_err(|e| failed(attempt(), e))?;
+        }
         let folder = self.path.join(INGEST_FOLDER);
         fs::create_dir_all(&folder).map_err(|source| {
             StoreError::new(StoreErrorKind::Unavailable, attempt()).because(source)

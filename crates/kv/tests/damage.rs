@@ -101,7 +101,7 @@ fn a_flipped_bit_is_reported_by_queries_or_on_opening() {
     let n_samples = 4 * 60 * 7 * 60;
     assert_eq!(answer(folder.path()), Ok((n_samples, vec![])));
     let whole = files(folder.path());
-    let (mut n_served, mut n_refused) = (0, 0);
+    let mut n_served = 0;
     for (file, bytes) in &whole {
         let name = file.file_name().unwrap().to_string_lossy();
         let is_data = name.ends_with(".sst") || name.ends_with(".log");
@@ -119,7 +119,7 @@ fn a_flipped_bit_is_reported_by_queries_or_on_opening() {
             let mut bytes = bytes.clone();
             let place = bytes.len() * share / 4;
             bytes[place] ^= 0x20;
-            fs::write(file, bytes).unwrap();
+            fs::write(file, &bytes).unwrap();
             match answer(folder.path()) {
                 Ok((n, errors)) => {
                     assert!(
@@ -134,13 +134,10 @@ fn a_flipped_bit_is_reported_by_queries_or_on_opening() {
                     // RocksDB does not name the table if the order of its properties is damaged.
                     let is_named = error.contains(&*name) || error.contains("properties unsorted");
                     assert!(error.starts_with(&begin) && is_named, "{error}");
-                    n_refused += 1;
+                    assert!(bytes.len() - place < 2048, "{name} at {place}: {error}");
                 }
             }
         }
     }
-    assert!(
-        n_served > 10 && n_refused * 2 < n_served,
-        "{n_served} served, {n_refused} refused"
-    );
+    assert!(n_served > 10, "{n_served} served");
 }

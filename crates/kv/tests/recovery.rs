@@ -108,8 +108,11 @@ fn a_disk_and_memory_return_the_same_data() {
     run(&disk, start, 27 * HOUR);
     run(&memory, start, 27 * HOUR);
     assert_eq!(all(&disk), all(&memory));
-    assert!(db.families().unwrap().iter().any(|f| f == "blocks-0"));
-    assert!(db.size_bytes("blocks-0").unwrap() > 0);
+    // The first day was sealed two hours after its end.
+    let families = db.families().unwrap();
+    let sealed = families.iter().find(|f| f.starts_with("sealed-0+1-"));
+    assert!(db.size_bytes(sealed.expect("a volume")).unwrap() > 0);
+    assert!(!families.contains(&"blocks-0".to_owned()));
     drop(disk);
     assert_eq!(all(&open(db, 27 * HOUR)), all(&memory));
 }

@@ -84,7 +84,7 @@ pub trait Store: Send + Sync + fmt::Debug {
     /// Reclaims the space of the log, by moving the entries that only it contains to their families, and all space of dropped families.
     fn truncate_log(&self) -> Result<(), StoreError>;
 
-    /// Reclaims the space of overwritten and deleted entries of `family`.
+    /// Moves the entries of `family` out of the log, and reclaims the space of overwritten and deleted ones.
     fn compact(&self, family: &str) -> Result<(), StoreError>;
 
     /// Returns the approximate size of `family` on disk and in write buffers.

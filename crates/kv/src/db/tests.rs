@@ -383,3 +383,23 @@ fn the_space_of_dropped_guests_is_reclaimed() {
     assert!(db.usage().unwrap().file_bytes < before / 10);
     assert_eq!(db.get("ingested-11", b"key").unwrap(), Some(noise(11)));
 }
+
+#[test]
+fn ingested_entries_of_a_guest_outlive_the_log() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open(folder.path());
+    (0..10).for_each(|i| db.create_family(&format!("sealed-{i}")).unwrap());
+    let entry = Ok((b"key".to_vec(), b"value".to_vec()));
+    db.ingest("sealed-9", &mut [entry].into_iter()).unwrap();
+    drop(db);
+    for file in fs::read_dir(folder.path()).unwrap() {
+        let path = file.unwrap().path();
+        if path.extension().is_some_and(|extension| extension == "log") {
+            fs::write(path, "").unwrap();
+        }
+    }
+    assert_eq!(
+        keys(&open(folder.path()), "sealed-9", KeyRange::ALL),
+        ["key"]
+    );
+}

@@ -17,7 +17,7 @@ use super::{
     Database, Selection,
     select::{GroupSelection, ReadView, SeriesReader},
 };
-use crate::{ error::TsdbError, pushed::digest};
+use crate::{error::TsdbError, pushed::digest};
 
 /// The series that a selection has found. Its groups can be read in any order, repeatedly and from any thread.
 ///

@@ -308,6 +308,8 @@ impl<'d> Sealer<'d> {
             }
         }
         self.end_job(volume)?;
+        // The end of the job must outlive a damaged log, or a start would repeat the job without its sources.
+        families.store.compact(META)?;
         families.volumes.publish(volume);
         if let Some(since) = job.since {
             head.invalidate_digests(since);

@@ -16,6 +16,7 @@ use super::{
     time_bounds::TimeBounds,
 };
 use crate::{
+    block::BlockHead,
     codec::DecodeError,
     error::TsdbError,
     index::{DayIndex, SeriesRef, SeriesSet},
@@ -48,6 +49,13 @@ impl VerifyReport {
     }
 }
 
+/// The series that an index must list, and those that it may list.
+#[derive(Default)]
+struct ExpectedSeries {
+    required: SeriesSet,
+    allowed: SeriesSet,
+}
+
 /// Describes and checks what is stored, without changing it.
 pub(super) struct Inspector<'d> {
     pub(super) store: &'d dyn Store,
@@ -77,36 +85,31 @@ impl<'d> Inspector<'d> {
         for generation in self.families.spans(FamilyKind::Rows) {
             self.verify_rows(&FamilyKind::Rows.family(generation), &mut report)?;
         }
-        let mut segments: BTreeMap<i64, SeriesSet> = BTreeMap::new();
-        for period in self.families.spans(FamilyKind::Segments) {
-            let start = FamilyKind::Segments.start(period);
-            let day = segments.entry(FamilyKind::Index.span_at(start));
-            let day = day.or_default();
-            let series = self.verify_blocks(&FamilyKind::Segments.family(period), &mut report)?;
-            for (dictionary, ordinals) in series {
-                *day.entry(dictionary).or_default() |= ordinals;
-            }
+        let periods = self.families.spans(FamilyKind::Segments);
+        let mut days: BTreeMap<i64, ExpectedSeries> = BTreeMap::new();
+        for period in &periods {
+            let day = days.entry(FamilyKind::Segments.day_of(*period));
+            let family = FamilyKind::Segments.family(*period);
+            self.verify_blocks(&family, |_| false, day.or_default(), &mut report)?;
         }
-        let mut blocks: BTreeMap<i64, SeriesSet> = BTreeMap::new();
+        // A compaction that a crash has interrupted is repeated from its segments, and then indexes its blocks.
+        let is_indexed = |head: &BlockHead| {
+            !periods.contains(&FamilyKind::Segments.span_at(head.slots().start()))
+        };
         for day in self.families.spans(FamilyKind::Blocks) {
-            let series = self.verify_blocks(&FamilyKind::Blocks.family(day), &mut report)?;
-            blocks.insert(day, series);
+            let (family, expected) = (FamilyKind::Blocks.family(day), days.entry(day));
+            self.verify_blocks(&family, is_indexed, expected.or_default(), &mut report)?;
         }
-        for day in self.families.spans(FamilyKind::Index) {
-            blocks.entry(day).or_default();
-        }
-        for (day, blocks) in blocks {
-            let segments = segments.remove(&day).unwrap_or_default();
-            self.verify_index(IndexId::Day(day), &blocks, &segments, &mut report)?;
+        let mut indexes = self.families.spans(FamilyKind::Index);
+        indexes.extend(self.families.spans(FamilyKind::Blocks));
+        for day in BTreeSet::from_iter(indexes) {
+            let expected = days.remove(&day).unwrap_or_default();
+            self.verify_index(IndexId::Day(day), &expected, &mut report)?;
         }
         for volume in self.families.volumes.shelf().iter() {
-            let series = self.verify_blocks(&volume.family(), &mut report)?;
-            self.verify_index(
-                IndexId::Volume(volume),
-                &series,
-                &SeriesSet::new(),
-                &mut report,
-            )?;
+            let mut expected = ExpectedSeries::default();
+            self.verify_blocks(&volume.family(), |_| true, &mut expected, &mut report)?;
+            self.verify_index(IndexId::Volume(volume), &expected, &mut report)?;
         }
         self.verify_active_index(&mut report);
         let losses = self.damage.losses(TimeRange::ALL, |_| true);
@@ -129,13 +132,15 @@ impl<'d> Inspector<'d> {
         Ok(())
     }
 
-    /// Decodes all columns in a family of segments or blocks and checks that their labels are stored. Returns the
-    /// series.
+    /// Decodes all columns in a family of segments or blocks and checks that their labels are stored. Adds the series to
+    /// `expected`, as required ones if `is_indexed` accepts their block.
     fn verify_blocks(
         &self,
         family: &str,
+        is_indexed: impl Fn(&BlockHead) -> bool,
+        expected: &mut ExpectedSeries,
         report: &mut VerifyReport,
-    ) -> Result<SeriesSet, TsdbError> {
+    ) -> Result<(), TsdbError> {
         let mut series = SeriesSet::new();
         self.blocks.for_each_head(family, |head| {
             let Ok((id, head)) = head.map_err(|error| report.add_error(&error)) else {
@@ -154,7 +159,12 @@ impl<'d> Inspector<'d> {
             self.blocks.check_summaries(block, on_damage)?;
             report.n_blocks += 1;
             report.n_columns += table.columns.len() as u64;
-            *series.entry((id.group, id.dictionary)).or_default() |= ordinals;
+            let key = (id.group, id.dictionary);
+            if is_indexed(&head) {
+                *expected.required.entry(key).or_default() |= &ordinals;
+            }
+            *expected.allowed.entry(key).or_default() |= &ordinals;
+            *series.entry(key).or_default() |= ordinals;
             Ok(())
         })?;
         for ((group, id), ordinals) in &series {
@@ -169,7 +179,7 @@ impl<'d> Inspector<'d> {
                 ));
             }
         }
-        Ok(series)
+        Ok(())
     }
 
     /// Reads labels from the store even if their dictionary is in memory.
@@ -197,13 +207,11 @@ impl<'d> Inspector<'d> {
         Ok(labels)
     }
 
-    /// Compares `index` with the series in its blocks, and with those in its segments, some of which it may
-    /// list.
+    /// Compares `index` with the `series` that are stored.
     fn verify_index(
         &self,
         index: IndexId,
-        blocks: &SeriesSet,
-        segments: &SeriesSet,
+        series: &ExpectedSeries,
         report: &mut VerifyReport,
     ) -> Result<(), TsdbError> {
         let family = index.family();
@@ -221,9 +229,8 @@ impl<'d> Inspector<'d> {
             ordinals.or_default().insert(series.ordinal.0);
         }
         let ordinals_in = |set: &SeriesSet, key| set.get(key).cloned().unwrap_or_default();
-        for (key, ordinals) in blocks {
-            // A compaction that a crash has interrupted is repeated from its segments.
-            let n = (ordinals - ordinals_in(&indexed, key) - ordinals_in(segments, key)).len();
+        for (key, ordinals) in &series.required {
+            let n = (ordinals - ordinals_in(&indexed, key)).len();
             if n > 0 {
                 let (group, dictionary) = key;
                 report.problems.push(format!(
@@ -238,7 +245,7 @@ impl<'d> Inspector<'d> {
         let mut labels: BTreeMap<(GroupKey, DictionaryId), SeriesLabels> = BTreeMap::new();
         for (key, ordinals) in &indexed {
             let (group, dictionary) = *key;
-            let n = (ordinals - (ordinals_in(blocks, key) | ordinals_in(segments, key))).len();
+            let n = (ordinals - ordinals_in(&series.allowed, key)).len();
             if n > 0 && !is_outlived {
                 report.problems.push(format!(
                     "{n} series of dictionary {} of group {group} are in the family {family} but have no blocks",
