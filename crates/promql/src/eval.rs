@@ -124,6 +124,7 @@ pub fn evaluate_with<'a>(
 struct Evaluator<'a> {
     source: &'a dyn Source,
     options: &'a QueryOptions,
+    plan: &'a Plan,
     check: &'a Check<'a>,
     /// The size of the largest column so far in bytes.
     largest_column: Cell<usize>,
@@ -147,6 +148,7 @@ impl<'a> Evaluator<'a> {
         Self {
             source,
             options: &plan.options,
+            plan,
             check,
             largest_column: Cell::new(0),
             current_samples: Cell::new(0),
@@ -177,7 +179,9 @@ impl<'a> Evaluator<'a> {
                 self.select_unnamed(select, grid, SampleField::StartTimestamp, sink)
             }
             VectorOp::StepTimestamps(arg) => self.step_times(arg, grid, sink),
-            VectorOp::Range(call) => self.range_call(call, NameRemoval::Required, grid, sink),
+            VectorOp::Range(call) => {
+                self.divided_range_call(call, NameRemoval::Required, grid, sink)
+            }
             VectorOp::AbsentOverTime(matrix, labels) => {
                 self.absent_over_time(matrix, labels, grid, sink)
             }

@@ -30,6 +30,7 @@ use crate::{
     source::Selection,
 };
 pub use cut::Cut;
+pub(crate) use cut::CutOp;
 use planner::Planner;
 use tree::Root;
 
@@ -97,7 +98,7 @@ pub struct Plan {
     pub n_pattern_bytes: usize,
     /// The parts whose costs can be measured, each before those inside it. Empty unless the options ask for them.
     pub parts: Vec<Part>,
-    /// The aggregations that can be evaluated where their series are stored.
+    /// The operators that can be evaluated where their series are stored. Range functions come last, since a3da403 numbers only aggregations.
     pub cuts: Vec<Cut>,
     /// True if the result at a step depends only on samples up to that step, and not on the range of the query.
     pub has_independent_steps: bool,
@@ -127,7 +128,7 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
     let n_matcher_bytes: usize = matchers.map(|matcher| matcher.n_bytes()).sum();
     let looks_ahead = (planner.selections.list.iter()).any(|s| s.range.end() > steps.last());
     Ok(Plan {
-        cuts: planner.cuts,
+        cuts: [planner.cuts, planner.range_cuts].concat(),
         // With delayed name removal, a series at one step can remove the name of its group at all steps.
         has_independent_steps: !(looks_ahead
             || planner.uses_range.get()

@@ -68,7 +68,7 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
-        let mut groups = self.accumulators::<A>(call, grid, !self.partials(call).is_empty())?;
+        let mut groups = self.accumulators::<A>(call, grid, !self.partials(call.cut).is_empty())?;
         self.merge_accumulators(call, grid, &mut groups)?;
         self.send_groups(call, groups, baseline, GroupAccumulator::into_column, sink)
     }
@@ -115,7 +115,7 @@ impl Evaluator<'_> {
         };
         self.measure(part, &mut add_series, |add_series| match arg {
             VectorOp::Range(range) if ignores_metadata(&call.grouping) => {
-                self.range_call(range, NameRemoval::Optional, grid, add_series)
+                self.divided_range_call(range, NameRemoval::Optional, grid, add_series)
             }
             _ => self.vector(arg, grid, add_series),
         })?;

@@ -43,6 +43,7 @@ impl Planner<'_> {
                 AggregateKind::CountValues(label)
             }
         };
+        let n_range_cuts = self.range_cuts.len();
         let mut call = AggregateCall {
             kind,
             grouping: call.grouping.clone(),
@@ -54,6 +55,7 @@ impl Planner<'_> {
         if let Some(cut) = context.grid.and_then(|grid| Cut::of(&call, grid)) {
             call.cut = Some(self.cuts.len());
             self.cuts.push(cut);
+            self.range_cuts.truncate(n_range_cuts);
         }
         Ok(call)
     }

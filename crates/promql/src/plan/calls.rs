@@ -135,6 +135,7 @@ impl<'c> Arguments<'c, '_> {
             matrix,
             params: params.collect::<Result<_, _>>()?,
             first_arg: self.expr(0).span.clone(),
+            span: self.span.clone(),
         })))
     }
 }

@@ -1,22 +1,33 @@
-//! Finds the aggregations that can be evaluated where their series are stored.
+//! Finds the aggregations and range functions that can be evaluated where their series are stored.
 use model::InstanceHash;
 
 use super::{
     Plan,
-    tree::{AggregateCall, AggregateKind, LabelRule, SampleSource, ScalarOp, VectorOp},
+    tree::{AggregateCall, AggregateKind, LabelRule, RangeCall, SampleSource, ScalarOp, VectorOp},
 };
-use crate::{ast::Span, eval::Grid};
+use crate::{ast::Span, eval::Grid, source::Selection};
 
 /// The maximum number of steps of a cut. Only subqueries have more, and their states would be larger than the samples.
 const MAX_STEPS: usize = 1 << 14;
 
-/// An aggregation whose argument is computed series by series from one selection, and whose [states](crate::partial) can be
-/// merged.
+/// A range function is cut if each step stands for at least this many milliseconds, so that its result is smaller than its samples.
+const MIN_MILLIS_PER_STEP: i64 = 5 * 60 * 1000;
+
+/// An operator that is computed from one selection, and whose [states](crate::partial) can be merged.
 #[derive(Clone, Debug)]
 pub struct Cut {
     selection: usize,
-    pub(crate) call: AggregateCall,
+    pub(crate) op: CutOp,
     pub(crate) grid: Grid,
+}
+
+/// The operator of a [`Cut`].
+#[derive(Clone, Debug)]
+pub(crate) enum CutOp {
+    /// An aggregation whose argument is computed series by series.
+    Aggregate(AggregateCall),
+    /// A range function outside of such an aggregation. Its state is its result.
+    Range(RangeCall),
 }
 
 impl Cut {
@@ -32,22 +43,50 @@ impl Cut {
         let selection = only_selection(&call.arg)?;
         (is_mergeable && grid.len <= MAX_STEPS).then(|| Self {
             selection,
-            call: call.clone(),
+            op: CutOp::Aggregate(call.clone()),
             grid,
         })
     }
 
-    /// Returns the position of the aggregation in the query.
+    /// Returns the cut of a range function, which is evaluated at `grid`, if it can have one.
+    pub(super) fn of_range(call: &RangeCall, grid: Grid) -> Option<Self> {
+        let selection = selection_of_range(call)?;
+        (grid.len <= MAX_STEPS).then(|| Self {
+            selection,
+            op: CutOp::Range(call.clone()),
+            grid,
+        })
+    }
+
+    /// Returns false for a range function whose samples are few anyway, or thinned.
+    fn pays(&self, selection: &Selection) -> bool {
+        let millis = (selection.range.end() - selection.range.start()).as_millis();
+        matches!(self.op, CutOp::Aggregate(_))
+            || (selection.windows.is_none() && millis >= MIN_MILLIS_PER_STEP * self.grid.len as i64)
+    }
+
+    /// Returns the position of the operator in the query.
     pub fn span(&self) -> Span {
-        self.call.span.clone()
+        match &self.op {
+            CutOp::Aggregate(call) => call.span.clone(),
+            CutOp::Range(call) => call.span.clone(),
+        }
     }
 }
 
 impl Plan {
+    /// Returns the index of the cut of `call`, if its series may be evaluated elsewhere.
+    pub(crate) fn cut_of_range(&self, call: &RangeCall) -> Option<usize> {
+        self.cuts.iter().position(|cut| {
+            matches!(&cut.op, CutOp::Range(own) if own.span == call.span)
+                && cut.pays(&self.selections[cut.selection])
+        })
+    }
+
     /// Returns the indexes of the cuts that read `selection`, or none if another operator needs its samples anyway.
     pub fn cuts_of(&self, selection: usize) -> Vec<usize> {
-        let cuts = (0..self.cuts.len()).filter(|cut| self.cuts[*cut].selection == selection);
-        let cuts: Vec<usize> = cuts.collect();
+        let reads = |cut: &Cut| cut.selection == selection && cut.pays(&self.selections[selection]);
+        let cuts = Vec::from_iter((0..self.cuts.len()).filter(|cut| reads(&self.cuts[*cut])));
         if self.n_selectors.get(selection) == Some(&cuts.len()) {
             cuts
         } else {
@@ -64,13 +103,7 @@ fn only_selection(op: &VectorOp) -> Option<usize> {
         | VectorOp::StartTimestamps(select) => {
             return Some(select.selection);
         }
-        VectorOp::Range(call) => {
-            // A subquery can take any amount of time for few samples, which must not delay scrapes.
-            let SampleSource::Select { selection, .. } = call.matrix.samples else {
-                return None;
-            };
-            return call.params.iter().all(needs_no_series).then_some(selection);
-        }
+        VectorOp::Range(call) => return selection_of_range(call),
         VectorOp::StepTimestamps(arg)
         | VectorOp::Map(_, arg)
         | VectorOp::MapHistograms(_, arg)
@@ -91,6 +124,15 @@ fn only_selection(op: &VectorOp) -> Option<usize> {
         _ => return None,
     };
     only_selection(arg).filter(|_| is_local)
+}
+
+/// Returns the selection of a range function, if that is all that it reads.
+fn selection_of_range(call: &RangeCall) -> Option<usize> {
+    // A subquery can take any amount of time for few samples, which must not delay scrapes.
+    let SampleSource::Select { selection, .. } = call.matrix.samples else {
+        return None;
+    };
+    call.params.iter().all(needs_no_series).then_some(selection)
 }
 
 fn needs_no_series(op: &ScalarOp) -> bool {

@@ -20,7 +20,10 @@ pub(crate) struct Planner<'a> {
     steps: Steps,
     /// Whether the result at a step may depend on the range of the query.
     pub(super) uses_range: Cell<bool>,
+    /// The cuts of aggregations.
     pub(super) cuts: Vec<Cut>,
+    /// The cuts of the range functions outside of them.
+    pub(super) range_cuts: Vec<Cut>,
     pub(super) options: &'a QueryOptions,
     pub(super) selections: Selections,
     pub(super) has_subquery: bool,
@@ -38,6 +41,7 @@ impl<'a> Planner<'a> {
             steps,
             uses_range: Cell::new(false),
             cuts: Vec::new(),
+            range_cuts: Vec::new(),
             options,
             selections: Selections::default(),
             has_subquery: false,
@@ -137,6 +141,12 @@ impl<'a> Planner<'a> {
             }
             _ => return Err(type_error("vector expression", ValueType::Vector, expr)),
         };
+        // Some operators are planned as their argument, which has its cut already.
+        if let (VectorOp::Range(call), Some(grid)) = (&op, inner.grid)
+            && call.span == expr.span
+        {
+            self.range_cuts.extend(Cut::of_range(call, grid));
+        }
         Ok(if once {
             VectorOp::StepInvariant(Box::new(op))
         } else {

@@ -136,3 +136,23 @@ fn selections_have_windows_if_all_their_selectors_accept_thinned_series() {
     };
     assert_eq!(selections("x", &options)[0].windows, None);
 }
+
+#[test]
+fn range_functions_are_cut_if_they_need_many_samples_one_by_one() {
+    let cuts = |text: &'static str| {
+        let (expr, at) = (crate::parse(text).unwrap(), Timestamp::from_millis(0));
+        let plan = plan(&expr, Steps::Instant(at), &QueryOptions::default()).unwrap();
+        let cuts = plan.cuts_of(0).into_iter();
+        Vec::from_iter(cuts.map(|cut| (cut, &text[plan.cuts[cut].span()])))
+    };
+    assert_eq!(cuts("sort(+deriv(a[1h]))"), [(0, "deriv(a[1h])")]);
+    assert_eq!(cuts("sum(deriv(a[1h]))"), [(0, "sum(deriv(a[1h]))")]);
+    assert_eq!(
+        cuts("deriv(a[1h]) / max(deriv(a[1h]))"),
+        [(0, "max(deriv(a[1h]))"), (1, "deriv(a[1h])")]
+    );
+    assert_eq!(cuts("max_over_time(a[1h]) - min_over_time(a[1h])").len(), 2);
+    for text in ["deriv(a[1m])", "rate(a[1h])", "deriv(a[1h:1m])"] {
+        assert_eq!(cuts(text), [], "{text}");
+    }
+}

@@ -9,11 +9,16 @@ use super::{
 use crate::{
     annotations::Annotation,
     error::EvalError,
-    eval::{Check, Clock, EvalResult, Evaluator, Grid, profile::Profile},
+    eval::{
+        Check, Clock, EvalResult, Evaluator, Grid, Sink,
+        column::{Column, EvalSeries},
+        profile::Profile,
+        range::NameRemoval,
+    },
     partial::{Partial, PartialSeries},
     plan::{
-        Cut, Plan,
-        tree::{AggregateCall, AggregateKind, Fold},
+        Cut, CutOp, Plan,
+        tree::{AggregateCall, AggregateKind, Fold, RangeCall},
     },
     source::Source,
 };
@@ -34,7 +39,7 @@ pub fn evaluate_cut<'a>(
     check: &'a Check<'a>,
     clock: Option<&'a Clock<'a>>,
 ) -> Result<Partial, EvalError> {
-    let Cut { call, grid, .. } = &plan.cuts[cut];
+    let Cut { op, grid, .. } = &plan.cuts[cut];
     // How often the samples count in a subquery or a step-invariant expression is decided when the state is merged.
     let accounting = Grid::of(plan.steps, &plan.options).accounting;
     let grid = Grid {
@@ -43,7 +48,11 @@ pub fn evaluate_cut<'a>(
     };
     let evaluator = Evaluator::new(plan, grid, source, check, clock);
     evaluator.begin(grid)?;
-    let series = evaluator.states(call, grid)?;
+    let series = match op {
+        CutOp::Aggregate(call) => evaluator.states(call, grid)?,
+        CutOp::Range(call) => evaluator
+            .result_states(|sink| evaluator.range_call(call, NameRemoval::Required, grid, sink))?,
+    };
     let annotations: Vec<Annotation> = evaluator.annotations.borrow().iter().cloned().collect();
     if annotations.iter().any(|a| !a.note.details().is_empty()) {
         return Err(EvalError::Indivisible("an annotation counts samples"));
@@ -61,6 +70,19 @@ pub fn evaluate_cut<'a>(
     })
 }
 
+impl EvalSeries {
+    /// Returns the series whose values are the states of `series`.
+    pub(super) fn of_state(series: &PartialSeries) -> Self {
+        let mut column = Column::over(series.span());
+        (series.states(1)).for_each(|(i, value)| column.set_float(i, value[0]));
+        Self {
+            labels: series.labels.clone(),
+            drop_name: series.drop_name,
+            column,
+        }
+    }
+}
+
 impl Evaluator<'_> {
     fn states(&self, call: &AggregateCall, grid: Grid) -> States {
         match &call.kind {
@@ -76,7 +98,8 @@ impl Evaluator<'_> {
                 self.write_accumulators(self.value_counts(call, label, grid)?)
             }
             AggregateKind::Quantile(_) => self.quantile_states(call, grid),
-            AggregateKind::Limit(..) => self.candidates(call, grid),
+            // The best of all series are among the best of the source, or in another place.
+            AggregateKind::Limit(..) => self.result_states(|sink| self.aggregate(call, grid, sink)),
             AggregateKind::LimitRatio(_) => {
                 Err(EvalError::Indivisible("it has no mergeable state"))
             }
@@ -122,13 +145,13 @@ impl Evaluator<'_> {
         Ok(states)
     }
 
-    /// Returns the best series of the source. The best of all series are among them or in another place.
-    fn candidates(&self, call: &AggregateCall, grid: Grid) -> States {
+    /// Returns the series that `evaluate` sends as states.
+    fn result_states(&self, evaluate: impl FnOnce(&mut Sink<'_>) -> EvalResult) -> States {
         let mut states = Vec::new();
-        self.aggregate(call, grid, &mut |series| {
+        evaluate(&mut |series| {
             self.check()?;
             if series.column.has_histograms() {
-                return Err(EvalError::Indivisible("limitk returns histograms"));
+                return Err(EvalError::Indivisible("the result has histograms"));
             }
             let (steps, numbers) = series
                 .column
@@ -147,9 +170,32 @@ impl Evaluator<'_> {
         Ok(states)
     }
 
-    /// Returns the states of `call` after the series that are not in the source.
-    pub(super) fn partials(&self, call: &AggregateCall) -> &[Partial] {
-        call.cut.map_or(&[], |cut| self.source.partials(cut))
+    /// Returns the states of `cut` after the series that are not in the source.
+    pub(super) fn partials(&self, cut: Option<usize>) -> &[Partial] {
+        cut.map_or(&[], |cut| self.source.partials(cut))
+    }
+
+    /// Evaluates a range function. If it is a cut, adds the results of the series that are not in the source.
+    pub(in crate::eval) fn divided_range_call(
+        &self,
+        call: &RangeCall,
+        name_removal: NameRemoval,
+        grid: Grid,
+        sink: &mut Sink<'_>,
+    ) -> EvalResult {
+        let Some(cut) = self.plan.cut_of_range(call) else {
+            return self.range_call(call, name_removal, grid, sink);
+        };
+        let mut all = Vec::new();
+        let mut add = |series| {
+            all.push(series);
+            Ok(())
+        };
+        self.range_call(call, NameRemoval::Required, grid, &mut add)?;
+        self.visit_partials(Some(cut), grid, 1, |state| add(EvalSeries::of_state(state)))?;
+        // The order must not show where a series was evaluated.
+        all.sort_by(|a, b| a.labels.cmp(&b.labels));
+        all.into_iter().try_for_each(sink)
     }
 
     /// Merges the states of `call` into `groups`.
@@ -159,7 +205,7 @@ impl Evaluator<'_> {
         grid: Grid,
         groups: &mut Groups<GroupAccumulator<A>>,
     ) -> EvalResult {
-        self.visit_partials(call, grid, A::WIDTH, |series| {
+        self.visit_partials(call.cut, grid, A::WIDTH, |series| {
             groups
                 .of_labels(
                     series.labels.clone(),
@@ -170,11 +216,11 @@ impl Evaluator<'_> {
         })
     }
 
-    /// Calls `visit` with the states of `call`, which have `width` numbers for each step. Their samples, annotations and costs
+    /// Calls `visit` with the states of `cut`, which have `width` numbers for each step. Their samples, annotations and costs
     /// count as those of this evaluation.
     pub(super) fn visit_partials(
         &self,
-        call: &AggregateCall,
+        cut: Option<usize>,
         grid: Grid,
         width: usize,
         mut visit: impl FnMut(&PartialSeries) -> EvalResult,
@@ -184,7 +230,7 @@ impl Evaluator<'_> {
             annotations,
             samples,
             costs,
-        } in self.partials(call)
+        } in self.partials(cut)
         {
             self.add_samples(samples.peak)?;
             let n_read = self.sample_stats.total();

@@ -143,17 +143,10 @@ impl Evaluator<'_> {
             self.replace_samples(n_released, n_new)
         };
         self.vector(&call.arg, grid, &mut add)?;
-        self.visit_partials(call, grid, 1, |series| {
-            let mut column = Column::over(series.span());
-            series
-                .states(1)
-                .for_each(|(i, value)| column.set_float(i, value[0]));
-            self.add_samples(column.size())?;
-            add(EvalSeries {
-                labels: series.labels.clone(),
-                drop_name: series.drop_name,
-                column,
-            })
+        self.visit_partials(call.cut, grid, 1, |series| {
+            let series = EvalSeries::of_state(series);
+            self.add_samples(series.column.size())?;
+            add(series)
         })?;
         let mut groups = groups.into_sorted();
         let compare = |a: &RankedValue, b: &RankedValue| ranking.compare(&candidates, a, b);

@@ -19,6 +19,8 @@ pub(crate) struct RangeCall {
     pub(crate) params: Vec<ScalarOp>,
     /// The position of the first argument.
     pub(crate) first_arg: Span,
+    /// The position of the call.
+    pub(crate) span: Span,
 }
 
 /// `label_replace` or `label_join`.

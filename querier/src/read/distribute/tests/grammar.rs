@@ -21,6 +21,8 @@ fn productions(symbol: char) -> &'static [&'static str] {
             "sum(a) / count(a)",
             "a / scalar(sum(a))",
             "A * start()",
+            "max_over_time(a[5h]) - min_over_time(a[5h])",
+            "stdvar_over_time(a[5h]) > on () group_left min(stdvar_over_time(a[5h]))",
         ],
         'A' => &[
             "sum G (V)",
@@ -53,6 +55,7 @@ fn productions(symbol: char) -> &'static [&'static str] {
             "rate(S[35s] M)",
             "last_over_time(S[15s] M)",
             "count_over_time(S[1m] M)",
+            "quantile_over_time(0.5, S[5h] M)",
             "abs(V)",
             "-(V)",
             "(V > 0.5)",
