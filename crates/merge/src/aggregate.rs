@@ -1,5 +1,5 @@
 //! Aggregates groups that need no merge. Each is read when the evaluation reaches it, so that only a few are in memory.
-use std::{borrow::Cow, sync::OnceLock};
+use std::sync::OnceLock;
 
 use model::{GroupKey, GroupSlice, TimeRange};
 use promql::{
@@ -13,6 +13,11 @@ use crate::{expand::Rows, n_omitted, n_samples};
 /// Reading a series takes about as long as evaluating this many samples, and as many again for each hour of its range.
 const SAMPLES_PER_READ: usize = 32;
 
+/// A group that was opened. Each call passes the same series to its argument, in one or more slices.
+pub type Parts<'g> = Box<dyn Fn(&mut SliceVisitor<'_>) -> Result<(), EvalError> + Send + Sync + 'g>;
+/// Receives the slices of [`Parts`].
+pub type SliceVisitor<'v> = dyn FnMut(&GroupSlice) -> Result<(), EvalError> + 'v;
+
 /// Some groups of a selection, which have no instance in common with any other group.
 pub struct Groups<'g, R> {
     /// The index of the selection in the plan.
@@ -21,7 +26,7 @@ pub struct Groups<'g, R> {
     pub keys: &'g [GroupKey],
     /// The approximate number of their series.
     pub n_series: usize,
-    /// Reads a group; returns `None` if it has no selected sample.
+    /// Opens a group.
     pub read: R,
 }
 
@@ -51,7 +56,7 @@ pub fn aggregate<'g, R>(
     clock: Option<&Clock<'_>>,
 ) -> Result<Aggregated, EvalError>
 where
-    R: Fn(GroupKey) -> Result<Option<Cow<'g, GroupSlice>>, EvalError> + Sync,
+    R: Fn(GroupKey) -> Result<Parts<'g>, EvalError> + Sync,
 {
     let cuts = plan.cuts_of(groups.selection);
     let source = GroupSource {
@@ -59,7 +64,7 @@ where
         range: plan.selections[groups.selection].range,
         check,
         sizes: vec![OnceLock::new(); groups.keys.len()],
-        kept: (cuts.len() > 1).then(|| vec![OnceLock::new(); groups.keys.len()]),
+        kept: (cuts.len() > 1).then(|| groups.keys.iter().map(|_| OnceLock::new()).collect()),
     };
     let evaluate = |cut| Ok((cut, promql::evaluate_cut(plan, cut, &source, check, clock)?));
     let partials = cuts
@@ -86,7 +91,7 @@ struct GroupSource<'s, 'g, R> {
     check: &'s Check<'s>,
     /// The sizes of the groups that were read.
     sizes: Vec<OnceLock<GroupSize>>,
-    /// The groups that were read, if there are several cuts: `sum(x) / count(x)` must see the same rows twice.
+    /// The groups that were opened, if there are several cuts: `sum(x) / count(x)` must see the same rows twice.
     kept: Option<Vec<OnceLock<ReadResult<'g>>>>,
 }
 
@@ -99,16 +104,14 @@ struct GroupSize {
 }
 
 impl GroupSize {
-    fn of(slice: &GroupSlice) -> Self {
-        Self {
-            n_series: slice.series.len() as u64,
-            n_samples: n_samples(slice) as u64,
-            n_omitted: n_omitted(slice),
-        }
+    fn add(&mut self, slice: &GroupSlice) {
+        self.n_series += slice.series.len() as u64;
+        self.n_samples += n_samples(slice) as u64;
+        self.n_omitted += n_omitted(slice);
     }
 }
 
-type ReadResult<'g> = Result<Option<Cow<'g, GroupSlice>>, EvalError>;
+type ReadResult<'g> = Result<Parts<'g>, EvalError>;
 
 impl<'g, R: Fn(GroupKey) -> ReadResult<'g> + Sync> Source for GroupSource<'_, 'g, R> {
     fn size(&self, _: usize) -> SelectionSize {
@@ -129,14 +132,15 @@ impl<'g, R: Fn(GroupKey) -> ReadResult<'g> + Sync> Source for GroupSource<'_, 'g
         let temporary = OnceLock::new();
         let place = self.kept.as_ref().map_or(&temporary, |kept| &kept[part]);
         let read = place.get_or_init(|| (self.groups.read)(self.groups.keys[part]));
-        let slice = read.as_ref().map_err(Clone::clone)?.as_deref();
-        self.sizes[part].get_or_init(|| slice.map(GroupSize::of).unwrap_or_default());
-        let Some(slice) = slice else {
-            return Ok(());
-        };
-        Rows::of(slice, self.range).visit(slice.series.iter(), &mut |series| {
-            (self.check)(0)?;
-            visit(series)
-        })
+        let mut size = GroupSize::default();
+        read.as_ref().map_err(Clone::clone)?(&mut |slice| {
+            size.add(slice);
+            Rows::of(slice, self.range).visit(slice.series.iter(), &mut |series| {
+                (self.check)(0)?;
+                visit(series)
+            })
+        })?;
+        self.sizes[part].get_or_init(|| size);
+        Ok(())
     }
 }

@@ -44,7 +44,7 @@ use promql::{
     source::{SelectionSize, SeriesVisitor},
 };
 
-pub use aggregate::{Aggregated, Groups, aggregate};
+pub use aggregate::{Aggregated, Groups, Parts, SliceVisitor, aggregate};
 use expand::Rows;
 use sample::finish;
 use thinned::is_thinned;

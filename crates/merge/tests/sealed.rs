@@ -1,10 +1,10 @@
 //! Queries give the same results from hourly summaries and thinned blocks as from all samples.
-use std::{collections::BTreeMap, num::NonZeroU64, sync::Arc};
+use std::{borrow::Cow, collections::BTreeMap, num::NonZeroU64, sync::Arc};
 
 use merge::{Merged, Slices};
 use model::{
-    Deletion, GroupKey, Labels, Matcher, NodeId, Outcome, RowHeader, STALE_NAN, Sample, Series,
-    Stamp, Steps, TimeRange, Timestamp, TimestampRules,
+    Deletion, GroupKey, GroupSlice, Labels, Matcher, NodeId, Outcome, RowHeader, STALE_NAN, Sample,
+    Series, Stamp, Steps, TimeRange, Timestamp, TimestampRules,
 };
 use promql::{
     EvalError, QueryOptions, QueryValue,
@@ -159,30 +159,46 @@ impl Source for OneSelection {
     }
 }
 
-/// Returns the result of `query`, from thinned or from all samples.
+/// Returns the result of `query`: from all samples, or from thinned ones in parts of `part_days` days of series.
 fn evaluate(
     db: &Tsdb,
     query: &str,
     steps: Steps,
-    is_thinned: bool,
+    part_days: Option<u64>,
 ) -> Result<Vec<Series>, TsdbError> {
     let expr = promql::parse(query).unwrap();
     let plan = promql::plan(&expr, steps, &QueryOptions::default()).unwrap();
-    let (selection, mut slices) = (&plan.selections[0], Slices::default());
+    let (selection, mut slices) = (&plan.selections[0], Vec::new());
     let pinned = db.select(&selection.matchers, selection.range)?.pin()?;
     for key in pinned.groups() {
-        let slice = if is_thinned {
-            pinned.read_thinned(key, &selection.windows.unwrap())?
-        } else {
-            pinned.read(key)?
-        };
-        slice
-            .into_iter()
-            .for_each(|slice| _ = slices.add(slice.into_owned()));
+        match part_days {
+            None => slices.extend(pinned.read(key)?.map(Cow::into_owned)),
+            Some(u64::MAX) => {
+                let slice = pinned.read_thinned(key, &selection.windows.unwrap())?;
+                slices.extend(slice.map(Cow::into_owned));
+            }
+            Some(days) => {
+                for part in pinned.open(key, selection.windows, days)?.parts() {
+                    slices.push(part?.into_owned());
+                }
+            }
+        }
     }
+    let mut all = Vec::from_iter(
+        slices
+            .into_iter()
+            .flat_map(|slice| evaluate_slice(&plan, slice)),
+    );
+    all.sort_by(|a, b| a.labels.cmp(&b.labels));
+    Ok(all)
+}
+
+fn evaluate_slice(plan: &promql::Plan, slice: GroupSlice) -> Vec<Series> {
+    let (selection, mut slices) = (&plan.selections[0], Slices::default());
+    slices.add(slice);
     let source = OneSelection(Merged::new(slices, selection.range));
-    match promql::evaluate(&plan, &source, &|_| Ok(())).unwrap().value {
-        QueryValue::Matrix(series) => Ok(series),
+    match promql::evaluate(plan, &source, &|_| Ok(())).unwrap().value {
+        QueryValue::Matrix(series) => series,
         other => panic!("a range query returned {other:?}"),
     }
 }
@@ -236,6 +252,7 @@ proptest! {
         step in prop::sample::select(vec![HOUR, HOUR, 2 * HOUR, 47 * MINUTE]),
         width in prop::sample::select(vec!["1m", "5m", "1h", "1h15s", "2h", "2h1m", "1d", "100m"]),
         later in 0..6,
+        part_days in prop::sample::select(vec![1, 3, 100, u64::MAX, u64::MAX]),
     ) {
         let db = open(&MemoryStore::new(), now);
         store(&db, &history(&mut rng(seed), rarity));
@@ -256,8 +273,8 @@ proptest! {
         }
         let queries = FUNCTIONS.map(|function| format!("{function}(x[{width}])"));
         for query in queries.iter().map(String::as_str).chain(["x", "timestamp(x)"]) {
-            let [found, expected] = [true, false].map(|is_thinned| {
-                evaluate(&db, query, steps(first, step), is_thinned).unwrap()
+            let [found, expected] = [Some(part_days), None].map(|part_days| {
+                evaluate(&db, query, steps(first, step), part_days).unwrap()
             });
             assert_same(query, &found, &expected);
         }
@@ -284,7 +301,14 @@ fn aligned_queries_need_only_the_summaries() {
         .iter()
         .filter(|f| !["irate", "idelta"].contains(f));
     let queries: Vec<String> = functions.map(query).chain(["x".to_owned()]).collect();
-    let results = |query: &String, is_thinned| evaluate(&db, query, steps(START, HOUR), is_thinned);
+    let results = |query: &String, is_thinned: bool| {
+        evaluate(
+            &db,
+            query,
+            steps(START, HOUR),
+            is_thinned.then_some(u64::MAX),
+        )
+    };
     let expected = Vec::from_iter(queries.iter().map(|query| results(query, false).unwrap()));
 
     let mut batch = Batch::new();
@@ -307,4 +331,23 @@ fn aligned_queries_need_only_the_summaries() {
         assert_same(query, &results(query, true).unwrap(), &expected);
         assert!(results(query, false).is_err());
     }
+}
+
+#[test]
+fn a_long_group_is_read_in_parts_that_ignore_later_rows() {
+    let (now, rows) = (END + HOUR, history(&mut rng([2; 32]), 1000));
+    let db = open(&MemoryStore::new(), now);
+    let (last, earlier) = rows.split_last().unwrap();
+    store(&db, earlier);
+    db.compact(at(now)).unwrap();
+    let pinned = db.select(&[], TimeRange::ALL).unwrap().pin().unwrap();
+    let group = pinned.open(SCRAPED, None, 2).unwrap();
+    let shapes = || {
+        let parts = group.parts().map(Result::unwrap);
+        Vec::from_iter(parts.map(|part| (part.series.len(), part.rows.len())))
+    };
+    let expected = [2, 2, 1].map(|n_series| (n_series, earlier.len()));
+    assert_eq!(shapes(), expected);
+    store(&db, std::slice::from_ref(last));
+    assert_eq!(shapes(), expected);
 }

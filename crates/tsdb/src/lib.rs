@@ -36,7 +36,7 @@ mod volume;
 pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, EncodedRow, Export, FORMAT, ImportOutcome,
-    MaintenanceStats, Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples,
+    MaintenanceStats, OpenGroup, Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples,
     ReceivedSeries, RejectReason, RejectedSample, RelayGroup, Retention, SealedGroup, Selection,
     SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay, Totals, Tsdb, VerifyReport,
     explicit_times,

@@ -3,7 +3,7 @@ use std::{borrow::Cow, num::NonZeroUsize, sync::Arc, time::Duration};
 
 use cluster::{Pin, ReadBatch, ReadBatches, ReadMode};
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
-use merge::Groups;
+use merge::{Groups, Parts, SliceVisitor};
 use model::{Damage, GroupKey, GroupSlice, Windows};
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
@@ -29,6 +29,8 @@ const MAX_QUEUED: Duration = Duration::from_secs(1);
 const BATCH_BYTES: usize = 1 << 20;
 /// The number of series that justify another thread.
 const SERIES_PER_THREAD: u64 = 256;
+/// An aggregation holds about this many sealed days of series per thread: 47 million samples at 15 s, which stay encoded.
+const SERIES_DAYS_PER_PART: u64 = 8192;
 /// The maximum number of damaged entries that a batch describes.
 const MAX_DAMAGE: usize = 100;
 
@@ -252,8 +254,14 @@ impl PinnedQuery {
             keys,
             n_series: keys.iter().map(|key| pinned.n_series(*key) as usize).sum(),
             read: |key| {
-                self.group(selection, key, true)
-                    .map_err(|_| EvalError::Indivisible("a group cannot be read"))
+                let unreadable = |_| EvalError::Indivisible("a group cannot be read");
+                let group = pinned.open(key, self.windows[selection], SERIES_DAYS_PER_PART);
+                let group = group.map_err(unreadable)?;
+                let parts = move |visit: &mut SliceVisitor<'_>| {
+                    let mut parts = group.parts();
+                    parts.try_for_each(|part| visit(&*part.map_err(unreadable)?))
+                };
+                Ok(Box::new(parts) as Parts<'_>)
             },
         };
         let begun = Instant::now();

@@ -2,7 +2,7 @@
 use std::{collections::BTreeSet, fmt::Write as _, sync::Arc};
 
 use foldhash::HashMap;
-use model::{Matcher, TimeRange};
+use model::{GroupKey, Labels, Matcher, TimeRange};
 use parking_lot::RwLock;
 use quick_cache::{Weighter, sync::Cache};
 
@@ -11,10 +11,11 @@ use crate::{
     error::TsdbError,
     index::{DayIndex, SeriesSet, matching},
     keys::FamilyKind,
+    row::DictionaryId,
     volume::IndexId,
 };
 
-/// The size of each of the two caches in bytes.
+/// The size of each cache in bytes.
 const MAX_BYTES: u64 = 16 << 20;
 /// Gives each cache four locks. More would lower the size of the largest entry, which is the share of one lock.
 const N_EXPECTED: usize = 4 * 32;
@@ -23,6 +24,8 @@ const OVERHEAD_BYTES: usize = 128;
 
 /// An index, its version before the look-up, the periods, and what was looked up.
 type Key = (IndexId, u64, Periods, String);
+/// Some ordinals of the dictionary of a group.
+type Ordinals = (DictionaryId, GroupKey, Box<[u32]>);
 /// The first and the last period of two hours whose series count; `None` for all.
 pub(super) type Periods = Option<(i64, i64)>;
 
@@ -35,10 +38,12 @@ pub(super) struct DayLookups {
     series: Cache<Key, Arc<SeriesSet>, Bytes>,
     /// All values of a label.
     values: Cache<Key, Arc<Vec<String>>, Bytes>,
+    /// The label sets of some series in a volume, which never change.
+    pub(super) labels: Cache<Ordinals, Vec<(u32, Labels)>, Bytes>,
 }
 
 #[derive(Clone)]
-struct Bytes;
+pub(super) struct Bytes;
 
 impl Weighter<Key, Arc<SeriesSet>> for Bytes {
     fn weight(&self, (.., text): &Key, series: &Arc<SeriesSet>) -> u64 {
@@ -56,12 +61,20 @@ impl Weighter<Key, Arc<Vec<String>>> for Bytes {
     }
 }
 
+impl Weighter<Ordinals, Vec<(u32, Labels)>> for Bytes {
+    fn weight(&self, (.., ordinals): &Ordinals, sets: &Vec<(u32, Labels)>) -> u64 {
+        let texts: usize = sets.iter().map(|(_, labels)| labels.n_bytes()).sum();
+        (OVERHEAD_BYTES + size_of_val(&ordinals[..]) + size_of_val(&sets[..]) + texts) as u64
+    }
+}
+
 impl Default for DayLookups {
     fn default() -> Self {
         Self {
             versions: RwLock::default(),
             series: Cache::with_weighter(N_EXPECTED, MAX_BYTES, Bytes),
             values: Cache::with_weighter(N_EXPECTED, MAX_BYTES, Bytes),
+            labels: Cache::with_weighter(N_EXPECTED, MAX_BYTES, Bytes),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Selections whose groups are summarized first, and read later if the caller needs them.
 mod content;
+mod open_group;
 
 use std::{
     borrow::Cow,
@@ -13,9 +14,12 @@ use model::{
 };
 use roaring::RoaringBitmap;
 
+pub use self::open_group::OpenGroup;
 use super::{
     Database, Selection,
+    group_read::GroupRead,
     select::{GroupSelection, ReadView, SeriesReader},
+    series_labels::SeriesLabels,
 };
 use crate::{error::TsdbError, pushed::digest};
 
@@ -147,8 +151,7 @@ impl PinnedSelection {
             return Ok(Some(Cow::Borrowed(slice)));
         }
         let slice = intact(|errors| {
-            SeriesReader::new(&self.inner)
-                .read_group(key, series, self.range, None, &self.view, errors)
+            SeriesReader::new(&self.inner).read_group(key, series, self.range, &self.view, errors)
         })?;
         Ok(slice.map(Cow::Owned))
     }
@@ -168,9 +171,9 @@ impl PinnedSelection {
         else {
             return self.read(key);
         };
-        let (reader, windows) = (SeriesReader::new(&self.inner), Some(windows));
         let slice = intact(|errors| {
-            reader.read_group(key, series, self.range, windows, &self.view, errors)
+            self.begin(key, series, errors)?
+                .into_slice(Some(windows), errors)
         })?;
         match slice {
             Some(slice) if !is_exact(&slice) => self.read(key),
@@ -181,10 +184,20 @@ impl PinnedSelection {
     /// Returns what is intact of a group, and adds the errors of the rest to `errors`.
     pub fn read_intact(&self, key: GroupKey, errors: &mut Vec<TsdbError>) -> Option<GroupSlice> {
         let series = &self.groups.get(&key)?.series;
-        let read = SeriesReader::new(&self.inner)
-            .read_group(key, series, self.range, None, &self.view, errors);
+        let read =
+            SeriesReader::new(&self.inner).read_group(key, series, self.range, &self.view, errors);
         read.map_err(|error| errors.push(error.for_group(key)))
             .ok()?
+    }
+
+    fn begin<'p>(
+        &'p self,
+        key: GroupKey,
+        series: &'p GroupSelection,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<GroupRead<'p>, TsdbError> {
+        let reader = SeriesReader::new(&self.inner);
+        GroupRead::begin(&reader, key, series, self.range, &self.view, errors)
     }
 
     fn running_digest(&self, key: GroupKey) -> Option<u64> {
@@ -210,13 +223,13 @@ impl PinnedSelection {
                 in_memory.push(dictionary.id);
             }
         });
-        let on_damage = &mut |error| errors.push(error);
-        for (id, ordinals) in series.iter().filter(|(id, _)| !in_memory.contains(id)) {
-            let series = self
-                .inner
-                .blocks
-                .load_labels(key, *id, ordinals, self.range, on_damage)?;
-            instances.extend(series.iter().map(|(_, labels)| InstanceHash::of(labels)));
+        if in_memory.len() < series.len() {
+            let (blocks, mut labels) = (&self.inner.blocks, SeriesLabels::default());
+            let (mut stored, on_damage) = (series.clone(), &mut |error| errors.push(error));
+            stored.retain(|id, _| !in_memory.contains(id));
+            blocks.add_cached_labels(key, &stored, &mut labels, on_damage)?;
+            blocks.load_missing_labels(key, &stored, self.range, &mut labels, on_damage)?;
+            instances.extend(labels.into_sets().map(|labels| InstanceHash::of(&labels)));
         }
         instances.sort_unstable();
         instances.dedup();

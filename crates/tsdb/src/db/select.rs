@@ -1,30 +1,19 @@
-//! Selecting: merges the head, segments and blocks of each group.
+//! Selecting: finds the series of each group in the indexes.
 use std::{collections::BTreeMap, sync::Arc, vec};
 
-use model::{GroupKey, GroupSlice, Matcher, TimeRange, Windows};
+use model::{GroupKey, GroupSlice, Matcher, TimeRange};
 use roaring::RoaringBitmap;
 
 use super::{
-    Database,
-    blocks::BlockReader,
-    damage::Damage,
-    day_lookups::Periods,
-    delete::{TombstoneSet, hide_deleted},
-    dictionary_ids::KnownDictionaries,
-    families::{Families, slots_around},
-    head::Head,
-    read_volume::VolumeRead,
-    series_labels::SeriesLabels,
-    time_bounds::TimeBounds,
-    volumes::Shelf,
+    Database, blocks::BlockReader, damage::Damage, day_lookups::Periods, delete::TombstoneSet,
+    dictionary_ids::KnownDictionaries, families::Families, group_read::GroupRead, head::Head,
+    time_bounds::TimeBounds, volumes::Shelf,
 };
 use crate::{
     dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
     index::{SeriesRef, matching},
-    keys::FamilyKind,
     row::{DictionaryId, PackedRow},
-    table::{RowRange, slice, union},
     volume::IndexId,
 };
 
@@ -105,7 +94,7 @@ impl Iterator for Selection {
             let (group, selection) = self.groups.next()?;
             let (range, errors) = (self.range, &mut self.errors);
             let read = SeriesReader::new(&self.inner)
-                .read_group(group, &selection, range, None, &self.view, errors);
+                .read_group(group, &selection, range, &self.view, errors);
             match read {
                 Ok(Some(slice)) => return Some(Ok(slice)),
                 Ok(None) => {}
@@ -205,91 +194,15 @@ impl<'d> SeriesReader<'d> {
         Ok(())
     }
 
-    /// Reads the selected series of one group, thinned for `windows`. Appends an error to `errors` for each damaged entry, which is skipped.
+    /// Reads the selected series of one group. Appends an error to `errors` for each damaged entry, which is skipped.
     pub(super) fn read_group(
         &self,
         group: GroupKey,
         selection: &GroupSelection,
         range: TimeRange,
-        windows: Option<&Windows>,
         view: &ReadView,
         errors: &mut Vec<TsdbError>,
     ) -> Result<Option<GroupSlice>, TsdbError> {
-        let (mut tables, mut labels) = (Vec::new(), SeriesLabels::default());
-        let mut on_damage = |error: TsdbError| {
-            self.damage.report(&error);
-            errors.push(error.for_group(group));
-        };
-        if group.is_pushed() {
-            self.head
-                .read_pushed_head(group, selection, range, &mut tables, &mut labels)
-        } else {
-            self.head
-                .read_head(group, selection, view, &mut tables, &mut labels)
-        }
-        self.blocks
-            .load_missing_labels(group, selection, range, &mut labels, &mut on_damage)?;
-        let mut has_blocks = false;
-        for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
-            if kind == FamilyKind::Blocks && !self.times.has_inactive_data(range) {
-                break;
-            }
-            for span in self.families.spans_in(kind, range) {
-                let (family, n_before) = (kind.family(span), tables.len());
-                self.blocks.read_blocks(
-                    &family,
-                    group,
-                    selection,
-                    range,
-                    &mut tables,
-                    &mut on_damage,
-                )?;
-                has_blocks |= kind == FamilyKind::Blocks && tables.len() > n_before;
-            }
-        }
-        tables.retain(|table| view.dictionaries.contains(table.dictionary));
-        let no_columns = RoaringBitmap::new();
-        for volume in view.shelf.with_slots_in(slots_around(range)) {
-            let id = volume.volume.dictionary;
-            let Some(wanted) = selection
-                .get(&id)
-                .or((!group.is_pushed()).then_some(&no_columns))
-            else {
-                continue;
-            };
-            let mut tombstones = view
-                .tombstones
-                .values()
-                .filter(|t| t.concerns(volume.volume));
-            let has_deleted = tombstones.any(|t| labels.any(id, |labels| t.selects(labels)));
-            let read = VolumeRead {
-                volume,
-                group,
-                wanted,
-                range,
-                windows: windows.filter(|_| !has_deleted),
-            };
-            self.blocks
-                .read_volume(&read, &mut tables, &mut on_damage)?;
-            has_blocks = true;
-        }
-        for table in &mut tables {
-            let dictionary = table.dictionary;
-            hide_deleted(&view.tombstones, group, table, |ordinal| {
-                labels.get(dictionary, ordinal)
-            });
-        }
-        let labels = |dictionary, ordinal| labels.get(dictionary, ordinal);
-        let mut slice = if group.is_pushed() {
-            union::slice(group, tables, range, labels)
-        } else {
-            let slice = slice(group, tables, RowRange::Times(range), labels);
-            (!slice.series.is_empty()).then_some(slice)
-        };
-        if has_blocks && let Some(slice) = &mut slice {
-            // Blocks store buckets in an order of their own, which results must not show.
-            slice.series.sort_by(|a, b| a.labels.cmp(&b.labels));
-        }
-        Ok(slice)
+        GroupRead::begin(self, group, selection, range, view, errors)?.into_slice(None, errors)
     }
 }

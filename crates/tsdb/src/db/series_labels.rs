@@ -112,6 +112,38 @@ impl BlockReader {
         Ok(())
     }
 
+    /// Adds the labels of the selected series in volumes. A long query needs those of each group in each volume, twice.
+    pub(super) fn add_cached_labels(
+        &self,
+        group: GroupKey,
+        selection: &GroupSelection,
+        labels: &mut SeriesLabels,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<(), TsdbError> {
+        let cache = &self.families.day_lookups.labels;
+        for (id, ordinals) in selection {
+            if labels.contains(*id) {
+                continue;
+            }
+            let Some(volume) = self.families.volumes.with_dictionary(*id) else {
+                continue;
+            };
+            let key = (*id, group, Box::from_iter(ordinals));
+            let found = match cache.get(&key) {
+                Some(found) => found,
+                None => {
+                    let found = self.load_sealed_labels(volume, group, ordinals, on_damage)?;
+                    if found.len() as u64 == ordinals.len() {
+                        cache.insert(key, found.clone());
+                    }
+                    found
+                }
+            };
+            labels.by_dictionary.insert(*id, found);
+        }
+        Ok(())
+    }
+
     /// Like [`Self::load_dictionary`], but returns only the labels of `ordinals`, ascending.
     pub(super) fn load_labels(
         &self,

@@ -62,7 +62,7 @@ impl PinnedSelection {
         let (volumes, mut unsealed) = (&self.inner.families.volumes, series.clone());
         unsealed.retain(|id, _| volumes.with_dictionary(*id).is_none());
         let reader = SeriesReader::new(&self.inner);
-        let rest = reader.read_group(key, &unsealed, self.range, None, &self.view, errors)?;
+        let rest = reader.read_group(key, &unsealed, self.range, &self.view, errors)?;
         let rest = rest.as_ref().map_or(0, digest::of_slice);
         Ok(Some(
             heads

@@ -2,7 +2,7 @@
 use std::{collections::BTreeSet, num::NonZeroUsize, time::Duration};
 
 use cluster::{IngesterError, partial};
-use merge::{Groups, Slices};
+use merge::{Groups, Parts, SliceVisitor, Slices};
 use model::{GroupKey, GroupSlice, NodeId, SummaryOptions};
 use promql::{Plan, partial::Partial};
 use tsdb::{PinnedSelection, Tsdb};
@@ -137,7 +137,12 @@ impl Replicas for Selection<'_> {
             selection: self.index,
             keys: &keys,
             n_series: 0,
-            read: |key| Ok(read(key, true)),
+            read: |key| {
+                let slice = read(key, true);
+                let parts =
+                    move |visit: &mut SliceVisitor<'_>| slice.as_deref().map_or(Ok(()), visit);
+                Ok(Box::new(parts) as Parts<'_>)
+            },
         };
         let aggregated = merge::aggregate(&plan, &groups, &|_| Ok(()), None);
         let aggregated = aggregated.map_err(|error| IngesterError::Rejected(error.to_string()))?;
