@@ -98,7 +98,9 @@ impl Shared {
     pub(crate) fn ingested(&self) -> Options {
         let mut options = self.family("default");
         options.set_compression_type(DBCompressionType::Zstd);
-        options
+        // A large value begins a block of its own. Otherwise, reading the small entry before it would read both.
+        let own_blocks = "block_based_table_factory={block_size_deviation=99}";
+        (options.get_options_from_string(own_blocks)).expect("RocksDB knows this option")
     }
 }
 

@@ -403,3 +403,18 @@ fn ingested_entries_of_a_guest_outlive_the_log() {
         ["key"]
     );
 }
+
+#[test]
+fn a_small_ingested_entry_is_read_without_the_large_one_after_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open(folder.path());
+    db.create_family("sealed-1").unwrap();
+    let entries = [
+        (b"a".to_vec(), vec![1; 500]),
+        (b"b".to_vec(), vec![2; 1 << 20]),
+    ];
+    db.ingest("sealed-1", &mut entries.map(Ok).into_iter())
+        .unwrap();
+    assert_eq!(db.get("sealed-1", b"a").unwrap(), Some(vec![1; 500]));
+    assert!(db.usage().unwrap().block_cache_bytes < 1 << 16);
+}
