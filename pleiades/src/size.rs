@@ -15,8 +15,8 @@ const GIB: f64 = 1024.0 * MIB;
 const CPU_PER_SAMPLE: f64 = 1.74e-6;
 /// Resident memory for an active series.
 const MEMORY_PER_SERIES: f64 = 781.0;
-/// Size of a sample on disk, if many values have full precision. Most data takes less.
-const DISK_PER_SAMPLE: f64 = 1.4;
+/// Size of a sample in a sealed day with its summaries, if many values have full precision. Most data takes less.
+const DISK_PER_SAMPLE: f64 = 1.45;
 /// Memory of the leading discoverer for a target with its labels.
 const MEMORY_PER_TARGET: f64 = 16_384.0;
 /// Number of series of a target, on average.
@@ -24,7 +24,7 @@ const SERIES_PER_TARGET: f64 = 400.0;
 
 /// Total CPU time, including rules, queries and repair, as a multiple of the CPU time for scrapes.
 const CPU_RESERVE: f64 = 2.0;
-/// Total disk space, including compaction, indexes and growth, as a multiple of the size of the samples.
+/// Total disk space as a multiple of the size of the samples. A volume that has partly expired and one that is being written take an eighth each.
 const DISK_RESERVE: f64 = 1.5;
 /// Maximum number of series of an ingester, so that a new one can import them within minutes.
 const MAX_SERIES: f64 = 5e6;
@@ -204,11 +204,11 @@ mod tests {
             expect![[r#"
                 ROLE        PODS  CPU REQUEST  MEMORY REQUEST  MEMORY LIMIT  VOLUME
                 discoverer     3          50m           896Mi        3584Mi     1Gi
-                ingester      12         650m          4224Mi        9216Mi  2540Gi
+                ingester      12         650m          4224Mi        9216Mi  2630Gi
                 querier        2         100m           128Mi        5120Mi       -
                 ruler          2          50m            64Mi         512Mi       -
 
-                total: 8.2 CPUs, 52.5 GiB of memory, 30483 GiB of volumes"#]],
+                total: 8.2 CPUs, 52.5 GiB of memory, 31563 GiB of volumes"#]],
         );
     }
 }
