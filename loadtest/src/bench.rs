@@ -14,6 +14,7 @@ mod disk;
 mod history;
 mod ingest;
 mod jitter;
+mod kubernetes;
 mod push;
 mod query;
 mod receiver;
@@ -41,6 +42,8 @@ pub enum Command {
     Ingest(ingest::Args),
     /// Measure how far scrapes deviate from their interval with many targets.
     Jitter(jitter::Args),
+    /// Measure the work of a Kubernetes installation: its exporters, rules and dashboards.
+    Kubernetes(kubernetes::Args),
     /// Measure the costs of remote write: CPU per sample, bytes written and stored.
     Push(push::Args),
     /// Measure the latency and CPU time of dashboard queries, and compare the results.
@@ -126,6 +129,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::History(args) => history::run(args).await,
         Command::Ingest(args) => ingest::run(args).await,
         Command::Jitter(args) => jitter::run(args).await,
+        Command::Kubernetes(args) => kubernetes::run(args).await,
         Command::Push(args) => push::run(args).await,
         Command::Query(args) => query::run(args).await,
         Command::Restart(args) => restart::run(args).await,

@@ -50,17 +50,26 @@ impl Receiver {
         text: &str,
         flags: &[&str],
     ) -> anyhow::Result<Self> {
-        let (config, data) = (work.join("cluster.yml"), work.join("cluster"));
-        std::fs::write(&config, text)?;
-        let listen = runtime::free_listener()?.local_addr()?;
         let sizes = [
             "--discoverers=1",
             "--ingesters=3",
             "--replication-factor=2",
             "--rulers=0",
         ];
-        let flags = [&sizes, flags].concat();
-        let process = local::up(pleiades.binary(), &data, &config, listen, &flags).await?;
+        Self::start_local(pleiades, work, text, &[&sizes, flags].concat()).await
+    }
+
+    /// Starts `pleiades local up` with the configuration `text` and `flags`.
+    pub(super) async fn start_local(
+        pleiades: &Installation,
+        work: &Path,
+        text: &str,
+        flags: &[&str],
+    ) -> anyhow::Result<Self> {
+        let (config, data) = (work.join("cluster.yml"), work.join("cluster"));
+        std::fs::write(&config, text)?;
+        let listen = runtime::free_listener()?.local_addr()?;
+        let process = local::up(pleiades.binary(), &data, &config, listen, flags).await?;
         let members = local::members(&data)?.into_iter();
         Ok(Self {
             name: "cluster".to_owned(),

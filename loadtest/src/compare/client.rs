@@ -106,7 +106,7 @@ impl Client {
         Ok(body)
     }
 
-    fn uri(&self, path: &str) -> anyhow::Result<Uri> {
+    pub(crate) fn uri(&self, path: &str) -> anyhow::Result<Uri> {
         let base = self.base.to_string();
         Ok(format!("{}{path}", base.trim_end_matches('/')).parse()?)
     }

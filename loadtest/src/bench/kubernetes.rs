@@ -1,0 +1,133 @@
+//! Measures the work of a Kubernetes installation: scraping a cluster's exporters, evaluating rules, and loading dashboards.
+//!
+//! ```text
+//! made-up cluster <- scrapes - one system with rules <- dashboards - bench      a column of the table for each system
+//! a small one     <- scrapes - Prometheus with rules - remote write -> Pleiades  both must give the same results
+//! ```
+mod cluster;
+mod equality;
+mod exporters;
+mod page;
+mod server;
+mod trial;
+mod workload;
+
+use std::{iter::once, num::NonZeroU32, path::PathBuf};
+
+use anyhow::{Context as _, ensure};
+use model::Millis;
+
+use self::{
+    cluster::Cluster,
+    server::Exporters,
+    trial::{Setup, Trial},
+    workload::Workload,
+};
+use super::system::{Installation, System};
+use crate::{
+    duration, print_line,
+    table::{Table, format_number},
+};
+
+/// Arguments of `bench kubernetes`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    /// The number of nodes. Each has 30 pods and about 4,000 series.
+    #[arg(long, default_value = "100")]
+    nodes: NonZeroU32,
+    /// How long a pod lives until one with another name replaces it.
+    #[arg(long, default_value = "6h", value_parser = duration)]
+    churn: Millis,
+    /// The interval of scrapes and rules.
+    #[arg(long, default_value = "30s", value_parser = duration)]
+    interval: Millis,
+    /// The number of intervals for which each system runs. The last three are measured.
+    #[arg(long, default_value_t = 9, value_parser = clap::value_parser!(u32).range(5..))]
+    rounds: u32,
+    /// Rule files, or folders of them.
+    #[arg(long, value_delimiter = ',', default_value = "deploy/base/rules")]
+    rules: Vec<PathBuf>,
+    /// Grafana's JSON files of dashboards, or folders of them.
+    #[arg(long, value_delimiter = ',', default_values = workload::SHIPPED_DASHBOARDS)]
+    dashboards: Vec<PathBuf>,
+    /// What to measure, in this order. Ratios refer to the first one.
+    #[arg(
+        long,
+        value_enum,
+        value_delimiter = ',',
+        default_value = "prometheus,pleiades,cluster"
+    )]
+    systems: Vec<Setup>,
+    /// The pleiades binary. The default is the one in the directory of this program.
+    #[arg(long)]
+    pleiades: Option<PathBuf>,
+}
+
+pub(super) async fn run(args: Args) -> anyhow::Result<()> {
+    ensure!(
+        args.interval >= Millis::from_seconds(1),
+        "--interval must be at least 1s"
+    );
+    ensure!(
+        args.churn >= args.interval,
+        "--churn must be at least --interval"
+    );
+    let work = tempfile::tempdir().context("create the working directory")?;
+    let workload = Workload::load(&args.rules, &args.dashboards, work.path())?;
+    let mut systems = Vec::new();
+    for setup in &args.systems {
+        let installed = Installation::find(setup.system(), args.pleiades.as_deref());
+        systems.push((*setup, installed.await?));
+    }
+    let cluster = Cluster {
+        n_nodes: args.nodes.get(),
+        pod_lifetime: args.churn,
+    };
+    let exporters = Exporters::start(cluster).await?;
+    let trial = Trial {
+        cluster,
+        config: exporters
+            .config(args.interval, &workload.rule_files)
+            .to_string(),
+        workload: &workload,
+        interval: args.interval.to_std(),
+        n_rounds: args.rounds,
+    };
+    let mut columns = Vec::new();
+    for (setup, installed) in &systems {
+        let name = setup.name(installed);
+        print_line(&format!("{name} …"));
+        let costs = trial.run(*setup, installed, work.path()).await;
+        columns.push((
+            name.clone(),
+            costs.with_context(|| format!("measure {name}"))?,
+        ));
+    }
+    print_line(&table(&columns).to_string());
+    let (prometheus, pleiades): (Vec<_>, Vec<_>) =
+        (systems.iter()).partition(|(_, installed)| installed.system == System::Prometheus);
+    match prometheus.first() {
+        Some((_, prometheus)) if !pleiades.is_empty() => {
+            equality::check(prometheus, &pleiades, &workload, work.path()).await
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the costs of each system, with their ratios to those of the first.
+fn table(columns: &[(String, Vec<(String, f64)>)]) -> Table {
+    let mut table = Table::default();
+    table.push(once(String::new()).chain(columns.iter().map(|(name, _)| name.clone())));
+    for (row, (name, reference)) in columns[0].1.iter().enumerate() {
+        let others = columns[1..].iter().map(|(_, costs)| {
+            let cost = costs[row].1;
+            format!("{} ({:.2}x)", format_number(cost), cost / reference)
+        });
+        table.push(
+            [name.clone(), format_number(*reference)]
+                .into_iter()
+                .chain(others),
+        );
+    }
+    table
+}

@@ -1,0 +1,119 @@
+//! Checks that the rules and dashboards give the results of Prometheus.
+//!
+//! Two systems that scrape for themselves get different samples. So Prometheus scrapes a small cluster whose pods change quickly, and sends
+//! all its samples to the others.
+use std::path::Path;
+
+use anyhow::ensure;
+use model::{Millis, Timestamp};
+use serde_json::json;
+
+use super::{
+    cluster::Cluster,
+    server::Exporters,
+    trial::{Setup, rule_groups},
+    workload::Workload,
+};
+use crate::{
+    api,
+    bench::{
+        agreement::{EQUAL, compare},
+        receiver::{NO_TARGETS, Receiver},
+        system::Installation,
+    },
+    compare::Query,
+    now, print_line,
+};
+
+const CLUSTER: Cluster = Cluster {
+    n_nodes: 3,
+    pod_lifetime: Millis::from_seconds(120),
+};
+const INTERVAL: Millis = Millis::from_seconds(3);
+/// The time whose samples are compared.
+const SPAN: Millis = Millis::from_seconds(36);
+/// After this time, no sample for the span is expected: cAdvisor's are up to 10 s old when they are scraped.
+const DELAY: Millis = Millis::from_seconds(18);
+
+/// Prints how many results of `others` equal those of `prometheus`, and fails if any does not.
+pub(super) async fn check(
+    prometheus: &Installation,
+    others: &[&(Setup, Installation)],
+    workload: &Workload,
+    work: &Path,
+) -> anyhow::Result<()> {
+    let (folder, mut systems) = (tempfile::tempdir_in(work)?, Vec::new());
+    let mut result = async {
+        for (setup, installed) in others {
+            systems.push(setup.start(installed, folder.path(), NO_TARGETS).await?);
+        }
+        let exporters = Exporters::start(CLUSTER).await?;
+        let mut config = exporters.config(INTERVAL, &workload.rule_files);
+        let queue = json!({"batch_send_deadline": "500ms"});
+        let urls = systems
+            .iter()
+            .map(|system| system.client.uri("/api/v1/write"));
+        config["remote_write"] = urls
+            .map(|url| anyhow::Ok(json!({"url": url?.to_string(), "queue_config": queue})))
+            .collect::<Result<_, _>>()?;
+        let config = config.to_string();
+        systems.insert(
+            0,
+            Setup::Prometheus
+                .start(prometheus, folder.path(), &config)
+                .await?,
+        );
+        tokio::time::sleep((SPAN + DELAY).to_std()).await;
+        compare_all(&systems[0], &systems[1..], workload, now() - DELAY).await
+    }
+    .await;
+    for system in systems {
+        result = result.and(system.stop().await.map(drop));
+    }
+    result
+}
+
+async fn compare_all(
+    prometheus: &Receiver,
+    others: &[Receiver],
+    workload: &Workload,
+    end: Timestamp,
+) -> anyhow::Result<()> {
+    let mut queries = Vec::new();
+    for group in rule_groups(&prometheus.client).await? {
+        let rules = group["rules"].as_array().into_iter().flatten();
+        let texts = rules.filter_map(|rule| rule["query"].as_str());
+        queries.extend(texts.map(|text| Query::instant(text, end.as_seconds())));
+    }
+    for dashboard in &workload.dashboards {
+        let (texts, end, range) = (
+            dashboard.queries(CLUSTER, end)?,
+            end.as_seconds(),
+            Some((SPAN, INTERVAL)),
+        );
+        queries.extend(texts.into_iter().map(|text| Query { text, end, range }));
+    }
+    let n_up = api::query_number(&prometheus.client, "sum(up)", end.as_seconds()).await?;
+    ensure!(n_up > Some(0.0), "Prometheus has scraped nothing");
+    let (mut differences, mut n_empty) = (Vec::new(), 0);
+    for query in &queries {
+        let expected = prometheus.client.query(query).await?;
+        n_empty += usize::from(expected["data"]["result"] == json!([]));
+        for other in others {
+            let result = compare(&other.client.query(query).await?, &expected);
+            if result != EQUAL {
+                differences.push(format!("{}, {query}: {result}", other.name));
+            }
+        }
+    }
+    ensure!(
+        differences.is_empty(),
+        "results differ from those of Prometheus:\n{}",
+        differences.join("\n")
+    );
+    print_line(&format!(
+        "{} rules and panels give the results of Prometheus; {n_empty} of these are empty",
+        queries.len()
+    ));
+    Ok(())
+}

@@ -1,0 +1,205 @@
+//! Puts one system through the benchmark.
+use std::{
+    collections::BTreeMap,
+    path::Path,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, ensure};
+use model::Millis;
+use serde_json::Value;
+
+use super::{
+    cluster::Cluster,
+    server::n_targets,
+    workload::{Dashboard, Workload},
+};
+use crate::{
+    api,
+    bench::{
+        receiver::Receiver,
+        system::{Installation, System},
+    },
+    compare::{Client, Query},
+    now, print_line,
+    usage::Usage,
+};
+
+/// The number of rounds at the end that count, and the number of times that each dashboard is loaded.
+const N_MEASURED: u32 = 3;
+/// The range and the step of all panels.
+pub(super) const RANGE: (Millis, Millis) = (Millis::from_seconds(3600), Millis::from_seconds(30));
+
+/// A system and the way in which it runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Setup {
+    /// `prometheus` in the PATH.
+    Prometheus,
+    /// `pleiades all`.
+    Pleiades,
+    /// Three discoverers, three ingesters with two copies, a querier and a ruler.
+    Cluster,
+}
+
+impl Setup {
+    pub(super) fn system(self) -> System {
+        match self {
+            Self::Prometheus => System::Prometheus,
+            Self::Pleiades | Self::Cluster => System::Pleiades,
+        }
+    }
+
+    pub(super) fn name(self, installed: &Installation) -> String {
+        match self {
+            Self::Prometheus => format!("Prometheus {}", installed.version),
+            Self::Pleiades => "pleiades all".to_owned(),
+            Self::Cluster => "cluster with two copies".to_owned(),
+        }
+    }
+
+    /// Starts the system with `config` in the new directory `folder`.
+    pub(super) async fn start(
+        self,
+        installed: &Installation,
+        folder: &Path,
+        config: &str,
+    ) -> anyhow::Result<Receiver> {
+        match self {
+            Self::Cluster => Receiver::start_local(installed, folder, config, &[]).await,
+            _ => Receiver::start_with(installed, folder, config, &[]).await,
+        }
+    }
+}
+
+/// The work that each system does.
+pub(super) struct Trial<'t> {
+    pub(super) cluster: Cluster,
+    pub(super) config: String,
+    pub(super) workload: &'t Workload,
+    pub(super) interval: Duration,
+    pub(super) n_rounds: u32,
+}
+
+impl Trial<'_> {
+    /// Returns the costs of a system, with their names.
+    pub(super) async fn run(
+        &self,
+        setup: Setup,
+        installed: &Installation,
+        work: &Path,
+    ) -> anyhow::Result<Vec<(String, f64)>> {
+        let folder = tempfile::tempdir_in(work)?;
+        // A cluster must be stopped after an error too, or its members would remain.
+        let system = setup.start(installed, folder.path(), &self.config).await?;
+        let costs = self.measure(&system).await;
+        system.stop().await.and(costs)
+    }
+
+    async fn measure(&self, system: &Receiver) -> anyhow::Result<Vec<(String, f64)>> {
+        tokio::time::sleep(self.interval * (self.n_rounds - N_MEASURED)).await;
+        let (begun, before, roles_before) =
+            (Instant::now(), system.cpu_seconds()?, by_role(system)?);
+        let mut rounds = Vec::new();
+        for round in 1..=N_MEASURED {
+            tokio::time::sleep_until((begun + self.interval * round).into()).await;
+            rounds.push(rule_millis(&system.client).await?);
+        }
+        let seconds = begun.elapsed().as_secs_f64();
+        let cores = (system.cpu_seconds()? - before) / seconds;
+        let mebibytes = system.total(|usage| usage.rss_bytes as f64 / f64::from(1 << 20))?;
+        for (role, after) in by_role(system)? {
+            print_line(&format!(
+                "  {role}s: {:.4} cores",
+                (after - roles_before[role]) / seconds
+            ));
+        }
+        let count = async |text| api::query_number(&system.client, text, now().as_seconds()).await;
+        let (n_up, n_targets) = (
+            count("sum(up)").await?.unwrap_or(0.0),
+            n_targets(self.cluster),
+        );
+        ensure!(
+            n_up == n_targets as f64,
+            "{n_up} of {n_targets} targets are up"
+        );
+        let scraped = count("sum(scrape_samples_scraped)").await?;
+        let recorded = count(r#"count({__name__=~".+:.+"})"#).await?;
+        let mut costs = Vec::from(
+            [
+                ("scraped series", scraped.unwrap_or(0.0)),
+                ("recorded series", recorded.unwrap_or(0.0)),
+                ("cores", cores),
+                ("memory, MiB", mebibytes),
+                ("one round of all rules, ms", median(rounds)),
+            ]
+            .map(|(name, cost)| (name.to_owned(), cost)),
+        );
+        for dashboard in &self.workload.dashboards {
+            let millis = self.load(&system.client, dashboard).await?;
+            costs.push((format!("{}, ms", dashboard.name), millis));
+        }
+        Ok(costs)
+    }
+
+    /// Returns the median time to get all panels, one after the other.
+    async fn load(&self, client: &Client, dashboard: &Dashboard) -> anyhow::Result<f64> {
+        let (at, mut loads) = (now(), Vec::new());
+        // Each load has other steps, so that no cache of results helps.
+        for shift in 0..N_MEASURED {
+            let (end, begun) = (at.as_seconds().floor() - f64::from(shift), Instant::now());
+            for text in dashboard.queries(self.cluster, at)? {
+                let query = Query {
+                    text,
+                    end,
+                    range: Some(RANGE),
+                };
+                let body = client.body(&query.path_and_query()).await;
+                body.with_context(|| format!("query {query}"))?;
+            }
+            loads.push(begun.elapsed().as_secs_f64() * 1e3);
+        }
+        Ok(median(loads))
+    }
+}
+
+/// Returns the rule groups of a system.
+pub(super) async fn rule_groups(client: &Client) -> anyhow::Result<Vec<Value>> {
+    let mut answer = client.get("/api/v1/rules?exclude_alerts=true").await?;
+    serde_json::from_value(answer["data"]["groups"].take()).context("list the rules")
+}
+
+/// Returns the time that the last evaluations of all groups took. Fails if a rule did.
+async fn rule_millis(client: &Client) -> anyhow::Result<f64> {
+    let groups = rule_groups(client).await?;
+    for rule in groups
+        .iter()
+        .filter_map(|group| group["rules"].as_array())
+        .flatten()
+    {
+        ensure!(
+            rule["health"] != "err",
+            "the rule {} failed: {}",
+            rule["name"],
+            rule["lastError"]
+        );
+    }
+    let seconds = groups
+        .iter()
+        .filter_map(|group| group["evaluationTime"].as_f64());
+    Ok(seconds.sum::<f64>() * 1e3)
+}
+
+/// Returns the CPU time of the members of a cluster so far, by role.
+fn by_role(system: &Receiver) -> anyhow::Result<BTreeMap<&str, f64>> {
+    let mut seconds = BTreeMap::new();
+    for (id, pid) in &system.members {
+        let (role, _) = id.rsplit_once('-').unwrap_or((id, ""));
+        *seconds.entry(role).or_default() += Usage::of(*pid)?.cpu_seconds;
+    }
+    Ok(seconds)
+}
+
+fn median(mut values: Vec<f64>) -> f64 {
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
+}

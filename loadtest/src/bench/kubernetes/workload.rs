@@ -1,0 +1,189 @@
+//! The rule files and the queries of dashboards.
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, bail, ensure};
+use model::Timestamp;
+use serde_json::Value;
+
+use super::{cluster::Cluster, server::CLUSTER_NAME};
+
+pub(super) const SHIPPED_DASHBOARDS: [&str; 4] = [
+    "deploy/components/dashboards/kubernetes-cluster.json",
+    "deploy/components/dashboards/kubernetes-namespace.json",
+    "deploy/components/dashboards/kubernetes-node.json",
+    "deploy/components/dashboards/kubernetes-pod.json",
+];
+
+/// What a system evaluates.
+pub(super) struct Workload {
+    pub(super) rule_files: Vec<PathBuf>,
+    pub(super) dashboards: Vec<Dashboard>,
+}
+
+pub(super) struct Dashboard {
+    pub(super) name: String,
+    /// The queries of its panels, with Grafana's variables.
+    templates: Vec<String>,
+}
+
+impl Workload {
+    /// Reads the dashboards, and copies the rule files into `work`.
+    pub(super) fn load(
+        rules: &[PathBuf],
+        dashboards: &[PathBuf],
+        work: &Path,
+    ) -> anyhow::Result<Self> {
+        let mut rule_files = Vec::new();
+        for (number, file) in files(rules, &["yml", "yaml"])?.iter().enumerate() {
+            let copy = work.join(format!("rules-{number}.yml"));
+            fs::copy(file, &copy).with_context(|| format!("copy {}", file.display()))?;
+            rule_files.push(copy);
+        }
+        let dashboards = files(dashboards, &["json"])?.into_iter().map(|file| {
+            Dashboard::load(&file).with_context(|| format!("read the dashboard {}", file.display()))
+        });
+        Ok(Self {
+            rule_files,
+            dashboards: dashboards.collect::<Result<_, _>>()?,
+        })
+    }
+}
+
+impl Dashboard {
+    fn load(file: &Path) -> anyhow::Result<Self> {
+        let mut templates = Vec::new();
+        find_queries(&serde_json::from_slice(&fs::read(file)?)?, &mut templates);
+        ensure!(!templates.is_empty(), "it has no query");
+        for template in &templates {
+            fill(template, &variables("", "", ""))?;
+        }
+        let name = file
+            .file_stem()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned();
+        Ok(Self { name, templates })
+    }
+
+    /// Returns the queries for the oldest pod of the first node at `at`.
+    pub(super) fn queries(&self, cluster: Cluster, at: Timestamp) -> anyhow::Result<Vec<String>> {
+        let pod = cluster.pods(0, at).min_by_key(|pod| pod.started);
+        let pod = pod.context("a node has no pods")?;
+        let variables = variables(&pod.deployment.namespace, &pod.deployment.name, &pod.name);
+        self.templates
+            .iter()
+            .map(|template| fill(template, &variables))
+            .collect()
+    }
+}
+
+/// Returns the names and values of the variables that dashboards may use.
+fn variables<'v>(namespace: &'v str, workload: &'v str, pod: &'v str) -> [(&'v str, &'v str); 10] {
+    [
+        ("__interval", "30s"),
+        ("__range", "1h"),
+        ("__rate_interval", "2m"),
+        ("cluster", CLUSTER_NAME),
+        ("instance", "node-0"),
+        ("namespace", namespace),
+        ("node", "node-0"),
+        ("pod", pod),
+        ("type", "deployment"),
+        ("workload", workload),
+    ]
+}
+
+/// Replaces `$name` and `${name}` in `template`.
+fn fill(template: &str, variables: &[(&str, &str)]) -> anyhow::Result<String> {
+    let mut parts = template.split('$');
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let (name, rest) = match part.strip_prefix('{').and_then(|part| part.split_once('}')) {
+            Some(in_braces) => in_braces,
+            None => part.split_at(end.unwrap_or(part.len())),
+        };
+        match variables.iter().find(|(known, _)| *known == name) {
+            Some((_, value)) => text.extend([value, rest]),
+            // The end of a regular expression, or one of its groups.
+            None if name.bytes().all(|byte| byte.is_ascii_digit()) => text.extend(["$", part]),
+            None => {
+                let known = Vec::from_iter(variables.iter().map(|(name, _)| *name)).join(", ");
+                bail!("the variable ${name} has no value; these have one: {known}");
+            }
+        }
+    }
+    Ok(text)
+}
+
+fn find_queries(json: &Value, found: &mut Vec<String>) {
+    match json {
+        Value::Array(items) => items.iter().for_each(|item| find_queries(item, found)),
+        Value::Object(fields) => {
+            found.extend(
+                fields
+                    .get("expr")
+                    .and_then(Value::as_str)
+                    .map(str::to_owned),
+            );
+            fields.values().for_each(|field| find_queries(field, found));
+        }
+        _ => {}
+    }
+}
+
+/// Returns `paths`, with each folder replaced by its files that have one of `extensions`.
+fn files(paths: &[PathBuf], extensions: &[&str]) -> anyhow::Result<Vec<PathBuf>> {
+    let mut all = Vec::new();
+    for path in paths {
+        if !path.is_dir() {
+            all.push(path.clone());
+            continue;
+        }
+        let entries = fs::read_dir(path).with_context(|| format!("list {}", path.display()))?;
+        let mut files = entries
+            .map(|entry| Ok(entry?.path()))
+            .collect::<anyhow::Result<Vec<_>>>()?;
+        files.retain(|file| {
+            extensions
+                .iter()
+                .any(|wanted| file.extension() == Some(wanted.as_ref()))
+        });
+        files.sort();
+        all.extend(files);
+    }
+    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variables_are_filled_and_unknown_ones_are_named() {
+        let variables = variables("n", "w", "p");
+        let filled = fill(
+            r#"f(a{pod=~"${pod}x$"}[$__rate_interval], "$1")"#,
+            &variables,
+        );
+        assert_eq!(filled.unwrap(), r#"f(a{pod=~"px$"}[2m], "$1")"#);
+        let error = fill("a{zone='$zone'}", &variables).unwrap_err().to_string();
+        assert!(
+            error.starts_with("the variable $zone has no value"),
+            "{error}"
+        );
+    }
+
+    #[test]
+    fn the_shipped_dashboards_give_valid_queries() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+        for file in SHIPPED_DASHBOARDS {
+            for template in Dashboard::load(&root.join(file)).unwrap().templates {
+                promql::parse(&fill(&template, &variables("n", "w", "p")).unwrap()).unwrap();
+            }
+        }
+    }
+}
