@@ -20,6 +20,7 @@ mod query;
 mod receiver;
 mod restart;
 mod scraper;
+mod server;
 mod system;
 
 use std::path::PathBuf;

@@ -18,12 +18,12 @@ use anyhow::{Context as _, ensure};
 use model::Millis;
 
 use self::{
-    server::Server,
     trial::Trial,
     workload::{Workload, WorkloadArgs},
 };
 use super::{
     SystemArgs,
+    server::Server,
     system::{Installation, System},
 };
 use crate::{duration, now, print_line};

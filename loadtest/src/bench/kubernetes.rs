@@ -1,9 +1,6 @@
 //! Measures the work of a Kubernetes installation: scraping a cluster's exporters, evaluating rules, and loading dashboards.
 //!
-//! ```text
-//! made-up cluster <- scrapes - one system with rules <- dashboards - bench      a column of the table for each system
-//! a small one     <- scrapes - Prometheus with rules - remote write -> Pleiades  both must give the same results
-//! ```
+//! Each system in turn scrapes the same generated cluster, and gets a column of the table. [`equality`] then compares their results.
 mod cluster;
 mod equality;
 mod exporters;
@@ -17,17 +14,26 @@ use std::{iter::once, num::NonZeroU32, path::PathBuf};
 use anyhow::{Context as _, ensure};
 use model::Millis;
 
-use self::{
-    cluster::Cluster,
-    server::Exporters,
-    trial::{Setup, Trial},
-    workload::Workload,
+use self::{cluster::Cluster, server::Exporters, trial::Trial, workload::Workload};
+use super::{
+    server::Server,
+    system::{Installation, System},
 };
-use super::system::{Installation, System};
 use crate::{
     duration, print_line,
     table::{Table, format_number},
 };
+
+/// A value of `--systems`.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum Setup {
+    /// `prometheus` in the PATH.
+    Prometheus,
+    /// `pleiades all`.
+    Pleiades,
+    /// Three discoverers, three ingesters with two copies, a querier and a ruler.
+    Cluster,
+}
 
 /// Arguments of `bench kubernetes`.
 #[derive(Clone, Debug, clap::Args)]
@@ -76,8 +82,12 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     let workload = Workload::load(&args.rules, &args.dashboards, work.path())?;
     let mut systems = Vec::new();
     for setup in &args.systems {
-        let installed = Installation::find(setup.system(), args.pleiades.as_deref());
-        systems.push((*setup, installed.await?));
+        let find = |system| Installation::find(system, args.pleiades.as_deref());
+        systems.push(match setup {
+            Setup::Prometheus => Server::Single(find(System::Prometheus).await?),
+            Setup::Pleiades => Server::Single(find(System::Pleiades).await?),
+            Setup::Cluster => Server::Cluster(find(System::Pleiades).await?),
+        });
     }
     let cluster = Cluster {
         n_nodes: args.nodes.get(),
@@ -94,20 +104,18 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         n_rounds: args.rounds,
     };
     let mut columns = Vec::new();
-    for (setup, installed) in &systems {
-        let name = setup.name(installed);
-        print_line(&format!("{name} …"));
-        let costs = trial.run(*setup, installed, work.path()).await;
+    for server in &systems {
+        let costs = trial.run(server, work.path()).await;
         columns.push((
-            name.clone(),
-            costs.with_context(|| format!("measure {name}"))?,
+            server.to_string(),
+            costs.with_context(|| format!("measure {server}"))?,
         ));
     }
     print_line(&table(&columns).to_string());
     let (prometheus, pleiades): (Vec<_>, Vec<_>) =
-        (systems.iter()).partition(|(_, installed)| installed.system == System::Prometheus);
+        (systems.iter()).partition(|server| server.system() == System::Prometheus);
     match prometheus.first() {
-        Some((_, prometheus)) if !pleiades.is_empty() => {
+        Some(prometheus) if !pleiades.is_empty() => {
             equality::check(prometheus, &pleiades, &workload, work.path()).await
         }
         _ => Ok(()),

@@ -1,49 +1,34 @@
 //! Starts a system with the settings that a long history needs.
-use std::{fmt, path::Path};
+use std::path::Path;
 
 use crate::bench::{
     receiver::{NO_TARGETS, Receiver},
-    system::{Installation, System},
+    server::Server,
+    system::System,
 };
 
 /// The retention of all systems.
 pub(super) const RETENTION_DAYS: u16 = 3650;
 
-/// A system and the way in which it runs.
-#[derive(Debug)]
-pub(super) enum Server {
-    /// One process.
-    Single(Installation),
-    /// Three ingesters of Pleiades with two replicas.
-    Cluster(Installation),
-}
-
-impl Server {
-    pub(super) fn system(&self) -> System {
-        let (Self::Single(installed) | Self::Cluster(installed)) = self;
-        installed.system
-    }
-
-    /// Starts the server on its data in `work`, and waits until it is ready.
-    pub(super) async fn start(&self, work: &Path) -> anyhow::Result<Receiver> {
-        let retention = match self.system() {
-            System::Pleiades | System::Prometheus => "--storage.tsdb.retention.time",
-            System::VictoriaMetrics => "-retentionPeriod",
-        };
-        let retention = format!("{retention}={RETENTION_DAYS}d");
-        let mut query_flags = raised_limits(self.system()).to_vec();
-        query_flags.extend(self.system().flag_against_cache());
-        match self {
-            Self::Single(installed) => {
-                query_flags.push(&retention);
-                Receiver::start_with(installed, work, NO_TARGETS, &query_flags).await
-            }
-            Self::Cluster(installed) => {
-                let mut flags = vec![format!("--ingester-arg={retention}")];
-                flags.extend(query_flags.iter().map(|f| format!("--querier-arg={f}")));
-                let flags = Vec::from_iter(flags.iter().map(String::as_str));
-                Receiver::start_cluster(installed, work, NO_TARGETS, &flags).await
-            }
+/// Starts the server on its data in `work`, and waits until it is ready.
+pub(super) async fn start(server: &Server, work: &Path) -> anyhow::Result<Receiver> {
+    let retention = match server.system() {
+        System::Pleiades | System::Prometheus => "--storage.tsdb.retention.time",
+        System::VictoriaMetrics => "-retentionPeriod",
+    };
+    let retention = format!("{retention}={RETENTION_DAYS}d");
+    let mut query_flags = raised_limits(server.system()).to_vec();
+    query_flags.extend(server.system().flag_against_cache());
+    match server {
+        Server::Single(installed) => {
+            query_flags.push(&retention);
+            Receiver::start_with(installed, work, NO_TARGETS, &query_flags).await
+        }
+        Server::Cluster(installed) => {
+            let mut flags = vec![format!("--ingester-arg={retention}")];
+            flags.extend(query_flags.iter().map(|f| format!("--querier-arg={f}")));
+            let flags = Vec::from_iter(flags.iter().map(String::as_str));
+            Receiver::start_cluster(installed, work, NO_TARGETS, &flags).await
         }
     }
 }
@@ -57,14 +42,5 @@ fn raised_limits(system: System) -> &'static [&'static str] {
             "-search.maxSamplesPerQuery=100000000000",
             "-search.maxQueryDuration=30m",
         ],
-    }
-}
-
-impl fmt::Display for Server {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Single(installed) => write!(f, "{} {}", installed.system, installed.version),
-            Self::Cluster(_) => f.write_str("cluster with two copies"),
-        }
     }
 }

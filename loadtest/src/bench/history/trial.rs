@@ -9,9 +9,9 @@ use anyhow::{Context as _, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::Value;
 
-use super::{panels::Panel, server::Server, workload::Workload};
+use super::{panels::Panel, server::start, workload::Workload};
 use crate::{
-    bench::{receiver::Receiver, system::System},
+    bench::{receiver::Receiver, server::Server, system::System},
     table::Costs,
     usage::disk_bytes,
 };
@@ -60,7 +60,7 @@ impl Answer {
 impl Trial<'_> {
     pub(super) async fn run(&self, server: &Server) -> anyhow::Result<Outcome> {
         // A cluster must be stopped after an error too, or its members would remain.
-        let receiver = server.start(self.work).await?;
+        let receiver = start(server, self.work).await?;
         let costs = self.fill(server.system(), &receiver).await;
         let stopped = receiver.stop().await;
         let (mut costs, data) = (costs?, stopped?);
@@ -68,7 +68,7 @@ impl Trial<'_> {
         costs.push(("bytes / sample", bytes / self.workload.n_samples() as f64));
 
         let started = Instant::now();
-        let receiver = server.start(self.work).await?;
+        let receiver = start(server, self.work).await?;
         costs.push(("ready after a restart, ms", millis(started.elapsed())));
         let outcome = self.query(server, &receiver, costs).await;
         let stopped = receiver.stop().await;

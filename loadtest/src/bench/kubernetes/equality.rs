@@ -11,7 +11,7 @@ use serde_json::json;
 use super::{
     cluster::Cluster,
     server::Exporters,
-    trial::{Setup, rule_groups},
+    trial::{rule_groups, start},
     workload::Workload,
 };
 use crate::{
@@ -19,7 +19,7 @@ use crate::{
     bench::{
         agreement::{EQUAL, compare},
         receiver::{NO_TARGETS, Receiver},
-        system::Installation,
+        server::Server,
     },
     compare::Query,
     now, print_line,
@@ -30,22 +30,22 @@ const CLUSTER: Cluster = Cluster {
     pod_lifetime: Millis::from_seconds(120),
 };
 const INTERVAL: Millis = Millis::from_seconds(3);
-/// The time whose samples are compared.
+/// The length of the time range that is compared.
 const SPAN: Millis = Millis::from_seconds(36);
-/// After this time, no sample for the span is expected: cAdvisor's are up to 10 s old when they are scraped.
+/// How long the check waits for the last samples of that range. Those of cAdvisor are up to 10 s old when they are scraped.
 const DELAY: Millis = Millis::from_seconds(18);
 
 /// Prints how many results of `others` equal those of `prometheus`, and fails if any does not.
 pub(super) async fn check(
-    prometheus: &Installation,
-    others: &[&(Setup, Installation)],
+    prometheus: &Server,
+    others: &[&Server],
     workload: &Workload,
     work: &Path,
 ) -> anyhow::Result<()> {
     let (folder, mut systems) = (tempfile::tempdir_in(work)?, Vec::new());
     let mut result = async {
-        for (setup, installed) in others {
-            systems.push(setup.start(installed, folder.path(), NO_TARGETS).await?);
+        for server in others {
+            systems.push(start(server, folder.path(), NO_TARGETS).await?);
         }
         let exporters = Exporters::start(CLUSTER).await?;
         let mut config = exporters.config(INTERVAL, &workload.rule_files);
@@ -57,12 +57,7 @@ pub(super) async fn check(
             .map(|url| anyhow::Ok(json!({"url": url?.to_string(), "queue_config": queue})))
             .collect::<Result<_, _>>()?;
         let config = config.to_string();
-        systems.insert(
-            0,
-            Setup::Prometheus
-                .start(prometheus, folder.path(), &config)
-                .await?,
-        );
+        systems.insert(0, start(prometheus, folder.path(), &config).await?);
         tokio::time::sleep((SPAN + DELAY).to_std()).await;
         compare_all(&systems[0], &systems[1..], workload, now() - DELAY).await
     }

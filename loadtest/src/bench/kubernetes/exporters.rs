@@ -96,10 +96,16 @@ pub(super) fn kubelet(page: &mut Page, node: u32) {
     }
 }
 
-pub(super) fn cadvisor(page: &mut Page, cluster: Cluster, node: u32, at: Timestamp) {
+pub(super) fn cadvisor(
+    page: &mut Page,
+    cluster: Cluster,
+    node: u32,
+    since: Timestamp,
+    at: Timestamp,
+) {
     for pod in cluster.pods(node, at) {
         let age = (at - pod.started).as_millis();
-        page.set_times(pod.started, at - Millis::new(age % HOUSEKEEPING));
+        page.set_times(pod.started, since.max(at - Millis::new(age % HOUSEKEEPING)));
         for container in CONTAINERS {
             let name = format!("{}{container}", pod.uid);
             let id = format!(

@@ -9,7 +9,7 @@ const BOUNDS: [f64; 23] = [
     0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0,
     10.0, 15.0, 20.0, 30.0, 45.0, 60.0,
 ];
-/// The age of counters whose process has no start of its own.
+/// Counters that belong to no pod are reset at multiples of this time.
 const MAX_AGE: Millis = Millis::from_seconds(365 * 86_400);
 
 /// Names and values, which need no escaping.
@@ -18,11 +18,11 @@ pub(super) type Pairs<'p> = [(&'p str, &'p str)];
 /// A page in the text format.
 pub(super) struct Page {
     text: String,
-    /// The time of the next values.
+    /// The time for which values are computed.
     at: Timestamp,
-    /// When their counters were zero.
+    /// The time at which counters were zero.
     started: Timestamp,
-    /// The labels of the next series, each followed by a comma.
+    /// The labels that are added to every series, each followed by a comma.
     common: String,
     has_timestamps: bool,
 }
@@ -38,13 +38,13 @@ impl Page {
         }
     }
 
-    /// Gives `labels` to the next series.
+    /// Adds `labels` to all series that are written from now on.
     pub(super) fn set_labels(&mut self, labels: &Pairs<'_>) {
         self.common.clear();
         write_pairs(&mut self.common, labels);
     }
 
-    /// Makes the next series those of a process that has `started`, with the explicit timestamp `at`.
+    /// From now on, writes the explicit timestamp `at`, and counters that were zero at `started`.
     pub(super) fn set_times(&mut self, started: Timestamp, at: Timestamp) {
         (self.started, self.at, self.has_timestamps) = (started, at.max(started), true);
     }
@@ -90,7 +90,7 @@ impl Page {
         let (start, text) = (self.text.len(), &mut self.text);
         text.extend([name, "{", &self.common]);
         write_pairs(text, labels);
-        // The last comma, or the brace of a series without labels.
+        // Removes the last comma, or the opening brace if there are no labels.
         if text.pop() == Some(',') {
             text.push('}');
         }

@@ -1,5 +1,10 @@
 //! Serves the exporters of a cluster on loopback, and describes them as scrape jobs.
-use std::{io::Write as _, net::SocketAddr, path::PathBuf};
+use std::{
+    io::Write as _,
+    net::SocketAddr,
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+};
 
 use axum::{
     Router,
@@ -62,11 +67,12 @@ impl Job {
         }
     }
 
-    fn page(self, cluster: Cluster, target: u32, at: Timestamp) -> String {
+    /// Returns the page at the time `at`. No timestamp precedes `since`, because Prometheus does not forward samples from before its start.
+    fn page(self, cluster: Cluster, target: u32, since: Timestamp, at: Timestamp) -> String {
         let mut page = Page::new(at);
         match self {
             Self::Apiserver => exporters::apiserver(&mut page),
-            Self::Cadvisor => exporters::cadvisor(&mut page, cluster, target, at),
+            Self::Cadvisor => exporters::cadvisor(&mut page, cluster, target, since, at),
             Self::KubeStateMetrics => exporters::kube_state_metrics(&mut page, cluster, at),
             Self::Kubelet => exporters::kubelet(&mut page, target),
             Self::NodeExporter => exporters::node_exporter(&mut page),
@@ -80,7 +86,9 @@ impl Exporters {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let (address, mut server) = (listener.local_addr()?, JoinSet::new());
         let router = Router::new().route("/{job}/{target}", get(serve));
-        server.spawn(axum::serve(listener, router.with_state(cluster)).into_future());
+        server.spawn(
+            axum::serve(listener, router.with_state((cluster, Arc::default()))).into_future(),
+        );
         Ok(Self {
             cluster,
             address,
@@ -115,12 +123,13 @@ pub(super) fn n_targets(cluster: Cluster) -> usize {
 }
 
 async fn serve(
-    State(cluster): State<Cluster>,
+    State((cluster, first_scrape)): State<(Cluster, Arc<OnceLock<Timestamp>>)>,
     Path((job, target)): Path<(Job, u32)>,
 ) -> Result<impl IntoResponse, StatusCode> {
+    let since = *first_scrape.get_or_init(now);
     let compressed = tokio::task::spawn_blocking(move || {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        encoder.write_all(job.page(cluster, target, now()).as_bytes())?;
+        encoder.write_all(job.page(cluster, target, since, now()).as_bytes())?;
         encoder.finish()
     });
     let Ok(Ok(body)) = compressed.await else {
@@ -146,7 +155,8 @@ mod tests {
             pod_lifetime: Millis::from_seconds(3600),
         };
         let n_series = Job::ALL.map(|job| {
-            let page = job.page(cluster, 0, Timestamp::from_millis(1_795_000_000_000));
+            let at = Timestamp::from_millis(1_795_000_000_000);
+            let page = job.page(cluster, 0, at, at);
             let series = BTreeSet::from_iter(page.lines().map(|line| line.split(' ').next()));
             assert_eq!(series.len(), page.lines().count(), "{job:?}");
             series.len() * job.targets(cluster).len()

@@ -16,10 +16,7 @@ use super::{
 };
 use crate::{
     api,
-    bench::{
-        receiver::Receiver,
-        system::{Installation, System},
-    },
+    bench::{receiver::Receiver, server::Server},
     compare::{Client, Query},
     now, print_line,
     usage::Usage,
@@ -30,44 +27,15 @@ const N_MEASURED: u32 = 3;
 /// The range and the step of all panels.
 pub(super) const RANGE: (Millis, Millis) = (Millis::from_seconds(3600), Millis::from_seconds(30));
 
-/// A system and the way in which it runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Setup {
-    /// `prometheus` in the PATH.
-    Prometheus,
-    /// `pleiades all`.
-    Pleiades,
-    /// Three discoverers, three ingesters with two copies, a querier and a ruler.
-    Cluster,
-}
-
-impl Setup {
-    pub(super) fn system(self) -> System {
-        match self {
-            Self::Prometheus => System::Prometheus,
-            Self::Pleiades | Self::Cluster => System::Pleiades,
-        }
-    }
-
-    pub(super) fn name(self, installed: &Installation) -> String {
-        match self {
-            Self::Prometheus => format!("Prometheus {}", installed.version),
-            Self::Pleiades => "pleiades all".to_owned(),
-            Self::Cluster => "cluster with two copies".to_owned(),
-        }
-    }
-
-    /// Starts the system with `config` in the new directory `folder`.
-    pub(super) async fn start(
-        self,
-        installed: &Installation,
-        folder: &Path,
-        config: &str,
-    ) -> anyhow::Result<Receiver> {
-        match self {
-            Self::Cluster => Receiver::start_local(installed, folder, config, &[]).await,
-            _ => Receiver::start_with(installed, folder, config, &[]).await,
-        }
+/// Starts `server` with `config` in the new directory `folder`.
+pub(super) async fn start(
+    server: &Server,
+    folder: &Path,
+    config: &str,
+) -> anyhow::Result<Receiver> {
+    match server {
+        Server::Single(installed) => Receiver::start_with(installed, folder, config, &[]).await,
+        Server::Cluster(installed) => Receiver::start_local(installed, folder, config, &[]).await,
     }
 }
 
@@ -84,13 +52,13 @@ impl Trial<'_> {
     /// Returns the costs of a system, with their names.
     pub(super) async fn run(
         &self,
-        setup: Setup,
-        installed: &Installation,
+        server: &Server,
         work: &Path,
     ) -> anyhow::Result<Vec<(String, f64)>> {
         let folder = tempfile::tempdir_in(work)?;
         // A cluster must be stopped after an error too, or its members would remain.
-        let system = setup.start(installed, folder.path(), &self.config).await?;
+        let system = start(server, folder.path(), &self.config).await?;
+        print_line(&format!("{server} at {} …", system.client.uri("/")?));
         let costs = self.measure(&system).await;
         system.stop().await.and(costs)
     }

@@ -39,7 +39,15 @@ impl Workload {
         let mut rule_files = Vec::new();
         for (number, file) in files(rules, &["yml", "yaml"])?.iter().enumerate() {
             let copy = work.join(format!("rules-{number}.yml"));
-            fs::copy(file, &copy).with_context(|| format!("copy {}", file.display()))?;
+            let text =
+                fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
+            // Prometheus refuses this field of Thanos and Pleiades.
+            let is_common =
+                |line: &&str| !line.trim_start().starts_with("partial_response_strategy:");
+            fs::write(
+                &copy,
+                String::from_iter(text.split_inclusive('\n').filter(is_common)),
+            )?;
             rule_files.push(copy);
         }
         let dashboards = files(dashboards, &["json"])?.into_iter().map(|file| {
