@@ -1,4 +1,5 @@
 //! Label sets.
+mod buffer;
 mod encoded;
 mod pair_list;
 
@@ -6,7 +7,10 @@ use std::{cmp::Ordering, fmt, sync::Arc};
 
 use xxhash_rust::xxh3::Xxh3Default;
 
-pub use self::pair_list::PairList;
+pub use self::{
+    buffer::{BufferedLabels, LabelsBuffer},
+    pair_list::PairList,
+};
 use crate::Fingerprint;
 use crate::quote::quote;
 
@@ -90,6 +94,7 @@ impl Labels {
     }
 
     /// Returns the value of the label `name`.
+    #[inline]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.iter().find(|(n, _)| *n == name).map(|(_, v)| v)
     }
@@ -115,10 +120,17 @@ impl Labels {
     }
 
     /// Returns the labels for whose names `keep` returns true.
-    pub fn filtered(&self, mut keep: impl FnMut(&str) -> bool) -> Self {
-        let mut kept = Vec::with_capacity(self.len());
-        kept.extend(self.iter().filter(|(n, _)| keep(n)));
-        Self::from_sorted(kept.into_iter())
+    pub fn filtered(&self, keep: impl FnMut(&str) -> bool) -> Self {
+        LabelsBuffer::build(|buffer| buffer.filter(self, usize::MAX, keep))
+    }
+
+    /// Returns the labels whose names `keep` accepts, overridden by `new`, whose names must strictly ascend. An empty value removes a label.
+    pub fn edited<'n>(
+        &self,
+        keep: impl FnMut(&str) -> bool,
+        new: impl IntoIterator<Item = (&'n str, &'n str)>,
+    ) -> Self {
+        LabelsBuffer::build(|buffer| buffer.edit(self, keep, new.into_iter()))
     }
 
     /// Returns the set without the label `name`.
@@ -128,14 +140,19 @@ impl Labels {
 
     /// Returns the set without the name of the metric.
     pub fn without_metric_name(&self) -> Self {
-        self.without(METRIC_NAME)
+        let mut pairs = self.iter();
+        match pairs.next() {
+            Some((METRIC_NAME, _)) => {
+                LabelsBuffer::build(|buffer| buffer.set(pairs.left, pairs.rest))
+            }
+            Some((first, _)) if first < METRIC_NAME => self.without(METRIC_NAME),
+            _ => self.clone(),
+        }
     }
 
     /// Returns the set with `name` set to `value`. An empty value removes the label.
     pub fn with(&self, name: &str, value: &str) -> Self {
-        let mut builder = self.to_builder();
-        builder.set(name, value);
-        builder.build()
+        self.edited(|_| true, [(name, value)])
     }
 
     /// Returns the fingerprint of the set.

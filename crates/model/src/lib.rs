@@ -40,8 +40,8 @@ pub use exemplar::Exemplar;
 pub use histogram::{Histogram, ResetHint};
 pub use kahan::KahanSum;
 pub use labels::{
-    BUCKET_LABEL, INSTANCE_LABEL, JOB_LABEL, Labels, LabelsBuilder, METRIC_NAME, PairList, Pairs,
-    QUANTILE_LABEL,
+    BUCKET_LABEL, BufferedLabels, INSTANCE_LABEL, JOB_LABEL, Labels, LabelsBuffer, LabelsBuilder,
+    METRIC_NAME, PairList, Pairs, QUANTILE_LABEL,
 };
 pub use matcher::{MatchOp, Matcher, MatcherError};
 pub use metadata::{Metadata, MetricType};

@@ -16,6 +16,7 @@ pub(crate) mod functions;
 mod grid;
 mod histogram_accumulator;
 mod histogram_stats;
+mod label_map;
 mod mean;
 mod merge;
 mod parallel;
@@ -38,7 +39,7 @@ use crate::{
     ast::Span,
     error::EvalError,
     plan::{
-        Plan, QueryOptions,
+        Plan,
         tree::{ScalarOp, VectorOp},
     },
     source::Source,
@@ -123,7 +124,6 @@ pub fn evaluate_with<'a>(
 /// The state of one evaluation.
 struct Evaluator<'a> {
     source: &'a dyn Source,
-    options: &'a QueryOptions,
     plan: &'a Plan,
     check: &'a Check<'a>,
     /// The size of the largest column so far in bytes.
@@ -147,7 +147,6 @@ impl<'a> Evaluator<'a> {
     ) -> Self {
         Self {
             source,
-            options: &plan.options,
             plan,
             check,
             largest_column: Cell::new(0),
@@ -174,7 +173,7 @@ impl<'a> Evaluator<'a> {
             VectorOp::SampleTimestamps(select) => {
                 self.select_unnamed(select, grid, SampleField::Timestamp, sink)
             }
-            VectorOp::StartTimestamps(_) if !self.options.start_timestamps => Ok(()),
+            VectorOp::StartTimestamps(_) if !self.plan.options.start_timestamps => Ok(()),
             VectorOp::StartTimestamps(select) => {
                 self.select_unnamed(select, grid, SampleField::StartTimestamp, sink)
             }
@@ -324,7 +323,7 @@ impl<'a> Evaluator<'a> {
     fn set_samples(&self, n: usize) -> EvalResult {
         self.current_samples.set(n);
         self.peak_samples.set(self.peak_samples.get().max(n));
-        if n > self.options.max_samples {
+        if n > self.plan.options.max_samples {
             Err(EvalError::TooManySamples)
         } else {
             Ok(())

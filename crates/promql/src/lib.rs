@@ -35,6 +35,6 @@ pub use parser::{
     MAX_HEIGHT, MAX_PATTERN_BYTES, Options, ParseError, ParseErrorKind, parse, parse_selector,
     parse_with, parses_quickly,
 };
-pub use plan::{Cut, Part, Plan, QueryOptions, plan};
+pub use plan::{Cut, Part, Plan, QueryOptions, ResultOrder, plan};
 pub use position::Position;
 pub use value::{QueryValue, VectorSample};

@@ -83,6 +83,17 @@ pub struct Part {
     pub depth: usize,
 }
 
+/// The order of the series of a result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ResultOrder {
+    /// Sorted by labels.
+    ByLabels,
+    /// As `sort`, `topk` and the like have left them in an instant query.
+    ByOperators,
+    /// Any order.
+    Unspecified,
+}
+
 /// A query that is ready to be evaluated over a source of its selections.
 #[derive(Clone, Debug)]
 pub struct Plan {
@@ -102,6 +113,8 @@ pub struct Plan {
     pub cuts: Vec<Cut>,
     /// True if the result at a step depends only on samples up to that step, and not on the range of the query.
     pub has_independent_steps: bool,
+    /// The order of the result. A caller that needs none saves time by changing it.
+    pub order: ResultOrder,
     /// The settings.
     pub options: QueryOptions,
     /// The number of selectors that read each selection.
@@ -140,6 +153,10 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
         has_subquery: planner.has_subquery,
         n_pattern_bytes: planner.n_pattern_bytes + n_matcher_bytes,
         parts: planner.parts,
+        order: match &root {
+            Root::Vector(op) if !has_steps && op.is_ordered() => ResultOrder::ByOperators,
+            _ => ResultOrder::ByLabels,
+        },
         options: *options,
         root,
     })

@@ -84,7 +84,7 @@ impl Evaluator<'_> {
         let mut may_overflow = false;
         let add = |group: &mut GroupAccumulator<A>, series: &EvalSeries, notes: &mut Notes| {
             // With `NameRemoval::Optional`, a series may still have a name that annotations must not mention.
-            let has_name = self.options.delayed_name_removal || !series.drop_name;
+            let has_name = self.plan.options.delayed_name_removal || !series.drop_name;
             let name = has_name.then(|| series.labels.metric_name());
             may_overflow |= is_divided && is_sum && series.column.has_finite_above(MAX_SUMMAND);
             group.add(&series.column, name.unwrap_or_default(), notes)
@@ -135,7 +135,7 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         self.set_samples(baseline)?;
-        for group in groups.into_sorted() {
+        for group in groups.into_ordered(self.plan.order) {
             let mut notes = Notes::default();
             let column = into_column(group.state, &mut notes);
             self.annotate_all(notes, &call.arg_span);

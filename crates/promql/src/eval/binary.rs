@@ -96,8 +96,12 @@ impl Evaluator<'_> {
             }
             results
         };
-        let mut names = drops_name(*op, *return_bool)
-            .then(|| NameRemover::new(vector.has_one_name(), self.options.delayed_name_removal));
+        let mut names = drops_name(*op, *return_bool).then(|| {
+            NameRemover::new(
+                vector.has_one_name(),
+                self.plan.options.delayed_name_removal,
+            )
+        });
         self.vector(vector, grid, &mut |mut series: EvalSeries| {
             self.update(&mut series.column, |column| {
                 if column.has_histograms() || op.is_trim() {

@@ -4,6 +4,7 @@ use std::{borrow::Cow, ops::Range, sync::Arc};
 use model::{Histogram, Labels, Value};
 
 use super::{EvalResult, step_set::StepSet, step_vec::StepVec};
+use crate::error::EvalError;
 
 /// Columns that span more steps than this are charged for steps without a value too, see [`Column::size`].
 const HUGE_GRID: usize = 20_000;
@@ -257,11 +258,24 @@ impl Column {
         });
     }
 
-    /// Adds the values of `other`, or returns false if some step has a value in both columns.
-    pub(crate) fn merge(&mut self, other: &Self) -> bool {
-        if self.steps().overlaps(&other.steps()) {
-            return false;
+    /// Adds the values of `other`.
+    ///
+    /// # Errors
+    /// [`EvalError::DuplicateLabelset`] if some step has a value in both columns.
+    pub(crate) fn merge(&mut self, other: Self) -> EvalResult {
+        if self.is_empty() {
+            *self = other;
+            return Ok(());
         }
+        if self.steps().overlaps(&other.steps()) {
+            return Err(EvalError::DuplicateLabelset);
+        }
+        self.add_other_steps(&other);
+        Ok(())
+    }
+
+    /// Adds the values of `other`, which must have none at the steps of this column.
+    pub(crate) fn add_other_steps(&mut self, other: &Self) {
         self.floats.cover(other.float_steps.span(), 0.0);
         for (i, value) in other.floats() {
             self.floats[i] = value;
@@ -270,7 +284,6 @@ impl Column {
         for (i, histogram) in other.histograms() {
             self.set_histogram(i, Arc::clone(histogram));
         }
-        true
     }
 
     /// Returns a column of `len` steps that all have the value of the first step.

@@ -1,10 +1,14 @@
 //! Drops metric names and makes sure that the label sets of a result are unique.
 use std::hash::BuildHasher;
 
-use foldhash::{HashMap, HashSet, quality::FixedState};
+use foldhash::{HashSet, quality::FixedState};
 use model::{Labels, METRIC_NAME};
 
-use super::{EvalResult, Sink, column::EvalSeries};
+use super::{
+    EvalResult, Sink,
+    column::{Column, EvalSeries},
+    label_map::LabelMap,
+};
 use crate::error::EvalError;
 
 /// Labels that describe the scraped metric and do not apply to values computed from it.
@@ -28,10 +32,10 @@ pub(crate) fn has_type_or_unit(labels: &Labels) -> bool {
 
 /// Returns the labels without the metric's name, type and unit.
 pub(crate) fn without_metadata(labels: &Labels) -> Labels {
-    if labels.iter().any(|(name, _)| is_metadata_label(name)) {
+    if has_type_or_unit(labels) {
         labels.filtered(|name| !is_metadata_label(name))
     } else {
-        labels.clone()
+        labels.without_metric_name()
     }
 }
 
@@ -58,8 +62,8 @@ impl UniqueLabels {
 /// Collects series and merges those with equal labels.
 #[derive(Debug, Default)]
 pub(crate) struct SeriesMerger {
-    indexes: HashMap<Labels, usize>,
-    series: Vec<EvalSeries>,
+    /// The [`EvalSeries::drop_name`] and the column of each series.
+    series: LabelMap<(bool, Column)>,
 }
 
 impl SeriesMerger {
@@ -68,32 +72,29 @@ impl SeriesMerger {
     /// # Errors
     /// [`EvalError::DuplicateLabelset`] if a series with the same labels has a value at the same step.
     pub(crate) fn add(&mut self, series: EvalSeries) -> EvalResult {
-        if let Some(index) = self.indexes.get(&series.labels) {
-            return if self.series[*index].column.merge(&series.column) {
-                Ok(())
-            } else {
-                Err(EvalError::DuplicateLabelset)
-            };
-        }
-        self.indexes
-            .insert(series.labels.clone(), self.series.len());
-        self.series.push(series);
-        Ok(())
+        let new = || (series.drop_name, Column::default());
+        let (_, column) = self.series.get_or_insert_with(series.labels, new);
+        column.merge(series.column)
     }
 
     /// Returns the size of all series in samples.
     pub(crate) fn size(&self) -> usize {
-        self.series.iter().map(|s| s.column.size()).sum()
+        self.series.values().map(|(_, column)| column.size()).sum()
     }
 
     /// Returns the merged series, in the order in which their labels were first added.
-    pub(crate) fn into_series(self) -> Vec<EvalSeries> {
-        self.series
+    pub(crate) fn into_series(self) -> impl Iterator<Item = EvalSeries> {
+        let entries = self.series.into_entries().into_iter();
+        entries.map(|(labels, (drop_name, column))| EvalSeries {
+            labels,
+            drop_name,
+            column,
+        })
     }
 
     /// Sends the merged series to `sink`, in the order in which their labels were first added.
     pub(crate) fn send_to(self, sink: &mut Sink<'_>) -> EvalResult {
-        self.series.into_iter().try_for_each(sink)
+        self.into_series().try_for_each(sink)
     }
 }
 

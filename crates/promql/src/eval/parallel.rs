@@ -39,7 +39,7 @@ impl Evaluator<'_> {
         let n_values = size.n_samples + size.n_series.saturating_mul(n_steps + SERIES_OVERHEAD);
         let n_threads = (n_values / SAMPLES_PER_THREAD)
             .min(size.n_parts)
-            .clamp(1, self.options.threads.get());
+            .clamp(1, self.plan.options.threads.get());
         if n_threads == 1 {
             let mut state = new_state();
             return (0..size.n_parts).try_for_each(|part| {

@@ -15,7 +15,7 @@ use crate::{
     ast::Edges,
     error::EvalError,
     plan::{
-        Plan,
+        Plan, ResultOrder,
         tree::{MatrixOp, Root, SampleSource, VectorOp},
     },
     value::{QueryValue, VectorSample},
@@ -57,10 +57,10 @@ impl Evaluator<'_> {
             list.push(series);
             Ok(())
         })?;
-        if self.options.delayed_name_removal {
+        if self.plan.options.delayed_name_removal {
             list = drop_marked_names(list)?;
         }
-        if !plan.is_instant() || !op.is_ordered() {
+        if plan.order == ResultOrder::ByLabels {
             list.sort_by(|a, b| a.labels.cmp(&b.labels));
         }
         Ok(if plan.is_instant() {
@@ -135,7 +135,7 @@ fn drop_marked_names(list: Vec<EvalSeries>) -> Result<Vec<EvalSeries>, EvalError
         }
         merger.add(series)?;
     }
-    Ok(merger.into_series())
+    Ok(merger.into_series().collect())
 }
 
 /// Returns the floats of a column as samples.

@@ -34,7 +34,7 @@ impl Evaluator<'_> {
         field: SampleField,
         sink: &mut Sink<'_>,
     ) -> EvalResult {
-        let mut names = NameRemover::new(select.one_name, self.options.delayed_name_removal);
+        let mut names = NameRemover::new(select.one_name, self.plan.options.delayed_name_removal);
         self.select_latest(select, grid, field, &mut |series| names.add(series, sink))?;
         names.finish(sink)
     }

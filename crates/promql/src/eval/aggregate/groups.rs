@@ -1,22 +1,18 @@
 //! Maps series to the groups of an aggregation.
-use std::hash::{BuildHasher as _, Hasher as _};
+use model::{Labels, LabelsBuffer};
 
-use foldhash::{HashMap, HashMapExt as _, quality::FixedState};
-use model::{Labels, METRIC_NAME};
-use smallvec::SmallVec;
-
-use crate::{ast::Grouping, eval::merge::is_metadata_label};
+use crate::{
+    ast::Grouping,
+    eval::{
+        label_map::{LabelMap, group_key},
+        merge::is_metadata_label,
+    },
+    plan::ResultOrder,
+};
 
 /// Returns the labels of the group that a series with `labels` belongs to.
 pub(super) fn group_labels(grouping: &Grouping, labels: &Labels) -> Labels {
-    labels.filtered(|name| is_group_label(grouping, name))
-}
-
-fn is_group_label(grouping: &Grouping, name: &str) -> bool {
-    match grouping {
-        Grouping::By(names) => names.iter().any(|n| n == name),
-        Grouping::Without(names) => name != METRIC_NAME && names.iter().all(|n| n != name),
-    }
+    group_key(grouping, labels, &mut LabelsBuffer::default()).to_labels()
 }
 
 /// Returns whether series are grouped regardless of the metric's name, type and unit.
@@ -27,11 +23,11 @@ pub(super) fn ignores_metadata(grouping: &Grouping) -> bool {
     }
 }
 
-/// The groups of an aggregation, each with a state of type `G`, in the order of their first series.
+/// The groups of an aggregation, each with a state of type `G`.
 pub(super) struct Groups<G> {
-    /// Indexes into `list` by the hash of the group's labels. On a collision, the hash is incremented.
-    indexes: HashMap<u64, usize>,
-    pub(super) list: Vec<Group<G>>,
+    /// The [`Group::drop_name`] and the state of each group.
+    states: LabelMap<(bool, G)>,
+    buffer: LabelsBuffer,
 }
 
 /// A group and its state.
@@ -45,8 +41,8 @@ pub(super) struct Group<G> {
 impl<G> Groups<G> {
     pub(super) fn new() -> Self {
         Self {
-            indexes: HashMap::new(),
-            list: Vec::new(),
+            states: LabelMap::default(),
+            buffer: LabelsBuffer::default(),
         }
     }
 
@@ -57,14 +53,9 @@ impl<G> Groups<G> {
         drop_name: bool,
         new: impl FnOnce() -> G,
     ) -> &mut G {
-        let hash = hash(labels.iter());
-        self.find_or_insert(
-            hash,
-            |group| *group == labels,
-            || labels.clone(),
-            drop_name,
-            new,
-        )
+        let (is_marked, state) = self.states.get_or_insert_with(labels, || (false, new()));
+        *is_marked |= drop_name;
+        state
     }
 
     /// Returns the state of the group that a series with `labels` belongs to, created by `new` if needed.
@@ -77,65 +68,34 @@ impl<G> Groups<G> {
         drop_name: bool,
         new: impl FnOnce() -> G,
     ) -> &mut G {
-        let n_names = match grouping {
-            Grouping::By(names) => names.len(),
-            Grouping::Without(_) => usize::MAX,
-        };
-        let pairs = labels
-            .iter()
-            .filter(|(name, _)| is_group_label(grouping, name));
-        let pairs: SmallVec<[_; 16]> = pairs.take(n_names).collect();
-        self.find_or_insert(
-            hash(pairs.iter().copied()),
-            |group| group.iter().eq(pairs.iter().copied()),
-            || group_labels(grouping, labels),
-            drop_name,
-            new,
-        )
+        let key = group_key(grouping, labels, &mut self.buffer);
+        let (is_marked, state) = self.states.get_or_insert_with(key, || (false, new()));
+        *is_marked |= drop_name;
+        state
     }
 
-    /// Returns the groups sorted by labels, so that their order does not depend on where their series are stored.
-    pub(super) fn into_sorted(mut self) -> Vec<Group<G>> {
-        self.list.sort_by(|a, b| a.labels.cmp(&b.labels));
-        self.list
+    /// Returns the groups in the order of their first series.
+    pub(super) fn into_list(self) -> impl Iterator<Item = Group<G>> {
+        self.states.into_entries().into_iter().map(Group::of)
     }
 
-    fn find_or_insert(
-        &mut self,
-        mut hash: u64,
-        matches: impl Fn(&Labels) -> bool,
-        labels: impl FnOnce() -> Labels,
-        drop_name: bool,
-        new: impl FnOnce() -> G,
-    ) -> &mut G {
-        let index = loop {
-            match self.indexes.get(&hash) {
-                Some(index) if matches(&self.list[*index].labels) => break *index,
-                Some(_) => hash = hash.wrapping_add(1),
-                None => {
-                    self.indexes.insert(hash, self.list.len());
-                    self.list.push(Group {
-                        labels: labels(),
-                        drop_name: false,
-                        state: new(),
-                    });
-                    break self.list.len() - 1;
-                }
-            }
-        };
-        let group = &mut self.list[index];
-        group.drop_name |= drop_name;
-        &mut group.state
+    /// Returns the groups in an order that does not depend on where their series are stored. They are sorted by labels only if a result
+    /// with `order` may show that.
+    pub(super) fn into_ordered(self, order: ResultOrder) -> impl Iterator<Item = Group<G>> {
+        self.states
+            .into_ordered(order == ResultOrder::ByOperators)
+            .map(Group::of)
     }
 }
 
-fn hash<'l>(labels: impl Iterator<Item = (&'l str, &'l str)>) -> u64 {
-    let mut hasher = FixedState::default().build_hasher();
-    for (name, value) in labels {
-        hasher.write(name.as_bytes());
-        hasher.write(value.as_bytes());
+impl<G> Group<G> {
+    fn of((labels, (drop_name, state)): (Labels, (bool, G))) -> Self {
+        Self {
+            labels,
+            drop_name,
+            state,
+        }
     }
-    hasher.finish()
 }
 
 #[cfg(test)]
@@ -154,8 +114,9 @@ mod tests {
             *groups.of_series(&grouping, &series, false, || 0) += 1;
             let labels = group_labels(&grouping, &series);
             *groups.of_labels(labels.clone(), true, || 0) += 1;
-            let [group] = &groups.list[..] else {
-                panic!("{} groups", groups.list.len());
+            let groups = Vec::from_iter(groups.into_list());
+            let [group] = &groups[..] else {
+                panic!("{} groups", groups.len());
             };
             assert_eq!(
                 (&group.labels, group.drop_name, group.state),

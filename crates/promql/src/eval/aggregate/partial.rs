@@ -111,7 +111,7 @@ impl Evaluator<'_> {
     }
 
     fn write_accumulators<A: Mergeable>(&self, groups: Groups<GroupAccumulator<A>>) -> States {
-        let states = groups.list.into_iter().map(|group| {
+        let states = groups.into_list().map(|group| {
             self.check()?;
             let mut series = PartialSeries {
                 labels: group.labels,
@@ -126,7 +126,7 @@ impl Evaluator<'_> {
 
     fn quantile_states(&self, call: &AggregateCall, grid: Grid) -> States {
         let mut states = Vec::new();
-        for group in self.group_values(call, grid)?.list {
+        for group in self.group_values(call, grid)?.into_list() {
             let mut values = (group.state.iter())
                 .flat_map(|(i, values)| values.iter().map(move |value| (i as u32, *value)))
                 .peekable();

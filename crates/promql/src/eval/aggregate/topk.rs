@@ -5,8 +5,9 @@
 use std::cmp::Ordering;
 
 use model::{Labels, Value};
+use smallvec::SmallVec;
 
-use super::{Groups, group_labels, groups::Group};
+use super::{Groups, groups::Group};
 use crate::{
     annotations::Note,
     eval::{
@@ -62,7 +63,7 @@ impl Ranking {
 /// The best values of one group at one step.
 #[derive(Clone, Default)]
 struct BestValues {
-    list: Vec<RankedValue>,
+    list: SmallVec<[RankedValue; 1]>,
     /// The worst value that the last [`Self::truncate`] kept. Later values that rank behind it cannot win.
     cutoff: Option<RankedValue>,
 }
@@ -94,12 +95,13 @@ impl Evaluator<'_> {
         let baseline = self.current_samples.get();
         let mut candidates: Vec<Candidate> = Vec::new();
         let mut groups: Groups<StepVec<BestValues>> = Groups::new();
+        let mut values: Vec<(usize, f64)> = Vec::new();
         let mut add = |series: EvalSeries| {
-            let labels = group_labels(&call.grouping, &series.labels);
-            let group = groups.of_labels(labels, false, StepVec::default);
+            let group = groups.of_series(&call.grouping, &series.labels, false, StepVec::default);
             group.cover(series.column.span(), BestValues::default());
             let (mut n_released, mut n_new) = (series.column.size(), 0);
-            let mut values: Vec<(usize, f64)> = series.column.floats().collect();
+            values.clear();
+            values.extend(series.column.floats());
             let mut with_histograms = None;
             if series.column.has_histograms() {
                 match ranking.ignores_histograms() {
@@ -120,7 +122,7 @@ impl Evaluator<'_> {
             });
             let compare = |a: &RankedValue, b: &RankedValue| ranking.compare(&candidates, a, b);
             let mut is_among_best = false;
-            for (i, value) in values {
+            for &(i, value) in &values {
                 let (best_values, limit) = (&mut group[i], limits[i]);
                 let ranked = RankedValue { value, candidate };
                 let is_behind = |cutoff: RankedValue| compare(&ranked, &cutoff).is_gt();
@@ -148,7 +150,7 @@ impl Evaluator<'_> {
             self.add_samples(series.column.size())?;
             add(series)
         })?;
-        let mut groups = groups.into_sorted();
+        let mut groups = Vec::from_iter(groups.into_ordered(self.plan.order));
         let compare = |a: &RankedValue, b: &RankedValue| ranking.compare(&candidates, a, b);
         for group in &mut groups {
             for (i, best_values) in group.state.iter_mut() {

@@ -47,7 +47,7 @@ impl Evaluator<'_> {
         let mut groups = MatchGroups::new(&call.matching);
         let mut duplicates = Vec::new();
         self.vector(one, grid, &mut |series| {
-            let group = groups.get_or_insert_with(&series.labels, OneSideGroup::default);
+            let group = groups.get_or_insert_with(&series.labels, OneSideGroup::new);
             if group.steps.overlaps(&series.column.steps()) {
                 duplicates.push(duplicate(group, &series, &call.matching));
             }
@@ -55,13 +55,13 @@ impl Evaluator<'_> {
             group.series.push(series);
             Ok(())
         })?;
-        let mut joiner = Joiner::new(call, self.options.delayed_name_removal);
+        let mut joiner = Joiner::new(call, self.plan.options.delayed_name_removal);
         let mut many_steps = StepSet::default();
         let mut first_error = None;
         self.vector(many, grid, &mut |series| {
             many_steps.union(&series.column.steps());
             let group = if fill_one.is_some() {
-                Some(groups.get_or_insert_with(&series.labels, OneSideGroup::default))
+                Some(groups.get_or_insert_with(&series.labels, OneSideGroup::new))
             } else {
                 groups.get(&series.labels)
             };
@@ -97,14 +97,14 @@ impl Evaluator<'_> {
             return Err(error);
         }
         if let Some(value) = fill_many {
-            for group in &mut groups.list {
+            for group in groups.states.values_mut() {
                 joiner.fill_many(value, group)?;
             }
         }
-        let (merger, notes) = joiner.finish();
+        let (n_samples, mut series, notes) = joiner.finish();
         self.annotate_all(notes, &call.span);
-        self.set_samples(baseline + merger.size())?;
-        merger.send_to(sink)
+        self.set_samples(baseline + n_samples)?;
+        series.try_for_each(|series| series.unless_empty(&mut *sink))
     }
 }
 

@@ -1,6 +1,8 @@
 //! Joins pairs of series and collects the results.
-use foldhash::HashMap;
-use model::{Labels, LabelsBuilder};
+use std::collections::BTreeSet;
+
+use model::Labels;
+use smallvec::SmallVec;
 
 use super::{
     comparison_result, drops_name,
@@ -15,30 +17,70 @@ use crate::{
         EvalResult,
         arithmetic::scalar_operator,
         column::{Column, EvalSeries},
-        merge::{SeriesMerger, without_metadata},
+        label_map::LabelMap,
+        merge::{is_metadata_label, without_metadata},
         step_set::StepSet,
     },
     plan::tree::VectorVectorBinary,
 };
 
 /// A match group of the "one" side.
-#[derive(Default)]
 pub(super) struct OneSideGroup {
-    pub(super) series: Vec<EvalSeries>,
+    pub(super) series: SmallVec<[EvalSeries; 1]>,
     /// The steps at which any of the series has a value.
     pub(super) steps: StepSet,
-    /// The steps at which the group was joined with a series of the "many" side.
-    ///
-    /// One-to-one matching allows one match per step, under the key of the empty label set. Otherwise each label set of
-    /// the result may occur once per step.
-    matched: HashMap<Labels, StepSet>,
+    matched: Matches,
+}
+
+/// The steps at which a match group was joined with a series of the "many" side.
+struct Matches {
+    /// The number of the match group.
+    group: usize,
+    steps: StepSet,
+}
+
+impl OneSideGroup {
+    pub(super) fn new(number: usize) -> Self {
+        Self {
+            series: SmallVec::new(),
+            steps: StepSet::default(),
+            matched: Matches {
+                group: number,
+                steps: StepSet::default(),
+            },
+        }
+    }
+}
+
+/// A series of the result.
+#[derive(Default)]
+struct Joined {
+    column: Column,
+    /// The matches that led to its labels, including those that a comparison has filtered out. Unused in one-to-one matching.
+    matches: SmallVec<[Matches; 1]>,
+}
+
+impl Joined {
+    /// Records that the match group `group` gives this series at `steps`, which it may do once for each step.
+    fn record_match(&mut self, group: usize, steps: StepSet) -> EvalResult {
+        match self.matches.iter_mut().find(|other| other.group == group) {
+            Some(earlier) if earlier.steps.overlaps(&steps) => {
+                return Err(EvalError::AmbiguousGrouping);
+            }
+            Some(earlier) => earlier.steps.union(&steps),
+            None => self.matches.push(Matches { group, steps }),
+        }
+        Ok(())
+    }
 }
 
 /// Applies the operator of a call to pairs of series.
 pub(super) struct Joiner<'c> {
     call: &'c VectorVectorBinary,
-    delayed_name_removal: bool,
-    merger: SeriesMerger,
+    /// The labels that are copied from the "one" side.
+    included: BTreeSet<&'c str>,
+    drops_metadata: bool,
+    results: LabelMap<Joined>,
     notes: StepNotes,
 }
 
@@ -46,15 +88,25 @@ impl<'c> Joiner<'c> {
     pub(super) fn new(call: &'c VectorVectorBinary, delayed_name_removal: bool) -> Self {
         Self {
             call,
-            delayed_name_removal,
-            merger: SeriesMerger::default(),
+            included: call.matching.include.iter().map(String::as_str).collect(),
+            drops_metadata: drops_name(call.op, call.return_bool && !delayed_name_removal),
+            results: LabelMap::default(),
             notes: StepNotes::default(),
         }
     }
 
-    /// Returns the series of the result and the annotations.
-    pub(super) fn finish(self) -> (SeriesMerger, Notes) {
-        (self.merger, self.notes.into_notes())
+    /// Returns the size of the result in samples, its series, some of which may be empty, and the annotations.
+    pub(super) fn finish(self) -> (usize, impl Iterator<Item = EvalSeries>, Notes) {
+        let (results, drop_name) = (self.results.into_entries(), self.call.return_bool);
+        let n_samples = results.iter().map(|(_, joined)| joined.column.size()).sum();
+        let series = results
+            .into_iter()
+            .map(move |(labels, Joined { column, .. })| EvalSeries {
+                labels,
+                drop_name,
+                column,
+            });
+        (n_samples, series, self.notes.into_notes())
     }
 
     /// Joins a series of the "many" side with its match group, or with the fill value where that has none.
@@ -78,9 +130,7 @@ impl<'c> Joiner<'c> {
     pub(super) fn fill_many(&mut self, value: f64, group: &mut OneSideGroup) -> EvalResult {
         for one in &group.series {
             let mut missing = one.column.steps().into_owned();
-            for steps in group.matched.values() {
-                missing.subtract(steps);
-            }
+            missing.subtract(&group.matched.steps);
             if !missing.is_empty() {
                 let many = self.constant_series(&one.labels, &missing, value);
                 self.join_pair(&many, one, &mut group.matched)?;
@@ -101,38 +151,40 @@ impl<'c> Joiner<'c> {
         &mut self,
         many: &EvalSeries,
         one: &EvalSeries,
-        matched: &mut HashMap<Labels, StepSet>,
+        matched: &mut Matches,
     ) -> EvalResult {
         let mut steps = many.column.steps().into_owned();
         steps.intersect(&one.column.steps());
         if steps.is_empty() {
             return Ok(());
         }
-        let labels = self.result_labels(&many.labels, &one.labels);
         let (left, right) = match self.call.matching.cardinality {
             Cardinality::OneToMany => (&one.column, &many.column),
             _ => (&many.column, &one.column),
         };
         let has_histograms = left.has_histograms() || right.has_histograms();
         let column = if has_histograms || self.call.op.is_trim() {
-            let column = self.join_values(left, right, &mut steps);
-            if steps.is_empty() {
-                return Ok(());
-            }
-            self.record_match(matched, &labels, &steps)?;
-            column
+            self.join_values(left, right, &mut steps)
         } else {
-            self.record_match(matched, &labels, &steps)?;
             self.join_floats(left, right, &steps)
         };
+        let is_one_to_one = self.call.matching.cardinality == Cardinality::OneToOne;
+        if is_one_to_one && matched.steps.overlaps(&steps) {
+            return Err(EvalError::ImplicitManyToOne);
+        }
+        matched.steps.union(&steps);
+        if steps.is_empty() || (is_one_to_one && column.is_empty()) {
+            return Ok(());
+        }
+        let labels = self.result_labels(&many.labels, &one.labels);
+        let joined = self.results.get_or_insert_with(labels, Joined::default);
+        if !is_one_to_one {
+            joined.record_match(matched.group, steps)?;
+        }
         if column.is_empty() {
             return Ok(());
         }
-        self.merger.add(EvalSeries {
-            labels,
-            drop_name: self.call.return_bool,
-            column,
-        })
+        joined.column.merge(column)
     }
 
     /// Applies the operator to the floats of two columns.
@@ -186,57 +238,27 @@ impl<'c> Joiner<'c> {
         results
     }
 
-    /// Records that a match group has a result at `steps`.
-    ///
-    /// # Errors
-    /// Fails if the group already has a result at one of the steps, and the cardinality does not allow a second one.
-    fn record_match(
-        &self,
-        matched: &mut HashMap<Labels, StepSet>,
-        labels: &Labels,
-        steps: &StepSet,
-    ) -> EvalResult {
-        let (key, error) = match self.call.matching.cardinality {
-            Cardinality::OneToOne => (Labels::empty(), EvalError::ImplicitManyToOne),
-            _ => (labels.clone(), EvalError::AmbiguousGrouping),
-        };
-        let matched_steps = matched.entry(key).or_default();
-        if matched_steps.overlaps(steps) {
-            return Err(error);
-        }
-        matched_steps.union(steps);
-        Ok(())
-    }
-
     /// Returns the labels of the result.
     ///
     /// Source: `resultMetric` in Prometheus, `promql/engine.go`.
     fn result_labels(&self, many: &Labels, one: &Labels) -> Labels {
-        let VectorVectorBinary {
-            op,
-            matching,
-            return_bool,
-            ..
-        } = self.call;
-        let drops_now = drops_name(*op, false) || (*return_bool && !self.delayed_name_removal);
-        let labels = if drops_now {
-            without_metadata(many)
-        } else {
-            many.clone()
-        };
-        let is_listed = |name: &str| matching.labels.iter().any(|l| l == name);
-        let labels = match (matching.cardinality, matching.on) {
-            (Cardinality::OneToOne, true) => labels.filtered(is_listed),
-            (Cardinality::OneToOne, false) => labels.filtered(|name| !is_listed(name)),
-            _ => labels,
-        };
-        if matching.include.is_empty() {
-            return labels;
+        let matching = &self.call.matching;
+        let keeps_all = matching.cardinality != Cardinality::OneToOne
+            || (!matching.on && matching.labels.is_empty());
+        if keeps_all && self.included.is_empty() {
+            return if self.drops_metadata {
+                without_metadata(many)
+            } else {
+                many.clone()
+            };
         }
-        let mut builder: LabelsBuilder = labels.to_builder();
-        for name in &matching.include {
-            builder.set(name, one.value(name));
-        }
-        builder.build()
+        let keep = |name: &str| {
+            !(self.drops_metadata && is_metadata_label(name))
+                && (keeps_all || matching.labels.iter().any(|l| l == name) == matching.on)
+        };
+        many.edited(
+            keep,
+            self.included.iter().map(|name| (*name, one.value(name))),
+        )
     }
 }

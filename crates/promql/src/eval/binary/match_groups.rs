@@ -1,53 +1,57 @@
 //! Groups the series of two vectors by the labels that they are matched on.
-use foldhash::{HashMap, HashMapExt};
-use model::{Labels, METRIC_NAME};
+use model::{Labels, LabelsBuffer};
 
-use crate::ast::VectorMatching;
+use crate::{
+    ast::{Grouping, VectorMatching},
+    eval::label_map::{LabelMap, group_key},
+};
 
 /// Returns the labels that must be equal on both sides for series to match.
 pub(super) fn match_labels(matching: &VectorMatching, labels: &Labels) -> Labels {
-    let is_listed = |name: &str| matching.labels.iter().any(|l| l == name);
+    group_key(&grouping(matching), labels, &mut LabelsBuffer::default()).to_labels()
+}
+
+fn grouping(matching: &VectorMatching) -> Grouping {
+    let names = matching.labels.clone();
     if matching.on {
-        labels.filtered(is_listed)
+        Grouping::By(names)
     } else {
-        labels.filtered(|name| name != METRIC_NAME && !is_listed(name))
+        Grouping::Without(names)
     }
 }
 
 /// The match groups of an operator, each with a state of type `G`.
-pub(super) struct MatchGroups<'c, G> {
-    matching: &'c VectorMatching,
-    /// Indexes into `list` by the match labels.
-    indexes: HashMap<Labels, usize>,
-    pub(super) list: Vec<G>,
+pub(super) struct MatchGroups<G> {
+    grouping: Grouping,
+    pub(super) states: LabelMap<G>,
+    buffer: LabelsBuffer,
 }
 
-impl<'c, G> MatchGroups<'c, G> {
-    pub(super) fn new(matching: &'c VectorMatching) -> Self {
+impl<G> MatchGroups<G> {
+    pub(super) fn new(matching: &VectorMatching) -> Self {
         Self {
-            matching,
-            indexes: HashMap::new(),
-            list: Vec::new(),
+            grouping: grouping(matching),
+            states: LabelMap::default(),
+            buffer: LabelsBuffer::default(),
         }
     }
 
     /// Returns the group of a series with `labels`, if it exists.
     pub(super) fn get(&mut self, labels: &Labels) -> Option<&mut G> {
-        let index = self.indexes.get(&match_labels(self.matching, labels))?;
-        Some(&mut self.list[*index])
+        self.states
+            .get(&group_key(&self.grouping, labels, &mut self.buffer))
     }
 
-    /// Returns the group of a series with `labels`, created by `new` if needed.
+    /// Returns the group of a series with `labels`. If needed, `new` creates it from its number.
     pub(super) fn get_or_insert_with(
         &mut self,
         labels: &Labels,
-        new: impl FnOnce() -> G,
+        new: impl FnOnce(usize) -> G,
     ) -> &mut G {
-        let match_labels = match_labels(self.matching, labels);
-        let index = *self.indexes.entry(match_labels).or_insert_with(|| {
-            self.list.push(new());
-            self.list.len() - 1
-        });
-        &mut self.list[index]
+        let (key, number) = (
+            group_key(&self.grouping, labels, &mut self.buffer),
+            self.states.len(),
+        );
+        self.states.get_or_insert_with(key, || new(number))
     }
 }

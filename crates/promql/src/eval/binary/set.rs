@@ -20,9 +20,9 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let [lhs, rhs] = &*call.sides;
-        let mut right: MatchGroups<'_, StepSet> = MatchGroups::new(&call.matching);
+        let mut right: MatchGroups<StepSet> = MatchGroups::new(&call.matching);
         self.consume(rhs, grid, &mut |series| {
-            let steps = right.get_or_insert_with(&series.labels, StepSet::default);
+            let steps = right.get_or_insert_with(&series.labels, |_| StepSet::default());
             steps.union(&series.column.steps());
         })?;
         self.filter(
@@ -48,10 +48,10 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let [lhs, rhs] = &*call.sides;
-        let mut left: MatchGroups<'_, StepSet> = MatchGroups::new(&call.matching);
+        let mut left: MatchGroups<StepSet> = MatchGroups::new(&call.matching);
         let mut merger = SeriesMerger::default();
         self.vector(lhs, grid, &mut |series| {
-            let steps = left.get_or_insert_with(&series.labels, StepSet::default);
+            let steps = left.get_or_insert_with(&series.labels, |_| StepSet::default());
             steps.union(&series.column.steps());
             merger.add(series)
         })?;

@@ -37,7 +37,7 @@ impl Evaluator<'_> {
                 return Ok(());
             }
             merger.add(EvalSeries {
-                labels: if self.options.delayed_name_removal {
+                labels: if self.plan.options.delayed_name_removal {
                     labels
                 } else {
                     without_metadata(&labels)
@@ -79,7 +79,7 @@ impl Evaluator<'_> {
                         native::fraction(lower[i], upper[i], native, &metric)
                     };
                     let mut column = self.map_native(&histogram, arg_span, of_native);
-                    column.merge(&map_classic(&histogram, |i, buckets| {
+                    column.add_other_steps(&map_classic(&histogram, |i, buckets| {
                         classic::fraction(lower[i], upper[i], buckets)
                     }));
                     add_result(histogram.labels, column)?;
@@ -124,7 +124,7 @@ impl Evaluator<'_> {
         let mut column = self.map_native(histogram, arg_span, |i, native| {
             native::quantile(quantiles[i], native, &metric)
         });
-        column.merge(&map_classic(histogram, |i, buckets| {
+        column.add_other_steps(&map_classic(histogram, |i, buckets| {
             let (value, fix) = classic::quantile(quantiles[i], buckets);
             if let Some(fix) = fix {
                 let note = Note::ForcedMonotonicity {

@@ -126,7 +126,7 @@ impl Evaluator<'_> {
 
     /// Returns the metric name for annotations, which is empty if it has been dropped.
     pub(super) fn metric_in_notes(&self, labels: &Labels) -> String {
-        if self.options.delayed_name_removal {
+        if self.plan.options.delayed_name_removal {
             labels.metric_name().to_owned()
         } else {
             String::new()

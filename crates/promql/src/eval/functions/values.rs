@@ -22,7 +22,8 @@ impl Evaluator<'_> {
         f: &dyn Fn(&mut Column),
         sink: &mut Sink<'_>,
     ) -> EvalResult {
-        let mut names = NameRemover::new(arg.has_one_name(), self.options.delayed_name_removal);
+        let mut names =
+            NameRemover::new(arg.has_one_name(), self.plan.options.delayed_name_removal);
         self.vector(arg, grid, &mut |mut series| {
             self.update(&mut series.column, f)?;
             series.unless_empty(|series| names.add(series, sink))

@@ -68,7 +68,7 @@ impl Evaluator<'_> {
             SampleSource::Select {
                 selection, stats, ..
             } => {
-                let use_starts = self.options.start_timestamps;
+                let use_starts = self.plan.options.start_timestamps;
                 self.map_selection(
                     *selection,
                     grid.len,
@@ -136,7 +136,7 @@ impl Evaluator<'_> {
             column,
         };
         let keep_names = output.keep_names && !has_type_or_unit(&series.labels);
-        if !self.options.delayed_name_removal && !keep_names {
+        if !self.plan.options.delayed_name_removal && !keep_names {
             if series.drop_name {
                 series.labels = without_metadata(&series.labels);
             }
@@ -151,7 +151,7 @@ impl Evaluator<'_> {
         if name.is_empty() {
             return;
         }
-        if self.options.metadata_labels {
+        if self.plan.options.metadata_labels {
             let kind = labels.value("__type__");
             if !["counter", "histogram"].contains(&kind) {
                 let (metric, kind) = (name.to_owned(), kind.to_owned());

@@ -73,7 +73,7 @@ impl Evaluator<'_> {
                 (0..n_parts).try_for_each(|part| {
                     self.check()?;
                     self.source.visit_part(*selection, part, &mut |series| {
-                        let use_starts = self.options.start_timestamps;
+                        let use_starts = self.plan.options.start_timestamps;
                         let samples = SeriesSamples::new(series, *stats, use_starts);
                         sink(&series.labels, false, &samples)
                     })
@@ -85,7 +85,7 @@ impl Evaluator<'_> {
                 };
                 let grid = Grid { accounting, ..grid };
                 // Fail before the points of the first series are allocated.
-                if grid.len > self.options.max_samples {
+                if grid.len > self.plan.options.max_samples {
                     return Err(EvalError::TooManySamples);
                 }
                 self.vector(expr, grid, &mut |mut series| {
