@@ -6,6 +6,7 @@ use crate::v1::{self, windows as wire};
 impl From<Windows> for v1::Windows {
     fn from(windows: Windows) -> Self {
         let statistic = match windows.statistic {
+            Statistic::Last => wire::Statistic::Last,
             Statistic::Count => wire::Statistic::Count,
             Statistic::LastTwo => wire::Statistic::LastTwo,
             Statistic::Resets => wire::Statistic::Resets,
@@ -28,6 +29,7 @@ impl From<Windows> for v1::Windows {
 pub fn windows(message: v1::Windows) -> Option<Windows> {
     let statistic = match message.statistic() {
         wire::Statistic::Unspecified => return None,
+        wire::Statistic::Last => Statistic::Last,
         wire::Statistic::Count => Statistic::Count,
         wire::Statistic::LastTwo => Statistic::LastTwo,
         wire::Statistic::Resets => Statistic::Resets,

@@ -68,7 +68,7 @@ impl<'s> Rows<'s> {
         let values = series.values.numbers(buffer);
         let has_deleted = !series.values.are_finite() && values.iter().any(|v| is_deleted_nan(*v));
         let is_plain = series.histograms.is_empty() && series.starts.is_empty();
-        if !series.omitted.is_empty() {
+        if !series.omitted.is_empty() || !series.times.is_empty() {
             if has_deleted || !is_plain || !self.expand_runs(series, values, &mut expanded.samples)
             {
                 expanded.samples.clear();
@@ -101,7 +101,7 @@ impl<'s> Rows<'s> {
         }
     }
 
-    /// Expands a thinned series of floats, run by run of consecutive rows. Returns false if the times do not ascend; `samples` is
+    /// Expands floats that are thinned or have explicit timestamps, run by run of consecutive rows. Returns false if the times do not ascend; `samples` is
     /// then invalid.
     fn expand_runs(&self, series: &SeriesSlice, values: &[f64], samples: &mut Vec<Sample>) -> bool {
         let mut continued = series.omitted.iter().map(|(i, _)| i as usize).peekable();

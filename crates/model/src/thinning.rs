@@ -13,6 +13,8 @@ use crate::{KahanSum, Millis, TimeRange, Timestamp};
 /// What a function needs of the samples of a window, besides their number, the first and the last one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statistic {
+    /// Only the last sample. The samples before it may be missing without a trace.
+    Last,
     /// Nothing else.
     Count,
     /// The sample before the last one, which is kept.
@@ -54,6 +56,11 @@ pub struct Windows {
 }
 
 impl Windows {
+    /// Returns the end of the only window, if nothing but its last sample is needed.
+    pub fn instant(&self) -> Option<Timestamp> {
+        (self.n_steps == 1 && self.statistic == Statistic::Last).then_some(self.first_end)
+    }
+
     /// Returns the starts and ends of windows in `range`, ascending, in milliseconds. Returns `None` if there are more than `limit`.
     pub fn edges(&self, range: TimeRange, limit: usize) -> Option<Vec<i64>> {
         let step = i128::from(self.step.as_millis().max(1));

@@ -78,7 +78,7 @@ pub(crate) struct BlockHead {
     /// Ascending by slot. Empty in a sealed block until [`Self::unpack`].
     pub(crate) rows: Vec<RowHeader>,
     /// The ordinals of the columns, in the order of the columns; each [`Self::chunk_len`] of them are a chunk.
-    pub(crate) ordinals: Vec<u32>,
+    pub(crate) ordinals: Arc<[u32]>,
     /// From the earliest to the latest time of any row or sample.
     pub(crate) bounds: TimeRange,
     pub(crate) compression: Compression,
@@ -175,7 +175,7 @@ impl BlockHead {
             window: 0..rows.len(),
             lazy: false,
             rows,
-            ordinals: Vec::new(),
+            ordinals: Arc::default(),
             bounds: TimeRange::ALL,
             compression: Compression::Small,
             sealed: None,

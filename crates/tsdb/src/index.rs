@@ -19,6 +19,9 @@ pub(crate) trait Postings {
     /// Returns the series whose label `name` has the non-empty value `value`.
     fn equal(&self, name: &str, value: &str) -> Result<RoaringBitmap, TsdbError>;
 
+    /// Returns the series that have the label `name`.
+    fn having(&self, name: &str) -> Result<RoaringBitmap, TsdbError>;
+
     /// Returns the series that match all of the equality `matchers`, or `None` if there are no matchers.
     fn all_equal(&self, matchers: &[&Matcher]) -> Result<Option<RoaringBitmap>, TsdbError> {
         intersect(None, matchers, |matcher| {
@@ -85,6 +88,7 @@ fn intersect(
 fn with_label(postings: &impl Postings, matcher: &Matcher) -> Result<RoaringBitmap, TsdbError> {
     let name = matcher.name();
     match matcher.op() {
+        _ if is_presence_test(matcher) => postings.having(name),
         MatchOp::Equal => postings.equal(name, matcher.value()),
         MatchOp::Regex => match literals(matcher.value()) {
             Some(values) => values.iter().try_fold(RoaringBitmap::new(), |set, value| {
@@ -105,6 +109,8 @@ fn with_label(postings: &impl Postings, matcher: &Matcher) -> Result<RoaringBitm
 fn without_label(postings: &impl Postings, matcher: &Matcher) -> Result<RoaringBitmap, TsdbError> {
     let name = matcher.name();
     match matcher.op() {
+        _ if is_presence_test(matcher) => postings.having(name),
+        MatchOp::Regex if matcher.value() == ".*" => Ok(RoaringBitmap::new()),
         MatchOp::NotEqual => postings.equal(name, matcher.value()),
         MatchOp::NotRegex => match literals(matcher.value()) {
             Some(values) => values.iter().try_fold(RoaringBitmap::new(), |set, value| {
@@ -119,6 +125,19 @@ fn without_label(postings: &impl Postings, matcher: &Matcher) -> Result<RoaringB
             postings.passing(name, "", &|value| !matcher.matches(value))
         }
     }
+}
+
+/// Returns true if `matcher` only asks whether its label exists.
+fn is_presence_test(matcher: &Matcher) -> bool {
+    let is_pattern = matches!(matcher.op(), MatchOp::Regex | MatchOp::NotRegex);
+    matcher.value().is_empty() || (is_pattern && matcher.value() == ".+")
+}
+
+/// Returns true if `matcher` is resolved by one look-up, without a scan of label values.
+pub(crate) fn is_look_up(matcher: &Matcher) -> bool {
+    matches!(matcher.op(), MatchOp::Equal | MatchOp::NotEqual)
+        || is_presence_test(matcher)
+        || !matcher.value().contains(SPECIAL)
 }
 
 /// The characters with a special meaning in regular expressions.

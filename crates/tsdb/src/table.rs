@@ -1,5 +1,6 @@
 //! Tables: rows and columns of one dictionary. The head, segments and blocks are read as tables, which are then merged.
 mod gather;
+mod transpose;
 pub(crate) mod union;
 
 use std::{borrow::Cow, sync::Arc};
@@ -10,11 +11,8 @@ use model::{
     TimeRange, Timestamp,
 };
 
-use crate::row::{DictionaryId, OWN_TIME, Ordinal, PackedRow, SampleExtras};
+use crate::row::{DictionaryId, OWN_TIME, Ordinal};
 use gather::{RowMapping, concat_columns, gather};
-
-/// For this many columns, or for columns that are close together, a row is unpacked once instead of being searched for each column.
-const MANY_COLUMNS: usize = 32;
 
 /// Some rows of a group and some of their columns.
 #[derive(Clone, Debug, Default)]
@@ -100,17 +98,6 @@ impl Column {
         }
     }
 
-    /// Adds the extras at `index` of a row to the last sample.
-    fn push_extras(&mut self, extras: &SampleExtras, index: usize) {
-        let last = self.values.len() as u32 - 1;
-        if let Some(histogram) = extras.histograms.get(index) {
-            self.histograms.push(last, Arc::clone(histogram));
-        }
-        if let Some(start) = extras.starts.get(index) {
-            self.starts.push(last, *start);
-        }
-    }
-
     /// Returns true if all samples are floats without start timestamps.
     pub(crate) const fn is_plain(&self) -> bool {
         self.histograms.is_empty() && self.starts.is_empty()
@@ -153,6 +140,15 @@ impl Column {
         self.omitted.iter().map(|(i, _)| i)
     }
 
+    /// Returns true if the sample of `row` has an explicit timestamp in `range`.
+    fn has_time_in(&self, row: u32, range: TimeRange) -> bool {
+        let i = self.rows.count_below(row);
+        let time = self.time(i);
+        self.rows.get(i) == Some(row)
+            && time != OWN_TIME
+            && range.contains(Timestamp::from_millis(time))
+    }
+
     /// Returns the explicit timestamp of the sample `i`, or [`OWN_TIME`].
     fn time(&self, i: usize) -> i64 {
         self.times.get(i).copied().unwrap_or(OWN_TIME)
@@ -186,49 +182,6 @@ impl Table {
             rows,
             columns,
             ..Self::default()
-        }
-    }
-
-    /// Transposes `rows` into the columns of `ordinals`, without those that have no sample.
-    pub(crate) fn of_rows(
-        dictionary: DictionaryId,
-        rows: &[(RowHeader, &PackedRow)],
-        ordinals: impl Iterator<Item = u32>,
-    ) -> Self {
-        let new = |ordinal| Column::with_capacity(Ordinal(ordinal), rows.len());
-        let mut columns: Vec<Column> = ordinals.map(new).collect();
-        let indexes = || columns.iter().map(|column| column.ordinal.0 as usize);
-        let span = indexes().min().unwrap_or(0)..indexes().max().map_or(0, |last| last + 1);
-        let is_unpacked = columns.len() >= MANY_COLUMNS.min(span.len() / 8);
-        let mut dense = Vec::new();
-        for (i, (_, row)) in rows.iter().enumerate() {
-            if is_unpacked {
-                dense.clear();
-                dense.extend(row.values(span.clone()));
-            }
-            for column in &mut columns {
-                let index = column.ordinal.0 as usize;
-                let value = if is_unpacked {
-                    dense.get(index - span.start).copied().flatten()
-                } else {
-                    row.get(index)
-                };
-                if let Some(value) = value {
-                    let time = row.explicit_time(index);
-                    column.push(i as u32, value, time.map_or(OWN_TIME, Timestamp::as_millis));
-                    if let Some(extras) = row.extras() {
-                        column.push_extras(extras, index);
-                    }
-                }
-            }
-        }
-        columns.retain(|column| !column.rows.is_empty());
-        Self {
-            dictionary,
-            position: i64::MAX,
-            is_sealed: false,
-            rows: rows.iter().map(|(head, _)| *head).collect(),
-            columns,
         }
     }
 }
@@ -327,13 +280,18 @@ impl RowRange {
         };
         let mut selected: Vec<bool> = rows.iter().map(|row| range.contains(row.at)).collect();
         for (table, mapping) in tables.iter().zip(mappings) {
-            for column in table.columns.iter().filter(|c| !c.times.is_empty()) {
-                for (row, time) in column.rows.iter().zip(&column.times) {
-                    let is_in = *time != OWN_TIME && range.contains(Timestamp::from_millis(*time));
-                    if let Some(merged) = mapping.get(row).filter(|_| is_in) {
-                        selected[merged as usize] = true;
-                    }
-                }
+            let timed = table.columns.iter().filter(|c| !c.times.is_empty());
+            let bounds = timed
+                .clone()
+                .flat_map(|column| column.rows.get(0).zip(column.rows.last()));
+            let Some((first, last)) = bounds.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))) else {
+                continue;
+            };
+            for (row, merged) in
+                (first..=last).filter_map(|row| Some((row, mapping.get(row)? as usize)))
+            {
+                selected[merged] =
+                    selected[merged] || timed.clone().any(|column| column.has_time_in(row, range));
             }
         }
         selected
@@ -356,11 +314,11 @@ pub(crate) fn slice<'a>(
     let MergedRows { rows, mappings } = merged;
     let series = |(labels, column): (&Labels, Column)| {
         let column = sort_rows(column);
-        let sample_time = |(row, time): (u32, &i64)| match *time {
+        let sample_time = |(time, row): (i64, u32)| match time {
             OWN_TIME => rows[row as usize].at,
             time => Timestamp::from_millis(time),
         };
-        let times = column.rows.iter().zip(&column.times);
+        let times = column.times.into_iter().zip(&column.rows);
         let times = times.map(sample_time).collect();
         (!column.rows.is_empty()).then(|| SeriesSlice {
             labels: labels.clone(),
@@ -373,11 +331,12 @@ pub(crate) fn slice<'a>(
         })
     };
     let columns = gather(tables, &mappings, labels);
-    let series: Vec<SeriesSlice> = columns.into_iter().filter_map(series).collect();
+    let mut all = Vec::with_capacity(columns.len());
+    all.extend(columns.into_iter().filter_map(series));
     GroupSlice {
         group,
         rows,
-        series,
+        series: all,
     }
 }
 

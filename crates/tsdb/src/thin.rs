@@ -57,7 +57,9 @@ impl<'c> Points<'c> {
         let earlier = earlier.iter().zip(from..).filter(|(n, _)| **n > 0);
         let earlier = earlier.map(|(_, i)| self.statistics[i]);
         let statistic = match statistic {
-            Statistic::Count | Statistic::LastTwo | Statistic::Resets => KahanSum::default(),
+            Statistic::Last | Statistic::Count | Statistic::LastTwo | Statistic::Resets => {
+                KahanSum::default()
+            }
             Statistic::Sum => {
                 let sum = earlier.fold(KahanSum::default(), KahanSum::merged);
                 values.fold(sum, KahanSum::plus)

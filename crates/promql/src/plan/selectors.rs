@@ -22,7 +22,7 @@ impl Planner<'_> {
     ) -> Result<InstantSelector, EvalError> {
         let reference = self.reference(&selector.time)?;
         let smoothed = selector.edges == Edges::Smoothed;
-        let statistic = (!smoothed).then_some(Statistic::Count);
+        let statistic = (!smoothed).then_some(Statistic::Last);
         Ok(self.instant_select(
             &selector.matchers,
             reference,

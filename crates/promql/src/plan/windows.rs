@@ -51,6 +51,7 @@ impl Context {
 /// Returns the windows that serve two selectors of one selection, if there are any.
 pub(super) fn common(a: Windows, b: Windows) -> Option<Windows> {
     let statistic = match (a.statistic, b.statistic) {
+        (Statistic::Last, other) | (other, Statistic::Last) => other,
         (Statistic::Count, other) | (other, Statistic::Count) => other,
         (a, b) => (a == b).then_some(a)?,
     };

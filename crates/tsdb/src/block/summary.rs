@@ -210,7 +210,9 @@ impl Summary {
         };
         let (has_extremes, mut compensations) = (flags & EXTREMES != 0, Vec::new());
         let numbers: Vec<f64> = match statistic {
-            Statistic::Count | Statistic::LastTwo | Statistic::Resets => Vec::new(),
+            Statistic::Last | Statistic::Count | Statistic::LastTwo | Statistic::Resets => {
+                Vec::new()
+            }
             Statistic::Sum => {
                 if flags & COMPENSATIONS != 0 {
                     compensations = list(if has_extremes { 4 } else { 2 })?;

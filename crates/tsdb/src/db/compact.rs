@@ -172,7 +172,7 @@ impl<'d> Compactor<'d> {
         let none_indexed = RoaringBitmap::new();
         let mut blocks = Vec::new();
         for (dictionary, segments) in by_dictionary {
-            let ordinals: RoaringBitmap = segments.iter().flat_map(|(_, h)| &h.ordinals).collect();
+            let ordinals: RoaringBitmap = segments.iter().flat_map(|(_, h)| &*h.ordinals).collect();
             let order = self.column_order(
                 group,
                 dictionary,

@@ -38,32 +38,57 @@ pub(super) struct GroupRead<'r> {
 }
 
 impl<'r> GroupRead<'r> {
+    /// Reads what is not sealed. With `windows`, the result must not be merged with another replica.
     pub(super) fn begin(
         reader: &SeriesReader<'r>,
         group: GroupKey,
         selection: &'r GroupSelection,
         range: TimeRange,
+        windows: Option<&Windows>,
         view: &'r ReadView,
         errors: &mut Vec<TsdbError>,
     ) -> Result<Self, TsdbError> {
         let SeriesReader { head, blocks, .. } = *reader;
-        let (mut tables, mut labels) = (Vec::new(), SeriesLabels::default());
-        let on_damage = &mut reporter(blocks, group, errors);
+        let (mut tables, mut labels, mut last_row) = (Vec::new(), SeriesLabels::default(), None);
         if group.is_pushed() {
-            head.read_pushed_head(group, selection, range, &mut tables, &mut labels)
+            head.read_pushed_head(group, selection, range, &mut tables, &mut labels);
         } else {
-            head.read_head(group, selection, view, &mut tables, &mut labels)
+            let latest = windows.and_then(Windows::instant).filter(|_| {
+                view.tombstones.is_empty()
+                    && view
+                        .shelf
+                        .with_slots_in(slots_around(range))
+                        .next()
+                        .is_none()
+            });
+            last_row = head.read_head(
+                group,
+                selection,
+                (range, latest),
+                view,
+                &mut tables,
+                &mut labels,
+            );
         }
+        if let Some(row) = &last_row
+            && reader.has_stored(
+                group,
+                TimeRange::at(row.since).union(TimeRange::at(range.end())),
+            )?
+        {
+            return Self::begin(reader, group, selection, range, None, view, errors);
+        }
+        let on_damage = &mut reporter(blocks, group, errors);
         blocks.add_cached_labels(group, selection, &mut labels, on_damage)?;
         blocks.load_missing_labels(group, selection, range, &mut labels, on_damage)?;
-        let mut has_blocks = false;
-        for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
-            if kind == FamilyKind::Blocks && !reader.times.has_inactive_data(range) {
-                break;
-            }
-            for span in reader.families.spans_in(kind, range) {
-                let (family, n_before) = (kind.family(span), tables.len());
-                blocks.read_blocks(&family, group, selection, range, &mut tables, on_damage)?;
+        let (stored, mut has_blocks) = (
+            last_row.as_ref().map_or(selection, |row| &row.others),
+            false,
+        );
+        if last_row.is_none() || !stored.is_empty() {
+            for (kind, family) in reader.unsealed_families(range) {
+                let n_before = tables.len();
+                blocks.read_blocks(&family, group, stored, range, &mut tables, on_damage)?;
                 has_blocks |= kind == FamilyKind::Blocks && tables.len() > n_before;
             }
         }

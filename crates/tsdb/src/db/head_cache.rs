@@ -13,8 +13,8 @@ use crate::block::BlockHead;
 
 /// The size of the cache in bytes.
 const MAX_BYTES: u64 = 32 << 20;
-/// The size of the largest entry in bytes. Long ranges spend their time on samples.
-const MAX_ENTRY_BYTES: u64 = 64 << 10;
+/// The size of the largest entry in bytes. It holds two hours of a target with 100,000 series.
+const MAX_ENTRY_BYTES: u64 = 4 << 20;
 /// The approximate size of an entry without heads.
 const OVERHEAD_BYTES: usize = 128;
 /// The number of entries that is expected of a full cache.

@@ -156,7 +156,7 @@ impl PinnedSelection {
         Ok(slice.map(Cow::Owned))
     }
 
-    /// Like [`Self::read`], but leaves out samples of sealed days that `windows` do not need one by one. The slice must not be merged
+    /// Like [`Self::read`], but leaves out samples that `windows` do not need one by one. The slice must not be merged
     /// with another one.
     ///
     /// # Errors
@@ -172,7 +172,7 @@ impl PinnedSelection {
             return self.read(key);
         };
         let slice = intact(|errors| {
-            self.begin(key, series, errors)?
+            self.begin(key, series, Some(windows), errors)?
                 .into_slice(Some(windows), errors)
         })?;
         match slice {
@@ -194,10 +194,13 @@ impl PinnedSelection {
         &'p self,
         key: GroupKey,
         series: &'p GroupSelection,
+        windows: Option<&Windows>,
         errors: &mut Vec<TsdbError>,
     ) -> Result<GroupRead<'p>, TsdbError> {
         let reader = SeriesReader::new(&self.inner);
-        GroupRead::begin(&reader, key, series, self.range, &self.view, errors)
+        GroupRead::begin(
+            &reader, key, series, self.range, windows, &self.view, errors,
+        )
     }
 
     fn running_digest(&self, key: GroupKey) -> Option<u64> {

@@ -5,14 +5,23 @@ use model::{GroupKey, GroupSlice, Matcher, TimeRange};
 use roaring::RoaringBitmap;
 
 use super::{
-    Database, blocks::BlockReader, damage::Damage, day_lookups::Periods, delete::TombstoneSet,
-    dictionary_ids::KnownDictionaries, families::Families, group_read::GroupRead, head::Head,
-    time_bounds::TimeBounds, volumes::Shelf,
+    Database,
+    blocks::{BlockReader, ReadPurpose},
+    damage::Damage,
+    day_lookups::Periods,
+    delete::TombstoneSet,
+    dictionary_ids::KnownDictionaries,
+    families::Families,
+    group_read::GroupRead,
+    head::Head,
+    time_bounds::TimeBounds,
+    volumes::Shelf,
 };
 use crate::{
     dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
     index::{SeriesRef, matching},
+    keys::FamilyKind,
     row::{DictionaryId, PackedRow},
     volume::IndexId,
 };
@@ -194,6 +203,38 @@ impl<'d> SeriesReader<'d> {
         Ok(())
     }
 
+    /// Iterates over the families of segments, then those of blocks, that may have samples in `range`. Those of blocks are listed when the
+    /// iteration reaches them, so that a compaction cannot hide rows.
+    pub(super) fn unsealed_families(
+        &self,
+        range: TimeRange,
+    ) -> impl Iterator<Item = (FamilyKind, String)> {
+        let kinds = [FamilyKind::Segments, FamilyKind::Blocks].into_iter();
+        let kinds = kinds.filter(move |kind| {
+            *kind == FamilyKind::Segments || self.times.has_inactive_data(range)
+        });
+        kinds.flat_map(move |kind| {
+            let spans = self.families.spans_in(kind, range).into_iter();
+            spans.map(move |span| (kind, kind.family(span)))
+        })
+    }
+
+    /// Returns false if no segment or block of `group` has data in `range`.
+    pub(super) fn has_stored(&self, group: GroupKey, range: TimeRange) -> Result<bool, TsdbError> {
+        for (_, family) in self.unsealed_families(range) {
+            let mut is_damaged = false;
+            let heads =
+                self.blocks
+                    .heads(ReadPurpose::Query, &family, group, range, &mut |_| {
+                        is_damaged = true
+                    })?;
+            if is_damaged || !heads.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Reads the selected series of one group. Appends an error to `errors` for each damaged entry, which is skipped.
     pub(super) fn read_group(
         &self,
@@ -203,6 +244,7 @@ impl<'d> SeriesReader<'d> {
         view: &ReadView,
         errors: &mut Vec<TsdbError>,
     ) -> Result<Option<GroupSlice>, TsdbError> {
-        GroupRead::begin(self, group, selection, range, view, errors)?.into_slice(None, errors)
+        GroupRead::begin(self, group, selection, range, None, view, errors)?
+            .into_slice(None, errors)
     }
 }

@@ -200,6 +200,14 @@ impl Postings for ActiveIndex {
         Ok(postings.cloned().unwrap_or_default())
     }
 
+    fn having(&self, name: &str) -> Result<RoaringBitmap, TsdbError> {
+        Ok(self
+            .names
+            .get(name)
+            .map(|values| values.any.clone())
+            .unwrap_or_default())
+    }
+
     /// Begins with the shortest postings and copies no others.
     fn all_equal(&self, matchers: &[&Matcher]) -> Result<Option<RoaringBitmap>, TsdbError> {
         let postings = |m: &&Matcher| self.names.get(m.name())?.postings.get(m.value());

@@ -430,6 +430,15 @@ impl<'a> DayIndex<'a> {
         entries.extend(by_period.entries(&runs));
         Ok(entries.into_iter().collect())
     }
+
+    /// Returns the IDs in all entries of the label `name` whose keys begin with `prefix`.
+    fn ids_under(&self, name: &str, prefix: &[u8]) -> Result<RoaringBitmap, TsdbError> {
+        let mut found = RoaringBitmap::new();
+        for entry in self.store.scan(&self.family, KeyRange::prefix(prefix))? {
+            found |= self.ids(name, &entry?.1)?;
+        }
+        Ok(found)
+    }
 }
 
 impl Postings for DayIndex<'_> {
@@ -448,11 +457,13 @@ impl Postings for DayIndex<'_> {
         let mut key = vec![LABEL];
         put_text(&mut key, name);
         put_text(&mut key, value);
-        let mut found = RoaringBitmap::new();
-        for entry in self.store.scan(&self.family, KeyRange::prefix(&key))? {
-            found |= self.ids(name, &entry?.1)?;
-        }
-        Ok(found)
+        self.ids_under(name, &key)
+    }
+
+    fn having(&self, name: &str) -> Result<RoaringBitmap, TsdbError> {
+        let mut key = vec![NAME];
+        put_text(&mut key, name);
+        self.ids_under(name, &key)
     }
 
     fn passing(

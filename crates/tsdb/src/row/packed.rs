@@ -1,12 +1,12 @@
 //! A row whose values are [trimmed].
 use std::{ops::Range, sync::Arc};
 
-use model::{Histogram, Timestamp};
+use model::{Histogram, TimeRange, Timestamp};
 
 use super::{DictionaryId, OWN_TIME, Ordinal, RowValues, SampleExtras};
 use crate::codec::{
     DecodeError, Reader,
-    trimmed::{self, ABSENT, length_in},
+    trimmed::{self, ABSENT, Cursor, length_in},
 };
 
 /// The packed form of [`RowValues`], in which rows are logged and kept in the head.
@@ -16,8 +16,12 @@ pub(crate) struct PackedRow {
     n_ordinals: u32,
     n_present: u32,
     bytes: Box<[u8]>,
+    /// See [`trimmed::offsets`].
+    offsets: Box<[u32]>,
     /// Empty, or one entry per ordinal: an explicit timestamp or [`OWN_TIME`].
     times: Box<[i64]>,
+    /// From the oldest to the newest explicit timestamp.
+    time_bounds: Option<TimeRange>,
     extras: Option<Box<SampleExtras>>,
 }
 
@@ -39,6 +43,8 @@ impl PackedRow {
             n_ordinals: n as u32,
             n_present: row.n_present as u32,
             bytes: bytes[..].into(),
+            offsets: trimmed::offsets(&bytes, n),
+            time_bounds: bounds(&row.times),
             times: row.times.as_slice().into(),
             extras: row.extras.clone(),
         }
@@ -88,6 +94,7 @@ impl PackedRow {
             dictionary,
             n_ordinals: n_ordinals as u32,
             n_present,
+            offsets: trimmed::offsets(lengths, n_ordinals),
             bytes: reader.take(n_lengths + n_bytes)?.into(),
             ..Self::default()
         })
@@ -96,6 +103,7 @@ impl PackedRow {
     /// Returns the row with explicit timestamps and extras.
     pub(crate) fn with_extras(mut self, times: Vec<i64>, extras: SampleExtras) -> Self {
         debug_assert!(times.is_empty() || times.len() == self.n_ordinals());
+        self.time_bounds = bounds(&times);
         self.times = times.into();
         let is_plain = extras.histograms.is_empty() && extras.starts.is_empty();
         self.extras = (!is_plain).then(|| Box::new(extras));
@@ -109,7 +117,10 @@ impl PackedRow {
 
     /// Returns the approximate size in memory. Histograms are shared with other copies of the row.
     pub(crate) fn n_bytes(&self) -> usize {
-        size_of::<Self>() + self.bytes.len() + size_of_val(&*self.times)
+        size_of::<Self>()
+            + self.bytes.len()
+            + size_of_val(&*self.offsets)
+            + size_of_val(&*self.times)
     }
 
     pub(crate) fn dictionary(&self) -> DictionaryId {
@@ -141,7 +152,17 @@ impl PackedRow {
 
     /// Returns the value at `index`, if the series is present.
     pub(crate) fn get(&self, index: usize) -> Option<f64> {
-        self.values(index..index + 1).next()?
+        self.cursor().get(index)
+    }
+
+    pub(crate) fn cursor(&self) -> Cursor<'_> {
+        Cursor::new(&self.bytes, self.n_ordinals(), &self.offsets)
+    }
+
+    /// Returns false if no explicit timestamp is in `range`.
+    pub(crate) fn may_have_time_in(&self, range: TimeRange) -> bool {
+        self.time_bounds
+            .is_some_and(|bounds| bounds.overlaps(range))
     }
 
     pub(crate) fn has_times(&self) -> bool {
@@ -150,9 +171,7 @@ impl PackedRow {
 
     /// Returns the oldest explicit timestamp.
     pub(crate) fn oldest_time(&self) -> Option<Timestamp> {
-        (0..self.times.len())
-            .filter_map(|index| self.explicit_time(index))
-            .min()
+        self.time_bounds.map(TimeRange::start)
     }
 
     /// Returns the explicit timestamp at `index`, if there is one.
@@ -178,6 +197,14 @@ impl PackedRow {
         let extras = self.extras.as_deref_mut().into_iter();
         extras.flat_map(|extras| extras.histograms.iter_mut())
     }
+}
+
+/// Returns the range of the explicit ones among `times`.
+fn bounds(times: &[i64]) -> Option<TimeRange> {
+    let explicit = times.iter().filter(|time| **time != OWN_TIME);
+    explicit
+        .map(|time| TimeRange::at(Timestamp::from_millis(*time)))
+        .reduce(TimeRange::union)
 }
 
 #[cfg(test)]

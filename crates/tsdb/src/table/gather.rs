@@ -5,7 +5,7 @@ use foldhash::{HashMap, HashMapExt as _};
 use model::Labels;
 
 use super::{Column, MergedRows, Table};
-use crate::row::{DictionaryId, Ordinal};
+use crate::row::{DictionaryId, OWN_TIME, Ordinal};
 
 /// Where the rows of a table are among the merged rows.
 #[derive(Clone, Debug)]
@@ -102,30 +102,49 @@ pub(super) fn gather<'a>(
     let has_columns = |(table, _): &(Table, &RowMapping)| !table.columns.is_empty();
     let parts = tables.into_iter().zip(mappings).filter(has_columns);
     let parts: Vec<(Table, &RowMapping)> = parts.collect();
-    // Most selections touch one dictionary, where the ordinal alone identifies a series.
-    let has_several_dictionaries = parts
-        .windows(2)
-        .any(|p| p[0].0.dictionary != p[1].0.dictionary);
-    let n_columns = parts.first().map_or(0, |(table, _)| table.columns.len());
+    let mut widths: BTreeMap<DictionaryId, usize> = BTreeMap::new();
+    for (table, _) in &parts {
+        let width = widths.entry(table.dictionary).or_default();
+        *width = table.columns.len().max(*width);
+    }
+    // Most selections touch one dictionary, where the ordinal alone identifies a series, and many touch only one table.
+    let (has_several_dictionaries, has_repeated_dictionary) =
+        (widths.len() > 1, widths.len() < parts.len());
+    let n_columns = widths.into_values().sum();
     let mut merged: Vec<(&Labels, Column)> = Vec::with_capacity(n_columns);
     let mut by_ordinal: HashMap<(DictionaryId, Ordinal), Option<usize>> =
-        HashMap::with_capacity(n_columns);
-    let mut by_labels: HashMap<&Labels, usize> = HashMap::default();
+        HashMap::with_capacity(if has_repeated_dictionary {
+            n_columns
+        } else {
+            0
+        });
+    let mut by_labels: HashMap<&Labels, usize> =
+        HashMap::with_capacity(if has_several_dictionaries {
+            n_columns
+        } else {
+            0
+        });
     for (table, mapping) in parts {
         for column in table.columns {
-            let index =
-                *(by_ordinal.entry((table.dictionary, column.ordinal))).or_insert_with(|| {
-                    let labels = labels(table.dictionary, column.ordinal)?;
-                    let mut add = || {
-                        merged.push((labels, Column::new(column.ordinal)));
-                        merged.len() - 1
-                    };
-                    Some(if has_several_dictionaries {
-                        *by_labels.entry(labels).or_insert_with(add)
-                    } else {
-                        add()
-                    })
-                });
+            let mut find = || {
+                let labels = labels(table.dictionary, column.ordinal)?;
+                let mut add = || {
+                    merged.push((labels, Column::new(column.ordinal)));
+                    merged.len() - 1
+                };
+                Some(if has_several_dictionaries {
+                    *by_labels.entry(labels).or_insert_with(add)
+                } else {
+                    add()
+                })
+            };
+            let index = if has_repeated_dictionary {
+                *by_ordinal
+                    .entry((table.dictionary, column.ordinal))
+                    .or_insert_with(find)
+            } else {
+                find()
+            };
             if let Some(index) = index {
                 append(&mut merged[index].1, column, mapping);
             }
@@ -172,10 +191,11 @@ fn append_mapped(target: &mut Column, part: &Column, mapping: &RowMapping) {
     }
 }
 
-/// Returns true if [`RowRun::append`] can append `part` to `target`: it has no gaps and only floats without timestamps.
+/// Returns true if [`RowRun::append`] can append `part` to `target`: it has only floats and no gaps, and timestamps only if `target` has.
 fn is_appendable(target: &Column, part: &Column) -> bool {
-    let is_simple = part.is_plain() && part.times.is_empty() && target.times.is_empty();
-    is_simple && part.rows.as_range().is_some()
+    let have_like_times =
+        target.rows.is_empty() || part.times.is_empty() == target.times.is_empty();
+    have_like_times && part.is_plain() && part.rows.as_range().is_some()
 }
 
 /// A mapping of consecutive rows to consecutive merged rows.
@@ -216,6 +236,13 @@ impl RowRun {
                 if values.contains(&(i as usize)) {
                     target.omitted.push(shift(i), omitted);
                 }
+            }
+            if target.times.is_empty() && part.times.len() == values.len() {
+                target.times = part.times;
+            } else if let Some(times) = part.times.get(values.clone())
+                && (!target.times.is_empty() || times.iter().any(|time| *time != OWN_TIME))
+            {
+                target.times.extend_from_slice(times);
             }
             target.values.append(part.values, values);
         }

@@ -1,7 +1,8 @@
 //! Reads the rows that are not flushed yet.
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{GroupKey, RowHeader, TimeRange};
+use model::{GroupKey, RowHeader, TimeRange, Timestamp};
+use roaring::RoaringBitmap;
 
 use super::Head;
 use crate::{
@@ -9,42 +10,95 @@ use crate::{
         select::{GroupSelection, ReadView},
         series_labels::SeriesLabels,
     },
+    group::Group,
     keys::FamilyKind,
     row::PackedRow,
     table::Table,
 };
 
+/// The row of the head from which some series were read, without their older samples.
+pub(in crate::db) struct LastRow {
+    /// Stored data from this time on may supersede the row, or hide its samples.
+    pub(in crate::db) since: Timestamp,
+    /// The selected series that are not in the row.
+    pub(in crate::db) others: GroupSelection,
+}
+
+/// Returns the last row of `group` up to the time `at`, unless the meaning of its samples may depend on other rows.
+fn last_row(group: &Group, at: Timestamp) -> Option<RowHeader> {
+    let are_plain = group
+        .rows
+        .iter()
+        .all(|row| !row.values.has_times() && row.values.extras().is_none());
+    let mut headers = group.rows.iter().map(|row| row.header);
+    let are_in_order = headers.clone().is_sorted_by(|a, b| a.at < b.at);
+    headers
+        .rfind(|row| row.at <= at)
+        .filter(|_| are_plain && are_in_order)
+}
+
 impl Head {
-    /// Appends the head of `group`, and the labels of the selected series whose dictionary is in memory.
+    /// Appends the head of `group` with its samples in `range`, and the labels of the selected series whose dictionary is in memory.
+    ///
+    /// If only the latest samples at the time `latest` are needed, series in the last row until then get no older ones.
     pub(in crate::db) fn read_head(
         &self,
         group: GroupKey,
         selection: &GroupSelection,
+        (range, latest): (TimeRange, Option<Timestamp>),
         view: &ReadView,
         tables: &mut Vec<Table>,
         labels: &mut SeriesLabels,
-    ) {
-        let Some(group) = self.group(group) else {
-            return;
-        };
+    ) -> Option<LastRow> {
+        let group = self.group(group)?;
         let group = group.lock();
+        let last = latest
+            .and_then(|at| last_row(&group, at))
+            .filter(|row| range.contains(row.at));
+        let (mut is_found, mut others) = (false, GroupSelection::new());
         for dictionary in &group.dictionaries {
-            let ordinals = selection.get(&dictionary.id);
-            if let Some(ordinals) = ordinals {
-                labels.insert(dictionary, ordinals);
-            }
-            let rows: Vec<(RowHeader, &PackedRow)> = group
+            let mut rows: Vec<(RowHeader, &PackedRow)> = Vec::with_capacity(group.rows.len());
+            let own = group
                 .rows
                 .iter()
-                .filter(|row| row.values.dictionary() == dictionary.id)
-                .filter(|row| view.includes(dictionary, &row.values))
-                .map(|row| (row.header, &row.values))
-                .collect();
-            if !rows.is_empty() {
-                let ordinals = ordinals.into_iter().flatten();
-                tables.push(Table::of_rows(dictionary.id, &rows, ordinals));
+                .filter(|row| row.values.dictionary() == dictionary.id);
+            let own = own.filter(|row| view.includes(dictionary, &row.values));
+            rows.extend(own.map(|row| (row.header, &row.values)));
+            // Rows outside the range keep their headers, since they may supersede a stored row of their slot.
+            let mut table = Table::without_columns(dictionary.id, &rows);
+            if let Some(ordinals) = selection.get(&dictionary.id) {
+                labels.insert(dictionary, ordinals);
+                let is_in = |(header, row): &(RowHeader, &PackedRow)| {
+                    range.contains(header.at) || row.may_have_time_in(range)
+                };
+                let first = rows.iter().position(is_in).unwrap_or(0);
+                let end = rows.iter().rposition(is_in).map_or(0, |last| last + 1);
+                if let Some(index) =
+                    last.and_then(|last| rows.iter().rposition(|(row, _)| *row == last))
+                {
+                    let is_present = |ordinal: &u32| rows[index].1.has(*ordinal as usize);
+                    let absent: RoaringBitmap =
+                        ordinals.iter().filter(|o| !is_present(o)).collect();
+                    table.columns.reserve(ordinals.len() as usize);
+                    table.add_columns(&rows, index..end, ordinals.iter().filter(is_present));
+                    is_found = true;
+                    let elsewhere = selection.iter().filter(|(id, _)| **id != dictionary.id);
+                    others.extend(elsewhere.map(|(id, ordinals)| (*id, ordinals.clone())));
+                    if !absent.is_empty() {
+                        table.add_columns(&rows, first..end, absent.iter());
+                        others.insert(dictionary.id, absent);
+                    }
+                } else {
+                    table.add_columns(&rows, first..end, ordinals.iter());
+                }
             }
+            tables.extend((!rows.is_empty()).then_some(table));
         }
+        let last = last.filter(|_| is_found)?;
+        Some(LastRow {
+            since: last.slot.min(last.at),
+            others,
+        })
     }
 
     /// Appends the head of a pushed group, and the labels of the selected series whose dictionary is in memory.

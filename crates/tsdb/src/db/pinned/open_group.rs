@@ -34,7 +34,8 @@ impl PinnedSelection {
         match self.groups.get(&key).filter(|g| g.slice.get().is_none()) {
             None => whole = self.read(key)?,
             Some(group) => {
-                let read = intact(|errors| self.begin(key, &group.series, errors))?;
+                let read =
+                    intact(|errors| self.begin(key, &group.series, windows.as_ref(), errors))?;
                 let parts = read.divide(max_days);
                 if parts.is_empty() {
                     whole = intact(|errors| read.into_slice(None, errors))?.map(Cow::Owned);

@@ -197,7 +197,7 @@ impl<'f> Sources<'f> {
         let mut selection = GroupSelection::new();
         for Source { id, head, .. } in &blocks {
             let ordinals = selection.entry(id.dictionary).or_default();
-            ordinals.extend(&head.ordinals);
+            ordinals.extend(&*head.ordinals);
         }
         let slots = blocks.iter().map(|source| source.head.slots());
         let slots = slots.reduce(TimeRange::union).unwrap_or(TimeRange::ALL);
