@@ -81,6 +81,7 @@ impl Embedded {
             is_explained: false,
             strategy: crate::Strategy::default(),
             may_use_cache: false,
+            is_ordered: true,
             completeness: Completeness::Required,
         };
         let answer = self.engine.answer(query).await;

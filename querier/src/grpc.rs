@@ -1,6 +1,7 @@
 //! The gRPC service `Querier`, which rulers call.
+use foldhash::HashMap;
 use model::{Labels, Millis, Steps, Timestamp, Value};
-use promql::{EvalError, QueryValue};
+use promql::{EvalError, QueryValue, VectorSample};
 use proto::v1::{self, querier_server::Querier};
 use tonic::{Request, Response, Status};
 
@@ -25,6 +26,7 @@ impl Querier for Service {
             is_explained: false,
             strategy: crate::Strategy::default(),
             may_use_cache: false,
+            is_ordered: false,
             completeness: match (request.complete, request.describe_incomplete) {
                 (false, _) => Completeness::Warn,
                 (true, false) => Completeness::Required,
@@ -32,7 +34,7 @@ impl Querier for Service {
             },
         };
         let answer = self.0.answer(query).await.map_err(status)?;
-        response(answer).map(Response::new)
+        response(answer, &request.known).map(Response::new)
     }
 }
 
@@ -52,18 +54,20 @@ fn status(error: QueryError) -> Status {
     }
 }
 
-fn response(answer: Answer) -> Result<v1::InstantResponse, Status> {
+fn response(answer: Answer, known: &[u64]) -> Result<v1::InstantResponse, Status> {
     let sample = |labels: &Labels, sample: model::Sample| v1::InstantSample {
         labels: Some(labels.into()),
         time_millis: sample.at.as_millis(),
         value: sample.value,
         histogram: None,
     };
+    let (mut known_indexes, mut known_values) = (Vec::new(), Vec::new());
     let (samples, scalar) = match answer.value {
         QueryValue::Scalar(value) => (vec![sample(&Labels::empty(), value)], true),
         QueryValue::Vector(mut samples) => {
+            (known_indexes, known_values) = take_known(&mut samples, known);
             samples.sort_by(|a, b| a.labels.cmp(&b.labels));
-            let message = |s: &promql::VectorSample| {
+            let message = |s: &VectorSample| {
                 let (value, histogram) = match &s.value {
                     Value::Float(value) => (*value, None),
                     Value::Histogram(histogram) => (histogram.sum, Some((&**histogram).into())),
@@ -85,8 +89,27 @@ fn response(answer: Answer) -> Result<v1::InstantResponse, Status> {
         samples,
         warnings: answer.warnings,
         scalar,
+        known_indexes,
+        known_values,
         incomplete: answer.complete_series.map(|series| v1::Incomplete {
             complete_series: series.iter().map(Into::into).collect(),
         }),
     })
+}
+
+/// Removes the floats of the `known` series from `samples`. Returns the indexes of their fingerprints, ascending, and their values.
+fn take_known(samples: &mut Vec<VectorSample>, known: &[u64]) -> (Vec<u32>, Vec<f64>) {
+    let (known, _) = known.as_chunks::<2>();
+    let indexes: HashMap<[u64; 2], usize> = known.iter().copied().zip(0..).collect();
+    let mut values = vec![None; known.len()];
+    samples.retain(
+        |sample| match (indexes.get(&sample.labels.fingerprint().0), &sample.value) {
+            (Some(index), Value::Float(value)) => values[*index].replace(*value).is_some(),
+            _ => true,
+        },
+    );
+    (0_u32..)
+        .zip(values)
+        .filter_map(|(index, value)| Some((index, value?)))
+        .unzip()
 }

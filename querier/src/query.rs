@@ -12,7 +12,7 @@ use std::{num::NonZeroUsize, sync::Arc, time::Duration};
 
 use cluster::Cluster;
 use model::{Labels, Matcher, Millis, NodeId, Steps};
-use promql::{EvalError, ParseError, Plan, QueryOptions, SampleCounts, ast::Expr};
+use promql::{EvalError, ParseError, Plan, QueryOptions, ResultOrder, SampleCounts, ast::Expr};
 use runtime::{Components, RequestMemory};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
@@ -48,6 +48,8 @@ pub(crate) struct Query {
     pub(crate) strategy: Strategy,
     /// Whether steps may come from the cache.
     pub(crate) may_use_cache: bool,
+    /// Whether the order of the result matters.
+    pub(crate) is_ordered: bool,
     /// Whether missing data is an error.
     pub(crate) completeness: Completeness,
 }
@@ -239,7 +241,10 @@ impl Engine {
             let expr = promql::parse_with(text, language)?;
             Ok((promql::plan(&expr, steps, &options)?, expr))
         };
-        let (plan, expr) = self.parse_by(&query.text, deadline, plan).await??;
+        let (mut plan, expr) = self.parse_by(&query.text, deadline, plan).await??;
+        if !query.is_ordered {
+            plan.order = ResultOrder::Unspecified;
+        }
         let patterns = self.new_request();
         let reserved = patterns.reserve(plan.n_pattern_bytes);
         reserved.map_err(|_| EvalError::TooMuchMemory)?;

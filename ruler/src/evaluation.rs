@@ -125,6 +125,7 @@ impl Evaluator {
             group,
             slot,
             n_samples: 0,
+            n_stored: 0,
         };
         let source = &*self.queriers;
         rules::evaluate(
@@ -137,6 +138,7 @@ impl Evaluator {
             &mut sink,
         )
         .await;
+        sink.publish().await;
         self.metrics
             .observe_group(group, self.now(), began.elapsed(), sink.n_samples);
     }
@@ -187,6 +189,18 @@ struct Committer<'a> {
     group: &'a Arc<Group>,
     slot: Timestamp,
     n_samples: usize,
+    /// How many of these samples it has waited for.
+    n_stored: usize,
+}
+
+impl Committer<'_> {
+    /// Waits until queries find the samples so far, and then tells other rulers how far the group has come.
+    async fn publish(&mut self) {
+        if std::mem::replace(&mut self.n_stored, self.n_samples) < self.n_samples {
+            self.evaluator.outbox.tried().await;
+        }
+        self.evaluator.states.publish();
+    }
 }
 
 impl Sink for Committer<'_> {
@@ -203,7 +217,9 @@ impl Sink for Committer<'_> {
                 return false;
             }
             state.clone_from(evaluation.state);
-            evaluator.outbox.add(evaluation.samples);
+            evaluator
+                .outbox
+                .add(evaluation.samples, evaluation.n_continued);
             evaluator.notify(&evaluation.notifications, &rule.expr);
             true
         });
@@ -220,10 +236,9 @@ impl Sink for Committer<'_> {
             }
             (None, Some(error)) => warn!(group, rule, %error, "template expansion failed"),
         }
-        if n_samples > 0 {
-            self.n_samples += n_samples;
-            evaluator.outbox.tried().await;
+        self.n_samples += n_samples;
+        if self.group.rules[evaluation.index].has_dependents {
+            self.publish().await;
         }
-        evaluator.states.publish();
     }
 }

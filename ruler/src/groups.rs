@@ -91,7 +91,7 @@ impl Scheduler {
                     let current = Arc::clone(&config.borrow_and_update());
                     for removal in evaluator.states.configure(&current, evaluator.now()) {
                         if self.running.contains_key(&removal.group) {
-                            evaluator.outbox.add(removal.samples);
+                            evaluator.outbox.add(removal.samples, 0);
                             evaluator.notify(&removal.notifications, &removal.expr);
                         }
                     }

@@ -33,7 +33,7 @@ pub(crate) struct Outbox(watch::Sender<Queues>);
 #[derive(Default)]
 struct Queues {
     /// The samples before their first attempt.
-    new: Vec<RuleSample>,
+    new: Vec<Queued>,
     /// The number of all samples that were added, of those whose first attempt has ended, and of those for which it has ended or reached a replica.
     n_added: u64,
     n_ended: u64,
@@ -41,19 +41,31 @@ struct Queues {
     /// Since when there have been samples that are not tried, without an attempt that succeeded.
     busy_since: Option<Instant>,
     /// The samples whose first attempt has failed, oldest first.
-    failed: Vec<RuleSample>,
+    failed: Vec<Queued>,
+}
+
+struct Queued {
+    sample: RuleSample,
+    /// Whether its series was written before, so that ingesters probably know its ID.
+    is_continued: bool,
 }
 
 /// For each series of a write, whether a replica has stored it.
 type Stored = watch::Sender<Vec<bool>>;
 
 impl Outbox {
-    pub(crate) fn add(&self, samples: Vec<RuleSample>) {
+    /// Queues `samples`, the first `n_continued` of which belong to series that were written before.
+    pub(crate) fn add(&self, samples: Vec<RuleSample>, n_continued: usize) {
         if !samples.is_empty() {
             self.0.send_modify(|queues| {
                 queues.n_added += samples.len() as u64;
                 queues.busy_since.get_or_insert_with(Instant::now);
-                queues.new.extend(samples);
+                queues
+                    .new
+                    .extend(samples.into_iter().enumerate().map(|(i, sample)| Queued {
+                        sample,
+                        is_continued: i < n_continued,
+                    }));
             });
         }
     }
@@ -97,7 +109,7 @@ impl Outbox {
                 let (n_rejected, reason) = (outcome.n_refused, outcome.reason);
                 warn!(n_rejected, reason, "rule samples rejected");
             }
-            metrics.samples.inc_by(push.series.len() as u64);
+            metrics.samples.inc_by(push.n_series() as u64);
             Ok(())
         };
         tokio::join!(biased; self.write_new(write, metrics), self.repeat_failed(write, metrics));
@@ -117,7 +129,7 @@ impl Outbox {
                 .send_modify(|queues| samples = std::mem::take(&mut queues.new));
             Some((samples, changes))
         });
-        let attempt = |samples: Vec<RuleSample>| {
+        let attempt = |samples: Vec<Queued>| {
             let stored = Stored::new(vec![false; samples.len()]);
             let written = write(push(&samples), stored.clone());
             self.first_attempt(samples, written, stored, metrics)
@@ -127,7 +139,7 @@ impl Outbox {
 
     async fn first_attempt(
         &self,
-        mut samples: Vec<RuleSample>,
+        mut samples: Vec<Queued>,
         written: impl Future<Output = Result<(), WriteError>>,
         stored: Stored,
         metrics: &Metrics,
@@ -180,7 +192,7 @@ impl Outbox {
         {
             sleep(RETRY_DELAY).await;
             let push = push(&self.0.borrow().failed);
-            let n_samples = push.series.len();
+            let n_samples = push.n_series();
             let n_done = if write(push, Stored::new(vec![false; n_samples]))
                 .await
                 .is_ok()
@@ -205,27 +217,31 @@ impl Outbox {
     }
 }
 
-fn push(samples: &[RuleSample]) -> Push {
-    let series = |(labels, at, value): &RuleSample| {
-        let (mut samples, mut histograms, at) = (Vec::new(), Vec::new(), *at);
-        match value.clone() {
-            Value::Float(value) => samples.push(Sample { at, value }),
-            Value::Histogram(histogram) => histograms.push(HistogramSample { at, histogram }),
-        }
-        PushedSeries {
-            labels: labels.clone(),
+fn push(queue: &[Queued]) -> Push {
+    let mut push = Push {
+        // Repetitions and other rulers write older samples.
+        backfill: true,
+        ..Push::default()
+    };
+    for queued in queue {
+        let (labels, at, value) = queued.sample.clone();
+        let (samples, histograms) = match value {
+            Value::Float(value) if queued.is_continued => {
+                push.known.push_decoded(labels, Sample { at, value });
+                continue;
+            }
+            Value::Float(value) => (vec![Sample { at, value }], Vec::new()),
+            Value::Histogram(histogram) => (Vec::new(), vec![HistogramSample { at, histogram }]),
+        };
+        push.series.push(PushedSeries {
+            labels,
             samples,
             histograms,
             exemplars: Vec::new(),
             starts: Vec::new(),
-        }
-    };
-    Push {
-        series: samples.iter().map(series).collect(),
-        // Repetitions and other rulers write older samples.
-        backfill: true,
-        ..Push::default()
+        });
     }
+    push
 }
 
 #[cfg(test)]
@@ -252,11 +268,14 @@ mod tests {
         };
         let rules = async {
             for millis in 0..3 {
-                outbox.add(vec![(
-                    Labels::empty(),
-                    Timestamp::from_millis(millis),
-                    Value::Float(1.0),
-                )]);
+                outbox.add(
+                    vec![(
+                        Labels::empty(),
+                        Timestamp::from_millis(millis),
+                        Value::Float(1.0),
+                    )],
+                    0,
+                );
                 outbox.tried().await;
             }
             let delay = began.elapsed();

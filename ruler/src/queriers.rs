@@ -9,7 +9,7 @@ use std::{
 };
 
 use cluster::Cluster;
-use model::{Labels, Matcher, Millis, Sample, TimeRange, Timestamp, Value};
+use model::{Fingerprint, Labels, Matcher, Millis, Sample, TimeRange, Timestamp, Value};
 use parking_lot::Mutex;
 use promql::ast::VectorSelector;
 use proto::{
@@ -58,6 +58,7 @@ impl Queriers {
             r#"ALERTS{alertname=""}"#,
             self.now(),
             Completeness::Required,
+            &[],
         );
         answer.await.is_ok()
     }
@@ -79,15 +80,16 @@ impl Queriers {
     /// Sends `request` to one querier after the other, until one has a complete result, or an error that the others would have, too.
     async fn ask(&self, request: v1::InstantRequest) -> Result<Answer, QueryError> {
         let (mut answered, mut unanswered) = (None, None);
+        let n_known = request.known.len() / 2;
         for address in self.addresses() {
             let status = match self.call(&address, request.clone()).await {
                 Ok(response) if response.incomplete.is_some() => {
-                    answered = Some(answer(response));
+                    answered = Some(answer(response, n_known));
                     continue;
                 }
                 Ok(response) => {
                     *self.preferred.lock() = address;
-                    answered = Some(answer(response));
+                    answered = Some(answer(response, n_known));
                     break;
                 }
                 Err(status) => status,
@@ -136,6 +138,7 @@ impl Source for Queriers {
         expr: &str,
         at: Timestamp,
         completeness: Completeness,
+        known: &[Fingerprint],
     ) -> Result<Answer, QueryError> {
         let request = v1::InstantRequest {
             query: expr.to_owned(),
@@ -143,6 +146,7 @@ impl Source for Queriers {
             complete: completeness != Completeness::Ignored,
             describe_incomplete: completeness == Completeness::Described,
             lookback_millis: 0,
+            known: known.iter().flat_map(|fingerprint| fingerprint.0).collect(),
         };
         self.ask(request).await
     }
@@ -190,7 +194,14 @@ impl Source for Queriers {
     }
 }
 
-fn answer(response: v1::InstantResponse) -> Result<Answer, QueryError> {
+fn answer(response: v1::InstantResponse, n_known: usize) -> Result<Answer, QueryError> {
+    let indexes = response.known_indexes.iter().map(|index| *index as usize);
+    if indexes.len() != response.known_values.len() || indexes.clone().any(|index| index >= n_known)
+    {
+        return Err(QueryError::Failed(
+            "the querier's answer names an unknown series".to_owned(),
+        ));
+    }
     let series = |sample: v1::InstantSample| {
         let labels = sample.labels.as_ref().map(Into::into).unwrap_or_default();
         let value = match &sample.histogram {
@@ -207,6 +218,7 @@ fn answer(response: v1::InstantResponse) -> Result<Answer, QueryError> {
         Ok((labels, value))
     };
     Ok(Answer {
+        known: indexes.zip(response.known_values).collect(),
         series: response
             .samples
             .into_iter()

@@ -62,6 +62,13 @@ pub struct Push {
     pub backfill: bool,
 }
 
+impl Push {
+    /// Returns the number of known and other series.
+    pub fn n_series(&self) -> usize {
+        self.known.n_series() + self.series.len()
+    }
+}
+
 /// Why samples were not stored on every healthy replica; a retry may succeed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
@@ -114,7 +121,8 @@ pub async fn write(
     write_observed(push, cluster, components, &|_| {}).await
 }
 
-/// Like [`write()`]. Whenever a replica has stored its part, `on_stored` gets the indexes of these [`Push::series`], which queries then find.
+/// Like [`write()`]. Whenever a replica has stored its part, `on_stored` gets the indexes of these series, which queries then find.
+/// The known series are numbered first.
 ///
 /// # Errors
 /// [`WriteError`]; some samples may have been stored.
@@ -260,7 +268,10 @@ impl Writer<'_> {
             let sent = send(member, messages, self.deadline, cluster, self.components);
             calls.push(sent.inspect_ok(|delivery| {
                 if delivery.disk_error.is_none() && delivery.declined.is_empty() {
-                    on_stored(&route.series);
+                    on_stored(&route.known);
+                    on_stored(&Vec::from_iter(
+                        route.series.iter().map(|i| push.known.n_series() + i),
+                    ));
                 }
             }));
         }

@@ -169,7 +169,7 @@ impl Predecessor {
             .evaluated_at
             .map(|at| at + Millis::new(1));
         let now = now.max(after_last.unwrap_or(now));
-        let series = self.state.written.update(&[], |_| false);
+        let series = self.state.written.update(Default::default(), |_| false);
         Removal {
             group: self.group.key,
             expr: self.rule().expr.clone(),

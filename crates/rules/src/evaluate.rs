@@ -10,7 +10,7 @@ use crate::{
     dependence::Dependence,
     expand::{ExpandedAlert, Expander},
     restore::Restorer,
-    staleness::markers,
+    staleness::{WrittenSeries, markers},
 };
 
 /// If data was missing for longer, recorded series may have ended although nothing is missing any more.
@@ -27,7 +27,8 @@ pub struct Environment<'a> {
 
 /// Receives the outcome of each rule.
 pub trait Sink: Send {
-    /// Takes the outcome of a rule. The next rule is evaluated when this returns, and may select the samples.
+    /// Takes the outcome of a rule. The next rule is evaluated when this returns, and may select the samples if the rule
+    /// [has dependents](Rule::has_dependents).
     fn accept(&mut self, evaluation: Evaluation<'_>) -> impl Future<Output = ()> + Send;
 }
 
@@ -40,6 +41,8 @@ pub struct Evaluation<'a> {
     pub state: &'a RuleState,
     /// The samples and staleness markers to store.
     pub samples: Vec<RuleSample>,
+    /// How many of the first samples belong to series that the previous evaluation has written, too.
+    pub n_continued: usize,
     /// The alerts to send.
     pub notifications: Vec<Notification>,
     /// Why the rule is not healthy.
@@ -140,6 +143,7 @@ pub async fn evaluate(
             index,
             state: &states[index],
             samples: output.samples,
+            n_continued: output.n_continued,
             notifications: output.notifications,
             error,
             template_error: output.template_error,
@@ -152,6 +156,7 @@ pub async fn evaluate(
 #[derive(Default)]
 struct Output {
     samples: Vec<RuleSample>,
+    n_continued: usize,
     /// The series that the rule no longer has.
     ended: Vec<Labels>,
     notifications: Vec<Notification>,
@@ -210,9 +215,12 @@ impl<'a, S: Source> Attempt<'a, S> {
     /// Runs the query of the rule. If the answer is incomplete, it lists only series that stand for results.
     async fn query(&self, state: &mut RuleState) -> Result<Answer, EvaluationError> {
         let (rule, completeness) = (self.rule, self.group.completeness(self.rule));
-        let answer = self
-            .source
-            .instant(&rule.expr, self.query_time(), completeness);
+        let answer = self.source.instant(
+            &rule.expr,
+            self.query_time(),
+            completeness,
+            state.last_result.known(rule),
+        );
         let mut answer = answer.await;
         let lacked = &mut state.progress.lacked_data;
         let are_inputs_behind = lacked.as_ref().is_some_and(|lacked| {
@@ -256,11 +264,8 @@ impl<'a, S: Source> Attempt<'a, S> {
         state: &mut RuleState,
     ) -> Result<(), EvaluationError> {
         let (rule, at) = (self.rule, self.query_time());
-        let series = answer.series.into_iter();
-        let samples: Vec<RuleSample> = series
-            .map(|(labels, value)| (rule.recorded_labels(&labels), at, value))
-            .collect();
-        let distinct: BTreeSet<_> = samples.iter().map(|(labels, ..)| labels).collect();
+        let (result, samples) = state.last_result.next(rule, &answer, at);
+        let distinct = WrittenSeries::of(&samples);
         if distinct.len() < samples.len() {
             return Err(EvaluationError::SameLabels("rule"));
         }
@@ -275,8 +280,9 @@ impl<'a, S: Source> Attempt<'a, S> {
         });
         let may_be_missing =
             |labels: &Labels| complete.as_ref().is_some_and(|c| !c.contains(labels));
-        self.output.ended = state.written.update(&samples, may_be_missing);
-        self.output.samples = samples;
+        self.output.ended = state.written.update(distinct, may_be_missing);
+        (self.output.samples, self.output.n_continued) = (samples, answer.known.len());
+        state.last_result = result.into();
         Ok(())
     }
 
@@ -321,7 +327,9 @@ impl<'a, S: Source> Attempt<'a, S> {
         }
         self.output.failed_query = expansion.failed_query;
         self.output.samples = state.alerts.samples(self.query_time());
-        self.output.ended = state.written.update(&self.output.samples, |_| false);
+        self.output.ended = state
+            .written
+            .update(WrittenSeries::of(&self.output.samples), |_| false);
         // While the rule waited or its query hung, another ruler may have reported a later start. The next evaluation shows whether an end
         // is still true. A rule that is always slow cannot wait for that.
         let progress = &state.progress;

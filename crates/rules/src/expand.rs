@@ -84,7 +84,7 @@ impl Expander<'_> {
             };
             let mut answers = stream::iter(wanted.clone())
                 .map(|query: String| async move {
-                    let answer = source.instant(&query, self.at, Completeness::Described);
+                    let answer = source.instant(&query, self.at, Completeness::Described, &[]);
                     (answer.await, query)
                 })
                 .buffered(CONCURRENCY);

@@ -1,8 +1,9 @@
 //! Converts the rule groups of a configuration for evaluation.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use config::{Config, PartialResponse, RuleKind};
-use model::{GroupKey, Labels, Millis, Timestamp};
+use model::{GroupKey, Labels, METRIC_NAME, MatchOp, Matcher, Millis, Timestamp};
+use promql::ast::Expr;
 use template::{ALERT_DEFINITIONS, Template, TemplateError};
 
 use crate::{Alerting, Completeness, Recordings, Rule, dependence::Dependence};
@@ -101,12 +102,15 @@ pub fn groups(config: &Config, timing: AlertTiming) -> Result<Vec<Group>, Defini
         let mut n_namesakes = BTreeMap::new();
         let rules = group.rules.iter();
         let rules = rules.map(|one| rule(group, one, &recordings, &mut n_namesakes));
+        let (mut rules, queries): (Vec<_>, Vec<_>) =
+            rules.collect::<Result<_, DefinitionError>>()?;
+        mark_dependents(&mut rules, &queries, &group.rules);
         Ok(Group {
             key: key_of(group),
             interval: group.interval.unwrap_or(global.evaluation_interval),
             query_offset: group.query_offset.unwrap_or(global.rule_query_offset),
             limit: usize::try_from(group.limit).unwrap_or(0),
-            rules: rules.collect::<Result<_, DefinitionError>>()?,
+            rules,
             config: group.clone(),
             timing,
         })
@@ -114,13 +118,13 @@ pub fn groups(config: &Config, timing: AlertTiming) -> Result<Vec<Group>, Defini
     config.rule_groups.iter().map(convert).collect()
 }
 
-/// Converts a rule. `n_namesakes` counts the earlier rules of the group by a hash of their kind, name and labels.
+/// Converts a rule, and returns its parsed query with it. `n_namesakes` counts the earlier rules of the group by a hash of their kind, name and labels.
 fn rule(
     group: &config::RuleGroup,
     rule: &config::Rule,
     recordings: &Recordings,
     n_namesakes: &mut BTreeMap<u64, u64>,
-) -> Result<Rule, DefinitionError> {
+) -> Result<(Rule, Expr), DefinitionError> {
     let expr = promql::parse_with(&rule.expr, promql::Options::ALL)?;
     // Labels of the rule override those of the group.
     let mut labels = group.labels.clone();
@@ -148,7 +152,8 @@ fn rule(
     let inputs = recordings.inputs(expr.selectors());
     let others = inputs.iter().filter(|input| input.group != key);
     let intervals: BTreeMap<_, _> = others.map(|i| (i.group, i.interval.as_millis())).collect();
-    Ok(Rule {
+    let rule = Rule {
+        has_dependents: true,
         id: (key.0.rotate_left(1) ^ identity).wrapping_add(*n_earlier),
         name: rule.name().to_owned(),
         expr: expr.to_string(),
@@ -156,7 +161,36 @@ fn rule(
         alerting,
         dependence: Dependence::of(&expr),
         input_delay: Millis::new(intervals.into_values().fold(0, i64::saturating_add)),
-    })
+    };
+    Ok((rule, expr))
+}
+
+/// Sets [`Rule::has_dependents`] of the recording rules of a group. `queries` and `definitions` have an entry for each rule.
+fn mark_dependents(rules: &mut [Rule], queries: &[Expr], definitions: &[config::Rule]) {
+    // The metrics that the later rules select or write.
+    let mut used = BTreeSet::new();
+    for ((rule, query), definition) in rules.iter_mut().zip(queries).zip(definitions).rev() {
+        rule.has_dependents = !used.insert(definition.name()) || rule.alerting.is_some();
+        let names = query.selectors().into_iter().map(|matchers| {
+            let is_name = |m: &&Matcher| m.name() == METRIC_NAME && m.op() == MatchOp::Equal;
+            matchers.iter().find(is_name).map(Matcher::value)
+        });
+        // The function `info` and the queries of templates may select any metric.
+        let has_hidden_selector = rule.expr.contains("info(")
+            || match &definition.kind {
+                RuleKind::Record(_) => false,
+                RuleKind::Alert { annotations, .. } => {
+                    let labels = rule.labels.iter().map(|(_, text)| text);
+                    labels
+                        .chain(annotations.values())
+                        .any(|text| text.contains("query"))
+                }
+            };
+        match names.collect::<Option<Vec<_>>>() {
+            Some(names) if !has_hidden_selector => used.extend(names),
+            _ => return,
+        }
+    }
 }
 
 fn templates(

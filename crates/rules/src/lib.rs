@@ -17,6 +17,7 @@ mod expand;
 mod group;
 mod recordings;
 mod restore;
+mod results;
 mod rule;
 mod source;
 mod staleness;

@@ -188,7 +188,7 @@ impl Restorer<'_> {
             let times = episodes.values().filter_map(|e| next_time(e, previous));
             let Some(at) = times.max() else { break };
             let query_time = at - self.group.query_offset;
-            let answer = source.instant(&rule.expr, query_time, Completeness::Described);
+            let answer = source.instant(&rule.expr, query_time, Completeness::Described, &[]);
             let mut answer = match answer.await {
                 Err(QueryError::Failed(_)) => break,
                 answer => answer?,

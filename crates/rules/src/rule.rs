@@ -13,10 +13,12 @@ pub struct Rule {
     pub name: String,
     /// The query in its canonical form.
     pub expr: String,
-    /// The labels of the rule and its group as they are written, which includes empty ones.
+    /// The labels of the rule and its group as they are written, which includes empty ones. They are sorted by name.
     pub labels: Vec<(String, String)>,
     /// `None` for a recording rule.
     pub alerting: Option<Alerting>,
+    /// Whether a later rule of the group may select or write the series of this one.
+    pub has_dependents: bool,
     pub(crate) dependence: Dependence,
     /// The time in which the rules of other groups, whose results this one selects, are all evaluated again.
     pub(crate) input_delay: Millis,
@@ -76,11 +78,9 @@ impl Rule {
 
     /// Returns the labels under which a recording rule stores a series of its result.
     pub(crate) fn recorded_labels(&self, result: &Labels) -> Labels {
-        let mut labels = result.to_builder();
-        labels.set(METRIC_NAME, &self.name);
-        for (name, value) in &self.labels {
-            labels.set(name, value);
-        }
-        labels.build()
+        let labels = self.labels.iter().map(|(name, value)| (&**name, &**value));
+        result
+            .with(METRIC_NAME, &self.name)
+            .edited(|_| true, labels)
     }
 }

@@ -1,7 +1,7 @@
 //! The queries that an evaluation needs.
 use std::collections::BTreeSet;
 
-use model::{Labels, Matcher, Sample, TimeRange, Timestamp, Value};
+use model::{Fingerprint, Labels, Matcher, Sample, TimeRange, Timestamp, Value};
 
 /// A sample that a rule writes.
 pub type RuleSample = (Labels, Timestamp, Value);
@@ -9,11 +9,14 @@ pub type RuleSample = (Labels, Timestamp, Value);
 /// The stored series and the clock.
 pub trait Source: Sync {
     /// Evaluates an instant query. A scalar is a series without labels.
+    ///
+    /// The floats of series whose fingerprints are `known` may be returned in [`Answer::known`].
     fn instant(
         &self,
         expr: &str,
         at: Timestamp,
         completeness: Completeness,
+        known: &[Fingerprint],
     ) -> impl Future<Output = Result<Answer, QueryError>> + Send;
 
     /// Returns the last raw sample in `range` of each selected series, unless it is a staleness marker. `selector` names one metric.
@@ -42,7 +45,9 @@ pub enum Completeness {
 /// The result of an instant query.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Answer {
-    /// The series with their values.
+    /// The values of known series, each with the index of its fingerprint, ascending.
+    pub known: Vec<(usize, f64)>,
+    /// The other series with their values.
     pub series: Vec<(Labels, Value)>,
     /// Set with [`Completeness::Described`] if data is missing.
     pub incomplete: Option<Incomplete>,

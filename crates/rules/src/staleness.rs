@@ -1,6 +1,7 @@
 //! Tracks the series that a rule has written, so that they get a staleness marker when they end.
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::HashSet, sync::Arc};
 
+use foldhash::fast::FixedState;
 use model::{GroupKey, Labels, Matcher, Millis, STALE_NAN, TimeRange, Timestamp, Value};
 
 use crate::{Group, Rule, RuleSample, Source};
@@ -11,7 +12,7 @@ const LOOKBACK: Millis = Millis::from_seconds(300);
 /// The series whose last sample a rule has written.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WrittenSeries {
-    known: Arc<BTreeSet<Labels>>,
+    known: Arc<HashSet<Labels, FixedState>>,
     /// The evaluations elsewhere whose series have not been looked up yet.
     pub(crate) origins: Vec<Origin>,
 }
@@ -54,6 +55,10 @@ impl WrittenSeries {
             known: Arc::new(labels.collect()),
             origins: Vec::new(),
         }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.known.len()
     }
 
     pub(crate) fn contains(&self, labels: &Labels) -> bool {
@@ -119,16 +124,17 @@ impl WrittenSeries {
         }
     }
 
-    /// Replaces the series by those of `samples`, and the absent ones that `may_be_missing`. Returns the others, which have ended.
+    /// Replaces the series by the `current` ones, and the absent ones that `may_be_missing`. Returns the others, which have ended.
     pub(crate) fn update(
         &mut self,
-        samples: &[RuleSample],
+        current: Self,
         may_be_missing: impl Fn(&Labels) -> bool,
     ) -> Vec<Labels> {
-        let before = std::mem::replace(&mut self.known, Self::of(samples).known);
+        let before = std::mem::replace(&mut self.known, current.known);
         let absent = before.difference(&self.known).cloned();
-        let (kept, ended): (Vec<_>, _) = absent.partition(|labels| may_be_missing(labels));
+        let (kept, mut ended): (Vec<_>, _) = absent.partition(|labels| may_be_missing(labels));
         self.extend(kept);
+        ended.sort();
         ended
     }
 }

@@ -1,9 +1,12 @@
 //! What a rule keeps from one evaluation to the next.
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
 
 use model::{Millis, Timestamp};
 
-use crate::{Alerts, Group, Origin, Rule, restore::RestoredAlert, staleness::WrittenSeries};
+use crate::{
+    Alerts, Group, Origin, Rule, restore::RestoredAlert, results::LastResult,
+    staleness::WrittenSeries,
+};
 
 /// The state of a rule.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +16,7 @@ pub struct RuleState {
     /// How far the rule has been evaluated, and with which outcome.
     pub progress: Progress,
     pub(crate) written: WrittenSeries,
+    pub(crate) last_result: Arc<LastResult>,
     /// The alerts from before an outage that no evaluation has confirmed or ended yet.
     pub(crate) restored: Vec<RestoredAlert>,
 }
@@ -88,6 +92,7 @@ impl RuleState {
                 self.written = WrittenSeries::of(&other.alerts.samples(at));
             } else {
                 self.written.forget(group, rule, at);
+                self.last_result = Arc::default();
             }
             (self.progress, self.alerts, self.restored) =
                 (other.progress, other.alerts, Vec::new());

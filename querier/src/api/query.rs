@@ -75,6 +75,7 @@ async fn answer(api: &Api, params: &Params, steps: Steps, limit: Option<usize>) 
         lookback_delta,
         per_step_stats: params.get("stats") == "all",
         is_explained: params.get("explain") == "true" || params.get("stats") == "all",
+        is_ordered: true,
         completeness: Completeness::Warn,
     };
     let text = params.get("query");

@@ -1,4 +1,4 @@
-//! The series of a remote write request that were pushed before.
+//! The series of a write that were pushed before.
 use std::ops::Range;
 
 use model::{Labels, Sample, SamplesById, SeriesId};
@@ -6,10 +6,17 @@ use model::{Labels, Sample, SamplesById, SeriesId};
 /// Float samples that are sent with the IDs of their series. The labels are decoded only for a replica that does not know an ID.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct KnownSeries {
-    /// The decompressed request.
+    /// The decompressed remote write request, if the series are from one.
     pub request: Vec<u8>,
     pub(super) samples: SamplesById,
-    labels: Vec<Range<usize>>,
+    labels: Vec<KnownLabels>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum KnownLabels {
+    /// The position of the encoded labels in the request.
+    InRequest(Range<usize>),
+    Decoded(Labels),
 }
 
 impl KnownSeries {
@@ -20,11 +27,26 @@ impl KnownSeries {
     #[inline]
     pub fn push(&mut self, id: SeriesId, labels: Range<usize>, samples: &[Sample]) {
         self.samples.push(id, samples.iter().copied());
-        self.labels.push(labels);
+        self.labels.push(KnownLabels::InRequest(labels));
+    }
+
+    /// Appends a series with one sample.
+    pub fn push_decoded(&mut self, labels: Labels, sample: Sample) {
+        self.samples.push(SeriesId::of(&labels), [sample]);
+        self.labels.push(KnownLabels::Decoded(labels));
+    }
+
+    pub(super) fn n_series(&self) -> usize {
+        self.labels.len()
     }
 
     /// Decodes the labels of the series at `index`. If they are invalid, the result is empty, which ingesters reject.
     pub(super) fn labels(&self, index: usize) -> Labels {
-        remote::decode_labels(&self.request[self.labels[index].clone()]).unwrap_or_default()
+        match &self.labels[index] {
+            KnownLabels::InRequest(position) => {
+                remote::decode_labels(&self.request[position.clone()]).unwrap_or_default()
+            }
+            KnownLabels::Decoded(labels) => labels.clone(),
+        }
     }
 }

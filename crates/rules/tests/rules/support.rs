@@ -105,6 +105,7 @@ impl Source for Store {
         expr: &str,
         at: Timestamp,
         completeness: Completeness,
+        known: &[model::Fingerprint],
     ) -> Result<Answer, QueryError> {
         let mut storage = self.0.lock();
         storage.begin_query()?;
@@ -135,14 +136,28 @@ impl Source for Store {
             _ => None,
         };
         let evaluation = promql::evaluate(&plan, &source, &|_| Ok(())).map_err(|e| failed(&e))?;
-        let series = match evaluation.value {
+        let mut series: Vec<_> = match evaluation.value {
             QueryValue::Vector(samples) => {
                 samples.into_iter().map(|s| (s.labels, s.value)).collect()
             }
             QueryValue::Scalar(sample) => vec![(Labels::empty(), Value::Float(sample.value))],
             other => panic!("{other:?}"),
         };
-        Ok(Answer { series, incomplete })
+        let known = known.iter().enumerate().filter_map(|(index, fingerprint)| {
+            let place = series
+                .iter()
+                .position(|(labels, _)| labels.fingerprint() == *fingerprint)?;
+            let Value::Float(value) = series[place].1 else {
+                return None;
+            };
+            series.remove(place);
+            Some((index, value))
+        });
+        Ok(Answer {
+            known: known.collect(),
+            series,
+            incomplete,
+        })
     }
 
     async fn last_samples(
@@ -343,7 +358,9 @@ impl Ruler {
 
     /// Returns the result of an instant query now, as text.
     pub(crate) fn query(&self, expr: &str) -> Vec<String> {
-        let answer = self.store.instant(expr, self.now(), Completeness::Ignored);
+        let answer = self
+            .store
+            .instant(expr, self.now(), Completeness::Ignored, &[]);
         let line = |(labels, value): (Labels, Value)| match value {
             Value::Float(value) => format!("{labels} {value}"),
             Value::Histogram(histogram) => format!("{labels} {histogram}"),
