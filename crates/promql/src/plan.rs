@@ -14,6 +14,7 @@ mod cut;
 mod duration;
 mod edges;
 mod invariant;
+mod narrow;
 mod planner;
 pub(crate) mod selections;
 mod selectors;
@@ -134,6 +135,7 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
     }
     let mut planner = Planner::new(steps, options);
     let root = planner.root(expr)?;
+    planner.selections.narrow();
     if options.per_step_stats {
         (planner.selections.list.iter_mut()).for_each(|selection| selection.windows = None);
     }

@@ -1,6 +1,7 @@
 //! Plans binary operations with a vector on at least one side.
 use super::{
     context::Context,
+    narrow,
     planner::{Planner, type_error},
     tree::{VectorOp, VectorScalarBinary, VectorVectorBinary},
 };
@@ -26,7 +27,7 @@ impl Planner<'_> {
         let (vector, scalar, scalar_first) = match (lhs.value_type(), rhs.value_type()) {
             (ValueType::Vector, ValueType::Vector) => {
                 let sides = [self.vector(lhs, context)?, self.vector(rhs, context)?];
-                return Ok(VectorOp::VectorVector(VectorVectorBinary {
+                let join = VectorVectorBinary {
                     op: binary.op,
                     matching: binary
                         .matching
@@ -35,7 +36,11 @@ impl Planner<'_> {
                     return_bool: binary.return_bool,
                     sides: Box::new(sides),
                     span: span.clone(),
-                }));
+                };
+                self.selections
+                    .implied
+                    .extend(narrow::matchers(&join, &self.selections.list));
+                return Ok(VectorOp::VectorVector(join));
             }
             (ValueType::Vector, ValueType::Scalar) => {
                 let vector = self.vector(lhs, context)?;

@@ -4,6 +4,9 @@ use model::{METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp, Windows};
 use super::{tree::ReferenceTime, windows::common};
 use crate::source::Selection;
 
+/// A selection with this many matchers gets no implied ones, since each is compared with all others.
+const MAX_NARROWED: usize = 64;
+
 /// The first and the last time at which an expression is evaluated, in milliseconds.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TimeBounds {
@@ -48,9 +51,24 @@ pub(super) struct Selections {
     pub(super) list: Vec<Selection>,
     /// The number of selectors that read each selection.
     pub(super) n_selectors: Vec<usize>,
+    /// The matchers that joins imply for selectors, each with the index of its selection.
+    pub(super) implied: Vec<(usize, Matcher)>,
 }
 
 impl Selections {
+    /// Adds the implied matchers to the selections that no other selector reads.
+    pub(super) fn narrow(&mut self) {
+        for (index, matcher) in std::mem::take(&mut self.implied) {
+            let matchers = &mut self.list[index].matchers;
+            if self.n_selectors[index] == 1
+                && matchers.len() < MAX_NARROWED
+                && !matchers.contains(&matcher)
+            {
+                matchers.push(matcher);
+            }
+        }
+    }
+
     /// Adds a selection for windows that end within `times` and returns its index.
     ///
     /// A window has `width` milliseconds and excludes its start. `windows` is `None` if the selector needs every sample.
