@@ -129,6 +129,13 @@ pub struct QueryArgs {
     /// How long a query waits for an ingester whose data the others have, in addition to twice their time.
     #[arg(long = "query.hedge-delay", env = "PLEIADES_QUERY_HEDGE_DELAY", default_value = "20ms", value_parser = duration)]
     pub query_hedge_delay: Millis,
+    /// An ingester with at most this many series for a selector of up to two hours sends their samples in answer to the first call.
+    #[arg(
+        long = "query.max-small-series",
+        env = "PLEIADES_QUERY_MAX_SMALL_SERIES",
+        default_value_t = 128
+    )]
+    pub query_max_small_series: u64,
     /// Memory for the results of recent range queries; 0B disables the cache. Defaults to a sixteenth of --query.max-total-memory, at most
     /// 256MB.
     #[arg(long = "query.cache-size", env = "PLEIADES_QUERY_CACHE_SIZE", value_parser = parse_size)]
@@ -174,6 +181,7 @@ impl From<QueryArgs> for QuerySettings {
             max_concurrency: args.query_max_concurrency,
             strategy: args.query_strategy,
             hedge_delay: args.query_hedge_delay.to_std(),
+            max_small_series: args.query_max_small_series,
             cache_size: args.query_cache_size,
             language: args.features.language(),
             start_timestamps: args.features.has(Feature::UseStartTimestamps),

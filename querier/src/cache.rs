@@ -2,11 +2,13 @@
 //!
 //! An entry names the version of each ingester's data from before its evaluation. Before it is used, the same ingesters report the
 //! oldest slot that they have written since. The steps before that slot are what an evaluation would return now.
-use std::{collections::BTreeMap, num::NonZeroU64, sync::Arc};
+use std::{num::NonZeroU64, sync::Arc};
 
-use model::{Changes, DataVersion, Millis, NodeId, Series, Steps, TimeRange, Timestamp};
+use model::{DataVersion, Millis, NodeId, Series, Steps, TimeRange, Timestamp};
 use promql::Plan;
 use quick_cache::Weighter;
+
+use crate::read::DataState;
 
 /// An entry may take one of this many parts of the cache.
 const PARTS: u64 = 16;
@@ -42,14 +44,6 @@ impl Key {
             subquery_step: plan.options.subquery_step,
         })
     }
-}
-
-/// The state of the data in a cluster.
-#[derive(Clone, Debug)]
-pub(crate) struct DataState {
-    pub(crate) last_deletion: u64,
-    /// The reports of the ingesters that answered. Together, they have all selected series.
-    pub(crate) changes: BTreeMap<NodeId, Changes>,
 }
 
 /// A complete result without annotations.
@@ -196,7 +190,7 @@ mod tests {
         let insert = |phase, series: &[Series]| {
             let state = DataState {
                 last_deletion: 0,
-                changes: BTreeMap::new(),
+                changes: Default::default(),
             };
             cache.insert(key(phase), state, Steps::Instant(Timestamp::MIN), series);
         };

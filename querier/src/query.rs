@@ -11,7 +11,7 @@ mod execution;
 use std::{num::NonZeroUsize, sync::Arc, time::Duration};
 
 use cluster::Cluster;
-use model::{Labels, Matcher, Millis, NodeId, Steps};
+use model::{Labels, Matcher, Millis, Steps};
 use promql::{EvalError, ParseError, Plan, QueryOptions, ResultOrder, SampleCounts, ast::Expr};
 use runtime::{Components, RequestMemory};
 use tokio::{
@@ -26,7 +26,7 @@ use crate::{
     cache::Cache,
     configuration::Configuration,
     metrics::{ByOutcome, Metrics, Outcome},
-    read::{ReadError, Reader, explain::Explanation},
+    read::{DataState, ReadError, Reader, explain::Explanation},
 };
 
 /// A PromQL query.
@@ -84,8 +84,8 @@ pub(crate) struct Answer {
     pub(crate) complete_series: Option<Vec<Labels>>,
     /// Whether no data is missing.
     is_complete: bool,
-    /// The ingesters all of whose data counts, ascending.
-    sources: Vec<NodeId>,
+    /// The state of the data that was read, if the result is worth caching.
+    sources: Option<DataState>,
 }
 
 /// The resources that a query took.

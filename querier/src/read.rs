@@ -86,9 +86,17 @@ pub(crate) struct Response {
     pub(crate) memory: Arc<RequestMemory>,
     /// What the data may lack. `None` if nothing was selected.
     pub(crate) gaps: Option<Gaps>,
-    /// The ingesters all of whose data counts, ascending.
-    pub(crate) sources: Vec<NodeId>,
+    /// The state of the ingesters all of whose data counts, from before the read. `None` if one of them has not reported it.
+    pub(crate) sources: Option<DataState>,
     pub(crate) explanation: Explanation,
+}
+
+/// The state of the data in a cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct DataState {
+    pub(crate) last_deletion: u64,
+    /// The reports of the ingesters that answered. Together, they have all selected series.
+    pub(crate) changes: BTreeMap<NodeId, Changes>,
 }
 
 /// Reads from the ingesters. Clones share limits and the record of failures.
@@ -177,7 +185,7 @@ impl Reader {
                 data: Data::default(),
                 memory,
                 gaps: None,
-                sources: Vec::new(),
+                sources: None,
                 explanation: Explanation::default(),
             });
         };
@@ -194,6 +202,7 @@ impl Reader {
             scope: self.scope(range, request.purpose, request.deadline),
             fetch: &fetch,
             shortcuts,
+            max_small_series: self.settings.max_small_series,
             max_memory: max_memory.min(self.max_total_memory),
         };
         let response = distribution.run().await;
@@ -203,15 +212,14 @@ impl Reader {
         response
     }
 
-    /// Asks each ingester what it has written since its `version`. Returns `None` if that remains unknown for some data in `range`, and
-    /// otherwise also the number of the last deletion.
+    /// Asks each ingester what it has written since its `version`. Returns `None` if that remains unknown for some data in `range`.
     pub(crate) async fn changes(
         &self,
         range: TimeRange,
         purpose: Purpose,
         deadline: Instant,
         version: impl Fn(NodeId) -> DataVersion,
-    ) -> Option<(BTreeMap<NodeId, Changes>, u64)> {
+    ) -> Option<DataState> {
         let (cluster, scope) = (
             self.ingesters.cluster().ok()?,
             self.scope(range, purpose, deadline),
@@ -231,8 +239,10 @@ impl Reader {
             .ask(&cluster, scope, || scope.hedge, ask)
             .await
             .ok()?;
-        (asked.missing.is_none())
-            .then(|| (asked.answers.into_iter().collect(), cluster.last_deletion))
+        (asked.missing.is_none()).then(|| DataState {
+            changes: asked.answers.into_iter().collect(),
+            last_deletion: cluster.last_deletion,
+        })
     }
 
     /// Calls `ask` with a client of every ingester, for labels, metadata and everything else but samples.

@@ -65,6 +65,8 @@ pub struct QuerySettings {
     pub strategy: Strategy,
     /// How much longer than for the others a query waits for an ingester whose data they have.
     pub hedge_delay: Duration,
+    /// See [`cluster::SummaryRequest::max_small_series`].
+    pub max_small_series: u64,
     /// The size of the cache for range queries in bytes; by default, a sixteenth of `max_total_memory`, at most 256 MiB.
     pub cache_size: Option<u64>,
     /// The experimental parts of PromQL that queries may use.
@@ -91,6 +93,7 @@ impl Default for QuerySettings {
             max_concurrency: 20,
             strategy: Strategy::default(),
             hedge_delay: Duration::from_millis(20),
+            max_small_series: 128,
             cache_size: None,
             language: promql::Options::default(),
             delayed_name_removal: false,

@@ -421,6 +421,10 @@ fn querier_settings(host: Host) -> querier::Settings {
         enable_admin_api: true,
         cors_origin: None,
         flags: Vec::new(),
-        query: querier::QuerySettings::default(),
+        query: querier::QuerySettings {
+            // With the few series of a simulation, ingesters would otherwise aggregate none.
+            max_small_series: 2,
+            ..Default::default()
+        },
     }
 }

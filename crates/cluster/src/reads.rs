@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use futures::stream::BoxStream;
-use model::{Damage, GroupKey, GroupSlice, GroupSummary, SummaryOptions};
+use model::{Changes, Damage, GroupKey, GroupSlice, GroupSummary, SummaryOptions};
 use promql::{Plan, partial::Partial, source::Selection};
 use proto::{WireError, v1};
 use tonic::Status;
@@ -20,6 +20,8 @@ pub struct SummaryRequest {
     pub max_memory: u64,
     /// Whether the samples in the answer may be thinned for the windows of their selections.
     pub accepts_thinned: bool,
+    /// A selection of a short range with at most this many series is answered with its samples, which saves the second call.
+    pub max_small_series: u64,
 }
 
 /// A query whose aggregations ingesters may compute over their groups.
@@ -47,6 +49,8 @@ pub enum ReadMode {
 pub struct ReadBatch {
     /// The index of the selection in the request.
     pub selection: usize,
+    /// In the first batch that answers a [`SummaryRequest`]: the version of the data before it was read.
+    pub changes: Option<Changes>,
     /// The groups that can be read from the [`Pin`].
     pub summaries: Vec<GroupSummary>,
     /// The samples of groups.
@@ -97,6 +101,7 @@ impl From<&SummaryRequest> for v1::SummarizeRequest {
             selections: request.selections.iter().map(message).collect(),
             max_memory: request.max_memory,
             accepts_thinned: request.accepts_thinned,
+            max_small_series: request.max_small_series,
         }
     }
 }
@@ -125,6 +130,7 @@ impl TryFrom<v1::SummarizeRequest> for SummaryRequest {
             selections: selections.collect::<Result<_, Status>>()?,
             max_memory: request.max_memory,
             accepts_thinned: request.accepts_thinned,
+            max_small_series: request.max_small_series,
         })
     }
 }

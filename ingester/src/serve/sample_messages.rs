@@ -30,7 +30,16 @@ pub(super) fn summarize(batch: ReadBatch) -> Vec<v1::SummarizeResponse> {
             damage: vec![damage.into()],
             ..empty()
         });
-    summaries.chain(slices).chain(damage).collect()
+    let changes = batch.changes.map(|changes| v1::SummarizeResponse {
+        changes: Some(changes.into()),
+        ..empty()
+    });
+    changes
+        .into_iter()
+        .chain(summaries)
+        .chain(slices)
+        .chain(damage)
+        .collect()
 }
 
 /// Returns the messages that answer `Read`.

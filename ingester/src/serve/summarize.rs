@@ -3,11 +3,10 @@ use std::sync::Arc;
 
 use cluster::{ReadBatch, SummaryRequest};
 use futures::{StreamExt as _, stream};
-use model::SummaryOptions;
-use promql::{Check, source::Selection};
+use model::{DataVersion, SummaryOptions};
+use promql::Check;
 use runtime::Canceled;
 use tonic::Status;
-use tsdb::Tsdb;
 
 use super::{
     Serving,
@@ -15,6 +14,10 @@ use super::{
     pinned::{Encode, OnDamage, PinnedQuery, SampleOptions, damage, decline},
 };
 use crate::error::status;
+
+/// A request with at most this many selections, and series in all of them, is answered on the thread that has received it.
+const MAX_QUICK_SELECTIONS: usize = 4;
+const MAX_QUICK_SERIES: u64 = 64;
 
 /// The answer to a [`SummaryRequest`].
 pub(super) struct Summarized<M> {
@@ -32,12 +35,21 @@ pub(super) async fn summarize<M: Send + 'static>(
 ) -> Result<Summarized<M>, Status> {
     let (db, n_open) = (serving.storage.db.clone(), &serving.metrics.open_selects);
     let mut query = PinnedQuery::new(&serving.resources, request.max_memory, n_open);
-    let is_small = |db: &Tsdb, s: &Selection| db.is_small_select(&s.matchers, s.range);
-    let is_quick = matches!(&request.selections[..], [(only, _)] if is_small(&db, only));
+    let max_quick_series =
+        request.max_small_series.min(MAX_QUICK_SERIES) / request.selections.len().max(1) as u64;
+    let is_quick = request.selections.len() <= MAX_QUICK_SELECTIONS
+        && request
+            .selections
+            .iter()
+            .all(|(s, _)| db.is_small_select(&s.matchers, s.range, max_quick_series));
     let canceled = Canceled::default();
     let _guard = canceled.on_drop();
     let work = move || {
-        let (mut batches, mut later) = (Vec::new(), Vec::new());
+        let version = ReadBatch {
+            changes: Some(db.changes_since(DataVersion::default())),
+            ..ReadBatch::default()
+        };
+        let (mut batches, mut later) = (vec![version], Vec::new());
         for (index, (selection, summary)) in request.selections.iter().enumerate() {
             if canceled.get() {
                 return Err(Status::cancelled("the query has ended"));
@@ -62,7 +74,7 @@ pub(super) async fn summarize<M: Send + 'static>(
                 on_damage,
                 is_thinned: request.accepts_thinned,
             };
-            if is_quick || is_small(&db, selection) {
+            if query.selections[index].is_small(request.max_small_series) {
                 let mut keys = query.selections[index].groups().peekable();
                 while keys.peek().is_some() {
                     batches.push(query.batch(index, || keys.next(), samples)?);

@@ -34,6 +34,7 @@ async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, 
     )
     .unwrap();
     let request = Arc::new(SummaryRequest {
+        max_small_series: 0,
         selections: vec![(plan.selections[0].clone(), Some(SummaryOptions::default()))],
         max_memory: 4 << 20,
         accepts_thinned: false,

@@ -89,6 +89,8 @@ fn settings() -> QuerySettings {
         language: Options::ALL,
         delayed_name_removal: options.delayed_name_removal,
         start_timestamps: options.start_timestamps,
+        // The scripts have so few series that ingesters would otherwise aggregate none.
+        max_small_series: 1,
         ..QuerySettings::default()
     }
 }

@@ -6,8 +6,8 @@ use promql::{EvalError, Plan, QueryValue, SampleCounts, ast::Expr};
 
 use super::{Answer, Costs, QueryError, execution::Execution};
 use crate::{
-    cache::{DataState, Entry, Key},
-    read::range_of,
+    cache::{Entry, Key},
+    read::{DataState, range_of},
 };
 
 impl Execution<'_> {
@@ -25,12 +25,14 @@ impl Execution<'_> {
             return self.run(plan).await;
         };
         let entry = cache.get(&key);
-        let Some(state) = self.data_state(&plan, entry.as_deref()).await else {
-            return self.run(plan).await;
+        let state = match &entry {
+            Some(entry) => self.changes_since(entry, &plan).await,
+            None => None,
         };
         let n_cached = entry
             .as_ref()
-            .map_or(0, |entry| entry.n_valid(steps, &state));
+            .zip(state.as_ref())
+            .map_or(0, |(entry, state)| entry.n_valid(steps, state));
         self.engine.metrics.cached_steps.inc_by(n_cached as u64);
         let times = || steps.iter().map(TimeRange::at);
         let cached = times().take(n_cached).reduce(TimeRange::union);
@@ -56,28 +58,26 @@ impl Execution<'_> {
             }
             // Annotations do not say to which steps they apply.
             let is_plain = answer.warnings.is_empty() && answer.infos.is_empty();
-            if rest.is_some() && is_plain && answer.sources.iter().eq(state.changes.keys()) {
-                cache.insert(key, state, steps, series);
+            if is_plain && let Some(read) = answer.sources.take() {
+                // The cached steps are known to hold only for the earlier state.
+                let state = state
+                    .filter(|_| n_cached > 0)
+                    .unwrap_or_else(|| read.clone());
+                if read.changes.keys().eq(state.changes.keys()) {
+                    cache.insert(key, state, steps, series);
+                }
             }
         }
         Ok(answer)
     }
 
     /// Asks the ingesters what has changed since `entry` was evaluated. Returns `None` if that remains unknown for some data.
-    async fn data_state(&self, plan: &Plan, entry: Option<&Entry>) -> Option<DataState> {
-        let version = |node| {
-            entry
-                .and_then(|entry| entry.version(node))
-                .unwrap_or_default()
-        };
+    async fn changes_since(&self, entry: &Entry, plan: &Plan) -> Option<DataState> {
+        let version = |node| entry.version(node).unwrap_or_default();
         let (reader, range) = (&self.engine.reader, range_of(&plan.selections)?);
-        let (changes, last_deletion) = reader
+        reader
             .changes(range, self.purpose(), self.deadline, version)
-            .await?;
-        Some(DataState {
-            last_deletion,
-            changes,
-        })
+            .await
     }
 
     /// Plans `expr` for other steps than those of its `plan`.
@@ -113,7 +113,7 @@ impl Execution<'_> {
             explanation: None,
             complete_series: None,
             is_complete: true,
-            sources: Vec::new(),
+            sources: None,
         }
     }
 }

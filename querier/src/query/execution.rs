@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     Strategy,
-    read::{Data, Purpose, Request, Response, look_ahead},
+    read::{Data, Purpose, Request, Response, explain::Handling, look_ahead},
 };
 
 /// A query that has left the queue.
@@ -100,6 +100,9 @@ impl Execution<'_> {
             costs,
         } = self.evaluate(plan, data, &memory).await?;
         explanation.parts = plan.parts.iter().cloned().zip(costs).collect();
+        // Asking whether a cached result still holds takes as many calls as reading small selections again.
+        let is_small =
+            explanation.groups.keys().eq([&Handling::SmallSelection]) && !plan.has_subquery;
         let is_complete = incomplete.is_none();
         explanation.gaps.retain(|_| !is_complete);
         let mut warnings = annotations.warnings(&query.text);
@@ -119,7 +122,7 @@ impl Execution<'_> {
             explanation: query.is_explained.then_some(explanation),
             complete_series,
             is_complete,
-            sources,
+            sources: sources.filter(|_| !is_small),
         })
     }
 

@@ -20,7 +20,7 @@ use cluster::{
 use coverage::Coverage;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use merge::Slices;
-use model::{Damage, GroupContent, GroupSummary, NodeId, Outcome, SummaryOptions};
+use model::{Changes, Damage, GroupContent, GroupSummary, NodeId, Outcome, SummaryOptions};
 use parking_lot::Mutex;
 use proto::v1;
 use tokio::time::{Instant, timeout_at};
@@ -31,7 +31,8 @@ use self::{
     jobs::PinnedReplicas,
 };
 use super::{
-    Answers, Data, Gaps, Ingesters, Purpose, ReadError, Request, Response, Retry, Shortcuts,
+    Answers, Data, DataState, Gaps, Ingesters, Purpose, ReadError, Request, Response, Retry,
+    Shortcuts,
     completeness::Needed,
     damage,
     explain::{Explanation, id_of},
@@ -55,6 +56,7 @@ pub(super) struct Distribution<'a> {
     /// Receives the samples.
     pub(super) fetch: &'a Arc<Fetch>,
     pub(super) shortcuts: Shortcuts,
+    pub(super) max_small_series: u64,
     /// The memory that the query may take in each ingester, in bytes.
     pub(super) max_memory: u64,
 }
@@ -65,6 +67,8 @@ struct Pinned {
     pin: Option<Arc<dyn Pin>>,
     /// The corrupt data that it has skipped.
     damage: Vec<Damage>,
+    /// The version of its data, unless it runs an earlier release.
+    changes: Option<Changes>,
 }
 
 /// What the ingesters report in response to `Summarize`.
@@ -171,6 +175,7 @@ impl Distribution<'_> {
                 .map(|(i, selection)| (selection.clone(), options(i)))
                 .collect(),
             max_memory: self.max_memory,
+            max_small_series: self.max_small_series,
             accepts_thinned: is_alone && !is_last_strategy && self.shortcuts.thinned_samples,
         };
         let survey = |(_, options): &(_, Option<_>)| Mutex::new(options.map(|_| Survey::default()));
@@ -211,8 +216,12 @@ impl Distribution<'_> {
         for (node, pinned) in &answers.answers {
             let work = work.entry(*node).or_default();
             work.n_bytes = pinned.client.n_received();
-            sources.extend(work.error.is_none().then_some(*node));
+            sources.extend(work.error.is_none().then(|| Some((*node, pinned.changes?))));
         }
+        let sources = Option::from_iter(sources).map(|changes| DataState {
+            last_deletion: self.cluster.last_deletion,
+            changes,
+        });
         let mut explanation = Explanation::of_answers(self.cluster, &answers, work);
         explanation.strategy = self.request.strategy;
         let answers = answers.map(|pinned| pinned.damage);
@@ -248,9 +257,10 @@ impl Reports {
         node: NodeId,
         client: IngesterClient,
     ) -> Result<(Arc<Coverage>, Pinned), ReadError> {
-        let (mut damage, mut within_limits) = (Vec::new(), Ok(()));
+        let (mut damage, mut changes, mut within_limits) = (Vec::new(), None, Ok(()));
         let take = |mut batch: ReadBatch| {
             damage.append(&mut batch.damage);
+            changes = changes.or(batch.changes);
             self.add(node, batch);
             within_limits = self.fetch.check_limits();
             within_limits.is_ok()
@@ -275,6 +285,7 @@ impl Reports {
                 client,
                 pin,
                 damage,
+                changes,
             },
         ))
     }

@@ -86,6 +86,7 @@ impl IngesterClient {
             }
             let batch = ReadBatch {
                 selection: message.selection as usize,
+                changes: message.changes.map(Into::into),
                 slices: slices(&message.slices)?,
                 summaries: message.summaries.into_iter().map(Into::into).collect(),
                 damage: message.damage.into_iter().map(Into::into).collect(),

@@ -20,6 +20,7 @@ use super::{
     group_read::GroupRead,
     select::{GroupSelection, ReadView, SeriesReader},
     series_labels::SeriesLabels,
+    small_queries::MAX_RANGE,
 };
 use crate::{error::TsdbError, pushed::digest};
 
@@ -77,6 +78,13 @@ impl PinnedSelection {
     /// Iterates over the groups with selected series, ascending.
     pub fn groups(&self) -> impl Iterator<Item = GroupKey> {
         self.groups.keys().copied()
+    }
+
+    /// Returns true if the range is short, and at most `max_series` series are selected.
+    pub fn is_small(&self, max_series: u64) -> bool {
+        let series = self.groups.values().flat_map(|group| group.series.values());
+        self.range.end() - self.range.start() <= MAX_RANGE
+            && series.map(RoaringBitmap::len).sum::<u64>() <= max_series
     }
 
     /// Returns the number of selected series of a group.

@@ -5,19 +5,27 @@ use roaring::RoaringBitmap;
 
 use super::day_lookups::{Periods, periods_of};
 use super::label_queries::LabelReader;
-use crate::{index::matching, volume::IndexId};
+use crate::{
+    index::{is_look_up, matching},
+    volume::IndexId,
+};
 
-/// The largest number of series of a small select, and of dictionaries that a small query may read from the store.
+/// The largest number of series or dictionaries that a small query may read from the store.
 const MAX_SERIES: u64 = 32;
 /// The largest number of label values or label sets in a small list.
 const MAX_ITEMS: usize = 256;
 /// The longest time range of a small select. A longer one reads many segments.
-const MAX_RANGE: Millis = Millis::from_seconds(2 * 3600);
+pub(super) const MAX_RANGE: Millis = Millis::from_seconds(2 * 3600);
 
 impl LabelReader<'_> {
-    pub(super) fn is_small_select(&self, matchers: &[Matcher], range: TimeRange) -> bool {
+    pub(super) fn is_small_select(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        max_series: u64,
+    ) -> bool {
         range.end() - range.start() <= MAX_RANGE
-            && self.selects_at_most(MAX_SERIES, matchers, range, |_| None)
+            && self.selects_at_most(max_series, matchers, range, |_| None)
     }
 
     pub(super) fn has_few_series(&self, query: &SeriesQuery) -> bool {
@@ -38,7 +46,6 @@ impl LabelReader<'_> {
         range: TimeRange,
         periods: impl Fn(IndexId) -> Periods,
     ) -> bool {
-        let is_look_up = |m: &Matcher| m.op() == MatchOp::Equal && !m.value().is_empty();
         let has_few =
             |index| match self
                 .families
@@ -52,7 +59,9 @@ impl LabelReader<'_> {
                 None => matching(&self.families.index(index), matchers)
                     .is_ok_and(|ids| ids.len() <= MAX_SERIES),
             };
-        !matchers.is_empty()
+        matchers
+            .iter()
+            .any(|m| m.op() == MatchOp::Equal && !m.matches_empty())
             && matchers.iter().all(is_look_up)
             && matching(&*self.head.index.read(), matchers).is_ok_and(|ids| ids.len() <= n)
             && self
@@ -107,7 +116,8 @@ mod tests {
             )
         };
         let hour = hours(1).unwrap();
-        let is_small = |matchers: &[Matcher], range| db.is_small_select(matchers, range);
+        let is_small =
+            |matchers: &[Matcher], range| db.is_small_select(matchers, range, MAX_SERIES);
         let (one, many) = (
             Matcher::equal("__name__", "one"),
             Matcher::equal("__name__", "m"),
@@ -116,8 +126,9 @@ mod tests {
         assert!(!is_small(std::slice::from_ref(&many), hour));
         assert!(is_small(&[many.clone(), Matcher::equal("pod", "p3")], hour));
         assert!(!is_small(&[many, Matcher::equal("none", "")], hour));
-        let pattern = Matcher::new(MatchOp::Regex, "__name__", "one").unwrap();
-        assert!(!is_small(&[pattern], hour));
+        let pattern = |text| Matcher::new(MatchOp::Regex, "pod", text).unwrap();
+        assert!(is_small(&[one.clone(), pattern("p0"), pattern(".+")], hour));
+        assert!(!is_small(&[one.clone(), pattern(".0")], hour));
         assert!(!is_small(&[], hour));
         assert!(!is_small(&[one], hours(3).unwrap()));
     }

@@ -27,9 +27,10 @@ use self::{
     },
 };
 use crate::{
-    cache::{Cache, DataState, Key},
+    cache::{Cache, Key},
     query::evaluate::evaluate,
     read::Data,
+    read::DataState,
     read::ReadError,
 };
 

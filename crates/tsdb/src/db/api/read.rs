@@ -52,9 +52,9 @@ impl Tsdb {
     }
 
     /// Returns true if [`Tsdb::select`] is cheap for these arguments: the matchers need no scan of label values, they
-    /// select few active and few older series, and the time range is short.
-    pub fn is_small_select(&self, matchers: &[Matcher], range: TimeRange) -> bool {
-        LabelReader::new(&self.inner).is_small_select(matchers, range)
+    /// select at most `max_series` active and few older series, and the time range is short.
+    pub fn is_small_select(&self, matchers: &[Matcher], range: TimeRange, max_series: u64) -> bool {
+        LabelReader::new(&self.inner).is_small_select(matchers, range, max_series)
     }
 
     /// Returns true if [`Tsdb::series`] is cheap for `query`.

@@ -187,8 +187,8 @@ fn evicted_series_count_for_the_size_of_a_select() {
     assert_eq!(db.stats().n_series, 0);
     let range = TimeRange::new(at(0), at(MINUTE)).unwrap();
     let all = Matcher::equal("__name__", "gone");
-    assert!(!db.is_small_select(std::slice::from_ref(&all), range));
-    assert!(db.is_small_select(&[all, Matcher::equal("pod", "7")], range));
+    assert!(!db.is_small_select(std::slice::from_ref(&all), range, 32));
+    assert!(db.is_small_select(&[all, Matcher::equal("pod", "7")], range, 32));
 }
 
 #[test]
