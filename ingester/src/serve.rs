@@ -152,7 +152,18 @@ fn check_number(own: NodeId, request: Request<()>) -> Result<Request<()>, Status
 /// Returns true if `selector` has no regular expression, which may take long to compile.
 fn is_plain(selector: &v1::Selector) -> bool {
     let mut matchers = selector.matchers.iter();
-    matchers.all(|matcher| matcher.op() == v1::matcher::Op::Equal)
+    matchers.all(|matcher| {
+        let is_word = matcher.value.len() <= 256
+            && matcher
+                .value
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        is_word
+            || matches!(
+                matcher.op(),
+                v1::matcher::Op::Equal | v1::matcher::Op::NotEqual
+            )
+    })
 }
 
 fn time_range(range: Option<v1::TimeRange>) -> Result<TimeRange, WireError> {

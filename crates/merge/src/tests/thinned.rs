@@ -67,7 +67,9 @@ fn omitted(values: &[f64], statistic: Statistic) -> Omitted {
     Omitted {
         n: inner.len() as u32,
         statistic: match statistic {
-            Statistic::Count | Statistic::LastTwo | Statistic::Resets => KahanSum::default(),
+            Statistic::Last | Statistic::Count | Statistic::LastTwo | Statistic::Resets => {
+                KahanSum::default()
+            }
             Statistic::Changes => KahanSum::of(changes.count() as f64),
             Statistic::Min => KahanSum::of(inner.fold(f64::INFINITY, f64::min)),
             Statistic::Max => KahanSum::of(inner.fold(f64::NEG_INFINITY, f64::max)),

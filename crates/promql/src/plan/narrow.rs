@@ -69,7 +69,7 @@ impl<'p> Chain<'p> {
                             one_name,
                             ..
                         } => break (*selection, *one_name),
-                        SampleSource::Subquery { op, .. } => op,
+                        SampleSource::Subquery { expr, .. } => expr,
                     }
                 }
                 VectorOp::Aggregate(call)

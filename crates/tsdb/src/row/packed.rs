@@ -150,11 +150,6 @@ impl PackedRow {
         (0..self.n_ordinals()).filter(|index| self.has(*index))
     }
 
-    /// Returns the value at `index`, if the series is present.
-    pub(crate) fn get(&self, index: usize) -> Option<f64> {
-        self.cursor().get(index)
-    }
-
     pub(crate) fn cursor(&self) -> Cursor<'_> {
         Cursor::new(&self.bytes, self.n_ordinals(), &self.offsets)
     }
@@ -238,7 +233,7 @@ mod tests {
             prop_assert_eq!(&packed.to_values(), &row);
             prop_assert_eq!((packed.len(), packed.n_ordinals()), (row.len(), row.values.len()));
             for index in 0..160 {
-                prop_assert_eq!(packed.get(index).map(f64::to_bits), row.get(index).map(f64::to_bits));
+                prop_assert_eq!(packed.cursor().get(index).map(f64::to_bits), row.get(index).map(f64::to_bits));
                 prop_assert_eq!(packed.explicit_time(index), row.explicit_time(index));
             }
             let mut reader = Reader::new(packed.bytes());
@@ -252,7 +247,7 @@ mod tests {
             if let Ok(row) = PackedRow::read(DictionaryId(0), n, &mut Reader::new(&bytes)) {
                 let dense = row.to_values();
                 for index in 0..n {
-                    prop_assert_eq!(row.get(index).map(f64::to_bits), dense.get(index).map(f64::to_bits));
+                    prop_assert_eq!(row.cursor().get(index).map(f64::to_bits), dense.get(index).map(f64::to_bits));
                 }
             }
         }
