@@ -5,8 +5,9 @@
 //! changes, and a new leader does not fall back to an old copy on its disk.
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
-use config::{Bundle, Config, LoadError, NotSupported};
+use config::{Config, LoadError, Loader, NotSupported};
 use futures::future::OptionFuture;
+use parking_lot::Mutex;
 use runtime::{Chain, Offload};
 use tokio::sync::watch;
 use tracing::{error, info};
@@ -58,6 +59,7 @@ pub(crate) struct ConfigSource {
     /// Whether unsupported discovery mechanisms are skipped instead of rejected.
     pub(crate) skip_unsupported_sd: bool,
     pub(crate) offload: Offload,
+    pub(crate) loader: Arc<Mutex<Loader>>,
 }
 
 /// Reloads the configuration files of this discoverer into the Raft group.
@@ -76,7 +78,7 @@ impl ConfigSource {
     ) -> Result<ConfigBundle, ConfigurationError> {
         let source = self.clone();
         let load = move || {
-            let bundle = Bundle::load(&source.path)?;
+            let bundle = source.loader.lock().load(&source.path)?;
             let loaded = ConfigBundle {
                 version: 0,
                 path: bundle.path.display().to_string(),

@@ -125,6 +125,7 @@ pub fn run(
         }
         let listeners = settings.member.listen(&components).await?;
         let config_source = ConfigSource {
+            loader: Arc::default(),
             path: settings.config_file.clone(),
             language: settings.language,
             skip_unsupported_sd: settings.skip_unsupported_sd,

@@ -98,21 +98,45 @@ fn listed(path: &str, errors: &[RuleError]) -> String {
     Vec::from_iter(errors.iter().map(|error| format!("{path}: {error}"))).join("\n")
 }
 
+/// Reads a configuration repeatedly, and parses its main file only if that has changed.
+#[derive(Debug, Default)]
+pub struct Loader {
+    /// The path and the text of the last valid main file.
+    main: Option<(PathBuf, String)>,
+    /// The patterns of the files that it refers to.
+    patterns: Vec<String>,
+}
+
+impl Loader {
+    /// See [`Bundle::load`].
+    ///
+    /// # Errors
+    /// [`LoadError`]
+    pub fn load(&mut self, path: &Path) -> Result<Bundle, LoadError> {
+        let mut bundle = Bundle::load_main(path)?;
+        let main = Some((bundle.path.clone(), bundle.main.clone()));
+        if main != self.main {
+            let config = bundle.parse_main(&ParseContext::default())?;
+            (self.main, self.patterns) = (
+                main,
+                [config.rule_files, config.scrape_config_files].concat(),
+            );
+        }
+        for file in self.patterns.iter().flat_map(|pattern| glob::glob(pattern)) {
+            let text = read(Path::new(&file))?;
+            bundle.files.insert(file, text);
+        }
+        Ok(bundle)
+    }
+}
+
 impl Bundle {
     /// Reads the main file at `path` and all files that it refers to by patterns.
     ///
     /// # Errors
     /// [`LoadError`] if a file cannot be read, or if the main file is invalid.
     pub fn load(path: &Path) -> Result<Self, LoadError> {
-        let mut bundle = Self::load_main(path)?;
-        let config = bundle.parse_main(&ParseContext::default())?;
-        for pattern in config.rule_files.iter().chain(&config.scrape_config_files) {
-            for file in glob::glob(pattern) {
-                let text = read(Path::new(&file))?;
-                bundle.files.insert(file, text);
-            }
-        }
-        Ok(bundle)
+        Loader::default().load(path)
     }
 
     /// Reads only the main file at `path`.

@@ -40,7 +40,7 @@ mod web;
 mod yaml;
 
 pub use alerting::{Alerting, Alertmanagers};
-pub use bundle::{Bundle, LoadError, ParseContext};
+pub use bundle::{Bundle, LoadError, Loader, ParseContext};
 pub use check::{
     CheckDepth, CheckOptions, Line, Report, check_config, check_rules, check_rules_text,
 };

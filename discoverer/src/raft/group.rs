@@ -24,14 +24,15 @@ use super::{
 };
 use crate::state::{Command, Outcome, State};
 
-/// Interval between the heartbeats of a leader, in milliseconds. Followers check for timeouts every 3/2 of it.
-const HEARTBEAT_MILLIS: u64 = 100;
+/// Openraft's heartbeat interval, in milliseconds. It sends heartbeats and checks for timeouts every 3/2 of it, which is most of the work
+/// of an idle discoverer.
+const HEARTBEAT_MILLIS: u64 = 200;
 /// Range of the election timeout, in milliseconds. Each start draws one value from it.
 ///
 /// A follower waits for the lease of the leader and then for the election timeout, so it becomes a candidate at most
-/// 1,250 ms after the last heartbeat. If two candidates split the vote, each retries within another 700 ms. A new
+/// 1,400 ms after the last heartbeat. If two candidates split the vote, each retries within another 600 ms. A new
 /// leader is thus elected within 2 s.
-const ELECTION_TIMEOUT_MILLIS: (u64, u64) = (400, 550);
+const ELECTION_TIMEOUT_MILLIS: (u64, u64) = (480, 550);
 /// A leader steps down if no quorum has acknowledged it for this long, in milliseconds.
 const LEADER_TIMEOUT_MILLIS: u64 = 1500;
 /// Log entries between two snapshots, and the number kept for followers that lag behind.

@@ -64,6 +64,7 @@ impl Fixture {
         group.leadership().wait_for(leads).await.unwrap();
         let metrics = Arc::new(Metrics::new(&mut Default::default()));
         let source = ConfigSource {
+            loader: Arc::default(),
             path: Default::default(),
             language: Default::default(),
             skip_unsupported_sd: false,
