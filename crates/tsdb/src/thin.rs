@@ -46,7 +46,7 @@ impl<'c> Points<'c> {
     }
 
     /// Returns what is omitted between the samples `from` and `to` if only these two are kept.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn between(&self, from: usize, to: usize, statistic: Statistic) -> Option<Omitted> {
         let earlier = self.n_omitted.get(from..to).unwrap_or_default();
         let n = (to - from - 1) as u32 + earlier.iter().sum::<u32>();
@@ -255,7 +255,8 @@ impl Thinner {
     fn kept_of_run(&self, times: &[i64], newest: i64) -> Vec<u32> {
         let last = times.len() - 1;
         let mut next = times.partition_point(|at| *at <= newest).min(last);
-        let mut kept = Vec::from_iter(0..=next as u32);
+        let mut kept = Vec::with_capacity(next + 2 * self.edges.len() + 2);
+        kept.extend(0..=next as u32);
         let per_milli = last as f64 / (times[last] as f64 - times[0] as f64);
         for edge in self
             .edges
@@ -269,8 +270,13 @@ impl Thinner {
             } else {
                 times.partition_point(|at| at <= edge)
             };
-            kept.extend((after - 1).max(next + 1) as u32..=after as u32);
-            next = next.max(after);
+            if after > next + 1 {
+                kept.push(after as u32 - 1);
+            }
+            if after > next {
+                kept.push(after as u32);
+                next = after;
+            }
         }
         kept.extend((next < last).then_some(last as u32));
         kept
@@ -292,7 +298,9 @@ pub(crate) fn pairs_where(values: &[f64], is_found: impl Fn(f64, f64) -> bool) -
 }
 
 fn add(kept: &mut Vec<u32>, more: Vec<u32>) {
-    if !more.is_empty() {
+    if kept.is_empty() && more.is_sorted_by(|a, b| a < b) {
+        *kept = more;
+    } else if !more.is_empty() {
         kept.extend(more);
         kept.sort();
         kept.dedup();
@@ -302,13 +310,18 @@ fn add(kept: &mut Vec<u32>, more: Vec<u32>) {
 /// Returns a table of thinned `columns` and the rows that they need. For a scraped group, these include the rows that end a series.
 pub(crate) fn table(group: GroupKey, rows: &PackedRows, mut columns: Vec<Column>) -> Table {
     let mut needed = Vec::new();
-    let is_alike = |a: &Column, b: &Column| a.rows == b.rows && a.gaps().eq(b.gaps());
+    let is_alike =
+        |a: &Column, b: &Column| a.rows == b.rows && (group.is_pushed() || a.gaps().eq(b.gaps()));
     for alike in columns.chunk_by(is_alike) {
+        if group.is_pushed() {
+            add(&mut needed, alike[0].rows.to_list().into_owned());
+            continue;
+        }
         let (column, mut own) = (&alike[0], Vec::with_capacity(alike[0].rows.len() + 1));
         let mut gaps = column.gaps().peekable();
         for (i, row) in (0..).zip(&column.rows) {
             own.extend((own.last() != Some(&row)).then_some(row));
-            if gaps.next_if_eq(&i).is_none() && !group.is_pushed() {
+            if gaps.next_if_eq(&i).is_none() {
                 own.push(row + 1);
             }
         }

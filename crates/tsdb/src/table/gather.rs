@@ -39,6 +39,16 @@ impl RowMapping {
         }
     }
 
+    /// Sets the entries of `marks` for the merged rows of `rows`.
+    pub(super) fn mark(&self, rows: Range<u32>, marks: &mut [bool]) {
+        match self {
+            Self::Run(run) => marks[run.merged_of(rows)].fill(true),
+            Self::Listed(_) => rows
+                .filter_map(|row| self.get(row))
+                .for_each(|row| marks[row as usize] = true),
+        }
+    }
+
     fn renumber(&mut self, new: impl Fn(u32) -> Option<u32>) {
         let n_rows = match self {
             Self::Run(run) => run.rows.end,
@@ -191,11 +201,11 @@ fn append_mapped(target: &mut Column, part: &Column, mapping: &RowMapping) {
     }
 }
 
-/// Returns true if [`RowRun::append`] can append `part` to `target`: it has only floats and no gaps, and timestamps only if `target` has.
+/// Returns true if [`RowRun::append`] can append `part` to `target`: it has only floats, and timestamps only if `target` has.
 fn is_appendable(target: &Column, part: &Column) -> bool {
     let have_like_times =
         target.rows.is_empty() || part.times.is_empty() == target.times.is_empty();
-    have_like_times && part.is_plain() && part.rows.as_range().is_some()
+    have_like_times && part.is_plain() && part.rows.is_ascending()
 }
 
 /// A mapping of consecutive rows to consecutive merged rows.
@@ -222,15 +232,29 @@ impl RowRun {
             })
     }
 
+    /// Returns the merged rows of those `rows` that have one.
+    fn merged_of(&self, rows: Range<u32>) -> Range<usize> {
+        let (from, to) = (self.rows.start.max(rows.start), self.rows.end.min(rows.end));
+        let merged = |row: u32| (self.merged + (row - self.rows.start)) as usize;
+        if from < to {
+            merged(from)..merged(to)
+        } else {
+            0..0
+        }
+    }
+
     /// Appends all samples of `part` at once, leaving its values encoded.
     fn append(&self, target: &mut Column, part: Column) {
-        let present = part.rows.as_range().unwrap_or_default();
-        let first = present.start;
-        let (from, to) = (self.rows.start.max(first), self.rows.end.min(present.end));
-        if from < to {
-            let merged = self.merged + (from - self.rows.start);
-            target.rows.push_run(merged..merged + (to - from));
-            let values = (from - first) as usize..(to - first) as usize;
+        let values = part.rows.count_below(self.rows.start)..part.rows.count_below(self.rows.end);
+        if !values.is_empty() {
+            for rows in part
+                .rows
+                .runs()
+                .map(|rows| self.merged_of(rows))
+                .filter(|rows| !rows.is_empty())
+            {
+                target.rows.push_run(rows.start as u32..rows.end as u32);
+            }
             let shift = |i: u32| i - values.start as u32 + target.values.len() as u32;
             for (i, omitted) in part.omitted {
                 if values.contains(&(i as usize)) {

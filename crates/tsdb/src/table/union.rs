@@ -105,22 +105,11 @@ pub(crate) fn slice<'a>(
     labels: impl FnMut(DictionaryId, Ordinal) -> Option<&'a Labels>,
 ) -> Option<GroupSlice> {
     let mut merged = merge_rows(&mut tables);
-    let is_used = |table: &Table| {
-        table
-            .columns
-            .iter()
-            .any(|c| c.rows.len() == table.rows.len())
-    };
-    if tables
-        .iter()
-        .all(|table| table.rows.is_empty() || is_used(table))
-    {
-        let first = merged.rows.partition_point(|row| row.at < range.start());
-        merged.keep_range(first..merged.rows.partition_point(|row| row.at <= range.end()));
-    } else {
-        let used = used_rows(merged.rows.len(), &tables, &merged.mappings);
-        let is_kept = |(row, used): (&RowHeader, bool)| used && range.contains(row.at);
-        merged.keep(&Vec::from_iter(merged.rows.iter().zip(used).map(is_kept)));
+    let first = merged.rows.partition_point(|row| row.at < range.start());
+    merged.keep_range(first..merged.rows.partition_point(|row| row.at <= range.end()));
+    let used = used_rows(merged.rows.len(), &tables, &merged.mappings);
+    if !used.iter().fold(true, |all, is_used| all & is_used) {
+        merged.keep(&used);
     }
     let MergedRows { rows, mappings } = merged;
     let series = |(labels, column): (&Labels, Column)| {
@@ -148,22 +137,13 @@ pub(crate) fn slice<'a>(
 fn used_rows(n_rows: usize, tables: &[Table], mappings: &[RowMapping]) -> Vec<bool> {
     let mut used = vec![false; n_rows];
     for (table, mapping) in tables.iter().zip(mappings) {
-        let mut n_unseen = table.rows.len();
-        let mut seen = vec![false; n_unseen];
         for alike in table.columns.chunk_by(|a, b| a.rows == b.rows) {
-            for row in &alike[0].rows {
-                let seen = &mut seen[row as usize];
-                n_unseen -= usize::from(!*seen);
-                *seen = true;
-            }
-            // Mostly the first few columns cover all rows.
-            if n_unseen == 0 {
+            alike[0]
+                .rows
+                .runs()
+                .for_each(|rows| mapping.mark(rows, &mut used));
+            if alike[0].rows.len() == table.rows.len() {
                 break;
-            }
-        }
-        for (row, seen) in (0..).zip(seen) {
-            if let Some(merged) = mapping.get(row) {
-                used[merged as usize] |= seen;
             }
         }
     }
