@@ -24,6 +24,7 @@ mod days;
 mod delete;
 mod dictionary_ids;
 mod digest;
+mod dormant;
 mod evict;
 mod export;
 mod families;

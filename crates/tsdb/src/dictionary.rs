@@ -31,6 +31,8 @@ pub(crate) struct Dictionary {
     order: Vec<u32>,
     /// The IDs of the series in the active index, by ordinal.
     pub(crate) series_ids: Vec<u32>,
+    /// The ordinals of the series whose samples are all compacted.
+    pub(crate) dormant: RoaringBitmap,
     /// The version of the active index that added the last series, and the number of series before them.
     pub(crate) last_growth: (u64, usize),
     /// True if some of the label sets are lost.
@@ -57,6 +59,7 @@ impl Dictionary {
             label_sets: LabelSets::default(),
             order: Vec::new(),
             series_ids: Vec::new(),
+            dormant: RoaringBitmap::new(),
             last_growth: (0, 0),
             damaged: false,
             last_period: None,

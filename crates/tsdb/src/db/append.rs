@@ -278,6 +278,9 @@ impl<'d> Appender<'d> {
         if let Some(labels) = labels {
             group.current_mut().confirm_stored(labels);
         }
+        super::dormant::wake(self.head, group.current_mut(), |ordinal| {
+            row.values.has(ordinal)
+        });
         self.times.extend(row.header.at);
         self.times.note_active_row(row.header.slot);
         self.changes.lock().record_row(&row);

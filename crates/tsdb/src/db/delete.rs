@@ -194,7 +194,8 @@ impl<'d> Deleter<'d> {
         for tombstone in tombstones.values() {
             for matchers in &tombstone.selectors {
                 let on_damage = &mut |error| damage = Some(error);
-                self.reader.find_active(matchers, &mut groups)?;
+                self.reader
+                    .find_active(|index| crate::index::matching(index, matchers), &mut groups)?;
                 let days = self.reader.indexes(&no_volumes, tombstone.range);
                 let days = days.map(|index| (index, None));
                 self.reader

@@ -53,7 +53,7 @@ impl<'d> LabelReader<'d> {
         let (shelf, mut names) = (self.families.volumes.shelf(), BTreeSet::new());
         if self.times.has_active_data(query.range) {
             let index = self.head.index.read();
-            let ids = selected_ids(&*index, &query.selectors)?;
+            let ids = index.awake(selected_ids(&*index, &query.selectors)?);
             names.extend(index.names(ids.as_ref()).map(str::to_owned));
         }
         self.for_each_index(&shelf, query.range, |index, periods| {
@@ -75,7 +75,7 @@ impl<'d> LabelReader<'d> {
         let shelf = self.families.volumes.shelf();
         if self.times.has_active_data(query.range) {
             let index = self.head.index.read();
-            let ids = selected_ids(&*index, &query.selectors)?;
+            let ids = index.awake(selected_ids(&*index, &query.selectors)?);
             let first = index.values(name, ids.as_ref()).take(limit);
             values.extend(first.map(str::to_owned));
         }
@@ -111,7 +111,10 @@ impl<'d> LabelReader<'d> {
         for matchers in selectors {
             let on_damage = &mut |error| damage = Some(error);
             if self.times.has_active_data(query.range) {
-                self.reader.find_active(matchers, &mut groups)?;
+                self.reader.find_active(
+                    |index| Ok(matching(index, matchers)? - &index.dormant),
+                    &mut groups,
+                )?;
             }
             let indexes = self.reader.indexes(&shelf, query.range);
             let indexes = indexes.map(|index| (index, periods_of(index, query.range)));

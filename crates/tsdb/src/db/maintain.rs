@@ -6,10 +6,11 @@ use parking_lot::Mutex;
 
 use super::{
     Database,
+    blocks::BlockReader,
     clock::RetentionClock,
     compact::Compactor,
-    damage::Damage,
     delete::Deleter,
+    dormant,
     evict::Evictor,
     families::Families,
     flush::Flusher,
@@ -67,7 +68,7 @@ pub(super) struct Maintainer<'d> {
     head: &'d Head,
     families: &'d Families,
     times: &'d TimeBounds,
-    damage: &'d Damage,
+    blocks: &'d BlockReader,
     maintenance: &'d Mutex<Maintenance>,
     flusher: Flusher<'d>,
     compactor: Compactor<'d>,
@@ -83,7 +84,7 @@ impl<'d> Maintainer<'d> {
             head: &db.head,
             families: &db.families,
             times: &db.times,
-            damage: &db.damage,
+            blocks: &db.blocks,
             maintenance: &db.maintenance,
             flusher: Flusher::new(db),
             compactor: Compactor::new(db),
@@ -122,10 +123,10 @@ impl<'d> Maintainer<'d> {
             n_segments: self.flusher.flush_due()?,
             ..MaintenanceStats::default()
         };
-        for index in self.damage.damaged_indexes() {
+        for index in self.blocks.damage.damaged_indexes() {
             match index {
                 IndexId::Volume(volume) if !self.families.contains(&volume.family()) => {
-                    self.damage.mark_index_intact(index);
+                    self.blocks.damage.mark_index_intact(index);
                 }
                 _ => self.indexer.build(index)?,
             }
@@ -161,6 +162,7 @@ impl<'d> Maintainer<'d> {
             .flush_generations_until(generation - MAX_GENERATION_AGE)?;
         stats.n_dropped += self.drop_generations()?;
         self.compact_due(now, &maintenance.sealing, &mut stats)?;
+        dormant::mark(self.head, self.blocks)?;
         if let Some(newest) = self.times.newest() {
             stats.jump = maintenance.retention_clock.advance(newest, now);
         }

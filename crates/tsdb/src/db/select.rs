@@ -20,7 +20,7 @@ use super::{
 use crate::{
     dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
-    index::{SeriesRef, matching},
+    index::{ActiveIndex, SeriesRef, matching},
     keys::FamilyKind,
     row::{DictionaryId, PackedRow},
     volume::IndexId,
@@ -76,7 +76,7 @@ impl Selection {
         let indexes = reader
             .indexes(&view.shelf, range)
             .map(|index| (index, None));
-        reader.find_active(matchers, &mut groups)?;
+        reader.find_active(|index| matching(index, matchers), &mut groups)?;
         reader.find_stored(matchers, indexes, &mut groups, on_damage)?;
         let losses = inner
             .damage
@@ -143,16 +143,16 @@ impl<'d> SeriesReader<'d> {
         std::iter::once_with(list).flatten().flatten()
     }
 
-    /// Adds the active series that match all of `matchers` to `groups`.
+    /// Adds the active series that `select` returns to `groups`.
     ///
     /// This must precede [`Self::find_stored`]: series move from the active index to that of a day, so that none is missed on its way.
     pub(super) fn find_active(
         &self,
-        matchers: &[Matcher],
+        select: impl FnOnce(&ActiveIndex) -> Result<RoaringBitmap, TsdbError>,
         groups: &mut BTreeMap<GroupKey, GroupSelection>,
     ) -> Result<(), TsdbError> {
         let index = self.head.index.read();
-        let series: Vec<SeriesRef> = index.series_refs(&matching(&*index, matchers)?).collect();
+        let series: Vec<SeriesRef> = index.series_refs(&select(&index)?).collect();
         drop(index);
         // The series of a dictionary mostly follow each other.
         for run in series.chunk_by(|a, b| (a.group, a.dictionary) == (b.group, b.dictionary)) {

@@ -28,6 +28,8 @@ pub(crate) struct SeriesRef {
 pub(crate) struct ActiveIndex {
     pub(super) names: BTreeMap<Box<str>, Values>,
     all: RoaringBitmap,
+    /// The series whose samples are all compacted. Label queries find them in the indexes of their days.
+    pub(crate) dormant: RoaringBitmap,
     /// By series ID. The entries of free IDs are unspecified.
     refs: Vec<(DictionaryId, Ordinal)>,
     /// The group of each dictionary.
@@ -113,6 +115,7 @@ impl ActiveIndex {
         self.dictionaries.remove(&dictionary.id);
         for id in &dictionary.series_ids {
             self.all.remove(*id);
+            self.dormant.remove(*id);
         }
         self.free.extend(&dictionary.series_ids);
     }
@@ -129,6 +132,14 @@ impl ActiveIndex {
         self.refs.resize(first + n_more, free);
         ids.extend(first as u32..self.refs.len() as u32);
         ids
+    }
+
+    /// Returns those of `ids` that are not dormant. `None` stands for all series.
+    pub(crate) fn awake(&self, ids: Option<RoaringBitmap>) -> Option<RoaringBitmap> {
+        if self.dormant.is_empty() {
+            return ids;
+        }
+        Some(ids.as_ref().unwrap_or(&self.all) - &self.dormant)
     }
 
     /// Returns the number of series.

@@ -83,6 +83,13 @@ impl HeadSamples {
         self.n_series
     }
 
+    /// Returns true if the series `ordinal` has a sample.
+    pub(crate) fn has(&self, ordinal: usize) -> bool {
+        self.present
+            .get(ordinal / 64)
+            .is_some_and(|word| word >> (ordinal % 64) & 1 == 1)
+    }
+
     /// Returns the number of runs, which is at least the number of rows.
     pub(crate) fn n_rows(&self) -> usize {
         self.runs.len()

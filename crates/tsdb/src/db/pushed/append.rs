@@ -242,6 +242,9 @@ impl Pusher<'_> {
             let was_due = page.is_due();
             page.n_labels_stored = page.dictionary.len();
             page.head.extend(points, *stamp);
+            crate::db::dormant::wake(self.head, &mut page.dictionary, |ordinal| {
+                page.head.has(ordinal)
+            });
             group.digest.add(points, &page.fingerprints);
             if let Some(until) = staged.out_of_order_until {
                 group.digest.invalidate_until(until);
