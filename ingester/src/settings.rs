@@ -61,7 +61,7 @@ impl StorageSettings {
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct ScrapeLimits {
     /// Fail scrapes with a body of this size or more, even if the job's body_size_limit is higher or not set.
-    #[arg(long = "scrape.max-body-size", env = "PLEIADES_SCRAPE_MAX_BODY_SIZE", default_value = "256MB", value_parser = parse_size)]
+    #[arg(long = "scrape.max-body-size", env = "PLEIADES_SCRAPE_MAX_BODY_SIZE", default_value = "512MB", value_parser = parse_size)]
     pub max_body_size: u64,
     /// Maximum memory of all pages that are being fetched and parsed, such as 1GB. If they need more, the scrapes of the largest ones
     /// fail. Defaults to a third of --memory.limit.

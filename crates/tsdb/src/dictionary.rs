@@ -1,8 +1,9 @@
 //! A group's dictionary: an append-only list of label sets. Rows refer to a label set by its ordinal.
 mod label_sets;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
+use foldhash::{HashMap, HashMapExt as _};
 use model::{GroupKey, InstanceHash, Labels, shrink_to_len};
 use roaring::RoaringBitmap;
 use store::Batch;
@@ -16,6 +17,8 @@ use crate::{
 use self::label_sets::LabelSets;
 
 const VERSION: u8 = 1;
+/// The largest number of label sets that are stored under one key.
+const MAX_CHUNK: usize = 1 << 15;
 /// The error of a chunk whose predecessor is missing.
 pub(crate) const OUT_OF_ORDER: DecodeError = DecodeError {
     offset: 0,
@@ -138,13 +141,16 @@ impl Dictionary {
         Some(Ordinal(self.order[found]))
     }
 
-    /// Appends the label sets of `new` that the dictionary does not contain.
-    pub(crate) fn extend(&mut self, new: &[Labels]) {
-        let mut fresh: Vec<&Labels> = new.iter().filter(|l| self.find(l).is_none()).collect();
-        let mut seen = std::collections::HashSet::new();
-        fresh.retain(|labels| seen.insert(*labels));
-        fresh.iter().for_each(|labels| self.label_sets.push(labels));
+    /// Appends the label sets of `new` that the dictionary does not contain. Returns the ordinals of all of `new`.
+    pub(crate) fn extend(&mut self, new: &[Labels]) -> Vec<Ordinal> {
+        let mut added = HashMap::default();
+        let ordinal = |labels| {
+            self.find(labels)
+                .unwrap_or_else(|| *added.entry(labels).or_insert_with(|| self.push(labels)))
+        };
+        let ordinals = new.iter().map(ordinal).collect();
         self.sort();
+        ordinals
     }
 
     /// Appends a label set that the dictionary does not contain. The caller must call [`Dictionary::sort`] before the
@@ -157,17 +163,17 @@ impl Dictionary {
     /// Restores the order after label sets were pushed or loaded.
     pub(crate) fn sort(&mut self) {
         let (n_sorted, len) = (self.order.len(), self.label_sets.len());
-        if n_sorted < len {
-            let label_sets = &self.label_sets;
-            if n_sorted < len / 2 {
-                self.order = label_sets.sorted();
-            } else {
-                // The sort detects that the old part is sorted.
-                self.order.extend(n_sorted as u32..len as u32);
-                self.order
-                    .sort_by(|a, b| label_sets.cmp_at(*a as usize, *b as usize));
-            }
-            // Most dictionaries never grow again.
+        if n_sorted == len {
+            return;
+        }
+        let is_mostly_new = n_sorted < len / 2;
+        self.order = if is_mostly_new {
+            self.label_sets.sorted()
+        } else {
+            self.label_sets.sorted_after(&self.order)
+        };
+        // Most dictionaries never grow again. The spare capacity of a large one is not resident.
+        if is_mostly_new || len < MAX_CHUNK {
             self.label_sets.shrink();
             shrink_to_len(&mut self.order);
         }
@@ -176,9 +182,9 @@ impl Dictionary {
     /// Puts the label sets that the family of `day` lacks into `batch`.
     pub(crate) fn store(&self, group: GroupKey, day: i64, batch: &mut Batch) -> PendingLabels {
         let n_stored = self.stored.get(&day).copied().unwrap_or(0);
-        if n_stored < self.len() {
-            let key = Key::of(group).dictionary(self.id).u32(n_stored as u32);
-            let new: Vec<Labels> = self.label_sets.from(n_stored).collect();
+        for first in (n_stored..self.len()).step_by(MAX_CHUNK) {
+            let key = Key::of(group).dictionary(self.id).u32(first as u32);
+            let new: Vec<Labels> = self.label_sets.from(first).take(MAX_CHUNK).collect();
             let chunk = encode(&new);
             batch.put(&FamilyKind::Series.family(day), key.bytes(), chunk);
         }

@@ -121,12 +121,7 @@ impl Group {
         if has_new && (!may_add_all || self.is_mostly_unused()) {
             self.dictionaries.push(Dictionary::new(next_id()));
         }
-        let dictionary = self.current_mut();
-        dictionary.extend(labels);
-        labels
-            .iter()
-            .map(|l| dictionary.find(l).expect("all labels were just added"))
-            .collect()
+        self.current_mut().extend(labels)
     }
 
     /// Makes room for rows of any slot, with a new dictionary. The head must be empty.

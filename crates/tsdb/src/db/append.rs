@@ -27,6 +27,9 @@ pub struct SeriesOrdinals {
     pub ordinals: Vec<Ordinal>,
 }
 
+/// The number of new series after which queries and other targets get the lock of the index.
+const INDEXED_AT_ONCE: usize = 1 << 15;
+
 /// What [`Tsdb::append`](super::Tsdb::append) did with a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppendOutcome {
@@ -157,8 +160,10 @@ impl<'d> Appender<'d> {
             let next_id = || self.head.dictionary_ids.lock().allocate();
             let ordinals = group.define(labels, may_add, next_id);
             let (key, dictionary) = (group.key, group.current_mut());
-            if dictionary.series_ids.len() < dictionary.len() {
-                self.head.index.write().add(key, dictionary);
+            while dictionary.series_ids.len() < dictionary.len() {
+                let mut index = self.head.index.write();
+                index.add_next(key, dictionary, INDEXED_AT_ONCE);
+                parking_lot::RwLockWriteGuard::unlock_fair(index);
             }
             SeriesOrdinals {
                 dictionary: dictionary.id,

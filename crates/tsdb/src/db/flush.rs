@@ -16,11 +16,13 @@ use crate::{
     keys::FamilyKind,
     pushed::Page,
     row::PackedRow,
-    table::Table,
+    table::{Column, Table},
 };
 
 /// The largest segment. Segments mostly have 32 rows, but the head may grow while maintenance is delayed.
 const MAX_ROWS: usize = 1024;
+/// The number of columns that a flush holds unencoded.
+const TRANSPOSED_AT_ONCE: usize = 256;
 
 /// Writes rows and pages of the head as segments.
 pub(super) struct Flusher<'d> {
@@ -139,12 +141,16 @@ impl<'d> Flusher<'d> {
             let last_slot = rows[rows.len() - 1].header.slot;
             let rows: Vec<(RowHeader, &PackedRow)> =
                 rows.iter().map(|row| (row.header, &row.values)).collect();
-            let table = Table::of_rows(dictionary_id, &rows, dictionary.order().iter().copied());
+            let columns = dictionary.order().chunks(TRANSPOSED_AT_ONCE);
+            let columns = columns.flat_map(|ordinals| {
+                Table::of_rows(dictionary_id, &rows, ordinals.iter().copied()).columns
+            });
             let (period, labels) = stage_segment(
                 &mut batch,
                 group.key,
                 dictionary,
-                table,
+                rows.iter().map(|(header, _)| *header).collect(),
+                columns,
                 last_slot.as_millis(),
             );
             last_slots.insert(dictionary_id, last_slot);
@@ -179,18 +185,19 @@ impl<'d> Flusher<'d> {
     }
 }
 
-/// Puts `table`, which must lie in one period, into `batch` as a segment of `group`, with its flush mark at `position`. Returns the
+/// Puts `rows` of one period and their `columns` into `batch` as a segment of `group`, with its flush mark at `position`. Returns the
 /// period, and the labels that `batch` stores because the day lacks them.
 pub(super) fn stage_segment(
     batch: &mut Batch,
     group: GroupKey,
     dictionary: &Dictionary,
-    table: Table,
+    rows: Vec<RowHeader>,
+    columns: impl IntoIterator<Item = Column>,
     position: i64,
 ) -> (i64, Option<PendingLabels>) {
-    let last = table.rows[table.rows.len() - 1].slot;
-    let mut builder = BlockBuilder::new(table.rows, Compression::Fast);
-    for column in table.columns {
+    let last = rows[rows.len() - 1].slot;
+    let mut builder = BlockBuilder::new(rows, Compression::Fast);
+    for column in columns {
         builder.push(column);
     }
     let (end, block) = builder.finish();

@@ -63,11 +63,29 @@ impl LabelReader<'_> {
             .iter()
             .any(|m| m.op() == MatchOp::Equal && !m.matches_empty())
             && matchers.iter().all(is_look_up)
-            && matching(&*self.head.index.read(), matchers).is_ok_and(|ids| ids.len() <= n)
+            && self.has_few_active(n, matchers)
             && self
                 .reader
                 .indexes(&self.families.volumes.shelf(), range)
                 .all(has_few)
+    }
+
+    /// Returns true if `matchers` select at most `n` active series, none of them in a locked group: flushing a huge one takes seconds.
+    fn has_few_active(&self, n: u64, matchers: &[Matcher]) -> bool {
+        let index = self.head.index.read();
+        let Some(ids) = matching(&*index, matchers)
+            .ok()
+            .filter(|ids| ids.len() <= n)
+        else {
+            return false;
+        };
+        let mut groups = Vec::from_iter(index.series_refs(&ids).map(|series| series.group));
+        drop(index);
+        groups.dedup();
+        !groups
+            .into_iter()
+            .filter_map(|key| self.head.group(key))
+            .any(|group| group.is_locked())
     }
 
     pub(super) fn has_few_label_values(&self, name: &str, query: &SeriesQuery) -> bool {

@@ -99,6 +99,23 @@ impl LabelSets {
         indexes.into_iter().map(|(_, index)| index).collect()
     }
 
+    /// Like [`Self::sorted`], given the order `old` of the first label sets. Compares only the others.
+    pub(crate) fn sorted_after(&self, mut old: &[u32]) -> Vec<u32> {
+        let compare = |a: &u32, b: &u32| self.cmp_at(*a as usize, *b as usize);
+        let mut new = Vec::from_iter(old.len() as u32..self.len() as u32);
+        new.sort_by(compare);
+        let mut all = Vec::with_capacity(self.len());
+        for index in new {
+            let before;
+            (before, old) =
+                old.split_at(old.partition_point(|other| compare(other, &index).is_le()));
+            all.extend_from_slice(before);
+            all.push(index);
+        }
+        all.extend_from_slice(old);
+        all
+    }
+
     /// Frees unused capacity.
     pub(crate) fn shrink(&mut self) {
         self.texts.shrink();

@@ -56,8 +56,14 @@ impl ActiveIndex {
     ///
     /// Looks up each pair of name and value once for all series that have it.
     pub(crate) fn add(&mut self, group: GroupKey, dictionary: &mut Dictionary) {
+        self.add_next(group, dictionary, usize::MAX);
+    }
+
+    /// Like [`Self::add`], for at most `limit` series.
+    pub(crate) fn add_next(&mut self, group: GroupKey, dictionary: &mut Dictionary, limit: usize) {
         let (dictionary_id, from) = (dictionary.id, dictionary.series_ids.len());
-        let n_new = dictionary.len() - from;
+        let n_missing = dictionary.len() - from;
+        let n_new = limit.min(n_missing);
         if n_new == 0 {
             return;
         }
@@ -71,7 +77,7 @@ impl ActiveIndex {
         }
         self.dictionaries.insert(dictionary_id, group);
         insert_ascending(&mut self.all, &ids);
-        dictionary.series_ids.reserve_exact(n_new);
+        dictionary.series_ids.reserve_exact(n_missing);
         dictionary.series_ids.extend(ids);
         let mut pair_ids = Vec::new();
         for ids in by_pair(dictionary, from).chunk_by(|a, b| a.0 == b.0) {

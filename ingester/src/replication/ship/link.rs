@@ -15,8 +15,9 @@ use crate::{replication::ship::Shipping, storage::metadata::to_message};
 const BATCH_BYTES: usize = 1 << 20;
 /// The fastest regular level of zstd.
 const COMPRESSION_LEVEL: i32 = 1;
-/// How long the peer may take for a batch.
+/// How long the peer may take for a batch, and again for each [`LARGE_BYTES`] of its compressed size.
 const TIMEOUT: Duration = Duration::from_secs(3);
+const LARGE_BYTES: u64 = 2 << 20;
 
 /// The sender of batches to one peer.
 #[derive(Clone)]
@@ -181,7 +182,11 @@ impl Link {
         };
         let n_bytes = request.encoded_len() as u64;
         let mut client = ScrapesClient::new(shipping.node.components.channels.to(&member.grpc)?);
-        let answer = timeout(TIMEOUT, client.ship(request)).await;
+        let answer = timeout(
+            TIMEOUT * (1 + n_bytes / LARGE_BYTES) as u32,
+            client.ship(request),
+        )
+        .await;
         let answer = answer.map_err(|_| Status::deadline_exceeded("no answer in time"))??;
         let metrics = &shipping.metrics;
         metrics.shipped_bytes.inc_by(n_bytes);

@@ -18,6 +18,8 @@ use crate::{
 
 /// The number of senders whose ordinals are kept for a target. There are two during a takeover.
 const N_SENDERS: usize = 2;
+/// The largest batch after decompression. The first row of a target has all its labels, at about 40 bytes for each series.
+const MAX_BATCH_BYTES: usize = 4 * MAX_MESSAGE_BYTES;
 
 /// Stores the rows of `request`, and then records the progress of its sender.
 pub(crate) async fn receive(
@@ -77,7 +79,7 @@ fn decoded_size(compressed: &[u8]) -> Option<usize> {
 }
 
 fn decode(compressed: &[u8]) -> Option<v1::ShippedRows> {
-    let size = decoded_size(compressed).filter(|size| *size <= MAX_MESSAGE_BYTES)?;
+    let size = decoded_size(compressed).filter(|size| *size <= MAX_BATCH_BYTES)?;
     let bytes = zstd::bulk::decompress(compressed, size).ok()?;
     v1::ShippedRows::decode(&*bytes).ok()
 }

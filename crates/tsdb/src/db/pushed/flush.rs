@@ -64,7 +64,8 @@ impl Flusher<'_> {
                 &mut batch,
                 key,
                 &page.dictionary,
-                table,
+                table.rows,
+                table.columns,
                 position,
             ));
         }
