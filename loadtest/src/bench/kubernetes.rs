@@ -41,6 +41,9 @@ pub struct Args {
     /// The number of nodes. Each has 30 pods and about 4,000 series.
     #[arg(long, default_value = "100")]
     nodes: NonZeroU32,
+    /// The number of further nodes that only kube-state-metrics describes, with about 1,000 series each.
+    #[arg(long, default_value_t = 0)]
+    unscraped_nodes: u32,
     /// How long a pod lives until one with another name replaces it.
     #[arg(long, default_value = "6h", value_parser = duration)]
     churn: Millis,
@@ -90,7 +93,8 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         });
     }
     let cluster = Cluster {
-        n_nodes: args.nodes.get(),
+        n_nodes: args.nodes.get() + args.unscraped_nodes,
+        n_scraped_nodes: args.nodes.get(),
         pod_lifetime: args.churn,
     };
     let exporters = Exporters::start(cluster).await?;

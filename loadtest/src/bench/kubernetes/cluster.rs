@@ -12,6 +12,8 @@ const N_NAMESPACES: u32 = 40;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Cluster {
     pub(super) n_nodes: u32,
+    /// The number of nodes whose exporters are targets.
+    pub(super) n_scraped_nodes: u32,
     pub(super) pod_lifetime: Millis,
 }
 
@@ -83,6 +85,7 @@ mod tests {
     fn pods_are_replaced_one_after_the_other() {
         let cluster = Cluster {
             n_nodes: 1,
+            n_scraped_nodes: 1,
             pod_lifetime: Millis::from_seconds(100),
         };
         let n_kept = |seconds: i64| {

@@ -27,6 +27,7 @@ use crate::{
 
 const CLUSTER: Cluster = Cluster {
     n_nodes: 3,
+    n_scraped_nodes: 3,
     pod_lifetime: Millis::from_seconds(120),
 };
 const INTERVAL: Millis = Millis::from_seconds(3);

@@ -1,5 +1,5 @@
 //! Writes a metrics page whose values are a function of the series and the time.
-use std::{fmt::Write as _, iter::once};
+use std::{collections::BTreeMap, fmt::Write as _, iter::once};
 
 use model::{Millis, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
@@ -17,7 +17,8 @@ pub(super) type Pairs<'p> = [(&'p str, &'p str)];
 
 /// A page in the text format.
 pub(super) struct Page {
-    text: String,
+    /// The lines of each metric. The format requires them to be together.
+    metrics: BTreeMap<String, String>,
     /// The time for which values are computed.
     at: Timestamp,
     /// The time at which counters were zero.
@@ -30,7 +31,7 @@ pub(super) struct Page {
 impl Page {
     pub(super) fn new(at: Timestamp) -> Self {
         Self {
-            text: String::new(),
+            metrics: BTreeMap::new(),
             at,
             started: at - Millis::new(at.as_millis() % MAX_AGE.as_millis()),
             common: String::new(),
@@ -82,12 +83,13 @@ impl Page {
     }
 
     pub(super) fn into_text(self) -> String {
-        self.text
+        self.metrics.into_values().collect()
     }
 
     /// Adds a series. `value` gets a number in `[0, 1)` that is fixed for the series, and the age of its process in seconds.
     fn add(&mut self, name: &str, labels: &Pairs<'_>, value: impl FnOnce(f64, f64) -> f64) {
-        let (start, text) = (self.text.len(), &mut self.text);
+        let text = self.metrics.entry(name.to_owned()).or_default();
+        let start = text.len();
         text.extend([name, "{", &self.common]);
         write_pairs(text, labels);
         // Removes the last comma, or the opening brace if there are no labels.

@@ -54,7 +54,7 @@ impl Job {
 
     /// Returns the labels of each target.
     fn targets(self, cluster: Cluster) -> Vec<Value> {
-        let nodes = (0..cluster.n_nodes).map(Cluster::node_name);
+        let nodes = (0..cluster.n_scraped_nodes).map(Cluster::node_name);
         let of_kubelet = |path: &'static str| move |node| json!({"job": "kubelet", "instance": node, "node": node, "metrics_path": path});
         match self {
             Self::Apiserver => (0..N_APISERVERS)
@@ -152,6 +152,7 @@ mod tests {
     fn a_hundred_nodes_have_about_440_000_distinct_series() {
         let cluster = Cluster {
             n_nodes: 100,
+            n_scraped_nodes: 100,
             pod_lifetime: Millis::from_seconds(3600),
         };
         let n_series = Job::ALL.map(|job| {

@@ -22,8 +22,10 @@ use crate::{
     usage::Usage,
 };
 
-/// The number of rounds at the end that count, and the number of times that each dashboard is loaded.
+/// The number of rounds at the end that count.
 const N_MEASURED: u32 = 3;
+/// The number of times that each dashboard is loaded.
+const N_LOADS: u32 = 5;
 /// The range and the step of all panels.
 pub(super) const RANGE: (Millis, Millis) = (Millis::from_seconds(3600), Millis::from_seconds(30));
 
@@ -75,6 +77,8 @@ impl Trial<'_> {
         let seconds = begun.elapsed().as_secs_f64();
         let cores = (system.cpu_seconds()? - before) / seconds;
         let mebibytes = system.total(|usage| usage.rss_bytes as f64 / f64::from(1 << 20))?;
+        let peak_mebibytes =
+            system.total(|usage| usage.peak_rss_bytes as f64 / f64::from(1 << 20))?;
         for (role, after) in by_role(system)? {
             print_line(&format!(
                 "  {role}s: {:.4} cores",
@@ -98,6 +102,11 @@ impl Trial<'_> {
                 ("recorded series", recorded.unwrap_or(0.0)),
                 ("cores", cores),
                 ("memory, MiB", mebibytes),
+                ("peak memory, MiB", peak_mebibytes),
+                (
+                    "longest time between two scrapes, s",
+                    longest_pause(&system.client).await?,
+                ),
                 ("one round of all rules, ms", median(rounds)),
             ]
             .map(|(name, cost)| (name.to_owned(), cost)),
@@ -113,7 +122,7 @@ impl Trial<'_> {
     async fn load(&self, client: &Client, dashboard: &Dashboard) -> anyhow::Result<f64> {
         let (at, mut loads) = (now(), Vec::new());
         // Each load has other steps, so that no cache of results helps.
-        for shift in 0..N_MEASURED {
+        for shift in 0..N_LOADS {
             let (end, begun) = (at.as_seconds().floor() - f64::from(shift), Instant::now());
             for text in dashboard.queries(self.cluster, at)? {
                 let query = Query {
@@ -155,6 +164,26 @@ async fn rule_millis(client: &Client) -> anyhow::Result<f64> {
         .iter()
         .filter_map(|group| group["evaluationTime"].as_f64());
     Ok(seconds.sum::<f64>() * 1e3)
+}
+
+/// Returns the longest time in seconds between two successful scrapes of any target.
+async fn longest_pause(client: &Client) -> anyhow::Result<f64> {
+    let answer = client
+        .query(&Query::instant("up[1d]", now().as_seconds()))
+        .await?;
+    let mut longest = 0.0;
+    for series in answer["data"]["result"].as_array().into_iter().flatten() {
+        let samples = series["values"].as_array().into_iter().flatten();
+        let times = samples
+            .filter(|sample| sample[1] == "1")
+            .filter_map(|sample| sample[0].as_f64());
+        longest = times
+            .clone()
+            .zip(times.skip(1))
+            .map(|(a, b)| b - a)
+            .fold(longest, f64::max);
+    }
+    Ok(longest)
 }
 
 /// Returns the CPU time of the members of a cluster so far, by role.
