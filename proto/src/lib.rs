@@ -6,6 +6,7 @@ mod by_id;
 mod convert;
 mod coverage;
 mod extras;
+mod label_sets;
 mod packed;
 mod slice;
 mod summary;
@@ -13,6 +14,7 @@ mod thinning;
 
 pub use convert::{WireError, metric_type};
 pub use extras::{SampleExtras, histogram, sample_extras, sample_extras_message};
+pub use label_sets::LabelFormat;
 pub use thinning::windows;
 
 /// Returns the last word of the name of a protobuf enum value in lower case: `active` for `MEMBER_STATE_ACTIVE`.

@@ -1,8 +1,22 @@
-//! Converts group slices to and from messages in which each label occurs once.
+//! Converts group slices to and from messages in which series share their labels.
 use foldhash::HashMap;
 use model::{GroupSlice, PairList};
 
-use crate::{WireError, slice::without_labels, v1};
+use crate::{LabelFormat, WireError, slice::without_labels, v1};
+
+impl v1::PackedSlice {
+    /// Returns the message of `slice` with labels in `format`.
+    pub fn new(slice: &GroupSlice, format: LabelFormat) -> Self {
+        match format {
+            LabelFormat::Pairs => slice.into(),
+            LabelFormat::Encoded => Self {
+                slice: Some(without_labels(slice)),
+                encoded: Some(slice.series.iter().map(|series| &series.labels).collect()),
+                ..Self::default()
+            },
+        }
+    }
+}
 
 impl From<&GroupSlice> for v1::PackedSlice {
     fn from(slice: &GroupSlice) -> Self {
@@ -24,6 +38,7 @@ impl From<&GroupSlice> for v1::PackedSlice {
             slice: Some(without_labels(slice)),
             labels,
             label_sets,
+            encoded: None,
         }
     }
 }
@@ -38,6 +53,10 @@ impl TryFrom<&v1::PackedSlice> for GroupSlice {
                 .as_ref()
                 .ok_or(WireError::Missing("a slice"))?,
         )?;
+        if let Some(encoded) = &message.encoded {
+            encoded.decode_into(slice.series.iter_mut().map(|series| &mut series.labels))?;
+            return Ok(slice);
+        }
         let (mut pairs, mut buffer) = (PairList::default(), String::new());
         for label in &message.labels {
             pairs.push(&label.name, &label.value);

@@ -4,13 +4,13 @@ use std::{
     time::Duration,
 };
 
-use model::{Millis, Steps, TimeRange, histogram::SpansError};
+use model::{Labels, Millis, Steps, TimeRange, histogram::SpansError};
 use promql::{
     PartCost, Plan, QueryOptions, SampleCounts,
     annotations::{Annotation, Note, Severity},
     partial::{HistogramSum, Partial, PartialSeries, VERSION},
 };
-use proto::v1;
+use proto::{LabelFormat, v1};
 
 /// A message is complete when its series reach this size.
 const BATCH_BYTES: usize = 1 << 20;
@@ -80,7 +80,11 @@ pub fn plan(
 }
 
 /// Splits the state of a cut into messages of limited size, each of which is a state of its own.
-pub fn messages(cut: usize, partial: Partial) -> impl Iterator<Item = v1::Partial> {
+pub fn messages(
+    cut: usize,
+    partial: Partial,
+    format: LabelFormat,
+) -> impl Iterator<Item = v1::Partial> {
     let annotation = |Annotation { note, span }| v1::partial::Annotation {
         text: note.text(),
         is_info: note.severity() == Severity::Info,
@@ -106,18 +110,26 @@ pub fn messages(cut: usize, partial: Partial) -> impl Iterator<Item = v1::Partia
             .take()
             .or_else(|| (rest.len() > 0).then(v1::Partial::default))?;
         message.cut = cut as u32;
-        let mut n_bytes = 0;
+        let (mut n_series, mut n_bytes) = (0, 0);
         while n_bytes < BATCH_BYTES
-            && let Some(series) = rest.next()
+            && let Some(series) = rest.as_slice().get(n_series)
         {
-            n_bytes += series.n_bytes();
-            message.series.push(series_message(series));
+            (n_series, n_bytes) = (n_series + 1, n_bytes + series.n_bytes());
         }
+        let labels = rest.as_slice()[..n_series]
+            .iter()
+            .map(|series| &series.labels);
+        message.encoded = (format == LabelFormat::Encoded).then(|| labels.collect());
+        message.series.extend(
+            rest.by_ref()
+                .take(n_series)
+                .map(|series| series_message(series, format)),
+        );
         Some(message)
     })
 }
 
-fn series_message(series: PartialSeries) -> v1::partial::Series {
+fn series_message(series: PartialSeries, format: LabelFormat) -> v1::partial::Series {
     let histogram = |state: HistogramSum| v1::partial::HistogramSum {
         step: state.step,
         sum: Some((&state.sum).into()),
@@ -129,7 +141,7 @@ fn series_message(series: PartialSeries) -> v1::partial::Series {
         has_not_reset: state.has_not_reset,
     };
     v1::partial::Series {
-        labels: Some((&series.labels).into()),
+        labels: (format == LabelFormat::Pairs).then(|| (&series.labels).into()),
         drop_name: series.drop_name,
         steps: series.steps,
         numbers: series.numbers,
@@ -140,8 +152,8 @@ fn series_message(series: PartialSeries) -> v1::partial::Series {
 /// Returns the index of a cut and its state.
 ///
 /// # Errors
-/// If a histogram is invalid.
-pub fn from_message(message: v1::Partial) -> Result<(usize, Partial), SpansError> {
+/// If a histogram or a label set is invalid.
+pub fn from_message(message: v1::Partial) -> Result<(usize, Partial), Box<dyn std::error::Error>> {
     let annotation = |v1::partial::Annotation {
                           text,
                           is_info,
@@ -160,11 +172,12 @@ pub fn from_message(message: v1::Partial) -> Result<(usize, Partial), SpansError
         n_samples: cost.n_samples,
         time: Duration::from_nanos(cost.nanos),
     };
-    let partial = Partial {
+    let no_labels = Labels::empty();
+    let mut partial = Partial {
         series: message
             .series
             .into_iter()
-            .map(series)
+            .map(|message| series(message, &no_labels))
             .collect::<Result<_, _>>()?,
         annotations: message.annotations.into_iter().map(annotation).collect(),
         samples: SampleCounts {
@@ -174,10 +187,13 @@ pub fn from_message(message: v1::Partial) -> Result<(usize, Partial), SpansError
         },
         costs: message.costs.into_iter().map(cost).collect(),
     };
+    if let Some(encoded) = message.encoded {
+        encoded.decode_into(partial.series.iter_mut().map(|series| &mut series.labels))?;
+    }
     Ok((message.cut as usize, partial))
 }
 
-fn series(message: v1::partial::Series) -> Result<PartialSeries, SpansError> {
+fn series(message: v1::partial::Series, no_labels: &Labels) -> Result<PartialSeries, SpansError> {
     let histogram = |state: v1::partial::HistogramSum| {
         Ok(HistogramSum {
             step: state.step,
@@ -192,7 +208,10 @@ fn series(message: v1::partial::Series) -> Result<PartialSeries, SpansError> {
         })
     };
     Ok(PartialSeries {
-        labels: message.labels.as_ref().map(Into::into).unwrap_or_default(),
+        labels: message
+            .labels
+            .as_ref()
+            .map_or_else(|| no_labels.clone(), Into::into),
         drop_name: message.drop_name,
         steps: message.steps,
         numbers: message.numbers,

@@ -99,6 +99,7 @@ impl From<&SummaryRequest> for v1::SummarizeRequest {
         };
         Self {
             selections: request.selections.iter().map(message).collect(),
+            accepts_encoded: true,
             max_memory: request.max_memory,
             accepts_thinned: request.accepts_thinned,
             max_small_series: request.max_small_series,

@@ -80,10 +80,8 @@ impl Pushdown for PushdownService {
         request: Request<v1::SummarizeRequest>,
     ) -> Result<Response<Self::SummarizeStream>, Status> {
         self.serving().metrics.count_call("Summarize");
-        let (version, answer) = self
-            .service
-            .summarize(request, sample_messages::summarize)
-            .await?;
+        let encode = sample_messages::for_summarize(request.get_ref());
+        let (version, answer) = self.service.summarize(request, encode).await?;
         let pin = answer.has_summaries.then(|| self.pin(answer.query));
         let messages = answer.messages.chain(stream::iter(pin).flatten()).boxed();
         Ok(self
@@ -97,7 +95,10 @@ impl Pushdown for PushdownService {
     ) -> Result<Response<Self::ReadStream>, Status> {
         self.serving().metrics.count_call("Read");
         let request = request.into_inner();
-        let (selection, encode) = (request.selection as usize, sample_messages::read);
+        let (selection, encode) = (
+            request.selection as usize,
+            sample_messages::for_read(&request),
+        );
         let pinned = self.pins.lock().get(&request.pin).and_then(Weak::upgrade);
         let pinned = pinned.filter(|pinned| selection < pinned.selections.len());
         let pinned =

@@ -2,15 +2,33 @@
 use cluster::{ReadBatch, partial};
 use model::GroupSlice;
 use prost::Message;
-use proto::v1;
+use proto::{LabelFormat, v1};
 
 use super::{
     batches::{BATCH_BYTES, batches},
     chunks::{CHUNK_BYTES, split},
+    pinned::Encode,
 };
 
-/// Returns the messages that answer `Summarize`.
-pub(super) fn summarize(batch: ReadBatch) -> Vec<v1::SummarizeResponse> {
+/// Returns the encoder of the messages that answer `request`.
+pub(super) fn for_summarize(request: &v1::SummarizeRequest) -> Encode<v1::SummarizeResponse> {
+    if request.accepts_encoded {
+        |batch| summarize(batch, LabelFormat::Encoded)
+    } else {
+        |batch| summarize(batch, LabelFormat::Pairs)
+    }
+}
+
+/// Returns the encoder of the messages that answer `request`.
+pub(super) fn for_read(request: &v1::ReadRequest) -> Encode<v1::ReadResponse> {
+    if request.accepts_encoded {
+        |batch| read(batch, LabelFormat::Encoded)
+    } else {
+        |batch| read(batch, LabelFormat::Pairs)
+    }
+}
+
+fn summarize(batch: ReadBatch, format: LabelFormat) -> Vec<v1::SummarizeResponse> {
     let empty = || v1::SummarizeResponse {
         selection: batch.selection as u32,
         ..Default::default()
@@ -22,7 +40,8 @@ pub(super) fn summarize(batch: ReadBatch) -> Vec<v1::SummarizeResponse> {
             ..empty()
         }
     });
-    let slices = lists(batch.slices).map(|slices| v1::SummarizeResponse { slices, ..empty() });
+    let slices = lists(batch.slices, |slice| v1::PackedSlice::new(slice, format))
+        .map(|slices| v1::SummarizeResponse { slices, ..empty() });
     let damage = batch
         .damage
         .into_iter()
@@ -42,11 +61,12 @@ pub(super) fn summarize(batch: ReadBatch) -> Vec<v1::SummarizeResponse> {
         .collect()
 }
 
-/// Returns the messages that answer `Read`.
-pub(super) fn read(batch: ReadBatch) -> Vec<v1::ReadResponse> {
+fn read(batch: ReadBatch, format: LabelFormat) -> Vec<v1::ReadResponse> {
     let empty = v1::ReadResponse::default;
-    let slices = lists(batch.slices).map(|slices| v1::ReadResponse { slices, ..empty() });
-    let states = (batch.partial.into_iter()).flat_map(|(cut, state)| partial::messages(cut, state));
+    let slices = lists(batch.slices, |slice| v1::PackedSlice::new(slice, format))
+        .map(|slices| v1::ReadResponse { slices, ..empty() });
+    let states =
+        (batch.partial.into_iter()).flat_map(|(cut, state)| partial::messages(cut, state, format));
     let states = states.map(|state| v1::ReadResponse {
         partial: Some(state),
         ..empty()
@@ -66,7 +86,8 @@ pub(super) fn read(batch: ReadBatch) -> Vec<v1::ReadResponse> {
 /// Returns the messages that answer `Select`, which only queriers of earlier releases call.
 pub(super) fn select(batch: ReadBatch) -> Vec<v1::SelectResponse> {
     let message = |groups, damage| v1::SelectResponse { groups, damage };
-    let groups = lists(batch.slices).map(|groups| message(groups, Vec::new()));
+    let groups =
+        lists(batch.slices, |slice| slice.into()).map(|groups| message(groups, Vec::new()));
     let damage = batch
         .damage
         .into_iter()
@@ -74,14 +95,15 @@ pub(super) fn select(batch: ReadBatch) -> Vec<v1::SelectResponse> {
     groups.chain(damage).collect()
 }
 
-fn lists<M: Message + for<'s> From<&'s GroupSlice>>(
+fn lists<M: Message>(
     slices: Vec<GroupSlice>,
+    message: impl Fn(&GroupSlice) -> M,
 ) -> impl Iterator<Item = Vec<M>> {
     let chunks = slices
         .into_iter()
         .flat_map(|slice| split(slice, CHUNK_BYTES));
     batches(
-        chunks.map(|chunk| M::from(&chunk)),
+        chunks.map(move |chunk| message(&chunk)),
         BATCH_BYTES,
         M::encoded_len,
     )

@@ -205,6 +205,7 @@ impl Pin for RemotePin {
                 }
                 ReadMode::Raw | ReadMode::Thinned => None,
             },
+            accepts_encoded: true,
             accepts_thinned: matches!(mode, ReadMode::Thinned),
         };
         let mut client = self.client.pushdown();

@@ -149,7 +149,7 @@ impl Replicas for Selection<'_> {
         let sent = aggregated
             .partials
             .into_iter()
-            .flat_map(|(cut, state)| partial::messages(cut, state));
+            .flat_map(|(cut, state)| partial::messages(cut, state, proto::LabelFormat::Encoded));
         let partials = sent
             .map(|message| partial::from_message(message).unwrap())
             .collect();
