@@ -58,7 +58,7 @@ struct Histograms {
 impl Column {
     /// Returns a column without values that has room for floats at `steps`.
     pub(crate) fn over(steps: Range<usize>) -> Self {
-        let floats = StepVec::new(steps.start, vec![0.0; steps.len()]);
+        let floats = StepVec::filled(steps.clone(), 0.0);
         Self::new(floats, StepSet::with_room(&steps))
     }
 

@@ -88,20 +88,6 @@ impl<T> LabelMap<T> {
     pub(super) fn into_entries(self) -> Vec<(Labels, T)> {
         self.entries
     }
-
-    /// Returns the entries in an order that does not depend on that of their insertion: by labels, or else by their hashes.
-    pub(super) fn into_ordered(self, by_labels: bool) -> impl Iterator<Item = (Labels, T)> {
-        let mut order = Vec::from_iter(self.table);
-        if by_labels {
-            order.sort_unstable_by_key(|(_, index)| &self.entries[*index].0);
-        } else {
-            order.sort_unstable_by_key(|(hash, _)| *hash);
-        }
-        let mut entries = Vec::from_iter(self.entries.into_iter().map(Some));
-        order
-            .into_iter()
-            .filter_map(move |(_, index)| entries[index].take())
-    }
 }
 
 fn hash(key: &impl Key) -> u64 {

@@ -4,11 +4,21 @@ use std::ops::Range;
 use smallvec::SmallVec;
 
 /// A set of steps of a grid, with one bit for each step from its first to its last one.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct StepSet {
     /// The index of the first of `words` among those of the grid, each of which has 64 steps.
     first_word: usize,
     words: SmallVec<[u64; 2]>,
+}
+
+/// Copies the words at once, which the derived method does not.
+impl Clone for StepSet {
+    fn clone(&self) -> Self {
+        Self {
+            first_word: self.first_word,
+            words: SmallVec::from_slice(&self.words),
+        }
+    }
 }
 
 /// Returns the indexes of the words of `steps`.
@@ -167,8 +177,10 @@ impl StepSet {
             return;
         }
         if self.words.is_empty() {
-            self.first_word = indexes.start;
-        } else if indexes.start < self.first_word {
+            (self.first_word, self.words) = (indexes.start, SmallVec::from_elem(0, indexes.len()));
+            return;
+        }
+        if indexes.start < self.first_word {
             let before = std::iter::repeat_n(0, self.first_word - indexes.start);
             self.words.insert_many(0, before);
             self.first_word = indexes.start;

@@ -1,28 +1,37 @@
 //! Lists with an item for each of some consecutive steps, so that a short-lived series takes no memory for the rest of its grid.
 use std::ops::Range;
 
+use smallvec::SmallVec;
+
 /// An item for each step of a span, which grows on demand.
 #[derive(Clone, Debug)]
 pub(crate) struct StepVec<T> {
     /// The step of the first item.
     first: usize,
-    items: Vec<T>,
+    /// Those of an instant query need no allocation.
+    items: SmallVec<[T; 1]>,
 }
 
 impl<T> Default for StepVec<T> {
     fn default() -> Self {
-        Self::new(0, Vec::new())
+        Self {
+            first: 0,
+            items: SmallVec::new(),
+        }
     }
 }
 
 impl<T> StepVec<T> {
     /// Returns a list of `items` for the steps from `first` on.
-    pub(crate) const fn new(first: usize, items: Vec<T>) -> Self {
-        Self { first, items }
+    pub(crate) fn new(first: usize, items: Vec<T>) -> Self {
+        Self {
+            first,
+            items: items.into(),
+        }
     }
 
     /// Returns the steps that have an item.
-    pub(crate) const fn span(&self) -> Range<usize> {
+    pub(crate) fn span(&self) -> Range<usize> {
         self.first..self.first + self.items.len()
     }
 
@@ -59,7 +68,10 @@ impl<T> StepVec<T> {
 
     /// Returns a list with the result of `f` for each item.
     pub(crate) fn map<U>(&self, f: impl FnMut(&T) -> U) -> StepVec<U> {
-        StepVec::new(self.first, self.items.iter().map(f).collect())
+        StepVec {
+            first: self.first,
+            items: self.items.iter().map(f).collect(),
+        }
     }
 
     /// Removes all items, and keeps the allocation.
@@ -69,6 +81,15 @@ impl<T> StepVec<T> {
 }
 
 impl<T: Clone> StepVec<T> {
+    /// Returns a list with `item` for each of `steps`.
+    #[inline]
+    pub(crate) fn filled(steps: Range<usize>, item: T) -> Self {
+        Self {
+            first: steps.start,
+            items: SmallVec::from_elem(item, steps.len()),
+        }
+    }
+
     /// Extends the span to `steps`. New steps get `filler`.
     pub(crate) fn cover(&mut self, steps: Range<usize>, filler: T) {
         if steps.is_empty() {
@@ -79,7 +100,7 @@ impl<T: Clone> StepVec<T> {
             self.items.reserve_exact(steps.len());
         } else if steps.start < self.first {
             let before = std::iter::repeat_n(filler.clone(), self.first - steps.start);
-            self.items.splice(..0, before);
+            self.items.insert_many(0, before);
             self.first = steps.start;
         }
         if steps.end > self.span().end {

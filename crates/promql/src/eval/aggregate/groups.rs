@@ -79,12 +79,13 @@ impl<G> Groups<G> {
         self.states.into_entries().into_iter().map(Group::of)
     }
 
-    /// Returns the groups in an order that does not depend on where their series are stored. They are sorted by labels only if a result
-    /// with `order` may show that.
+    /// Returns the groups. They are sorted by labels if a result with `order` may show where their series are stored.
     pub(super) fn into_ordered(self, order: ResultOrder) -> impl Iterator<Item = Group<G>> {
-        self.states
-            .into_ordered(order == ResultOrder::ByOperators)
-            .map(Group::of)
+        let mut entries = self.states.into_entries();
+        if order == ResultOrder::ByOperators {
+            entries.sort_by(|(a, _), (b, _)| a.cmp(b));
+        }
+        entries.into_iter().map(Group::of)
     }
 }
 
