@@ -149,21 +149,10 @@ fn check_number(own: NodeId, request: Request<()>) -> Result<Request<()>, Status
     Ok(request)
 }
 
-/// Returns true if `selector` has no regular expression, which may take long to compile.
+/// Returns true if `selector` has no regular expression that may take long to compile.
 fn is_plain(selector: &v1::Selector) -> bool {
-    let mut matchers = selector.matchers.iter();
-    matchers.all(|matcher| {
-        let is_word = matcher.value.len() <= 256
-            && matcher
-                .value
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
-        is_word
-            || matches!(
-                matcher.op(),
-                v1::matcher::Op::Equal | v1::matcher::Op::NotEqual
-            )
-    })
+    let values = selector.matchers.iter().map(|matcher| &*matcher.value);
+    promql::parses_quickly(&String::from_iter(values))
 }
 
 fn time_range(range: Option<v1::TimeRange>) -> Result<TimeRange, WireError> {

@@ -15,8 +15,9 @@ mod template;
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
+use std::{fmt, sync::LazyLock};
 
+use quick_cache::sync::Cache;
 use regex_automata::{Anchored, Input, meta, nfa::thompson::WhichCaptures};
 use regex_syntax::hir::{Hir, Look};
 
@@ -27,6 +28,11 @@ const SIZE_LIMIT: usize = 32 << 20;
 
 /// The maximum size of an automaton in bytes, times the number of its groups. A search can need that much memory.
 const MAX_BYTES_FOR_GROUPS: usize = 256 << 20;
+
+/// Recent patterns with an automaton, whose compilation takes longer than a small query. Rules and dashboards repeat theirs.
+static RECENT: LazyLock<Cache<Box<str>, Regex>> = LazyLock::new(|| Cache::new(128));
+/// The maximum size of an entry of [`RECENT`] in bytes.
+const MAX_RECENT_BYTES: usize = 64 << 10;
 
 /// The pattern does not compile. Prints Go's message, such as ``missing closing ): `a(b` ``.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -67,7 +73,16 @@ impl Regex {
     /// # Errors
     /// [`RegexError`] if Go rejects the pattern, or if its automaton is too large.
     pub fn new(pattern: &str) -> Result<Self, RegexError> {
-        Self::compile(pattern, false)
+        if let Some(regex) = RECENT.get(pattern) {
+            return Ok(regex);
+        }
+        let regex = Self::compile(pattern, false)?;
+        let is_kept =
+            regex.automaton.is_some() && pattern.len() + regex.n_bytes() <= MAX_RECENT_BYTES;
+        if is_kept {
+            RECENT.insert(pattern.into(), regex.clone());
+        }
+        Ok(regex)
     }
 
     /// Compiles `pattern` to replace texts by their groups.

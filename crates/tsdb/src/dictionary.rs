@@ -108,25 +108,7 @@ impl Dictionary {
         ordinals: impl Iterator<Item = u32>,
         instances: &mut Vec<InstanceHash>,
     ) {
-        let mut last = [None; 2];
-        for pairs in ordinals.filter_map(|ordinal| self.pairs(ordinal as usize).next()) {
-            // Most series have the instance of the one before, which shows without comparing texts.
-            if last
-                .iter()
-                .all(|pair| pair.is_some_and(|pair| pairs.contains(&pair)))
-            {
-                continue;
-            }
-            let find = |name| {
-                pairs
-                    .iter()
-                    .copied()
-                    .find(|pair| self.pair(*pair).0 == name)
-            };
-            last = InstanceHash::LABELS.map(find);
-            let values = last.map(|pair| pair.map_or("", |pair| self.pair(pair).1));
-            instances.push(InstanceHash::new(values));
-        }
+        self.label_sets.instances(ordinals, instances);
     }
 
     /// Returns the ordinals sorted by their label sets.

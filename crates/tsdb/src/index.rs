@@ -11,23 +11,24 @@ use roaring::RoaringBitmap;
 
 use crate::error::TsdbError;
 
+/// So few series are looked up one by one in other postings, which is faster than combining the bitmaps.
+const FEW_SERIES: u64 = 256;
+/// The number of postings that a selector holds at once.
+const MAX_HELD: usize = 16;
+
+/// Postings, which an index in memory does not copy.
+pub(crate) type Ids<'p> = std::borrow::Cow<'p, RoaringBitmap>;
+
 /// The postings of an index: of the active series, in memory, or of one day, in the store.
 pub(crate) trait Postings {
     /// Returns all series.
     fn all(&self) -> Result<RoaringBitmap, TsdbError>;
 
     /// Returns the series whose label `name` has the non-empty value `value`.
-    fn equal(&self, name: &str, value: &str) -> Result<RoaringBitmap, TsdbError>;
+    fn equal(&self, name: &str, value: &str) -> Result<Ids<'_>, TsdbError>;
 
     /// Returns the series that have the label `name`.
-    fn having(&self, name: &str) -> Result<RoaringBitmap, TsdbError>;
-
-    /// Returns the series that match all of the equality `matchers`, or `None` if there are no matchers.
-    fn all_equal(&self, matchers: &[&Matcher]) -> Result<Option<RoaringBitmap>, TsdbError> {
-        intersect(None, matchers, |matcher| {
-            self.equal(matcher.name(), matcher.value())
-        })
-    }
+    fn having(&self, name: &str) -> Result<Ids<'_>, TsdbError>;
 
     /// Returns the series whose label `name` has a value that begins with `prefix` and passes `test`.
     fn passing(
@@ -47,84 +48,63 @@ pub(crate) fn matching(
 ) -> Result<RoaringBitmap, TsdbError> {
     // A matcher that rejects the empty value selects series that have the label. One that accepts it can only exclude
     // series, by the values that it rejects.
-    let (excluding, selecting): (Vec<_>, Vec<_>) = matchers.iter().partition(|m| m.matches_empty());
-    // Look-ups come before scans of values.
-    let (equal, others): (Vec<_>, Vec<_>) = selecting
-        .into_iter()
-        .partition(|m| m.op() == MatchOp::Equal);
-    let found = intersect(postings.all_equal(&equal)?, &others, |matcher| {
-        with_label(postings, matcher)
-    })?;
-    let mut found = match found {
-        Some(found) => found,
-        None => postings.all()?,
-    };
+    let (excluding, mut selecting): (Vec<_>, Vec<_>) =
+        matchers.iter().partition(|m| m.matches_empty());
+    selecting.sort_by_key(|matcher| !is_look_up(matcher));
+    let mut all = Vec::with_capacity(selecting.len());
+    for matcher in selecting {
+        // Values are scanned only if the look-ups have left a series.
+        if !is_look_up(matcher) || all.len() >= MAX_HELD {
+            all = Vec::from_iter(intersection(all).map(Ids::Owned));
+        }
+        if all.last().is_some_and(|ids| ids.is_empty()) {
+            return Ok(RoaringBitmap::new());
+        }
+        all.push(unlike_empty(postings, matcher)?);
+    }
+    let mut found = intersection(all).map_or_else(|| postings.all(), Ok)?;
     for matcher in excluding {
         if found.is_empty() {
             break;
         }
-        found -= without_label(postings, matcher)?;
+        found -= &*unlike_empty(postings, matcher)?;
     }
     Ok(found)
 }
 
-/// Restricts `found` to the series that `select` returns for each of `matchers`. `None` stands for all series.
-fn intersect(
-    mut found: Option<RoaringBitmap>,
-    matchers: &[&Matcher],
-    select: impl Fn(&Matcher) -> Result<RoaringBitmap, TsdbError>,
-) -> Result<Option<RoaringBitmap>, TsdbError> {
-    for matcher in matchers {
-        match &mut found {
-            Some(found) if found.is_empty() => break,
-            Some(found) => *found &= select(matcher)?,
-            None => found = Some(select(matcher)?),
+/// Returns the series that are in each of `all`, or `None` if `all` is empty.
+fn intersection(mut all: Vec<Ids<'_>>) -> Option<RoaringBitmap> {
+    all.sort_by_cached_key(|ids| ids.len());
+    let mut all = all.into_iter();
+    let shortest = all.next()?.into_owned();
+    Some(all.fold(shortest, |found, other| {
+        if found.len() > FEW_SERIES {
+            return found & &*other;
         }
-    }
-    Ok(found)
+        found.iter().filter(|id| other.contains(*id)).collect()
+    }))
 }
 
-/// Returns the series whose label value matches. The matcher must reject the empty value.
-fn with_label(postings: &impl Postings, matcher: &Matcher) -> Result<RoaringBitmap, TsdbError> {
-    let name = matcher.name();
-    match matcher.op() {
-        _ if is_presence_test(matcher) => postings.having(name),
-        MatchOp::Equal => postings.equal(name, matcher.value()),
-        MatchOp::Regex => match literals(matcher.value()) {
-            Some(values) => values.iter().try_fold(RoaringBitmap::new(), |set, value| {
-                Ok(set | postings.equal(name, value)?)
-            }),
-            None => {
-                let prefix = literal_prefix(matcher.value());
-                postings.passing(name, prefix, &|value| matcher.matches(value))
-            }
-        },
-        MatchOp::NotEqual | MatchOp::NotRegex => {
-            postings.passing(name, "", &|value| matcher.matches(value))
-        }
+/// Returns the series that `matcher` selects if it rejects the empty value, and otherwise those that it rejects.
+fn unlike_empty<'p>(postings: &'p impl Postings, matcher: &Matcher) -> Result<Ids<'p>, TsdbError> {
+    let (name, value, of_empty) = (matcher.name(), matcher.value(), matcher.matches_empty());
+    if is_presence_test(matcher) {
+        return postings.having(name);
     }
-}
-
-/// Returns the series whose label value does not match. The matcher must accept the empty value.
-fn without_label(postings: &impl Postings, matcher: &Matcher) -> Result<RoaringBitmap, TsdbError> {
-    let name = matcher.name();
-    match matcher.op() {
-        _ if is_presence_test(matcher) => postings.having(name),
-        MatchOp::Regex if matcher.value() == ".*" => Ok(RoaringBitmap::new()),
-        MatchOp::NotEqual => postings.equal(name, matcher.value()),
-        MatchOp::NotRegex => match literals(matcher.value()) {
-            Some(values) => values.iter().try_fold(RoaringBitmap::new(), |set, value| {
-                Ok(set | postings.equal(name, value)?)
-            }),
-            None => {
-                let prefix = literal_prefix(matcher.value());
-                postings.passing(name, prefix, &|value| !matcher.matches(value))
-            }
-        },
-        MatchOp::Equal | MatchOp::Regex => {
-            postings.passing(name, "", &|value| !matcher.matches(value))
-        }
+    if is_look_up(matcher) {
+        return postings.equal(name, value);
     }
+    let found = match literals(value) {
+        Some(values) => values.iter().try_fold(RoaringBitmap::new(), |set, value| {
+            Ok(set | &*postings.equal(name, value)?)
+        }),
+        None if value == ".*" => Ok(RoaringBitmap::new()),
+        // A pattern with a prefix rejects the empty value, so only values with the prefix can differ from that.
+        None => postings.passing(name, literal_prefix(value), &|value| {
+            matcher.matches(value) != of_empty
+        }),
+    };
+    found.map(Ids::Owned)
 }
 
 /// Returns true if `matcher` only asks whether its label exists.

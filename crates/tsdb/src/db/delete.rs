@@ -195,7 +195,7 @@ impl<'d> Deleter<'d> {
             for matchers in &tombstone.selectors {
                 let on_damage = &mut |error| damage = Some(error);
                 self.reader
-                    .find_active(|index| crate::index::matching(index, matchers), &mut groups)?;
+                    .find_active(|index| matching(index, matchers), &mut groups)?;
                 let days = self.reader.indexes(&no_volumes, tombstone.range);
                 let days = days.map(|index| (index, None));
                 self.reader

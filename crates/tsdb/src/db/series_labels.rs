@@ -56,6 +56,11 @@ impl SeriesLabels {
 
     pub(super) fn get(&self, dictionary: DictionaryId, ordinal: Ordinal) -> Option<&Labels> {
         let series = self.by_dictionary.get(&dictionary)?;
+        // The series of a metric mostly have consecutive ordinals.
+        let guess = series.get(ordinal.0.wrapping_sub(series.first()?.0) as usize);
+        if let Some((_, labels)) = guess.filter(|(other, _)| *other == ordinal.0) {
+            return Some(labels);
+        }
         let index = series.binary_search_by_key(&ordinal.0, |(ordinal, _)| *ordinal);
         index.ok().map(|index| &series[index].1)
     }

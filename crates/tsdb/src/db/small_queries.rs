@@ -14,6 +14,10 @@ use crate::{
 const MAX_SERIES: u64 = 32;
 /// The largest number of label values or label sets in a small list.
 const MAX_ITEMS: usize = 256;
+/// A pattern of this compiled size may scan the values of a label if they are this few and this short.
+const MAX_PATTERN_BYTES: usize = 64 << 10;
+const MAX_SCANNED: usize = 32;
+const MAX_SCANNED_BYTES: usize = 256;
 /// The longest time range of a small select. A longer one reads many segments.
 pub(super) const MAX_RANGE: Millis = Millis::from_seconds(2 * 3600);
 
@@ -38,7 +42,7 @@ impl LabelReader<'_> {
             })
     }
 
-    /// Returns true if `matchers` need no scan of label values, and select at most `n` series in each index.
+    /// Returns true if `matchers` scan few label values, and select at most `n` series in each index.
     fn selects_at_most(
         &self,
         n: u64,
@@ -56,13 +60,15 @@ impl LabelReader<'_> {
                     series.len() as u64 <= MAX_SERIES
                         && series.values().map(RoaringBitmap::len).sum::<u64>() <= n
                 }
-                None => matching(&self.families.index(index), matchers)
-                    .is_ok_and(|ids| ids.len() <= MAX_SERIES),
+                None => {
+                    matchers.iter().all(is_look_up)
+                        && matching(&self.families.index(index), matchers)
+                            .is_ok_and(|ids| ids.len() <= MAX_SERIES)
+                }
             };
         matchers
             .iter()
             .any(|m| m.op() == MatchOp::Equal && !m.matches_empty())
-            && matchers.iter().all(is_look_up)
             && self.has_few_active(n, matchers)
             && self
                 .reader
@@ -73,6 +79,15 @@ impl LabelReader<'_> {
     /// Returns true if `matchers` select at most `n` active series, none of them in a locked group: flushing a huge one takes seconds.
     fn has_few_active(&self, n: u64, matchers: &[Matcher]) -> bool {
         let index = self.head.index.read();
+        let is_cheap = |matcher: &Matcher| {
+            let mut values = index.values(matcher.name(), None).zip(0..);
+            is_look_up(matcher)
+                || (matcher.n_bytes() <= MAX_PATTERN_BYTES
+                    && values.all(|(value, i)| i < MAX_SCANNED && value.len() <= MAX_SCANNED_BYTES))
+        };
+        if !matchers.iter().all(is_cheap) {
+            return false;
+        }
         let Some(ids) = matching(&*index, matchers)
             .ok()
             .filter(|ids| ids.len() <= n)

@@ -3,7 +3,7 @@ use std::{cmp::Ordering, collections::HashMap, hash::BuildHasher as _, ops::Rang
 
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
-use model::{Labels, METRIC_NAME, PairList, shrink_to_len};
+use model::{InstanceHash, Labels, METRIC_NAME, PairList, shrink_to_len};
 
 /// A growing list of label sets.
 #[derive(Clone, Debug, Default)]
@@ -15,6 +15,8 @@ pub(crate) struct LabelSets {
     pairs: Vec<u32>,
     /// Where the pairs of each set end in `pairs`.
     sets: Vec<u32>,
+    /// For each pair, 1 if its name is `job`, 2 if it is `instance`, and otherwise 0.
+    roles: Vec<u8>,
 }
 
 impl LabelSets {
@@ -62,6 +64,31 @@ impl LabelSets {
         let mut buffer = String::new();
         self.pairs(index)
             .map(move |numbers| self.texts.labels(numbers, &mut buffer))
+    }
+
+    /// Appends the instances of the label sets at `indexes` to `instances`, some of them more than once.
+    pub(crate) fn instances(
+        &self,
+        indexes: impl Iterator<Item = u32>,
+        instances: &mut Vec<InstanceHash>,
+    ) {
+        let mut last = None;
+        for index in indexes
+            .map(|index| index as usize)
+            .filter(|index| *index < self.len())
+        {
+            let mut by_role = [None; 3];
+            for pair in self.numbers_of(index) {
+                by_role[usize::from(self.roles[*pair as usize])] = Some(*pair);
+            }
+            let [_, pairs @ ..] = by_role;
+            // Most series have the instance of the one before, which shows without reading texts.
+            if last.replace(pairs) != Some(pairs) {
+                instances.push(InstanceHash::new(
+                    pairs.map(|pair| pair.map_or("", |pair| self.pair(pair).1)),
+                ));
+            }
+        }
     }
 
     /// Compares the label set at `index` with `labels`: by metric name, then by labels.
@@ -121,6 +148,7 @@ impl LabelSets {
         self.texts.shrink();
         shrink_to_len(&mut self.pairs);
         shrink_to_len(&mut self.sets);
+        shrink_to_len(&mut self.roles);
     }
 
     /// Returns the pair numbers of each label set from `index` on.
@@ -162,6 +190,8 @@ impl LabelSets {
             return *number;
         }
         let number = self.texts.push(name, value);
+        let role = InstanceHash::LABELS.iter().position(|other| *other == name);
+        self.roles.push(role.map_or(0, |index| index as u8 + 1));
         let mut numbers = std::mem::take(&mut self.numbers);
         numbers.insert_unique(hash((name, value)), number, |n| hash(self.pair(*n)));
         self.numbers = numbers;

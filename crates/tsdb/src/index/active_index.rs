@@ -5,10 +5,10 @@ use std::{
 };
 
 use foldhash::fast::FixedState;
-use model::{Catalog, GroupKey, Matcher};
+use model::{Catalog, GroupKey};
 use roaring::RoaringBitmap;
 
-use super::Postings;
+use super::{Ids, Postings};
 use crate::{
     dictionary::Dictionary,
     error::TsdbError,
@@ -212,30 +212,17 @@ impl Postings for ActiveIndex {
         Ok(self.all.clone())
     }
 
-    fn equal(&self, name: &str, value: &str) -> Result<RoaringBitmap, TsdbError> {
+    fn equal(&self, name: &str, value: &str) -> Result<Ids<'_>, TsdbError> {
         let postings = self.names.get(name).and_then(|v| v.postings.get(value));
-        Ok(postings.cloned().unwrap_or_default())
+        Ok(postings.map(Ids::Borrowed).unwrap_or_default())
     }
 
-    fn having(&self, name: &str) -> Result<RoaringBitmap, TsdbError> {
+    fn having(&self, name: &str) -> Result<Ids<'_>, TsdbError> {
         Ok(self
             .names
             .get(name)
-            .map(|values| values.any.clone())
+            .map(|values| Ids::Borrowed(&values.any))
             .unwrap_or_default())
-    }
-
-    /// Begins with the shortest postings and copies no others.
-    fn all_equal(&self, matchers: &[&Matcher]) -> Result<Option<RoaringBitmap>, TsdbError> {
-        let postings = |m: &&Matcher| self.names.get(m.name())?.postings.get(m.value());
-        let Some(mut all) = matchers.iter().map(postings).collect::<Option<Vec<_>>>() else {
-            return Ok(Some(RoaringBitmap::new()));
-        };
-        all.sort_by_key(|postings| postings.len());
-        Ok(all.split_first().map(|(first, rest)| {
-            rest.iter()
-                .fold((*first).clone(), |found, other| found & *other)
-        }))
     }
 
     fn passing(

@@ -20,7 +20,7 @@ use store::{Entry, KeyRange, Store};
 
 pub(crate) use self::periods::PresentSeries;
 use self::periods::period_key;
-use super::{Postings, SeriesRef};
+use super::{Ids, Postings, SeriesRef};
 use crate::{
     codec::{DecodeError, Reader, open, put_uvarint, seal},
     error::TsdbError,
@@ -453,17 +453,17 @@ impl Postings for DayIndex<'_> {
         Ok(all)
     }
 
-    fn equal(&self, name: &str, value: &str) -> Result<RoaringBitmap, TsdbError> {
+    fn equal(&self, name: &str, value: &str) -> Result<Ids<'_>, TsdbError> {
         let mut key = vec![LABEL];
         put_text(&mut key, name);
         put_text(&mut key, value);
-        self.ids_under(name, &key)
+        self.ids_under(name, &key).map(Ids::Owned)
     }
 
-    fn having(&self, name: &str) -> Result<RoaringBitmap, TsdbError> {
+    fn having(&self, name: &str) -> Result<Ids<'_>, TsdbError> {
         let mut key = vec![NAME];
         put_text(&mut key, name);
-        self.ids_under(name, &key)
+        self.ids_under(name, &key).map(Ids::Owned)
     }
 
     fn passing(

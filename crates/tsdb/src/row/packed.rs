@@ -154,10 +154,9 @@ impl PackedRow {
         Cursor::new(&self.bytes, self.n_ordinals(), &self.offsets)
     }
 
-    /// Returns false if no explicit timestamp is in `range`.
-    pub(crate) fn may_have_time_in(&self, range: TimeRange) -> bool {
+    /// Returns the range from the oldest to the newest explicit timestamp.
+    pub(crate) fn time_bounds(&self) -> Option<TimeRange> {
         self.time_bounds
-            .is_some_and(|bounds| bounds.overlaps(range))
     }
 
     pub(crate) fn has_times(&self) -> bool {

@@ -51,7 +51,7 @@ impl Tsdb {
         LabelReader::new(&self.inner).series(query)
     }
 
-    /// Returns true if [`Tsdb::select`] is cheap for these arguments: the matchers need no scan of label values, they
+    /// Returns true if [`Tsdb::select`] is cheap for these arguments: the matchers scan few label values, they
     /// select at most `max_series` active and few older series, and the time range is short.
     pub fn is_small_select(&self, matchers: &[Matcher], range: TimeRange, max_series: u64) -> bool {
         LabelReader::new(&self.inner).is_small_select(matchers, range, max_series)

@@ -1,7 +1,7 @@
 //! Reads the rows that are not flushed yet.
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{GroupKey, RowHeader, TimeRange, Timestamp};
+use model::{GroupKey, Millis, RowHeader, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 
 use super::Head;
@@ -10,7 +10,7 @@ use crate::{
         select::{GroupSelection, ReadView},
         series_labels::SeriesLabels,
     },
-    group::Group,
+    group::{Group, HeadRow},
     keys::FamilyKind,
     row::PackedRow,
     table::Table,
@@ -20,21 +20,28 @@ use crate::{
 pub(in crate::db) struct LastRow {
     /// Stored data from this time on may supersede the row, or hide its samples.
     pub(in crate::db) since: Timestamp,
-    /// The selected series that are not in the row.
+    /// The selected series whose latest sample may be in another row.
     pub(in crate::db) others: GroupSelection,
 }
 
-/// Returns the last row of `group` up to the time `at`, unless the meaning of its samples may depend on other rows.
-fn last_row(group: &Group, at: Timestamp) -> Option<RowHeader> {
-    let are_plain = group
-        .rows
-        .iter()
-        .all(|row| !row.values.has_times() && row.values.extras().is_none());
-    let mut headers = group.rows.iter().map(|row| row.header);
-    let are_in_order = headers.clone().is_sorted_by(|a, b| a.at < b.at);
-    headers
-        .rfind(|row| row.at <= at)
-        .filter(|_| are_plain && are_in_order)
+/// Returns the last row of `group` up to the time `at`, and the times up to `at` that follow all samples and markers of earlier rows.
+fn last_row(group: &Group, at: Timestamp) -> Option<(&HeadRow, TimeRange)> {
+    let index = group.rows.iter().rposition(|row| row.header.at <= at)?;
+    let earlier = group.rows[..index].iter().map(|row| times_of(row).end());
+    let first = earlier
+        .max()
+        .map_or(Timestamp::MIN, |newest| newest + Millis::new(1));
+    // The reset hint of a histogram depends on the one before it.
+    let row = Some(&group.rows[index]).filter(|row| row.values.extras().is_none())?;
+    Some((row, TimeRange::new(first, at).ok()?))
+}
+
+/// Returns the range of the slot, the time and the explicit timestamps of `row`.
+fn times_of(row: &HeadRow) -> TimeRange {
+    let own = TimeRange::at(row.header.slot).union(TimeRange::at(row.header.at));
+    row.values
+        .time_bounds()
+        .map_or(own, |explicit| explicit.union(own))
 }
 
 impl Head {
@@ -54,7 +61,7 @@ impl Head {
         let group = group.lock();
         let last = latest
             .and_then(|at| last_row(&group, at))
-            .filter(|row| range.contains(row.at));
+            .filter(|(row, _)| range.contains(row.header.at));
         let (mut is_found, mut others) = (false, GroupSelection::new());
         for dictionary in &group.dictionaries {
             let mut rows: Vec<(RowHeader, &PackedRow)> = Vec::with_capacity(group.rows.len());
@@ -69,14 +76,19 @@ impl Head {
             if let Some(ordinals) = selection.get(&dictionary.id) {
                 labels.insert(dictionary, ordinals);
                 let is_in = |(header, row): &(RowHeader, &PackedRow)| {
-                    range.contains(header.at) || row.may_have_time_in(range)
+                    range.contains(header.at)
+                        || row.time_bounds().is_some_and(|times| times.overlaps(range))
                 };
                 let first = rows.iter().position(is_in).unwrap_or(0);
                 let end = rows.iter().rposition(is_in).map_or(0, |last| last + 1);
-                if let Some(index) =
-                    last.and_then(|last| rows.iter().rposition(|(row, _)| *row == last))
+                if let Some((last, newest)) = last
+                    && let Some(index) = rows.iter().rposition(|(row, _)| *row == last.header)
                 {
-                    let is_present = |ordinal: &u32| rows[index].1.has(*ordinal as usize);
+                    let is_present = |ordinal: &u32| {
+                        let time = last.values.explicit_time(*ordinal as usize);
+                        last.values.has(*ordinal as usize)
+                            && newest.contains(time.unwrap_or(last.header.at))
+                    };
                     let absent: RoaringBitmap =
                         ordinals.iter().filter(|o| !is_present(o)).collect();
                     table.columns.reserve(ordinals.len() as usize);
@@ -94,9 +106,9 @@ impl Head {
             }
             tables.extend((!rows.is_empty()).then_some(table));
         }
-        let last = last.filter(|_| is_found)?;
+        let (last, _) = last.filter(|_| is_found)?;
         Some(LastRow {
-            since: last.slot.min(last.at),
+            since: times_of(last).start(),
             others,
         })
     }
