@@ -123,14 +123,28 @@ impl Dictionary {
         Some(Ordinal(self.order[found]))
     }
 
+    /// Returns the ordinal of each of `all`. This is fast if they mostly have the order of the dictionary, as the lines of a page do.
+    pub(crate) fn find_all(&self, all: &[Labels]) -> impl Iterator<Item = Option<Ordinal>> {
+        let mut next = 0;
+        all.iter().map(move |labels| {
+            let is_next = next < self.len() && self.label_sets.cmp(next, labels).is_eq();
+            let found = if is_next {
+                Ordinal(next as u32)
+            } else {
+                self.find(labels)?
+            };
+            next = found.0 as usize + 1;
+            Some(found)
+        })
+    }
+
     /// Appends the label sets of `new` that the dictionary does not contain. Returns the ordinals of all of `new`.
     pub(crate) fn extend(&mut self, new: &[Labels]) -> Vec<Ordinal> {
-        let mut added = HashMap::default();
-        let ordinal = |labels| {
-            self.find(labels)
-                .unwrap_or_else(|| *added.entry(labels).or_insert_with(|| self.push(labels)))
+        let (found, mut added) = (Vec::from_iter(self.find_all(new)), HashMap::default());
+        let ordinal = |(found, labels): (Option<Ordinal>, _)| {
+            found.unwrap_or_else(|| *added.entry(labels).or_insert_with(|| self.push(labels)))
         };
-        let ordinals = new.iter().map(ordinal).collect();
+        let ordinals = found.into_iter().zip(new).map(ordinal).collect();
         self.sort();
         ordinals
     }

@@ -114,10 +114,12 @@ impl Group {
         let (key, current) = (self.key, self.current());
         let mut new = labels
             .iter()
-            .filter(|l| current.find(l).is_none())
+            .zip(current.find_all(labels))
+            .filter_map(|(labels, found)| found.is_none().then_some(labels))
             .peekable();
         let has_new = new.peek().is_some();
         let may_add_all = new.all(|labels| may_add(labels, key, current.id));
+        drop(new);
         if has_new && (!may_add_all || self.is_mostly_unused()) {
             self.dictionaries.push(Dictionary::new(next_id()));
         }

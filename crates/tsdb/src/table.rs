@@ -331,12 +331,11 @@ pub(crate) fn slice<'a>(
         })
     };
     let columns = gather(tables, &mappings, labels);
-    let mut all = Vec::with_capacity(columns.len());
-    all.extend(columns.into_iter().filter_map(series));
+    let series = columns.into_iter().filter_map(series).collect();
     GroupSlice {
         group,
         rows,
-        series: all,
+        series,
     }
 }
 

@@ -52,7 +52,11 @@ pub(super) fn define_admitted(
         let mut dictionaries = group.dictionaries.iter().rev();
         dictionaries.any(|dictionary| dictionary.find(labels).is_some())
     };
-    let is_admitted: Vec<bool> = labels.iter().map(|l| exists(l) || admit(l)).collect();
+    let is_admitted: Vec<bool> = labels
+        .iter()
+        .zip(group.current().find_all(labels))
+        .map(|(l, found)| found.is_some() || exists(l) || admit(l))
+        .collect();
     if is_admitted.iter().all(|is_admitted| *is_admitted) {
         return define(group, labels);
     }
