@@ -1,4 +1,4 @@
-//! Compares Pleiades, Prometheus and VictoriaMetrics on one machine: each system does the same work in turn.
+//! Compares Pleiades, Prometheus and VictoriaMetrics on one machine: each system does the same work.
 //!
 //! ```text
 //! fleet (its own process) <- scrapes - one system (an empty directory, loopback) <- queries - bench

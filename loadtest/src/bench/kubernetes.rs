@@ -1,6 +1,7 @@
 //! Measures the work of a Kubernetes installation: scraping a cluster's exporters, evaluating rules, and loading dashboards.
 //!
-//! Each system in turn scrapes the same generated cluster, and gets a column of the table. [`equality`] then compares their results.
+//! All systems scrape the same generated cluster at the same time, because the speed of a virtual machine drifts within minutes, and
+//! together they leave the cores mostly idle. [`equality`] then compares their results.
 mod cluster;
 mod equality;
 mod exporters;
@@ -14,7 +15,12 @@ use std::{iter::once, num::NonZeroU32, path::PathBuf};
 use anyhow::{Context as _, ensure};
 use model::Millis;
 
-use self::{cluster::Cluster, server::Exporters, trial::Trial, workload::Workload};
+use self::{
+    cluster::Cluster,
+    server::Exporters,
+    trial::{Costs, Trial},
+    workload::Workload,
+};
 use super::{
     server::Server,
     system::{Installation, System},
@@ -50,7 +56,7 @@ pub struct Args {
     /// The interval of scrapes and rules.
     #[arg(long, default_value = "30s", value_parser = duration)]
     interval: Millis,
-    /// The number of intervals for which each system runs. The last three are measured.
+    /// The number of intervals for which the systems run. The last three are measured.
     #[arg(long, default_value_t = 9, value_parser = clap::value_parser!(u32).range(5..))]
     rounds: u32,
     /// Rule files, or folders of them.
@@ -59,7 +65,7 @@ pub struct Args {
     /// Grafana's JSON files of dashboards, or folders of them.
     #[arg(long, value_delimiter = ',', default_values = workload::SHIPPED_DASHBOARDS)]
     dashboards: Vec<PathBuf>,
-    /// What to measure, in this order. Ratios refer to the first one.
+    /// What to measure. Ratios refer to the first one.
     #[arg(
         long,
         value_enum,
@@ -82,7 +88,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         "--churn must be at least --interval"
     );
     let work = tempfile::tempdir().context("create the working directory")?;
-    let workload = Workload::load(&args.rules, &args.dashboards, work.path())?;
+    let workload = Workload::load(&args.rules, &args.dashboards)?;
     let mut systems = Vec::new();
     for setup in &args.systems {
         let find = |system| Installation::find(system, args.pleiades.as_deref());
@@ -100,21 +106,13 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     let exporters = Exporters::start(cluster).await?;
     let trial = Trial {
         cluster,
-        config: exporters
-            .config(args.interval, &workload.rule_files)
-            .to_string(),
+        exporters: &exporters,
         workload: &workload,
         interval: args.interval.to_std(),
         n_rounds: args.rounds,
     };
-    let mut columns = Vec::new();
-    for server in &systems {
-        let costs = trial.run(server, work.path()).await;
-        columns.push((
-            server.to_string(),
-            costs.with_context(|| format!("measure {server}"))?,
-        ));
-    }
+    let costs = trial.run(&systems, work.path()).await?;
+    let columns = Vec::from_iter(systems.iter().map(Server::to_string).zip(costs));
     print_line(&table(&columns).to_string());
     let (prometheus, pleiades): (Vec<_>, Vec<_>) =
         (systems.iter()).partition(|server| server.system() == System::Prometheus);
@@ -127,7 +125,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
 }
 
 /// Returns the costs of each system, with their ratios to those of the first.
-fn table(columns: &[(String, Vec<(String, f64)>)]) -> Table {
+fn table(columns: &[(String, Costs)]) -> Table {
     let mut table = Table::default();
     table.push(once(String::new()).chain(columns.iter().map(|(name, _)| name.clone())));
     for (row, (name, reference)) in columns[0].1.iter().enumerate() {

@@ -49,7 +49,7 @@ pub(super) async fn check(
             systems.push(start(server, folder.path(), NO_TARGETS).await?);
         }
         let exporters = Exporters::start(CLUSTER).await?;
-        let mut config = exporters.config(INTERVAL, &workload.rule_files);
+        let mut config = exporters.config(INTERVAL, &workload.write_rules(folder.path())?);
         let queue = json!({"batch_send_deadline": "500ms"});
         let urls = systems
             .iter()

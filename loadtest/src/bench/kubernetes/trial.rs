@@ -1,4 +1,4 @@
-//! Puts one system through the benchmark.
+//! Puts the systems through the benchmark.
 use std::{
     collections::BTreeMap,
     path::Path,
@@ -6,13 +6,14 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
+use futures::future::try_join_all;
 use model::Millis;
 use serde_json::Value;
 
 use super::{
     cluster::Cluster,
-    server::n_targets,
-    workload::{Dashboard, Workload},
+    server::{Exporters, n_targets},
+    workload::Workload,
 };
 use crate::{
     api,
@@ -29,6 +30,9 @@ const N_LOADS: u32 = 5;
 /// The range and the step of all panels.
 pub(super) const RANGE: (Millis, Millis) = (Millis::from_seconds(3600), Millis::from_seconds(30));
 
+/// The figures of one system, with their names.
+pub(super) type Costs = Vec<(String, f64)>;
+
 /// Starts `server` with `config` in the new directory `folder`.
 pub(super) async fn start(
     server: &Server,
@@ -44,28 +48,66 @@ pub(super) async fn start(
 /// The work that each system does.
 pub(super) struct Trial<'t> {
     pub(super) cluster: Cluster,
-    pub(super) config: String,
+    pub(super) exporters: &'t Exporters,
     pub(super) workload: &'t Workload,
     pub(super) interval: Duration,
     pub(super) n_rounds: u32,
 }
 
 impl Trial<'_> {
-    /// Returns the costs of a system, with their names.
-    pub(super) async fn run(
-        &self,
-        server: &Server,
-        work: &Path,
-    ) -> anyhow::Result<Vec<(String, f64)>> {
-        let folder = tempfile::tempdir_in(work)?;
+    /// Returns the costs of each of `servers`.
+    pub(super) async fn run(&self, servers: &[Server], work: &Path) -> anyhow::Result<Vec<Costs>> {
+        let mut systems = Vec::new();
+        let mut result = async {
+            for server in servers {
+                let folder = tempfile::tempdir_in(work)?.keep();
+                let config = self
+                    .exporters
+                    .config(self.interval.into(), &self.workload.write_rules(&folder)?);
+                let system = systems.push_mut(start(server, &folder, &config.to_string()).await?);
+                print_line(&format!("{server} at {} …", system.client.uri("/")?));
+            }
+            self.measure(&systems).await
+        }
+        .await;
         // A cluster must be stopped after an error too, or its members would remain.
-        let system = start(server, folder.path(), &self.config).await?;
-        print_line(&format!("{server} at {} …", system.client.uri("/")?));
-        let costs = self.measure(&system).await;
-        system.stop().await.and(costs)
+        for system in systems {
+            result = system.stop().await.and(result);
+        }
+        result
     }
 
-    async fn measure(&self, system: &Receiver) -> anyhow::Result<Vec<(String, f64)>> {
+    async fn measure(&self, systems: &[Receiver]) -> anyhow::Result<Vec<Costs>> {
+        let mut costs = try_join_all(systems.iter().map(async |system| {
+            let costs = self.measure_rounds(system).await;
+            costs.with_context(|| format!("measure {}", system.name))
+        }))
+        .await?;
+        for dashboard in &self.workload.dashboards {
+            let (at, mut loads) = (now(), vec![Vec::new(); systems.len()]);
+            let queries = dashboard.queries(self.cluster, at)?;
+            // Each load has other steps, so that no cache of results helps.
+            for shift in 0..N_LOADS {
+                for (system, loads) in systems.iter().zip(&mut loads) {
+                    loads.push(
+                        load(
+                            &system.client,
+                            &queries,
+                            at.as_seconds().floor() - f64::from(shift),
+                        )
+                        .await?,
+                    );
+                }
+            }
+            for (costs, loads) in costs.iter_mut().zip(loads) {
+                costs.push((format!("{}, ms", dashboard.name), median(loads)));
+            }
+        }
+        Ok(costs)
+    }
+
+    /// Returns the costs of scraping and of the rules in the last rounds.
+    async fn measure_rounds(&self, system: &Receiver) -> anyhow::Result<Costs> {
         tokio::time::sleep(self.interval * (self.n_rounds - N_MEASURED)).await;
         let (begun, before, roles_before) =
             (Instant::now(), system.cpu_seconds()?, by_role(system)?);
@@ -96,7 +138,7 @@ impl Trial<'_> {
         );
         let scraped = count("sum(scrape_samples_scraped)").await?;
         let recorded = count(r#"count({__name__=~".+:.+"})"#).await?;
-        let mut costs = Vec::from(
+        Ok(Vec::from(
             [
                 ("scraped series", scraped.unwrap_or(0.0)),
                 ("recorded series", recorded.unwrap_or(0.0)),
@@ -110,33 +152,23 @@ impl Trial<'_> {
                 ("one round of all rules, ms", median(rounds)),
             ]
             .map(|(name, cost)| (name.to_owned(), cost)),
-        );
-        for dashboard in &self.workload.dashboards {
-            let millis = self.load(&system.client, dashboard).await?;
-            costs.push((format!("{}, ms", dashboard.name), millis));
-        }
-        Ok(costs)
+        ))
     }
+}
 
-    /// Returns the median time to get all panels, one after the other.
-    async fn load(&self, client: &Client, dashboard: &Dashboard) -> anyhow::Result<f64> {
-        let (at, mut loads) = (now(), Vec::new());
-        // Each load has other steps, so that no cache of results helps.
-        for shift in 0..N_LOADS {
-            let (end, begun) = (at.as_seconds().floor() - f64::from(shift), Instant::now());
-            for text in dashboard.queries(self.cluster, at)? {
-                let query = Query {
-                    text,
-                    end,
-                    range: Some(RANGE),
-                };
-                let body = client.body(&query.path_and_query()).await;
-                body.with_context(|| format!("query {query}"))?;
-            }
-            loads.push(begun.elapsed().as_secs_f64() * 1e3);
-        }
-        Ok(median(loads))
+/// Returns the milliseconds that the `queries` of a dashboard take, one after the other.
+async fn load(client: &Client, queries: &[String], end: f64) -> anyhow::Result<f64> {
+    let begun = Instant::now();
+    for text in queries {
+        let query = Query {
+            text: text.clone(),
+            end,
+            range: Some(RANGE),
+        };
+        let body = client.body(&query.path_and_query()).await;
+        body.with_context(|| format!("query {query}"))?;
     }
+    Ok(begun.elapsed().as_secs_f64() * 1e3)
 }
 
 /// Returns the rule groups of a system.

@@ -19,7 +19,8 @@ pub(super) const SHIPPED_DASHBOARDS: [&str; 4] = [
 
 /// What a system evaluates.
 pub(super) struct Workload {
-    pub(super) rule_files: Vec<PathBuf>,
+    /// The texts of the rule files.
+    rules: Vec<String>,
     pub(super) dashboards: Vec<Dashboard>,
 }
 
@@ -30,33 +31,33 @@ pub(super) struct Dashboard {
 }
 
 impl Workload {
-    /// Reads the dashboards, and copies the rule files into `work`.
-    pub(super) fn load(
-        rules: &[PathBuf],
-        dashboards: &[PathBuf],
-        work: &Path,
-    ) -> anyhow::Result<Self> {
-        let mut rule_files = Vec::new();
-        for (number, file) in files(rules, &["yml", "yaml"])?.iter().enumerate() {
-            let copy = work.join(format!("rules-{number}.yml"));
+    /// Reads the rule files and the dashboards.
+    pub(super) fn load(rules: &[PathBuf], dashboards: &[PathBuf]) -> anyhow::Result<Self> {
+        let mut texts = Vec::new();
+        for file in &files(rules, &["yml", "yaml"])? {
             let text =
                 fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
             // Prometheus refuses this field of Thanos and Pleiades.
             let is_common =
                 |line: &&str| !line.trim_start().starts_with("partial_response_strategy:");
-            fs::write(
-                &copy,
-                String::from_iter(text.split_inclusive('\n').filter(is_common)),
-            )?;
-            rule_files.push(copy);
+            texts.push(text.split_inclusive('\n').filter(is_common).collect());
         }
         let dashboards = files(dashboards, &["json"])?.into_iter().map(|file| {
             Dashboard::load(&file).with_context(|| format!("read the dashboard {}", file.display()))
         });
         Ok(Self {
-            rule_files,
+            rules: texts,
             dashboards: dashboards.collect::<Result<_, _>>()?,
         })
+    }
+
+    /// Writes the rule files into `folder`. Their paths set the times of evaluations, which therefore differ between folders.
+    pub(super) fn write_rules(&self, folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+        let write = |(number, text)| {
+            let path = folder.join(format!("rules-{number}.yml"));
+            fs::write(&path, text).map(|()| path)
+        };
+        self.rules.iter().enumerate().map(write).collect()
     }
 }
 
