@@ -184,7 +184,7 @@ pub struct Pairs<'a> {
 impl<'a> Iterator for Pairs<'a> {
     type Item = (&'a str, &'a str);
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
         self.left = self.left.checked_sub(1)?;
         let (name, rest) = split_text(self.rest);
@@ -211,7 +211,7 @@ fn push_number(text: &mut String, mut number: usize) {
 }
 
 /// Splits `text` into the name or value at its start and the rest.
-#[inline]
+#[inline(always)]
 fn split_text(text: &str) -> (&str, &str) {
     let (length, rest) = split_number(text);
     rest.split_at(length)
@@ -220,9 +220,14 @@ fn split_text(text: &str) -> (&str, &str) {
 /// Splits `text` into the number at its start and the rest.
 #[inline]
 fn split_number(text: &str) -> (usize, &str) {
-    if let Some(byte @ ..64) = text.bytes().next() {
-        return (byte.into(), &text[1..]);
+    match text.bytes().next() {
+        Some(byte @ ..64) => (byte.into(), &text[1..]),
+        _ => split_long_number(text),
     }
+}
+
+#[inline(never)]
+fn split_long_number(text: &str) -> (usize, &str) {
     let (mut number, mut shift) = (0, 0);
     for (i, byte) in text.bytes().enumerate() {
         number |= usize::from(byte & 63) << shift;

@@ -54,6 +54,7 @@ impl Channels {
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
             .keep_alive_while_idle(true)
             .concurrency_limit(CONCURRENCY)
+            .max_frame_size(256 << 10)
             .initial_stream_window_size(4 << 20)
             .initial_connection_window_size(16 << 20);
         let network = Arc::clone(&self.network);

@@ -12,7 +12,10 @@ impl Labels {
         let (mut rest, mut last_name) = (encoded, None);
         for _ in 0..take_number(&mut rest)? {
             let name = Some(take_text(&mut rest)?);
-            if name <= last_name || take_text(&mut rest)?.is_empty() {
+            // The first bytes mostly decide, which saves a call of memcmp.
+            let [start, last_start] =
+                [name, last_name].map(|name| name.and_then(|name: &str| name.bytes().next()));
+            if (start <= last_start && name <= last_name) || take_text(&mut rest)?.is_empty() {
                 return None;
             }
             last_name = name;

@@ -16,7 +16,7 @@ const SAMPLES_PER_THREAD: usize = 1 << 15;
 const SERIES_OVERHEAD: usize = 96;
 /// A window has at least this many parts and samples for each thread. Other queries get the pool between two windows.
 const WINDOW_PARTS: usize = 4;
-const WINDOW_SAMPLES: usize = 1 << 19;
+const WINDOW_SAMPLES: usize = 1 << 17;
 
 /// The results of the series of one part.
 type PartResult<T> = Result<Vec<(Labels, T)>, EvalError>;
