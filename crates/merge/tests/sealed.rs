@@ -1,4 +1,4 @@
-//! Queries give the same results from hourly summaries and thinned blocks as from all samples.
+//! Queries give the same results from hourly summaries, thinned blocks and last rows as from all samples.
 use std::{borrow::Cow, collections::BTreeMap, num::NonZeroU64, sync::Arc};
 
 use merge::{Merged, Slices};
@@ -350,4 +350,61 @@ fn a_long_group_is_read_in_parts_that_ignore_later_rows() {
     assert_eq!(shapes(), expected);
     store(&db, std::slice::from_ref(last));
     assert_eq!(shapes(), expected);
+}
+
+/// Checks that instant selectors at `time` give the same results with and without the hint that only the last sample is needed.
+fn assert_same_instant(db: &Tsdb, time: i64) {
+    let instant = Steps::Range {
+        range: TimeRange::at(at(time)),
+        step: NonZeroU64::MIN,
+    };
+    for query in ["x", "timestamp(x)", "x{kind='gauge'}", "x{kind='stamped'}"] {
+        let [found, expected] =
+            [Some(u64::MAX), None].map(|days| evaluate(db, query, instant, days).unwrap());
+        assert_same(&format!("{query} at {time}"), &found, &expected);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn instant_selectors_need_no_rows_before_the_last(seed: [u8; 32], rarity in 4..30_u64, rows_per_segment in 2..8_usize) {
+        let options = Options { rows_per_segment, ..Options::default() };
+        let db = Tsdb::open(Arc::new(MemoryStore::new()), options, at(START)).unwrap();
+        for row in history(&mut rng(seed), rarity).chunks(1).take(60) {
+            let slot = row[0].0.slot;
+            db.maintain(slot).unwrap();
+            store(&db, row);
+            for delay in [-70_000, -10_000, 1, 70_000, 290_000] {
+                assert_same_instant(&db, slot.as_millis() + delay);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_last_row_stands_alone_unless_an_import_supersedes_it() {
+    let mut rows = history(&mut rng([1; 32]), 1_000_000);
+    let now = rows[3].0.slot.as_millis() + 1000;
+    let [db, other] = [(); 2].map(|()| open(&MemoryStore::new(), now));
+    store(&db, &rows[..4]);
+    let plan = promql::plan(
+        &promql::parse("x").unwrap(),
+        Steps::Instant(at(now)),
+        &QueryOptions::default(),
+    );
+    let selection = &plan.unwrap().selections[0];
+    let pinned = db.select(&[], selection.range).unwrap().pin().unwrap();
+    let slice = pinned.read_thinned(SCRAPED, &selection.windows.unwrap());
+    assert_eq!(merge::n_samples(&slice.unwrap().unwrap()), KINDS.len());
+
+    (rows[3].0.stamp.epoch, rows[3].0.at) = (2, at(now + 1));
+    store(&other, &rows[3..4]);
+    let better = other
+        .select(&[], TimeRange::ALL)
+        .unwrap()
+        .map(Result::unwrap);
+    db.import(Vec::from_iter(better), &[], 0).unwrap();
+    assert_same_instant(&db, now);
 }

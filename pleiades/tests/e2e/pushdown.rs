@@ -14,11 +14,69 @@ async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
     );
     let file = dir.path().join("prometheus.yml");
     std::fs::write(&file, config).unwrap();
-    let members = ["--discoverers=1", "--ingesters=2", "--rulers=0"];
+    let members = [
+        "--discoverers=1",
+        "--ingesters=2",
+        "--rulers=0",
+        "--querier-arg=--query.max-small-series=4",
+    ];
     let cluster = Cluster::up(dir.path(), &members).await;
-    let (_process, of_one_process) = start_all(&file, &dir.path().join("all"), &[]).await;
+    let (_process, of_one_process) = start_all(
+        &file,
+        &dir.path().join("all"),
+        &["--query.max-small-series=4"],
+    )
+    .await;
     check_strategies(&cluster.api()).await;
     check_strategies(&of_one_process).await;
+    check_calls(&cluster).await;
+}
+
+/// Checks that a small range query takes one round of calls each time, and that a larger one is cached.
+async fn check_calls(cluster: &Cluster) {
+    let api = cluster.api();
+    let end = api.value("floor(time())").await.unwrap();
+    let refresh = async |selector: &str| {
+        let path = format!(
+            "/api/v1/query_range?query=sum({selector})&start={}&end={end}&step=1",
+            end - 60.0
+        );
+        for _ in 0..2 {
+            api.data(&path).await?;
+        }
+        api.metric("pleiades_querier_cached_steps_total").await
+    };
+    let n_other_calls = async || {
+        let mut n_calls = 0;
+        for (id, method) in [
+            ("ingester-0", "Changes"),
+            ("ingester-0", "Read"),
+            ("ingester-1", "Read"),
+        ] {
+            let metric = format!("pleiades_ingester_calls_total{{method=\"{method}\"}}");
+            n_calls += cluster.metric(id, &metric).await.unwrap_or(0);
+        }
+        n_calls
+    };
+    until(
+        "a small query takes one round",
+        Duration::from_secs(20),
+        async || {
+            let n_before = n_other_calls().await;
+            let n_cached = refresh("up%7Binstance=~%22.*:1%22%7D").await?;
+            equal(
+                (n_before > 0, n_other_calls().await - n_before, n_cached),
+                (true, 0, 0),
+            )
+        },
+    )
+    .await;
+    until(
+        "a large query is cached",
+        Duration::from_secs(20),
+        async || equal(refresh("up").await? > 0, true),
+    )
+    .await;
 }
 
 async fn check_strategies(api: &Api) {

@@ -126,6 +126,37 @@ async fn a_failed_ingester_is_skipped_while_other_replicas_answer() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_ruler_gets_no_labels_of_the_series_that_it_knows() {
+    let cluster = cluster(&[Healthy]).await;
+    let channel = cluster.components.channels.to("querier.inside:1").unwrap();
+    let known = [
+        model::Labels::from_pairs([("gone", "1")]),
+        model::Labels::empty(),
+    ];
+    let request = v1::InstantRequest {
+        query: "vector(7) or label_replace(vector(8), 'new', '1', '', '')".to_owned(),
+        known: known
+            .iter()
+            .flat_map(|labels| labels.fingerprint().0)
+            .collect(),
+        ..Default::default()
+    };
+    let answer = QuerierClient::new(channel)
+        .instant(request)
+        .await
+        .unwrap()
+        .into_inner();
+    assert_eq!(
+        (answer.known_indexes, answer.known_values),
+        (vec![1], vec![7.0])
+    );
+    assert_eq!(
+        Vec::from_iter(answer.samples.iter().map(|sample| sample.value)),
+        [8.0]
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn queries_of_rules_fail_if_data_is_missing() {
     let ask = async |cluster: &Cluster, query: &str, complete| {
         let channel = cluster.components.channels.to("querier.inside:1").unwrap();

@@ -117,7 +117,7 @@ fn selections_have_windows_if_all_their_selectors_accept_thinned_series() {
         "info(x)",
     ];
     expect![[r#"
-        timestamp(x): Count of 300000 ms until 1000.000 + 30000 ms * 0..4
+        timestamp(x): Last of 300000 ms until 1000.000 + 30000 ms * 0..4
         rate(x[1m] offset 10s): Resets of 60000 ms until 990.000 + 30000 ms * 0..4
         irate(x[1m] @ 500): LastTwo of 60000 ms until 500.000 + 1 ms * 0..1
         absent_over_time(x[1m]): Count of 60000 ms until 1000.000 + 30000 ms * 0..4
@@ -128,7 +128,7 @@ fn selections_have_windows_if_all_their_selectors_accept_thinned_series() {
         x + last_over_time(x[1ms:10s]): raw
         ts_of_max_over_time(x[1m]): raw
         rate(x[1m] anchored) + y smoothed: raw, raw
-        info(x): Count of 300000 ms until 1000.000 + 30000 ms * 0..4, raw
+        info(x): Last of 300000 ms until 1000.000 + 30000 ms * 0..4, raw
     "#]].assert_eq(&queries.map(describe).concat());
     let options = QueryOptions {
         per_step_stats: true,

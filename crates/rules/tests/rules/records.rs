@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use model::{Histogram, Value};
 
-use crate::support::{Ruler, at, group, labels};
+use crate::support::{Ruler, at, group, labels, parse_groups};
 
 #[test]
 fn results_get_the_name_and_the_labels_of_the_rule_and_its_group() {
@@ -101,4 +101,34 @@ fn a_series_that_ends_during_a_restart_gets_its_marker_and_those_of_other_groups
         [ruler.raw(r#"r{job="a"}"#), ruler.raw(r#"r{job="b"}"#)],
         ["..x", "...."]
     );
+}
+
+#[test]
+fn an_edit_that_only_removes_a_label_changes_the_known_series() {
+    let mut ruler = Ruler::new(&group("{record: r, expr: up}"));
+    ruler.set(r#"up{job="a"}"#, 1.0);
+    ruler.run(20);
+    ruler.load(&group("{record: r, expr: up, labels: {job: ''}}"));
+    ruler.run(40);
+    assert_eq!(ruler.query("r"), [r#"{__name__="r"} 1"#]);
+}
+
+#[test]
+fn a_rule_has_dependents_if_a_later_one_may_use_its_series() {
+    for (later, expected) in [
+        ("{record: b, expr: up}, {alert: A, expr: b}", false),
+        (
+            "{record: b, expr: up}, {record: c, expr: 'sum(rate(a[1m]))'}",
+            true,
+        ),
+        ("{record: a, expr: down}", true),
+        (r#"{record: b, expr: '{job="x"}'}"#, true),
+        (
+            r#"{alert: A, expr: up, annotations: {x: '{{ query "a" }}'}}"#,
+            true,
+        ),
+    ] {
+        let groups = parse_groups(&group(&format!("{{record: a, expr: up}}, {later}")));
+        assert_eq!(groups[0].rules[0].has_dependents, expected, "{later}");
+    }
 }

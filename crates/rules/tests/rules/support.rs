@@ -208,6 +208,18 @@ pub(crate) fn group(rules: &str) -> String {
     format!("[{{name: g, rules: [{rules}]}}]")
 }
 
+/// Converts a file that has `groups`.
+pub(crate) fn parse_groups(groups: &str) -> Vec<rules::Group> {
+    let bundle = Bundle {
+        path: "/prometheus.yml".into(),
+        main: "{global: {evaluation_interval: 10s}, rule_files: [r.yml]}".to_owned(),
+        files: [("/r.yml".to_owned(), format!("groups: {groups}"))].into(),
+        ..Bundle::default()
+    };
+    let config = Config::from_bundle(&bundle, &ParseContext::default()).unwrap();
+    rules::groups(&config, rules::AlertTiming::default()).unwrap()
+}
+
 impl Ruler {
     /// Starts with a file that has `groups`.
     pub(crate) fn new(groups: &str) -> Self {
@@ -217,18 +229,8 @@ impl Ruler {
     }
 
     pub(crate) fn load(&mut self, groups: &str) {
-        let bundle = Bundle {
-            path: "/prometheus.yml".into(),
-            main: "{global: {evaluation_interval: 10s}, rule_files: [r.yml]}".to_owned(),
-            files: [("/r.yml".to_owned(), format!("groups: {groups}"))].into(),
-            ..Bundle::default()
-        };
-        let config = Config::from_bundle(&bundle, &ParseContext::default()).unwrap();
         self.is_running = true;
-        for removal in self.rules.update(
-            rules::groups(&config, rules::AlertTiming::default()).unwrap(),
-            at(self.now),
-        ) {
+        for removal in self.rules.update(parse_groups(groups), at(self.now)) {
             self.store.0.lock().write(removal.samples);
             let now = self.now();
             self.sent
