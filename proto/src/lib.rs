@@ -6,6 +6,7 @@ mod by_id;
 mod convert;
 mod coverage;
 mod extras;
+mod joiner;
 mod label_sets;
 mod packed;
 mod slice;
@@ -14,6 +15,7 @@ mod thinning;
 
 pub use convert::{WireError, metric_type};
 pub use extras::{SampleExtras, histogram, sample_extras, sample_extras_message};
+pub use joiner::SliceJoiner;
 pub use label_sets::LabelFormat;
 pub use thinning::windows;
 

@@ -5,12 +5,15 @@ use model::{GroupSlice, PairList};
 use crate::{LabelFormat, WireError, slice::without_labels, v1};
 
 impl v1::PackedSlice {
-    /// Returns the message of `slice` with labels in `format`.
-    pub fn new(slice: &GroupSlice, format: LabelFormat) -> Self {
+    /// Returns the message of `slice` with labels in `format`. Only [`LabelFormat::Encoded`] can be continued.
+    pub fn new(slice: &GroupSlice, is_continued: bool, format: LabelFormat) -> Self {
         match format {
             LabelFormat::Pairs => slice.into(),
             LabelFormat::Encoded => Self {
-                slice: Some(without_labels(slice)),
+                slice: Some(v1::GroupSlice {
+                    is_continued,
+                    ..without_labels(slice)
+                }),
                 encoded: Some(slice.series.iter().map(|series| &series.labels).collect()),
                 ..Self::default()
             },

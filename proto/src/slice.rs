@@ -24,6 +24,7 @@ pub(crate) fn without_labels(slice: &GroupSlice) -> v1::GroupSlice {
     let series = slice.series.iter();
     let stamps = slice.rows.chunk_by(|a, b| a.stamp == b.stamp);
     v1::GroupSlice {
+        is_continued: false,
         group: slice.group.0,
         slots: encode_times(slice.rows.iter().map(|row| row.slot)),
         times: encode_times(slice.rows.iter().map(|row| row.at)),

@@ -4,7 +4,7 @@ use std::time::Duration;
 use coverage::{Coverage, Import, ShardTimes};
 use model::{GroupKey, GroupSlice, Millis, TimeRange};
 use prost::Message as _;
-use proto::{DELETION_KEY, WireError, v1};
+use proto::{DELETION_KEY, SliceJoiner, WireError, v1};
 use tokio::time::Instant;
 use tonic::Status;
 use tracing::info;
@@ -39,22 +39,21 @@ pub(crate) async fn run(
         shards: import.shards.encode(),
         range: range.ok().map(Into::into),
         store_format: tsdb::FORMAT,
+        accepts_parts: true,
     };
     let request = cluster::request_for(import.from, 0, request);
     let answer = rpc(&replica.node, address)?.export(request).await?;
     let deletion = answer.metadata().get(DELETION_KEY);
     let deletion = deletion.and_then(|v| v.to_str().ok()?.parse().ok());
     let deletion = deletion.unwrap_or(0);
-    let mut messages = answer.into_inner();
+    let (mut messages, mut joiner) = (answer.into_inner(), SliceJoiner::default());
     let (mut groups, mut n_bytes) = (Vec::new(), 0);
     let (mut n_stored_bytes, mut n_samples) = (0, 0);
     let (mut sealed, mut entries) = (Vec::new(), Vec::new());
     let (mut begun, mut theirs) = (Instant::now(), None);
     while let Some(message) = messages.message().await? {
         n_bytes += message.encoded_len();
-        for group in &message.groups {
-            groups.push(GroupSlice::try_from(group)?);
-        }
+        groups.extend(joiner.plain(&message.groups)?);
         for part in message.sealed {
             entries.extend(part.keys.into_iter().zip(part.values));
             sealed.extend(part.is_last.then(|| SealedGroup {

@@ -1,11 +1,13 @@
-//! Splits large groups of pushed series into chunks, since the size of a message is limited.
+//! Splits large groups into chunks, since the size of a message is limited.
 //!
-//! The receiver merges the chunks of a pushed group. A scraped group is never split: its rows are complete, so that the
-//! absence of a series from a row has a meaning.
+//! The receiver merges the chunks of a pushed group like replicas. It must join those of a scraped group first ([`proto::SliceJoiner`]):
+//! its rows are complete, so that the absence of a series from a row has a meaning.
 use std::ops::Range;
 
 use column::Values;
 use model::{GroupSlice, Omitted, RowHeader, SeriesSlice, SparseColumn};
+
+use super::batches::batches;
 
 /// The estimated size of the index of a sample in bytes.
 const INDEX_BYTES: usize = 8;
@@ -14,13 +16,43 @@ pub(super) const CHUNK_BYTES: usize = 8 << 20;
 /// The estimated size of a sample without extras in bytes.
 const SAMPLE_BYTES: usize = 8 + INDEX_BYTES;
 
+/// Splits `group` into chunks of about `max_bytes`, each with whether the next one continues it. A scraped group stays whole unless the
+/// receiver `can_join` it.
+pub(super) fn chunks(
+    mut group: GroupSlice,
+    max_bytes: usize,
+    can_join: bool,
+) -> Vec<(GroupSlice, bool)> {
+    if group.group.is_pushed() || !can_join {
+        return Vec::from_iter(
+            split(group, max_bytes)
+                .into_iter()
+                .map(|chunk| (chunk, false)),
+        );
+    }
+    if group.series.iter().map(n_bytes).sum::<usize>() <= max_bytes {
+        return vec![(group, false)];
+    }
+    let mut lists = batches(std::mem::take(&mut group.series), max_bytes, n_bytes).peekable();
+    let next = || {
+        Some((
+            GroupSlice {
+                series: lists.next()?,
+                ..group.clone()
+            },
+            lists.peek().is_some(),
+        ))
+    };
+    std::iter::from_fn(next).collect()
+}
+
 /// Returns true if [`split`] would split `group`.
 fn is_too_large(group: &GroupSlice, max_bytes: usize) -> bool {
     group.group.is_pushed() && group.series.iter().map(n_bytes).sum::<usize>() > max_bytes
 }
 
-/// Splits `group` into chunks of about `max_bytes` or less. A chunk has at least one sample.
-pub(super) fn split(group: GroupSlice, max_bytes: usize) -> Vec<GroupSlice> {
+/// Splits a pushed `group` into chunks of about `max_bytes` or less. A chunk has at least one sample.
+fn split(group: GroupSlice, max_bytes: usize) -> Vec<GroupSlice> {
     if !is_too_large(&group, max_bytes) {
         return vec![group];
     }
@@ -60,8 +92,7 @@ pub(super) fn split(group: GroupSlice, max_bytes: usize) -> Vec<GroupSlice> {
 
 /// Returns the estimated size of `series` in a message.
 fn n_bytes(series: &SeriesSlice) -> usize {
-    let labels = series.labels.iter();
-    let labels: usize = labels.map(|(name, value)| name.len() + value.len()).sum();
+    let labels = series.labels.as_encoded().len();
     let histograms: usize = series.histograms.iter().map(|(_, h)| h.n_bytes()).sum();
     let omitted = series.omitted.len() * size_of::<Omitted>();
     labels + series.values.n_bytes() + series.values.len() * INDEX_BYTES + histograms + omitted
@@ -231,9 +262,16 @@ mod tests {
         }
 
         #[test]
-        fn scraped_groups_are_not_split(samples in samples()) {
+        fn scraped_groups_are_split_only_for_a_receiver_that_joins_them(samples in samples()) {
             let whole = group(GroupKey(1), &samples);
-            prop_assert_eq!(split(whole.clone(), 1), vec![whole]);
+            prop_assert_eq!(chunks(whole.clone(), 1, false), [(whole.clone(), false)]);
+            let (parts, mut joiner, mut joined) = (chunks(whole.clone(), 1, true), proto::SliceJoiner::default(), Vec::new());
+            prop_assert_eq!(parts.len(), whole.series.len());
+            for (part, is_continued) in parts {
+                let message = proto::v1::PackedSlice::new(&part, is_continued, proto::LabelFormat::Encoded);
+                joined.extend(joiner.packed(&[message]).unwrap());
+            }
+            prop_assert_eq!(joined, [whole]);
         }
     }
 }

@@ -3,7 +3,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use coverage::{Coverage, ShardSet};
 use futures::stream::{self, BoxStream, StreamExt as _};
-use model::{Millis, Timestamp};
+use model::{GroupSlice, Millis, Timestamp};
 use prost::Message as _;
 use proto::{WireError, v1};
 use runtime::Chain;
@@ -13,7 +13,7 @@ use tsdb::{ErrorKind, Export, SealedGroup, TsdbError};
 
 use super::{
     batches::BATCH_BYTES,
-    chunks::{CHUNK_BYTES, split},
+    chunks::{CHUNK_BYTES, chunks},
     time_range,
 };
 use crate::{error::status, serve::Serving};
@@ -40,6 +40,8 @@ pub(super) async fn export(
     let groups = offload.run(open).await.map_err(|error| status(&error))?;
     let rest = Rest {
         groups,
+        chunks: VecDeque::new(),
+        accepts_parts: request.accepts_parts,
         coverage,
         sealed: (request.store_format == tsdb::FORMAT).then(VecDeque::new),
     };
@@ -53,6 +55,9 @@ pub(super) async fn export(
 /// What was not sent yet.
 struct Rest {
     groups: Export,
+    /// The remaining [`chunks`] of a group.
+    chunks: VecDeque<(GroupSlice, bool)>,
+    accepts_parts: bool,
     coverage: Coverage,
     /// The remaining parts of a sealed group; `None` if no more such groups follow.
     sealed: Option<VecDeque<v1::SealedPart>>,
@@ -76,13 +81,18 @@ impl Rest {
             }
         }
         while n_bytes < BATCH_BYTES {
+            if let Some((chunk, is_continued)) = self.chunks.pop_front() {
+                let group = v1::GroupSlice {
+                    is_continued,
+                    ..(&chunk).into()
+                };
+                n_bytes += group.encoded_len();
+                message.groups.push(group);
+                continue;
+            }
             match self.groups.next() {
                 Some(Ok(group)) => {
-                    for chunk in split(group, CHUNK_BYTES) {
-                        let group = v1::GroupSlice::from(&chunk);
-                        n_bytes += group.encoded_len();
-                        message.groups.push(group);
-                    }
+                    self.chunks = chunks(group, CHUNK_BYTES, self.accepts_parts).into()
                 }
                 Some(Err(error)) if error.kind() == ErrorKind::Corrupt => self.disclaim(&error),
                 Some(Err(error)) => return (Err(status(&error)), None),

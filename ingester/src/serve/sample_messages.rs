@@ -6,7 +6,7 @@ use proto::{LabelFormat, v1};
 
 use super::{
     batches::{BATCH_BYTES, batches},
-    chunks::{CHUNK_BYTES, split},
+    chunks::{CHUNK_BYTES, chunks},
     pinned::Encode,
 };
 
@@ -40,8 +40,8 @@ fn summarize(batch: ReadBatch, format: LabelFormat) -> Vec<v1::SummarizeResponse
             ..empty()
         }
     });
-    let slices = lists(batch.slices, |slice| v1::PackedSlice::new(slice, format))
-        .map(|slices| v1::SummarizeResponse { slices, ..empty() });
+    let slices =
+        packed(batch.slices, format).map(|slices| v1::SummarizeResponse { slices, ..empty() });
     let damage = batch
         .damage
         .into_iter()
@@ -63,8 +63,7 @@ fn summarize(batch: ReadBatch, format: LabelFormat) -> Vec<v1::SummarizeResponse
 
 fn read(batch: ReadBatch, format: LabelFormat) -> Vec<v1::ReadResponse> {
     let empty = v1::ReadResponse::default;
-    let slices = lists(batch.slices, |slice| v1::PackedSlice::new(slice, format))
-        .map(|slices| v1::ReadResponse { slices, ..empty() });
+    let slices = packed(batch.slices, format).map(|slices| v1::ReadResponse { slices, ..empty() });
     let states =
         (batch.partial.into_iter()).flat_map(|(cut, state)| partial::messages(cut, state, format));
     let states = states.map(|state| v1::ReadResponse {
@@ -86,8 +85,8 @@ fn read(batch: ReadBatch, format: LabelFormat) -> Vec<v1::ReadResponse> {
 /// Returns the messages that answer `Select`, which only queriers of earlier releases call.
 pub(super) fn select(batch: ReadBatch) -> Vec<v1::SelectResponse> {
     let message = |groups, damage| v1::SelectResponse { groups, damage };
-    let groups =
-        lists(batch.slices, |slice| slice.into()).map(|groups| message(groups, Vec::new()));
+    let groups = lists(batch.slices, false, |slice, _| slice.into())
+        .map(|groups| message(groups, Vec::new()));
     let damage = batch
         .damage
         .into_iter()
@@ -95,15 +94,26 @@ pub(super) fn select(batch: ReadBatch) -> Vec<v1::SelectResponse> {
     groups.chain(damage).collect()
 }
 
+fn packed(
+    slices: Vec<GroupSlice>,
+    format: LabelFormat,
+) -> impl Iterator<Item = Vec<v1::PackedSlice>> {
+    let message =
+        move |slice: &GroupSlice, is_continued| v1::PackedSlice::new(slice, is_continued, format);
+    lists(slices, format == LabelFormat::Encoded, message)
+}
+
+/// Returns the `message` of each of the [`chunks`] of `slices`, in lists of limited size.
 fn lists<M: Message>(
     slices: Vec<GroupSlice>,
-    message: impl Fn(&GroupSlice) -> M,
+    can_join: bool,
+    message: impl Fn(&GroupSlice, bool) -> M,
 ) -> impl Iterator<Item = Vec<M>> {
     let chunks = slices
         .into_iter()
-        .flat_map(|slice| split(slice, CHUNK_BYTES));
+        .flat_map(move |slice| chunks(slice, CHUNK_BYTES, can_join));
     batches(
-        chunks.map(move |chunk| message(&chunk)),
+        chunks.map(move |(chunk, is_continued)| message(&chunk, is_continued)),
         BATCH_BYTES,
         M::encoded_len,
     )

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use coverage::Coverage;
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _};
-use model::{Catalog, Changes, DataVersion, GroupKey, GroupSlice};
+use model::{Catalog, Changes, DataVersion, GroupKey};
 use parking_lot::Mutex;
 use proto::{
-    MAX_MESSAGE_BYTES,
+    MAX_MESSAGE_BYTES, SliceJoiner,
     v1::{self, pushdown_client::PushdownClient},
 };
 use runtime::TracedChannel;
@@ -73,7 +73,7 @@ impl IngesterClient {
             .await
             .map_err(IngesterError::of_read)?;
         let coverage = self.coverage_of(&answer).await?;
-        let mut call = answer.into_inner();
+        let (mut call, mut joiner) = (answer.into_inner(), SliceJoiner::default());
         while let Some(message) = call.message().await.map_err(IngesterError::of_read)? {
             self.count(&message);
             if let Some(id) = message.pin {
@@ -87,7 +87,7 @@ impl IngesterClient {
             let batch = ReadBatch {
                 selection: message.selection as usize,
                 changes: message.changes.map(Into::into),
-                slices: slices(&message.slices)?,
+                slices: joiner.packed(&message.slices).map_err(invalid)?,
                 summaries: message.summaries.into_iter().map(Into::into).collect(),
                 damage: message.damage.into_iter().map(Into::into).collect(),
                 ..ReadBatch::default()
@@ -119,12 +119,12 @@ impl IngesterClient {
             });
             let answer = self.rpc.select(message).await?;
             coverages.push(self.coverage_of(&answer).await?);
-            let mut call = answer.into_inner();
+            let (mut call, mut joiner) = (answer.into_inner(), SliceJoiner::default());
             while let Some(message) = call.message().await? {
                 self.count(&message);
                 let batch = ReadBatch {
                     selection: index,
-                    slices: slices(&message.groups)?,
+                    slices: joiner.plain(&message.groups).map_err(invalid)?,
                     damage: message.damage.into_iter().map(Into::into).collect(),
                     ..ReadBatch::default()
                 };
@@ -210,12 +210,13 @@ impl Pin for RemotePin {
         };
         let mut client = self.client.pushdown();
         let call = async move { Ok(client.read(request).await?.into_inner()) };
+        let mut joiner = SliceJoiner::default();
         let batch = move |message: Result<v1::ReadResponse, Status>| {
             let message = message?;
             self.client.count(&message);
             let partial = message.partial.map(partial::from_message);
             Ok(ReadBatch {
-                slices: slices(&message.slices)?,
+                slices: joiner.packed(&message.slices).map_err(invalid)?,
                 partial: partial.transpose().map_err(invalid)?,
                 empty: message.empty_groups.into_iter().map(GroupKey).collect(),
                 n_series: message.n_series,
@@ -226,14 +227,6 @@ impl Pin for RemotePin {
         };
         call.try_flatten_stream().map(batch).boxed()
     }
-}
-
-fn slices<'m, M>(messages: &'m [M]) -> Result<Vec<GroupSlice>, Status>
-where
-    GroupSlice: TryFrom<&'m M, Error: ToString>,
-{
-    let slice = |message| GroupSlice::try_from(message).map_err(invalid);
-    messages.iter().map(slice).collect()
 }
 
 fn invalid(error: impl ToString) -> Status {

@@ -279,8 +279,8 @@ impl<'d> Importer<'d> {
         self.head
             .add_to_catalog(labels.iter().flat_map(Labels::iter));
         let mut by_ordinal: Vec<Option<&Column>> = vec![None; dictionary.len()];
-        for (labels, column) in columns {
-            if let Some(Ordinal(ordinal)) = dictionary.find(labels) {
+        for ((_, column), found) in columns.into_iter().zip(dictionary.find_all(&labels)) {
+            if let Some(Ordinal(ordinal)) = found {
                 by_ordinal[ordinal as usize] = Some(column);
             }
         }

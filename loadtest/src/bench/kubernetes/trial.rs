@@ -195,7 +195,7 @@ async fn rule_millis(client: &Client) -> anyhow::Result<f64> {
     let seconds = groups
         .iter()
         .filter_map(|group| group["evaluationTime"].as_f64());
-    Ok(seconds.sum::<f64>() * 1e3)
+    Ok(seconds.fold(0.0, |sum, one| sum + one) * 1e3)
 }
 
 /// Returns the longest time in seconds between two successful scrapes of any target.

@@ -26,7 +26,7 @@ impl Importer<'_> {
         labels: &[Labels],
     ) -> Result<Dictionary, TsdbError> {
         if let Some(last) = self.last_imported_dictionary(group, day)?
-            && labels.iter().all(|labels| last.find(labels).is_some())
+            && last.find_all(labels).all(|found| found.is_some())
         {
             return Ok(last);
         }
