@@ -35,7 +35,7 @@ async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
 /// Checks that a small range query takes one round of calls each time, and that a larger one is cached.
 async fn check_calls(cluster: &Cluster) {
     let api = cluster.api();
-    let end = api.value("floor(time())").await.unwrap();
+    let end = api.value("floor(vector(time()))").await.unwrap();
     let refresh = async |selector: &str| {
         let path = format!(
             "/api/v1/query_range?query=sum({selector})&start={}&end={end}&step=1",
