@@ -6,7 +6,7 @@
 //! 3. groups, by ascending key;
 //! 4. the tombstones;
 //! 5. one of the other locks of the head, such as the index;
-//! 6. the written days of the [`Families`], their names, and then one of their caches.
+//! 6. the replacement of an index, the written days of the [`Families`], their names, and then one of their caches.
 //!
 //! Damage, arrivals, changes and volumes have locks under which no other one is taken.
 mod api;

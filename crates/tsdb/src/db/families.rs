@@ -9,7 +9,7 @@ use std::{
 };
 
 use model::{GroupKey, TimeRange};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use store::{Batch, Change, Entry, Store, StoreError};
 
 use super::{
@@ -30,6 +30,8 @@ use crate::{
 pub(super) struct Families {
     pub(super) store: Arc<dyn Store>,
     names: Mutex<BTreeSet<String>>,
+    /// Locked for writing while an index is replaced, since a query would take its absence for a day without series.
+    pub(super) index_replacement: RwLock<()>,
     pub(super) day_lookups: DayLookups,
     pub(super) head_cache: HeadCache,
     pub(super) volumes: Volumes,
@@ -44,6 +46,7 @@ impl Families {
             written: Mutex::default(),
             names: Mutex::new(names.into_iter().collect()),
             store,
+            index_replacement: RwLock::default(),
             day_lookups: DayLookups::default(),
             head_cache: HeadCache::default(),
         })

@@ -79,10 +79,12 @@ impl<'d> Indexer<'d> {
         for SkippedEntry { group, error } in skipped {
             damage.record_loss(group, index.range(), &error)?;
         }
+        let replacing = families.index_replacement.write();
         families.remove(&family)?;
         families.ensure(&family)?;
         families.ingest(&family, entries.into_iter().map(Ok))?;
         families.day_lookups.invalidate(index);
+        drop(replacing);
         self.labels.load_catalog_of(index)?;
         damage.mark_index_intact(index);
         Ok(())

@@ -142,6 +142,7 @@ impl<'d> LabelReader<'d> {
         range: TimeRange,
         mut f: impl FnMut(IndexId, Periods) -> Result<(), TsdbError>,
     ) -> Result<(), TsdbError> {
+        let _stable = self.families.index_replacement.read();
         for index in self.reader.indexes(shelf, range) {
             f(index, periods_of(index, range))
                 .inspect_err(|error| self.damage.mark_index_damaged(index, error))?;

@@ -174,6 +174,7 @@ impl<'d> SeriesReader<'d> {
         groups: &mut BTreeMap<GroupKey, GroupSelection>,
         on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<(), TsdbError> {
+        let _stable = self.families.index_replacement.read();
         let damaged = self.damage.damaged_indexes();
         for (index, periods) in indexes {
             if damaged.contains(&index) {

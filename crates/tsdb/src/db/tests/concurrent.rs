@@ -138,3 +138,22 @@ fn a_selection_does_not_return_half_of_a_row_with_newer_series() {
     let slices: Vec<_> = selection.map(Result::unwrap).collect();
     assert_eq!(slices[0].rows, [head(10)]);
 }
+
+#[test]
+fn a_query_finds_the_series_of_an_index_that_is_being_replaced() {
+    let (source, db) = (open(&MemoryStore::new(), 0), open(&MemoryStore::new(), 0));
+    append(&source, head(0), &[(series("a", "1"), 1.0)]).unwrap();
+    db.import(select(&source, &[], TimeRange::ALL), &[], 0)
+        .unwrap();
+    let rebuild = |_| {
+        indexer::Indexer::new(&db.inner)
+            .build(crate::volume::IndexId::Day(0))
+            .unwrap()
+    };
+    thread::scope(|scope| {
+        let rebuilds = scope.spawn(|| (0..2000).for_each(rebuild));
+        while !rebuilds.is_finished() {
+            assert_eq!(select(&db, &[], TimeRange::ALL).len(), 1);
+        }
+    });
+}
