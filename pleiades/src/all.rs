@@ -126,6 +126,7 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
     querier.web_listen_address.clone_from(address);
     let querier = querier::Settings {
         flags: crate::flags::list(matches),
+        waits_for_ingester: true,
         ..args.api.settings(querier, args.query)
     };
     let querier = querier::run(querier, components.clone(), stop.clone());

@@ -62,6 +62,7 @@ impl ApiArgs {
             enable_lifecycle: self.web_enable_lifecycle,
             enable_remote_write_receiver: self.web_enable_remote_write_receiver,
             enable_admin_api: self.web_enable_admin_api,
+            waits_for_ingester: false,
             cors_origin: Some(self.cors_origin).filter(|origins| origins.as_str() != ".*"),
             query: query.into(),
             flags: Vec::new(),

@@ -98,12 +98,16 @@ pub fn run(
         );
 
         let (ready, mut cluster) = (readiness.clone(), membership.cluster());
-        tasks.spawn("readiness", |stop| async move {
+        let is_ready = move |state: &Arc<Cluster>| {
+            let has_ingester = state.members_of(proto::v1::Role::Ingester).next().is_some();
+            state.version > 0 && (has_ingester || !settings.waits_for_ingester)
+        };
+        tasks.spawn("readiness", move |stop| async move {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => {}
                 // Fails only when the cluster is no longer followed, which ends the process elsewhere.
-                _ = cluster.wait_for(|cluster| cluster.version > 0) => ready.set(true),
+                _ = cluster.wait_for(is_ready) => ready.set(true),
             }
             stop.cancelled().await;
             ready.set(false);

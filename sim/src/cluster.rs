@@ -419,6 +419,7 @@ fn querier_settings(host: Host) -> querier::Settings {
         enable_lifecycle: false,
         enable_remote_write_receiver: true,
         enable_admin_api: true,
+        waits_for_ingester: false,
         cors_origin: None,
         flags: Vec::new(),
         query: querier::QuerySettings {

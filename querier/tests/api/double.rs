@@ -139,6 +139,7 @@ impl Setup {
             enable_lifecycle: self.lifecycle,
             enable_remote_write_receiver: self.remote_write,
             enable_admin_api: self.admin,
+            waits_for_ingester: false,
             cors_origin: None,
             flags: vec![("query.timeout".to_owned(), "2m".to_owned())],
             query: self.query,
