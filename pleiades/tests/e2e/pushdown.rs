@@ -35,16 +35,18 @@ async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
 /// Checks that a small range query takes one round of calls each time, and that a larger one is cached.
 async fn check_calls(cluster: &Cluster) {
     let api = cluster.api();
-    let end = api.value("floor(vector(time()))").await.unwrap();
+    let n_cached = async || api.metric("pleiades_querier_cached_steps_total").await;
+    // Each attempt has a text of its own: the result of one that came before the first sample stays cached.
     let refresh = async |selector: &str| {
+        let (now, n_before) = (api.value("vector(time())").await?, n_cached().await?);
+        let (start, end) = (now.floor() - 60.0, now.floor());
         let path = format!(
-            "/api/v1/query_range?query=sum({selector})&start={}&end={end}&step=1",
-            end - 60.0
+            "/api/v1/query_range?query=sum({selector})*{now}&start={start}&end={end}&step=1"
         );
         for _ in 0..2 {
             api.data(&path).await?;
         }
-        api.metric("pleiades_querier_cached_steps_total").await
+        Ok::<_, String>(n_cached().await? - n_before)
     };
     let n_other_calls = async || {
         let mut n_calls = 0;
