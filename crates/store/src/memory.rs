@@ -24,6 +24,7 @@ struct State {
     pending: Vec<(String, Change)>,
     is_full: bool,
     is_failing: bool,
+    fails_after_drop: bool,
     /// A write has met a failing disk. As in RocksDB, all later ones fail until the store is opened again.
     is_stuck: bool,
 }
@@ -64,6 +65,11 @@ impl MemoryStore {
         self.0.lock().is_failing = is_failing;
     }
 
+    /// Makes all writes after the next dropped family fail until [`MemoryStore::crash`], as if the process had ended there.
+    pub fn fail_after_drop(&self) {
+        self.0.lock().fails_after_drop = true;
+    }
+
     /// Returns true if writes fail because of an earlier I/O error.
     pub fn is_stuck(&self) -> bool {
         self.0.lock().is_stuck
@@ -87,6 +93,7 @@ impl Store for MemoryStore {
         let mut state = self.0.lock();
         state.live.remove(name);
         state.durable.remove(name);
+        state.is_stuck |= std::mem::take(&mut state.fails_after_drop);
         state.pending.retain(|(family, _)| family != name);
         Ok(())
     }

@@ -210,6 +210,7 @@ impl Tsdb {
         errors.iter().for_each(|error| inner.damage.report(error));
         load::load(&inner)?;
         seal::Sealer::new(&inner).open()?;
+        indexer::Indexer::new(&inner).resume()?;
         for kind in [FamilyKind::Blocks, FamilyKind::Index] {
             inner
                 .families

@@ -1,7 +1,7 @@
 //! Adds series to the indexes of days and volumes, and rebuilds damaged ones.
 use model::{GroupKey, Labels, TimeRange};
 use roaring::RoaringBitmap;
-use store::MemoryStore;
+use store::{Batch, MemoryStore};
 
 use super::{
     Database,
@@ -13,10 +13,13 @@ use crate::{
     block::BlockHead,
     error::{ErrorKind, TsdbError},
     index::{DayIndex, PresentSeries},
-    keys::FamilyKind,
+    keys::{FamilyKind, META},
     row::DictionaryId,
     volume::IndexId,
 };
+
+/// The prefix of the keys in [`META`] that mark an index as being replaced; its family follows.
+const REPLACING: &[u8] = b"replacing ";
 
 /// A damaged entry that was skipped.
 #[derive(Debug)]
@@ -79,14 +82,39 @@ impl<'d> Indexer<'d> {
         for SkippedEntry { group, error } in skipped {
             damage.record_loss(group, index.range(), &error)?;
         }
+        let mark = [REPLACING, family.as_bytes()].concat();
+        let (mut begin, mut end) = (Batch::new(), Batch::new());
+        begin.put(META, mark.clone(), Vec::new());
+        end.delete(META, mark);
+        families.write_synced(begin)?;
         let replacing = families.index_replacement.write();
-        families.remove(&family)?;
-        families.ensure(&family)?;
-        families.ingest(&family, entries.into_iter().map(Ok))?;
+        (families.remove(&family))
+            .and_then(|()| families.ensure(&family))
+            .and_then(|()| families.ingest(&family, entries.into_iter().map(Ok)))
+            .inspect_err(|_| damage.rebuild_indexes([index]))?;
         families.day_lookups.invalidate(index);
         drop(replacing);
         self.labels.load_catalog_of(index)?;
         damage.mark_index_intact(index);
+        families.write(end)
+    }
+
+    /// Schedules the indexes of days whose replacement a crash has interrupted. They may be empty, which no checksum shows.
+    pub(super) fn resume(&self) -> Result<(), TsdbError> {
+        let SeriesReader {
+            families, damage, ..
+        } = self.reader;
+        for index in families
+            .spans(FamilyKind::Series)
+            .into_iter()
+            .map(IndexId::Day)
+        {
+            let mark = [REPLACING, index.family().as_bytes()].concat();
+            if families.store.get(META, &mark)?.is_some() {
+                families.ensure(&index.family())?;
+                damage.rebuild_indexes([index]);
+            }
+        }
         Ok(())
     }
 

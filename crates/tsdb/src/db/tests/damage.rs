@@ -170,6 +170,29 @@ fn a_damaged_index_is_rebuilt() {
 }
 
 #[test]
+fn an_index_is_built_again_if_a_crash_interrupts_its_replacement() {
+    let store = MemoryStore::new();
+    let db = open(&store, 0);
+    run(&db, 0, 8 * HOUR);
+    let n_entries = || store.scan("index-0", KeyRange::ALL).unwrap().count();
+    let n_before = n_entries();
+    store.fail_after_drop();
+    let indexer = indexer::Indexer::new(&db.inner);
+    indexer.build(crate::volume::IndexId::Day(0)).unwrap_err();
+    store.crash();
+    let db = open(&store, 8 * HOUR);
+    assert_eq!(
+        (n_entries(), found(&db, "a", TimeRange::ALL).1.len()),
+        (0, 1)
+    );
+    db.maintain(at(8 * HOUR)).unwrap();
+    assert_eq!(
+        (n_entries(), whole(&db, "a", TimeRange::ALL)),
+        (n_before, 480)
+    );
+}
+
+#[test]
 fn verification_names_inconsistencies() {
     let store = MemoryStore::new();
     let db = open(&store, 0);
