@@ -51,6 +51,18 @@ fn append(db: &Tsdb, slot: i64) -> Result<(), TsdbError> {
     maintained.map(drop)
 }
 
+/// Appends the rows after `slot`, and leaves it at the first that is refused.
+fn append_until_refused(db: &Tsdb, slot: &mut i64, accepted: &mut Vec<i64>) -> TsdbError {
+    loop {
+        *slot += 1;
+        assert!(*slot < 5000, "the disk never becomes full");
+        match append(db, *slot) {
+            Ok(()) => accepted.push(*slot),
+            Err(error) => return error,
+        }
+    }
+}
+
 /// Returns a value whose digits do not compress.
 fn value(slot: i64, series: usize) -> f64 {
     let mixed = (slot as u64 * 1_000_003 + series as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15);
@@ -116,19 +128,13 @@ fn fill(disk: &Path, room: u64) {
     file.set_len(size - room).unwrap();
     drop(file);
     let (mut accepted, mut slot) = (Vec::new(), 0);
-    let error = loop {
-        slot += 1;
-        assert!(slot < 5000, "the disk never becomes full");
-        match append(&db, slot) {
-            Ok(()) => accepted.push(slot),
-            Err(error) => break error,
-        }
-    };
+    let error = append_until_refused(&db, &mut slot, &mut accepted);
     assert_eq!(error.kind(), ErrorKind::Limit, "{error:?}");
     // Queries still return all accepted rows. The row that failed may be among them if only its sync failed.
     let found = slots(&db);
     assert!(found.starts_with(&accepted) && found.len() <= accepted.len() + 1);
-    let refused = append(&db, slot + 1).unwrap_err();
+    // One failed write does not mean that the next one fails: it may be smaller, or RocksDB may have deleted a file.
+    let refused = append_until_refused(&db, &mut slot, &mut accepted);
     assert_eq!(refused.kind(), ErrorKind::Limit, "{refused:?}");
     // The ingester continues to sync, which must not make it worse. Small writes may still succeed.
     for _ in 0..3 {
@@ -136,14 +142,11 @@ fn fill(disk: &Path, room: u64) {
             assert_eq!(unsynced.kind(), ErrorKind::Limit, "{unsynced:?}");
         }
     }
-    assert_eq!(
-        store.create_family("more-1").unwrap_err().kind(),
-        StoreErrorKind::Full
-    );
+    let uncreated = (1..500).find_map(|i| store.create_family(&format!("more-{i}")).err());
+    assert_eq!(uncreated.unwrap().kind(), StoreErrorKind::Full);
 
     fs::remove_file(&ballast).unwrap();
     let begun = Instant::now();
-    slot += 1;
     while let Err(error) = append(&db, slot) {
         assert!(
             begun.elapsed() < Duration::from_secs(60),
