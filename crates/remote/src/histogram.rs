@@ -1,4 +1,4 @@
-//! Decodes `prometheus.Histogram`, a native histogram with integer or float counts, and validates it like Prometheus' storage.
+//! Encodes and decodes `prometheus.Histogram`, a native histogram with integer or float counts, and validates it like Prometheus' storage.
 //!
 //! Source: Prometheus, `prompb/types.proto`, `prompb/codec.go`, and `Validate` in `model/histogram`.
 use std::ops::RangeInclusive;
@@ -8,6 +8,8 @@ use model::{
     Histogram, ResetHint, Timestamp,
     histogram::{Buckets, EXPONENTIAL_SCHEMAS, HistogramError, Span},
 };
+
+use crate::wire::Put as _;
 
 /// Schemas that are reserved for finer exponential buckets. Such a histogram is reduced to the finest supported schema.
 ///
@@ -109,6 +111,70 @@ impl Side {
         };
         Buckets::new(self.spans, counts).map_err(|source| HistogramError::Spans { side, source })
     }
+}
+
+/// Returns true if `histogram` can travel with integer counts, which receivers store in less space.
+pub(crate) fn is_integer(histogram: &Histogram) -> bool {
+    let buckets = histogram
+        .positive
+        .counts()
+        .iter()
+        .chain(histogram.negative.counts());
+    let mut counts = buckets.chain([&histogram.count, &histogram.zero_count]);
+    counts.all(|count| count.fract() == 0.0 && *count < 9e15) && histogram.check_integer().is_ok()
+}
+
+/// Appends the fields of a message.
+pub(crate) fn write(dst: &mut Vec<u8>, at: Timestamp, histogram: &Histogram) {
+    let is_integer = is_integer(histogram);
+    let put_doubles = |dst: &mut Vec<u8>, field, all: &[f64]| {
+        dst.nested(field, |list| {
+            list.extend(all.iter().flat_map(|value| value.to_le_bytes()))
+        });
+    };
+    for (field, count) in [(1, histogram.count), (6, histogram.zero_count)] {
+        if is_integer {
+            dst.varint(field, count as u64);
+        } else {
+            dst.double(field + 1, count);
+        }
+    }
+    dst.double(3, histogram.sum);
+    dst.varint(4, column::zigzag(histogram.schema.into()));
+    dst.double(5, histogram.zero_threshold);
+    let sides = [(8, &histogram.negative), (11, &histogram.positive)];
+    for (field, buckets) in sides.into_iter().filter(|(_, buckets)| !buckets.is_empty()) {
+        for span in buckets.spans() {
+            dst.nested(field, |dst| {
+                dst.varint(1, column::zigzag(span.offset.into()));
+                dst.varint(2, span.length.into());
+            });
+        }
+        if is_integer {
+            dst.nested(field + 1, |list| {
+                deltas(buckets.counts()).for_each(|delta| column::put_varint(list, delta))
+            });
+        } else {
+            put_doubles(dst, field + 2, buckets.counts());
+        }
+    }
+    match histogram.reset_hint {
+        ResetHint::Reset => dst.varint(14, 1),
+        ResetHint::Gauge => dst.varint(14, 3),
+        // The receiver may have another sample before this one.
+        ResetHint::NotReset | ResetHint::Unknown => {}
+    }
+    dst.time(15, at);
+    if !histogram.custom_values.is_empty() {
+        put_doubles(dst, 16, &histogram.custom_values);
+    }
+}
+
+/// Returns the differences between the whole counts of buckets.
+pub(crate) fn deltas(counts: &[f64]) -> impl Iterator<Item = i64> {
+    counts.iter().scan(0, |last, count| {
+        Some(*count as i64 - std::mem::replace(last, *count as i64))
+    })
 }
 
 /// Returns the counts of buckets from the differences between them.

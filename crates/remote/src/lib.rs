@@ -1,15 +1,20 @@
-//! Decodes the requests of Prometheus' remote write 1.0.
+//! The messages of Prometheus' remote write.
 //!
 //! ```text
 //! body -> snappy -> fields, borrowed -> series
 //! ```
 //!
 //! Two bytes of a request can take hundreds when they are decoded, so memory is reserved before it is allocated.
+mod encoder;
 mod histogram;
 mod labels;
 mod request;
+mod version;
+mod wire;
 
 pub use column::protobuf::FieldError;
+pub use encoder::{Encoder, Entry, compress};
 pub use histogram::DecodedHistogram;
 pub use labels::{LabelsError, decode_labels};
 pub use request::{DecodeError, Reserve, TimeSeries, decompress, read};
+pub use version::{Version, WRITTEN_HEADERS};

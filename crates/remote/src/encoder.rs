@@ -1,0 +1,171 @@
+//! Builds the requests of remote write, sample by sample.
+use column::put_uvarint;
+use foldhash::HashMap;
+use model::{Exemplar, Histogram, Labels, Metadata, MetricType, Sample, Timestamp};
+
+use crate::{Version, histogram, wire::Put as _};
+
+/// A sample with all that travels beside it.
+#[derive(Clone, Copy, Debug)]
+pub struct Entry<'a> {
+    /// The labels of its series.
+    pub labels: &'a Labels,
+    /// The time, and the value unless there is a histogram.
+    pub sample: Sample,
+    /// The native histogram.
+    pub histogram: Option<&'a Histogram>,
+    /// The start timestamp. Version 1 has no place for it.
+    pub start: Option<Timestamp>,
+    /// The exemplars since the previous sample.
+    pub exemplars: &'a [Exemplar],
+    /// The metadata of its metric. Version 1 sends it [by itself](Encoder::add_metadata).
+    pub metadata: Option<&'a Metadata>,
+}
+
+impl<'a> Entry<'a> {
+    /// Returns the entry of a float.
+    pub const fn new(labels: &'a Labels, sample: Sample) -> Self {
+        Self {
+            labels,
+            sample,
+            histogram: None,
+            start: None,
+            exemplars: &[],
+            metadata: None,
+        }
+    }
+}
+
+/// A request under construction. In version 1, the bytes between two [lengths](Self::n_bytes) are a request, too.
+#[derive(Debug)]
+pub struct Encoder {
+    version: Version,
+    series: Vec<u8>,
+    symbols: Symbols,
+}
+
+/// The texts of a request of version 2. The empty one has the number 0.
+#[derive(Debug, Default)]
+struct Symbols {
+    numbers: HashMap<Box<str>, u32>,
+    encoded: Vec<u8>,
+}
+
+impl Symbols {
+    fn number(&mut self, text: &str) -> u64 {
+        if let Some(number) = self.numbers.get(text) {
+            return (*number).into();
+        }
+        let number = self.numbers.len() as u32;
+        self.numbers.insert(text.into(), number);
+        self.encoded.bytes(4, text.as_bytes());
+        number.into()
+    }
+
+    fn put_labels(&mut self, dst: &mut Vec<u8>, labels: &Labels) {
+        dst.nested(1, |list| {
+            for (name, value) in labels.iter() {
+                put_uvarint(list, self.number(name));
+                put_uvarint(list, self.number(value));
+            }
+        });
+    }
+}
+
+impl Encoder {
+    /// Returns an empty request with room for `n_bytes`.
+    pub fn new(version: Version, n_bytes: usize) -> Self {
+        let mut symbols = Symbols::default();
+        if version == Version::V2 {
+            symbols.number("");
+        }
+        Self {
+            version,
+            series: Vec::with_capacity(n_bytes),
+            symbols,
+        }
+    }
+
+    /// Returns the size so far.
+    pub const fn n_bytes(&self) -> usize {
+        self.symbols.encoded.len() + self.series.len()
+    }
+
+    /// Appends a series with one sample.
+    pub fn add(&mut self, entry: &Entry<'_>) {
+        let (symbols, is_v1) = (&mut self.symbols, self.version == Version::V1);
+        let [series, histograms, exemplars] = if is_v1 { [1, 4, 3] } else { [5, 3, 4] };
+        let start = entry.start.filter(|_| !is_v1);
+        self.series.nested(series, |dst| {
+            let mut put_labels = |dst: &mut Vec<u8>, labels| {
+                if is_v1 {
+                    dst.labels(labels)
+                } else {
+                    symbols.put_labels(dst, labels)
+                }
+            };
+            put_labels(dst, entry.labels);
+            match entry.histogram {
+                Some(native) => dst.nested(histograms, |dst| {
+                    histogram::write(dst, entry.sample.at, native);
+                    start.into_iter().for_each(|start| dst.time(17, start));
+                }),
+                None => dst.nested(2, |dst| {
+                    dst.sample(entry.sample);
+                    start.into_iter().for_each(|start| dst.time(3, start));
+                }),
+            }
+            for exemplar in entry.exemplars {
+                dst.nested(exemplars, |dst| {
+                    put_labels(dst, &exemplar.labels);
+                    dst.double(2, exemplar.value);
+                    dst.time(3, exemplar.at);
+                });
+            }
+            if let Some(metadata) = entry.metadata.filter(|_| !is_v1) {
+                dst.nested(5, |dst| {
+                    dst.varint(1, type_number(metadata));
+                    dst.varint(3, symbols.number(&metadata.help));
+                    dst.varint(4, symbols.number(&metadata.unit));
+                });
+            }
+        });
+    }
+
+    /// Appends the metadata of a metric to a request of version 1.
+    pub fn add_metadata(&mut self, metric: &str, metadata: &Metadata) {
+        if self.version == Version::V1 {
+            self.series.nested(3, |dst| {
+                dst.varint(1, type_number(metadata));
+                dst.bytes(2, metric.as_bytes());
+                dst.bytes(4, metadata.help.as_bytes());
+                dst.bytes(5, metadata.unit.as_bytes());
+            });
+        }
+    }
+
+    /// Returns the message, which is not [compressed](compress) yet.
+    pub fn finish(self) -> Vec<u8> {
+        match self.version {
+            Version::V1 => self.series,
+            Version::V2 => [self.symbols.encoded, self.series].concat(),
+        }
+    }
+}
+
+fn type_number(metadata: &Metadata) -> u64 {
+    let index = MetricType::ALL
+        .iter()
+        .position(|kind| *kind == metadata.metric_type);
+    index.unwrap_or(0) as u64
+}
+
+/// Compresses a message with the block format of Snappy.
+///
+/// # Panics
+/// If it has more than 3 GiB.
+pub fn compress(message: &[u8]) -> Vec<u8> {
+    snap::raw::Encoder::new()
+        .compress_vec(message)
+        .expect("callers limit the size")
+}
