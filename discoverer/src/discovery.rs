@@ -16,6 +16,7 @@ mod http;
 pub(crate) mod kube;
 mod metrics;
 mod once;
+mod polled;
 mod provider;
 mod publisher;
 mod refresh;

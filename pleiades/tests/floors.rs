@@ -31,6 +31,7 @@ const HEAVY: &[(&str, &[&str])] = &[
     ("consistent_hash", &["hashring"]),
     ("serde-saphyr", &["config", "operator"]),
     ("rcgen", &["pki"]),
+    ("reqsign-aws-v4", &["fetch"]),
     ("opentelemetry", &["runtime"]),
 ];
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use model::{Millis, NameValidation, RelabelRule};
 
 use crate::{
-    Discovery, Error, HttpClient,
+    Auth, Discovery, Error, HttpClient,
     decode::{Decode, Fields},
     discovery::check_static_addresses,
     http::HttpFields,
@@ -36,8 +36,6 @@ pub struct Alertmanagers {
     pub discovery: Vec<Discovery>,
     /// The settings of the HTTP client.
     pub http: HttpClient,
-    /// Whether requests are signed for AWS.
-    pub sigv4: bool,
     /// Relabeling rules for the discovered Alertmanagers.
     pub relabel: Vec<RelabelRule>,
     /// Relabeling rules for the alerts that these Alertmanagers receive.
@@ -107,23 +105,24 @@ impl Decode for AlertmanagersFields {
         let relabel: Rules = fields.or_default("relabel_configs")?;
         let alert_relabel: Rules = fields.or_default("alert_relabel_configs")?;
         fields.get::<ApiVersion>("api_version")?;
+        let sigv4 = fields.get("sigv4")?.map(Auth::Aws);
         let rest = Alertmanagers {
             scheme: fields.or("scheme", "http".to_owned())?,
             path_prefix: fields.or_default("path_prefix")?,
             timeout: fields.or("timeout", Millis::from_seconds(10))?,
             discovery: Discovery::take(&mut fields)?,
-            sigv4: fields.node("sigv4").is_some_and(|node| !node.is_null()),
             http: HttpClient::default(),
             relabel: Vec::new(),
             alert_relabel: Vec::new(),
         };
         fields.finish()?;
-        if rest.sigv4 && !http.auths().is_empty() {
+        if sigv4.is_some() && !http.auths().is_empty() {
             return Err(fields.invalid(
                 "at most one of basic_auth, authorization, oauth2, & sigv4 must be configured",
             ));
         }
-        let http = http.validate().map_err(|message| fields.invalid(message))?;
+        let mut http = http.validate().map_err(|message| fields.invalid(message))?;
+        http.auth = sigv4.unwrap_or(http.auth);
         relabel.reject_null(&fields, "Alertmanager target relabeling rule")?;
         if relabel.is_empty() {
             check_static_addresses(&rest.discovery).map_err(|message| fields.invalid(message))?;

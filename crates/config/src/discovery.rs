@@ -3,14 +3,16 @@ mod consul;
 mod dns;
 mod docker;
 mod http;
+mod polled;
 mod target_file;
 mod unsupported;
 
 pub use self::{
     consul::ConsulDiscovery,
     dns::{DnsDiscovery, DnsRecord},
-    docker::{DockerDiscovery, DockerFilter},
+    docker::{ApiFilter, DockerDiscovery},
     http::HttpDiscovery,
+    polled::{Platform, PolledDiscovery},
     target_file::{JsonGroups, TargetFileError, read_target_file},
 };
 
@@ -54,9 +56,11 @@ pub enum Discovery {
     Consul(Box<ConsulDiscovery>),
     /// Containers of a Docker daemon.
     Docker(Box<DockerDiscovery>),
+    /// Machines or services of Azure, Docker Swarm, EC2, GCE or Nomad.
+    Polled(Box<PolledDiscovery>),
     /// A mechanism of Prometheus that Pleiades does not support.
     Unsupported {
-        /// The name of the field, such as `nomad_sd_configs`.
+        /// The name of the field, such as `linode_sd_configs`.
         field: String,
         /// The line of the field, counted from 1.
         line: usize,
@@ -80,14 +84,18 @@ impl FileDiscovery {
     }
 }
 
-/// The supported mechanisms, besides static targets.
+/// The supported mechanisms, besides static targets and [`polled::MECHANISMS`].
 const SUPPORTED: [&str; 6] = ["file", "kubernetes", "http", "dns", "consul", "docker"];
 
 /// Returns whether `field` is a service discovery field of Prometheus.
 fn is_mechanism(field: &str) -> bool {
     let mechanism = field.strip_suffix("_sd_configs");
     field == "static_configs"
-        || mechanism.is_some_and(|name| SUPPORTED.contains(&name) || unsupported::is_known(name))
+        || mechanism.is_some_and(|name| {
+            SUPPORTED.contains(&name)
+                || polled::MECHANISMS.contains(&name)
+                || unsupported::is_known(name)
+        })
 }
 
 impl Discovery {
@@ -101,6 +109,7 @@ impl Discovery {
             let sections = fields
                 .defer_errors(sections(field, node))?
                 .unwrap_or_default();
+            let name = field.trim_end_matches("_sd_configs");
             match field {
                 "static_configs" => {
                     let mut groups: Vec<TargetGroup> = decode_sections(fields, sections, identity)?;
@@ -123,8 +132,17 @@ impl Discovery {
                 "docker_sd_configs" => {
                     found.extend(decode_sections(fields, sections, Self::Docker)?)
                 }
+                _ if polled::MECHANISMS.contains(&name) => {
+                    for section in sections {
+                        found.extend(
+                            fields
+                                .defer_errors(PolledDiscovery::decode(name, section))?
+                                .map(Box::new)
+                                .map(Self::Polled),
+                        );
+                    }
+                }
                 _ => {
-                    let name = field.trim_end_matches("_sd_configs");
                     for section in sections {
                         fields.defer_errors(unsupported::check(name, section))?;
                         found.push(Self::Unsupported {
@@ -148,6 +166,7 @@ impl Discovery {
             Self::Http(http) => http.http.resolve_paths(directory),
             Self::Consul(consul) => consul.http.resolve_paths(directory),
             Self::Docker(docker) => docker.http.resolve_paths(directory),
+            Self::Polled(polled) => polled.http.resolve_paths(directory),
             Self::Static(_) | Self::Dns(_) | Self::Unsupported { .. } => {}
         }
     }
@@ -159,6 +178,7 @@ impl Discovery {
             Self::Http(http) => Some(&http.http),
             Self::Consul(consul) => Some(&consul.http),
             Self::Docker(docker) => Some(&docker.http),
+            Self::Polled(polled) => Some(&polled.http),
             Self::Static(_) | Self::File(_) | Self::Dns(_) | Self::Unsupported { .. } => None,
         }
     }

@@ -5,6 +5,7 @@
 //! Source: `config/http_config.go` in prometheus/common.
 mod auth;
 mod claims;
+mod cloud;
 mod header;
 mod proxy;
 mod tls;
@@ -15,6 +16,7 @@ use std::{collections::BTreeMap, path::Path};
 pub use auth::{Auth, Grant, JwtBearer, OAuth2, SecretSource, SignatureAlgorithm};
 use auth::{Authorization, BasicAuth, OAuth2Fields};
 pub use claims::JwtClaims;
+pub use cloud::{AwsAuth, AzureAuth, AzureCloud, AzureIdentity, GoogleAuth};
 pub use header::Header;
 use header::canonical;
 pub(crate) use header::is_reserved;
@@ -209,7 +211,7 @@ impl HttpClient {
     pub(crate) fn resolve_paths(&mut self, directory: &Path) {
         self.tls.resolve_paths(directory);
         match &mut self.auth {
-            Auth::None => {}
+            Auth::None | Auth::Aws(_) | Auth::Azure(_) | Auth::Google(_) => {}
             Auth::Basic { username, password } => {
                 username.resolve_paths(directory);
                 password.resolve_paths(directory);

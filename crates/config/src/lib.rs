@@ -39,15 +39,16 @@ mod tracing;
 mod web;
 mod yaml;
 
+pub use self::remote::{MetadataConfig, QueueConfig, RemoteRead, RemoteWrite};
 pub use alerting::{Alerting, Alertmanagers};
 pub use bundle::{Bundle, LoadError, Loader, ParseContext};
 pub use check::{
     CheckDepth, CheckOptions, Line, Report, check_config, check_rules, check_rules_text,
 };
 pub use discovery::{
-    ConsulDiscovery, Discovery, DnsDiscovery, DnsRecord, DockerDiscovery, DockerFilter,
-    FileDiscovery, HttpDiscovery, JsonGroups, TargetFileError, TargetGroup, parse_target_groups,
-    read_target_file,
+    ApiFilter, ConsulDiscovery, Discovery, DnsDiscovery, DnsRecord, DockerDiscovery, FileDiscovery,
+    HttpDiscovery, JsonGroups, Platform, PolledDiscovery, TargetFileError, TargetGroup,
+    parse_target_groups, read_target_file,
 };
 pub use error::{Error, FieldError, UnreadDocument};
 pub use exposition::EscapingScheme as Escaping;
@@ -56,15 +57,15 @@ pub use generated::{
 };
 pub use global::{Global, Limits};
 pub use http::{
-    Auth, Grant, Header, HttpClient, JwtBearer, JwtClaims, OAuth2, Pem, Proxy, SecretSource,
-    SignatureAlgorithm, TlsConfig, TlsVersion,
+    Auth, AwsAuth, AzureAuth, AzureCloud, AzureIdentity, GoogleAuth, Grant, Header, HttpClient,
+    JwtBearer, JwtClaims, OAuth2, Pem, Proxy, SecretSource, SignatureAlgorithm, TlsConfig,
+    TlsVersion,
 };
 pub use kubernetes::{
     AttachMetadata, KubernetesDiscovery, KubernetesRole, Namespaces, ObjectSelector,
 };
 pub use main_file::{Config, NotSupported, UnsupportedDiscovery};
 pub use otlp::{Otlp, PromotedAttributes, TranslationStrategy};
-pub use remote::{MetadataConfig, QueueConfig, RemoteRead, RemoteWrite, WriteMessage};
 pub use resolve::{
     AlertmanagerUrls, DescribedTarget, DroppedTarget, ResolvedTargets, TargetError,
     alertmanager_urls, describe_targets, targets,

@@ -154,9 +154,7 @@ impl Config {
 
     /// Returns the parts that are valid but have no effect, because Pleiades does not have their feature yet.
     pub fn without_effect(&self) -> Vec<&'static str> {
-        let signs = self.alerting.alertmanagers.iter().any(|all| all.sigv4);
         let parts = [
-            ("remote_write", !self.remote_write.is_empty()),
             ("remote_read", !self.remote_read.is_empty()),
             ("otlp", self.otlp != Otlp::default()),
             ("tracing", self.tracing.is_some()),
@@ -164,7 +162,6 @@ impl Config {
                 "global.query_log_file",
                 !self.global.query_log_file.is_empty(),
             ),
-            ("alerting.alertmanagers.sigv4", signs),
         ];
         let present = parts.into_iter().filter(|(_, is_present)| *is_present);
         present.map(|(part, _)| part).collect()
@@ -209,7 +206,7 @@ impl Config {
 pub struct UnsupportedDiscovery {
     /// The section that contains it, such as `scrape job "node"`.
     pub owner: String,
-    /// The name of the field, such as `nomad_sd_configs`.
+    /// The name of the field, such as `linode_sd_configs`.
     pub field: String,
     /// The line of the field in its file, counted from 1.
     pub line: usize,

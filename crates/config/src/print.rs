@@ -13,8 +13,9 @@ use crate::{
 const SECRET: &str = "<secret>";
 
 /// The fields that contain secrets in any section.
-const SECRETS: [&str; 19] = [
+const SECRETS: [&str; 20] = [
     "password",
+    "certificate_password",
     "credentials",
     "bearer_token",
     "client_secret",

@@ -3,10 +3,11 @@
 //! Source: `RemoteWriteConfig` and `RemoteReadConfig` in Prometheus, `config/config.go`.
 use std::{collections::BTreeMap, path::Path};
 
+use ::remote::Version;
 use model::{Millis, NameValidation, RelabelRule, quote::quote};
 
 use crate::{
-    Error, HttpClient,
+    Auth, Error, HttpClient,
     decode::{Decode, Fields, StringMap},
     http::{HttpFields, Url, is_reserved},
     relabel::Rules,
@@ -33,23 +34,13 @@ pub struct RemoteWrite {
     /// Whether requests are distributed over all addresses of the host.
     pub round_robin_dns: bool,
     /// The version of the protocol.
-    pub message: WriteMessage,
+    pub message: Version,
     /// The settings of the HTTP client.
     pub http: HttpClient,
     /// The settings of the send queue.
     pub queue: QueueConfig,
     /// The settings for sending metadata.
     pub metadata: MetadataConfig,
-}
-
-/// A message of the remote write protocol, which determines its version.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum WriteMessage {
-    /// `prometheus.WriteRequest`
-    #[default]
-    V1,
-    /// `io.prometheus.write.v2.Request`
-    V2,
 }
 
 /// The settings of a send queue.
@@ -182,11 +173,16 @@ impl Decode for RemoteWriteFields {
         for way in ways.iter_mut().filter(|way| **way == "bearer_token") {
             *way = "authorization";
         }
-        for way in ["sigv4", "azuread", "google_iam"] {
-            if fields.node(way).is_some_and(|node| !node.is_null()) {
-                ways.push(way);
-            }
-        }
+        let cloud = [
+            ("sigv4", fields.get("sigv4")?.map(Auth::Aws)),
+            ("azuread", fields.get("azuread")?.map(Auth::Azure)),
+            ("google_iam", fields.get("google_iam")?.map(Auth::Google)),
+        ];
+        ways.extend(
+            cloud
+                .iter()
+                .filter_map(|(way, auth)| auth.as_ref().map(|_| *way)),
+        );
         let rest = RemoteWrite {
             url: String::new(),
             name: fields.or_default("name")?,
@@ -196,7 +192,7 @@ impl Decode for RemoteWriteFields {
             send_exemplars: fields.or_default("send_exemplars")?,
             send_native_histograms: fields.or_default("send_native_histograms")?,
             round_robin_dns: fields.or_default("round_robin_dns")?,
-            message: WriteMessage::default(),
+            message: Version::default(),
             http: HttpClient::default(),
             queue,
             metadata: fields.or("metadata_config", MetadataConfig::default())?,
@@ -207,15 +203,16 @@ impl Decode for RemoteWriteFields {
         relabel.reject_null(&fields, "relabeling rule in remote write config")?;
         check_headers(&rest.headers).map_err(invalid)?;
         let message = match message.as_str() {
-            "" | "prometheus.WriteRequest" => WriteMessage::V1,
-            "io.prometheus.write.v2.Request" => WriteMessage::V2,
-            other => {
-                return Err(invalid(format!(
-                    "invalid protobuf_message value: unknown type for remote write protobuf message {other}, supported: prometheus.WriteRequest, io.prometheus.write.v2.Request"
-                )));
-            }
+            "" => Version::V1,
+            name => name
+                .parse()
+                .map_err(|error| invalid(format!("invalid protobuf_message value: {error}")))?,
         };
-        let http = http.validate().map_err(invalid)?;
+        let mut http = http.validate().map_err(invalid)?;
+        http.auth = cloud
+            .into_iter()
+            .find_map(|(_, auth)| auth)
+            .unwrap_or(http.auth);
         rest.queue
             .validate()
             .map_err(|message| invalid(message.to_owned()))?;

@@ -12,6 +12,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     body::Body,
+    cloud::CloudAuth,
     credentials::{Credentials, is_sensitive},
     error::{DEADLINE, FetchError},
     location::{self, basic, is_same_site, login, redirect_target, without_login},
@@ -20,6 +21,9 @@ use super::{
 
 /// The maximum number of redirects, as in Go.
 const MAX_REDIRECTS: usize = 10;
+/// How much of a response is kept if it only describes an error.
+const MAX_ERROR_BYTES: usize = 1024;
+const USER_AGENT: &str = concat!("Pleiades/", env!("CARGO_PKG_VERSION"));
 
 /// A request and its limits.
 #[derive(Clone, Debug)]
@@ -44,12 +48,32 @@ impl Request {
             body_limit: u64::MAX,
         }
     }
+
+    /// Sets the `User-Agent` of Pleiades, and those of `headers` that HTTP can carry.
+    #[must_use]
+    pub fn with_headers(
+        mut self,
+        headers: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
+    ) -> Self {
+        self.headers
+            .entry(header::USER_AGENT)
+            .or_insert(HeaderValue::from_static(USER_AGENT));
+        for (name, value) in headers {
+            if let (Ok(name), Ok(value)) = (
+                header::HeaderName::try_from(name.as_ref()),
+                value.as_ref().trim().parse(),
+            ) {
+                self.headers.insert(name, value);
+            }
+        }
+        self
+    }
 }
 
 /// A response with its whole body.
 #[derive(Debug)]
 pub struct Response {
-    /// The status, which is 200 except for [`Client::call`].
+    /// The status.
     pub status: StatusCode,
     /// The decoded body.
     pub body: Vec<u8>,
@@ -58,6 +82,16 @@ pub struct Response {
 }
 
 impl Response {
+    /// Returns the status and the beginning of the body, as the text of an error.
+    pub fn error(&self) -> String {
+        let text = String::from_utf8_lossy(&self.body[..self.body.len().min(MAX_ERROR_BYTES)]);
+        format!(
+            "server returned HTTP status {}: {}",
+            self.status,
+            text.trim().replace(char::is_control, " ")
+        )
+    }
+
     /// Returns the value of a header if it is valid text.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name)?.to_str().ok()
@@ -68,6 +102,7 @@ impl Response {
 pub struct Client {
     transport: Transport,
     credentials: Credentials,
+    cloud: Option<CloudAuth>,
     follow_redirects: bool,
     offload: Offload,
 }
@@ -78,6 +113,7 @@ impl Client {
         Self {
             transport: Transport::new(&settings, components),
             follow_redirects: settings.follow_redirects,
+            cloud: CloudAuth::new(&settings, components),
             credentials: Credentials::new(settings, components),
             offload: components.offload,
         }
@@ -120,18 +156,70 @@ impl Client {
         request: &Request,
         form: Option<String>,
     ) -> Result<Response, FetchError> {
-        let deadline = Instant::now() + request.timeout;
         let form = form.map(|form| ("application/x-www-form-urlencoded", form.into()));
-        let response = self.send_until(deadline, request, form).await?;
+        self.exchange(request, form, None).await
+    }
+
+    /// Sends a POST request. Returns the response whatever its status is, with no more of its body than an error needs.
+    ///
+    /// # Errors
+    /// [`FetchError`] if there is no response.
+    pub async fn submit(
+        &self,
+        request: &Request,
+        content_type: &'static str,
+        body: Bytes,
+    ) -> Result<Response, FetchError> {
+        let deadline = Instant::now() + request.timeout;
+        let (head, mut wire) = self
+            .send_until(deadline, request, Some((content_type, body)))
+            .await?
+            .into_parts();
+        let mut body = Vec::new();
+        while body.len() < MAX_ERROR_BYTES
+            && let Ok(Some(Ok(frame))) = timeout_at(deadline, wire.frame()).await
+        {
+            body.extend(frame.into_data().unwrap_or_default());
+        }
+        Ok(Response {
+            status: head.status,
+            body,
+            headers: head.headers,
+        })
+    }
+
+    /// Sends a GET request, or a POST request with `content`. Returns the response whatever its status is, and counts it in `memory`.
+    ///
+    /// # Errors
+    /// [`FetchError`] if there is no response with a valid body.
+    pub async fn exchange(
+        &self,
+        request: &Request,
+        content: Option<(&'static str, Bytes)>,
+        memory: Option<&RequestMemory>,
+    ) -> Result<Response, FetchError> {
+        let deadline = Instant::now() + request.timeout;
+        let response = self.send_until(deadline, request, content).await?;
         read_until(
             deadline,
             response,
             request.body_limit,
             Vec::new(),
-            None,
+            memory,
             self.offload,
         )
         .await
+    }
+
+    /// Returns the region for which requests to AWS are signed.
+    ///
+    /// # Errors
+    /// If neither the settings nor the environment name one.
+    pub async fn aws_region(&self) -> Result<&str, String> {
+        match &self.cloud {
+            Some(CloudAuth::Aws(signer)) => signer.region().await,
+            _ => Err("requests are not signed for AWS".to_owned()),
+        }
     }
 
     /// Sends a POST request with `body`, a JSON document. The body of the response is ignored.
@@ -236,6 +324,11 @@ impl Client {
                 .or_insert_with(|| basic(&user, &password));
         }
         self.credentials.add(&mut headers, uri, is_trusted).await?;
+        if let Some(cloud) = self.cloud.as_ref().filter(|_| is_trusted) {
+            // Scrapes should not have room for this future.
+            let added = Box::pin(cloud.add(&mut headers, uri, request)).await;
+            added.map_err(|reason| FetchError::get(uri, reason))?;
+        }
         let message = || {
             let mut message = http::Request::new(Full::from(request.body().clone()));
             *message.method_mut() = request.method().clone();

@@ -25,7 +25,7 @@ impl Credentials {
             Auth::OAuth2(oauth2) => {
                 Some(Box::new(TokenSource::new((**oauth2).clone(), components)))
             }
-            Auth::None | Auth::Basic { .. } | Auth::Authorization { .. } => None,
+            _ => None,
         };
         let offload = components.offload;
         Self {

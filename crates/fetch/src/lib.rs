@@ -5,12 +5,14 @@
 
 mod body;
 mod client;
+mod cloud;
 mod connect;
 mod credentials;
 mod error;
 mod location;
 mod oauth2;
 mod proxy;
+mod round_robin;
 mod secret;
 mod tls;
 mod transport;
@@ -22,4 +24,5 @@ pub use error::FetchError;
 pub use location::without_password;
 pub use oauth2::{KeyError, TokenError};
 pub use proxy::proxy_from_environment;
+pub use round_robin::RoundRobin;
 pub use tls::check_tls;

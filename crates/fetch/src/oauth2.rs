@@ -1,6 +1,6 @@
 //! Access tokens of OAuth 2.0, obtained with client credentials or a signed JWT and cached until shortly before they
 //! expire.
-mod assertion;
+pub(crate) mod assertion;
 mod response;
 
 use std::time::Duration;
@@ -76,9 +76,9 @@ enum AuthStyle {
 }
 
 #[derive(Clone)]
-struct Token {
+pub(crate) struct Token {
     /// The value of the `Authorization` header.
-    header: String,
+    pub(crate) header: String,
     expires: Option<Instant>,
 }
 
@@ -110,7 +110,7 @@ impl TokenSource {
         let mut state = self.state.lock().await;
         if let Some((token, obtained_with)) = &state.last
             && *obtained_with == secret
-            && token.expires.is_none_or(|at| Instant::now() < at)
+            && token.is_valid()
         {
             return Ok(token.header.clone());
         }
@@ -137,7 +137,7 @@ impl TokenSource {
         };
         let mut rejected = None;
         for style in styles {
-            match self.fetch(self.credentials_request(secret, *style)?).await {
+            match Token::fetch(&self.client, self.credentials_request(secret, *style)?).await {
                 Ok(token) => {
                     *auth_style = Some(*style);
                     return Ok(token);
@@ -183,7 +183,7 @@ impl TokenSource {
             ("assertion", &assertion),
         ];
         let request = http::Request::post(&self.settings.token_url);
-        self.fetch(self.token_request(request, form)?).await
+        Token::fetch(&self.client, self.token_request(request, form)?).await
     }
 
     /// Builds a token request with `fields`, the scopes and `endpoint_params`.
@@ -211,17 +211,22 @@ impl TokenSource {
             .body(Bytes::from(form.finish()));
         request.map_err(|e| TokenError::Fetch(e.to_string()))
     }
+}
 
-    async fn fetch(&self, request: http::Request<Bytes>) -> Result<Token, TokenError> {
+impl Token {
+    pub(crate) fn is_valid(&self) -> bool {
+        self.expires.is_none_or(|at| Instant::now() < at)
+    }
+
+    pub(crate) async fn fetch(
+        client: &Client,
+        request: http::Request<Bytes>,
+    ) -> Result<Self, TokenError> {
         let requested_at = Instant::now();
-        let response = self
-            .client
-            .send(request)
-            .await
-            .map_err(|error| match error {
-                FetchError::Get { url, reason } => FetchError::Post { url, reason },
-                other => other,
-            });
+        let response = client.send(request).await.map_err(|error| match error {
+            FetchError::Get { url, reason } => FetchError::Post { url, reason },
+            other => other,
+        });
         let response = response.map_err(|error| TokenError::Fetch(error.to_string()))?;
         let status = response.status();
         let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES)
@@ -242,7 +247,7 @@ impl TokenSource {
             ));
         }
         let lifetime = response.lifetime;
-        Ok(Token {
+        Ok(Self {
             header: response.header(),
             expires: lifetime.map(|lifetime| requested_at + lifetime.saturating_sub(MARGIN)),
         })
@@ -250,7 +255,7 @@ impl TokenSource {
 }
 
 /// Returns a random UUID.
-fn random_uuid() -> Result<String, TokenError> {
+pub(crate) fn random_uuid() -> Result<String, TokenError> {
     let mut bytes = [0; 16];
     let random = rustls::crypto::ring::default_provider().secure_random;
     let result = random.fill(&mut bytes);

@@ -31,7 +31,7 @@ pub(crate) fn read_pem(pem: &Pem) -> io::Result<Vec<u8>> {
 }
 
 /// Returns the content of a file without surrounding white space. The error contains the path.
-fn read_file(path: &str) -> io::Result<Vec<u8>> {
+pub(crate) fn read_file(path: &str) -> io::Result<Vec<u8>> {
     match std::fs::read(path) {
         Ok(bytes) => Ok(str::from_utf8(&bytes)
             .map_or(bytes.trim_ascii(), |text| text.trim().as_bytes())

@@ -22,6 +22,13 @@ pub(crate) enum ApiError {
     Fetch(FetchError),
     #[error("parse the response")]
     Json(#[from] serde_json::Error),
+    #[error("parse the response")]
+    Xml(#[from] quick_xml::DeError),
+    /// The status, and the server's explanation.
+    #[error("{1}")]
+    Refused(http::StatusCode, String),
+    #[error("{0}")]
+    Invalid(String),
     #[error("the response needs more than {} MiB of memory, or more than --memory.limit leaves; split its targets among several sections, or raise the limit", MAX_BYTES >> 20)]
     TooLarge,
 }
@@ -44,10 +51,20 @@ pub(super) fn request(url: String, timeout: Duration) -> Request {
     request
 }
 
+/// Encodes the pairs with a value as a query or a form.
+pub(super) fn query(pairs: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> String {
+    let pairs = pairs
+        .into_iter()
+        .filter(|(_, value)| !value.as_ref().is_empty());
+    url::form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(pairs)
+        .finish()
+}
+
 /// The client of the server of one discovery section.
 pub(super) struct ApiClient {
-    client: Client,
-    memory: Arc<MemoryLimits>,
+    pub(super) client: Client,
+    pub(super) memory: Arc<MemoryLimits>,
     offload: Offload,
 }
 
@@ -81,6 +98,26 @@ impl ApiClient {
         }
     }
 
+    /// Sends a GET request, or a POST request with a `form`, to a server that explains its errors.
+    pub(super) async fn call(
+        &self,
+        request: &Request,
+        form: Option<String>,
+    ) -> Result<ApiResponse, ApiError> {
+        let (memory, offload) = (self.memory.new_request(), self.offload);
+        let content = form.map(|form| ("application/x-www-form-urlencoded", form.into()));
+        match self.client.exchange(request, content, Some(&memory)).await {
+            Ok(response) if response.status.is_success() => Ok(ApiResponse {
+                response,
+                memory,
+                offload,
+            }),
+            Ok(response) => Err(ApiError::Refused(response.status, response.error())),
+            Err(FetchError::Body(BodyError::TooMuchMemory)) => Err(ApiError::TooLarge),
+            Err(error) => Err(ApiError::Fetch(error)),
+        }
+    }
+
     /// Reserves the memory that `groups` take once each target has the labels of its group.
     pub(super) fn admit(&self, groups: &[TargetGroup]) -> Result<RequestMemory, ApiError> {
         let n_bytes = groups.iter().map(size::of_group).sum();
@@ -94,6 +131,21 @@ impl ApiResponse {
     /// Returns the value of a header, or an empty string.
     pub(super) fn header(&self, name: &str) -> &str {
         self.response.header(name).unwrap_or_default()
+    }
+
+    /// Like [`Self::parse`], for XML whose lists consist of `item`s.
+    pub(super) async fn parse_xml<T: DeserializeOwned + Send + 'static>(
+        self,
+    ) -> Result<T, ApiError> {
+        let (body, memory) = (self.response.body, self.memory);
+        let parse = move || {
+            let n_items = body.windows(4).filter(|text| text == b"item").count();
+            memory
+                .reserve(body.len() + n_items * BYTES_PER_OBJECT)
+                .map_err(|_| ApiError::TooLarge)?;
+            Ok(quick_xml::de::from_reader(&body[..])?)
+        };
+        self.offload.run(parse).await
     }
 
     /// Parses the body off the reactor.

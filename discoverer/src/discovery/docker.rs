@@ -103,18 +103,7 @@ struct Network {
 
 impl Daemon {
     fn new(discovery: DockerDiscovery, mut components: Components) -> Self {
-        let (scheme, rest) = discovery.host.split_once("://").unwrap_or_default();
-        let rest = rest.trim_end_matches('/');
-        let base = match scheme {
-            "unix" => {
-                let path = format!("/{}", rest.trim_start_matches('/'));
-                components.network = Arc::new(UnixSocket::new(path));
-                "http://localhost".to_owned()
-            }
-            "tcp" if discovery.http.tls == config::TlsConfig::default() => format!("http://{rest}"),
-            "tcp" => format!("https://{rest}"),
-            _ => format!("{scheme}://{rest}"),
-        };
+        let base = base_url(&discovery.host, &discovery.http, &mut components);
         Self {
             client: ApiClient::new(discovery.http.clone(), &components),
             base,
@@ -133,26 +122,14 @@ impl Daemon {
         parsed.map_err(|source| RefreshError::Api { attempt, source })
     }
 
-    /// Returns the path that lists the containers that match the filters.
-    fn containers(&self) -> String {
-        let mut filters: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
-        for filter in &self.discovery.filters {
-            let values = filters.entry(&filter.name).or_default();
-            values.extend(filter.values.iter().map(|value| (value.as_str(), true)));
-        }
-        if filters.is_empty() {
-            return "/containers/json".to_owned();
-        }
-        let json = serde_json::to_string(&filters).expect("texts are JSON");
-        let query = url::form_urlencoded::Serializer::new(String::new())
-            .append_pair("filters", &json)
-            .finish();
-        format!("/containers/json?{query}")
-    }
-
     async fn groups(&self) -> Result<Vec<TargetGroup>, RefreshError> {
         let attempt = "error while listing containers";
-        let containers: Vec<Container> = self.get(&self.containers(), attempt).await?;
+        let containers: Vec<Container> = self
+            .get(
+                &filtered("/containers/json", &self.discovery.filters),
+                attempt,
+            )
+            .await?;
         let attempt = "error while computing network labels";
         let networks: Vec<Network> = self.get("/networks", attempt).await?;
         let groups = vec![TargetGroup {
@@ -163,6 +140,42 @@ impl Daemon {
         self.client.admit(&groups)?;
         Ok(groups)
     }
+}
+
+/// Returns the URL of the API at `host`. For a socket, replaces the network of `components`.
+pub(super) fn base_url(
+    host: &str,
+    http: &config::HttpClient,
+    components: &mut Components,
+) -> String {
+    let (scheme, rest) = host.split_once("://").unwrap_or_default();
+    let rest = rest.trim_end_matches('/');
+    match scheme {
+        "unix" => {
+            let path = format!("/{}", rest.trim_start_matches('/'));
+            components.network = Arc::new(UnixSocket::new(path));
+            "http://localhost".to_owned()
+        }
+        "tcp" if http.tls == config::TlsConfig::default() => format!("http://{rest}"),
+        "tcp" => format!("https://{rest}"),
+        _ => format!("{scheme}://{rest}"),
+    }
+}
+
+/// Returns the path that lists those objects at `path` which match `filters`.
+pub(super) fn filtered(path: &str, filters: &[config::ApiFilter]) -> String {
+    let mut by_name: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
+    for filter in filters {
+        by_name
+            .entry(&filter.name)
+            .or_default()
+            .extend(filter.values.iter().map(|value| (value.as_str(), true)));
+    }
+    if by_name.is_empty() {
+        return path.to_owned();
+    }
+    let json = serde_json::to_string(&by_name).expect("texts are JSON");
+    format!("{path}?{}", api_client::query([("filters", json)]))
 }
 
 fn targets(
@@ -276,7 +289,7 @@ fn meta(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use axum::{Router, extract::Query, routing::get};
-    use config::{DockerFilter, HttpClient};
+    use config::{ApiFilter, HttpClient};
     use expect_test::expect;
     use model::Millis;
 
@@ -318,7 +331,7 @@ mod tests {
         let discovery = DockerDiscovery {
             host: format!("unix://{}", socket.display()),
             port: 9,
-            filters: vec![DockerFilter {
+            filters: vec![ApiFilter {
                 name: "status".to_owned(),
                 values: vec!["running".to_owned()],
             }],

@@ -10,7 +10,7 @@ use runtime::Components;
 use tokio::sync::{Notify, watch};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Groups, Metrics, Publisher, consul, dns, docker, file, http, kube};
+use super::{Groups, Metrics, Publisher, consul, dns, docker, file, http, kube, polled};
 
 /// The running providers, which stop when this is dropped.
 pub(crate) struct Providers {
@@ -76,6 +76,7 @@ impl Providers {
             Discovery::Dns(names) => Some(dns::run(names, offload, publisher).boxed()),
             Discovery::Consul(agent) => Some(consul::run(*agent, components, publisher).boxed()),
             Discovery::Docker(daemon) => Some(docker::run(*daemon, components, publisher).boxed()),
+            Discovery::Polled(api) => Some(polled::run(*api, components, publisher).boxed()),
             Discovery::Unsupported { .. } => {
                 publisher.publish(Vec::new());
                 None

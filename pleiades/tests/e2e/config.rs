@@ -121,11 +121,11 @@ async fn unsupported_service_discovery_is_an_error_unless_it_is_skipped() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("prometheus.yml");
     let pages = Pages::start().await;
-    let config = pages.config(1, "1s") + "  nomad_sd_configs: [{server: 'a:1'}]\n";
+    let config = pages.config(1, "1s") + "  linode_sd_configs: [{}]\n";
     fs::write(&path, &config).unwrap();
     let line = config.lines().count();
     let expected =
-        format!("line {line}: nomad_sd_configs of scrape job \"pages\" is not supported");
+        format!("line {line}: linode_sd_configs of scrape job \"pages\" is not supported");
     let address = free_address();
     let mut args = all(dir.path(), &path, &address);
     let output = pleiades(&borrowed(&args)).await;

@@ -45,7 +45,7 @@ const CONFIG: &str = "\
   relabel_configs:
   - {action: hashmod, source_labels: [job], modulus: 2, target_label: shard}
   - {action: keep, source_labels: [job], regex: other}
-- {job_name: skipped, ec2_sd_configs: [{region: none, endpoint: 'http://PAGES'}]}
+- {job_name: skipped, lightsail_sd_configs: [{region: none, endpoint: 'http://PAGES'}]}
 rule_files: [rules.yml]
 alerting:
   alertmanagers:

@@ -46,7 +46,7 @@ const RULES: &str = "groups: [{name: a, rules: [{record: b, expr: up}, {record: 
 
 #[test]
 fn a_valid_configuration_is_reported_with_its_rule_files() {
-    let main = "rule_files: ['*.rules']\nscrape_configs:\n- job_name: a\n  file_sd_configs: [{files: [t.yml, none.yml]}]\n  nomad_sd_configs: [{}]\n";
+    let main = "rule_files: ['*.rules']\nscrape_configs:\n- job_name: a\n  file_sd_configs: [{files: [t.yml, none.yml]}]\n  linode_sd_configs: [{}]\n";
     let files = [
         ("p.yml", main),
         ("r.rules", RULES),
@@ -58,7 +58,7 @@ fn a_valid_configuration_is_reported_with_its_rule_files() {
         expect![[r#"
         out: Checking /p.yml
         out:   WARNING: file "/none.yml" for file_sd in scrape job "a" does not exist
-        out:   WARNING: line 5: nomad_sd_configs of scrape job "a" is not supported
+        out:   WARNING: line 5: linode_sd_configs of scrape job "a" is not supported
         out:   SUCCESS: 1 rule files found
         out:  SUCCESS: /p.yml is valid prometheus config file syntax
         out: 
@@ -72,7 +72,7 @@ fn a_valid_configuration_is_reported_with_its_rule_files() {
         syntax,
         expect![[r#"
         out: Checking /p.yml
-        out:   WARNING: line 5: nomad_sd_configs of scrape job "a" is not supported
+        out:   WARNING: line 5: linode_sd_configs of scrape job "a" is not supported
         out:  SUCCESS: /p.yml is valid prometheus config file syntax
         out: 
         exit 0"#]],

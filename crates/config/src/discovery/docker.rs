@@ -18,7 +18,7 @@ pub struct DockerDiscovery {
     /// The port of containers that expose none.
     pub port: u16,
     /// Filters that select containers.
-    pub filters: Vec<DockerFilter>,
+    pub filters: Vec<ApiFilter>,
     /// The host of containers that use the host's network.
     pub host_networking_host: String,
     /// Whether only the first network of a container yields a target.
@@ -29,9 +29,9 @@ pub struct DockerDiscovery {
     pub http: HttpClient,
 }
 
-/// A filter of the Docker API.
+/// A filter of the API of Docker or EC2.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DockerFilter {
+pub struct ApiFilter {
     /// The property to filter by, such as `label` or `status`.
     pub name: String,
     /// The accepted values.
@@ -75,7 +75,7 @@ impl Decode for DockerDiscovery {
     }
 }
 
-impl Decode for DockerFilter {
+impl Decode for ApiFilter {
     const GO_TYPE: &'static str = "moby.Filter";
 
     fn decode(node: &Node) -> Result<Self, Error> {

@@ -19,19 +19,11 @@ fn own_fields(name: &str) -> Option<&'static str> {
         "aws" => {
             "role region endpoint access_key secret_key profile role_arn external_id refresh_interval port filters clusters"
         }
-        "azure" => {
-            "environment port subscription_id tenant_id client_id client_secret refresh_interval authentication_method resource_group"
-        }
         "digitalocean" => "refresh_interval port role",
-        "dockerswarm" => "host role port filters refresh_interval",
-        "ec2" => {
-            "endpoint region access_key secret_key profile role_arn external_id refresh_interval port filters"
-        }
         "ecs" | "elasticache" | "msk" => {
             "region endpoint access_key secret_key profile role_arn external_id clusters port refresh_interval request_concurrency"
         }
         "eureka" => "server refresh_interval",
-        "gce" => "project zone filter refresh_interval port tag_separator",
         "hetzner" => "refresh_interval port role label_selector",
         "ionos" => "datacenter_id refresh_interval port",
         "kuma" => "refresh_interval fetch_timeout server client_id",
@@ -41,7 +33,6 @@ fn own_fields(name: &str) -> Option<&'static str> {
         "linode" => "refresh_interval port tag_separator region",
         "marathon" => "servers refresh_interval auth_token auth_token_file",
         "nerve" | "serverset" => "servers paths timeout",
-        "nomad" => "allow_stale namespace refresh_interval region server tag_separator",
         "oci" => {
             "auth tenancy user fingerprint key_file key_passphrase key_passphrase_file region compartments port refresh_interval"
         }
@@ -72,20 +63,12 @@ fn own_fields(name: &str) -> Option<&'static str> {
 }
 
 /// The mechanisms whose sections lack the fields of an HTTP client.
-const WITHOUT_HTTP_CLIENT: &[&str] = &[
-    "gce",
-    "nerve",
-    "openstack",
-    "ovhcloud",
-    "serverset",
-    "triton",
-];
+const WITHOUT_HTTP_CLIENT: &[&str] = &["nerve", "openstack", "ovhcloud", "serverset", "triton"];
 
 /// Returns the Go package of the mechanism `name`, which errors name.
 fn package(name: &str) -> &str {
     match name {
-        "ec2" | "ecs" | "elasticache" | "lightsail" | "msk" | "rds" => "aws",
-        "dockerswarm" => "moby",
+        "ecs" | "elasticache" | "lightsail" | "msk" | "rds" => "aws",
         "kuma" => "xds",
         "nerve" | "serverset" => "zookeeper",
         name => name,

@@ -1,7 +1,7 @@
 //! Authentication of HTTP clients.
 use std::{collections::BTreeMap, path::Path};
 
-use super::{JwtClaims, Proxy, TlsConfig};
+use super::{AwsAuth, AzureAuth, GoogleAuth, JwtClaims, Proxy, TlsConfig};
 use crate::{
     Error, Secret,
     decode::{Decode, Fields, StringMap},
@@ -31,6 +31,12 @@ pub enum Auth {
     },
     /// An access token of OAuth 2.0.
     OAuth2(Box<OAuth2>),
+    /// A signature for AWS.
+    Aws(Box<AwsAuth>),
+    /// An access token of Microsoft Entra ID.
+    Azure(Box<AzureAuth>),
+    /// An access token of Google Cloud.
+    Google(GoogleAuth),
 }
 
 /// A secret or the place that it is read from.

@@ -108,7 +108,7 @@ fn each_discovery_mechanism() {
         &found("docker"),
         expect![[r#"
         [
-        Docker(DockerDiscovery {host: "tcp://docker.example:2375", port: 9100, filters: [DockerFilter {name: "status", values: ["running", "paused"]}], host_networking_host: "docker.example", match_first_network: false, refresh_interval: Millis(360000), http: default})]"#]],
+        Docker(DockerDiscovery {host: "tcp://docker.example:2375", port: 9100, filters: [ApiFilter {name: "status", values: ["running", "paused"]}], host_networking_host: "docker.example", match_first_network: false, refresh_interval: Millis(360000), http: default})]"#]],
     );
     check(
         &found("kubernetes"),

@@ -59,9 +59,19 @@ pub(super) fn assertion(
     for (name, value) in &jwt.claims.0 {
         claims[name] = value.clone();
     }
+    signed(head, claims, jwt.algorithm, pem)
+}
+
+/// Returns the JWT of `head` and `claims`, signed with the private key `pem`.
+pub(crate) fn signed(
+    head: serde_json::Value,
+    claims: serde_json::Value,
+    algorithm: SignatureAlgorithm,
+    pem: &str,
+) -> Result<String, KeyError> {
     let part = |json: serde_json::Value| URL_SAFE_NO_PAD.encode(json.to_string());
     let text = format!("{}.{}", part(head), part(claims));
-    let signature = signature(jwt.algorithm, pem, text.as_bytes())?;
+    let signature = signature(algorithm, pem, text.as_bytes())?;
     Ok(format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature)))
 }
 

@@ -13,27 +13,14 @@ pub(super) fn check(name: &str, section: &Section<'_>, auths: &[&str]) -> Result
             &["ec2", "ecs", "elasticache", "lightsail", "msk", "rds"],
             |role| format!("unknown AWS SD role {}", quote(role)),
         ),
-        "ec2" => section.filters(),
-        "azure" => azure(section),
         "digitalocean" => section.one_of("role", "droplets", &["droplets", "databases"], |role| {
             format!("unknown DigitalOcean SD role {}", quote(role))
         }),
-        "dockerswarm" => {
-            section.needs("host", "host missing")?;
-            section.needs("role", "role missing (one of: tasks, services, nodes)")?;
-            section.one_of("role", "", &["services", "nodes", "tasks"], |role| {
-                format!("invalid role {role}, expected tasks, services, or nodes")
-            })
-        }
         "eureka" => {
             section.needs("server", "eureka_sd: empty or null eureka server")?;
             let server = section.text("server");
             let valid = check_url(server).is_ok() && has_host(server);
             section.require(valid, "eureka_sd: invalid eureka server URL")
-        }
-        "gce" => {
-            section.needs("project", "GCE SD configuration requires a project")?;
-            section.needs("zone", "GCE SD configuration requires a zone")
         }
         "hetzner" => {
             section.needs("role", "role missing (one of: robot, hcloud)")?;
@@ -53,11 +40,6 @@ pub(super) fn check(name: &str, section: &Section<'_>, auths: &[&str]) -> Result
         }
         "marathon" => marathon(section, auths),
         "nerve" | "serverset" => section.zookeeper(name),
-        "nomad" => {
-            let server =
-                section.node("server").is_none() || !section.text("server").trim().is_empty();
-            section.require(server, "nomad SD configuration requires a server address")
-        }
         "oci" => oci(section),
         "openstack" => {
             section.one_of(
@@ -163,29 +145,6 @@ fn oci(section: &Section<'_>) -> Result<(), String> {
         auth => Err(format!(
             "oci_sd: unknown auth method {}, expected \"api_key\" or \"instance_principal\"", quote(auth)
         )),
-    }
-}
-
-fn azure(section: &Section<'_>) -> Result<(), String> {
-    let needs =
-        |field: &str| section.needs(field, &format!("azure SD configuration requires a {field}"));
-    needs("subscription_id")?;
-    let method = match section.text("authentication_method") {
-        "" => "OAuth",
-        method => method,
-    };
-    if method == "OAuth" {
-        ["tenant_id", "client_id", "client_secret"]
-            .into_iter()
-            .try_for_each(needs)?;
-    }
-    if ["OAuth", "ManagedIdentity", "SDK", "WorkloadIdentity"].contains(&method) {
-        Ok(())
-    } else {
-        Err(format!(
-            "unknown authentication_type {}. Supported types are \"OAuth\", \"ManagedIdentity\", \"SDK\" or \"WorkloadIdentity\"",
-            quote(method)
-        ))
     }
 }
 

@@ -101,21 +101,6 @@ impl Section<'_> {
             _ => Ok(()),
         })
     }
-
-    /// Fails if a filter has no values.
-    pub(super) fn filters(&self) -> Result<(), String> {
-        let empty = self
-            .items("filters")
-            .iter()
-            .any(|filter| match &filter.value {
-                Value::Mapping(pairs) => !pairs.iter().any(|(key, values)| {
-                    key.text == "values"
-                        && matches!(&values.value, Value::Sequence(v) if !v.is_empty())
-                }),
-                _ => true,
-            });
-        self.require(!empty, "EC2 SD configuration filter values cannot be empty")
-    }
 }
 
 /// Returns whether `url` has a scheme and a host.

@@ -1,0 +1,156 @@
+//! Authentication at AWS, Azure and Google Cloud. Nothing is read or requested before the first request needs it.
+mod aws;
+mod azure;
+mod google;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use config::{Auth, HttpClient, Proxy};
+use http::{HeaderMap, HeaderValue, Uri, header};
+use model::Timestamp;
+use runtime::Components;
+use tokio::sync::Mutex;
+use url::form_urlencoded;
+
+use crate::{Client, oauth2::Token, secret::read_file};
+
+/// Returns the value of an environment variable that is not empty.
+type Variables<'v> = &'v dyn Fn(&str) -> Option<String>;
+/// The request for a token, or why there can be none.
+type TokenRequest = Result<http::Request<Bytes>, Box<dyn std::error::Error + Send + Sync>>;
+/// Returns the request for a token at some time. It may read files.
+type Grant = Arc<dyn Fn(Variables<'_>, Timestamp) -> TokenRequest + Send + Sync>;
+
+/// What proves the identity of a client in a cloud.
+pub(crate) enum CloudAuth {
+    Aws(Box<aws::AwsSigner>),
+    Tokens(Box<Tokens>),
+}
+
+/// Obtains access tokens and caches the latest one.
+pub(crate) struct Tokens {
+    grant: Grant,
+    issuers: Issuers,
+    last: Mutex<Option<Token>>,
+}
+
+/// The clients of the servers that hand out credentials.
+struct Issuers {
+    public: Client,
+    /// For the services of the machine, which have no TLS, and which a proxy cannot reach.
+    local: Client,
+    components: Components,
+}
+
+impl Issuers {
+    fn new(settings: &HttpClient, components: &Components) -> Self {
+        let mut proxy = settings.proxy.clone();
+        proxy.from_environment |= proxy == Proxy::default();
+        Self {
+            public: Client::new(
+                HttpClient {
+                    proxy,
+                    ..HttpClient::default()
+                },
+                components,
+            ),
+            local: Client::new(HttpClient::default(), components),
+            components: components.clone(),
+        }
+    }
+
+    fn of(&self, uri: &Uri) -> &Client {
+        if uri.scheme_str() == Some("https") {
+            &self.public
+        } else {
+            &self.local
+        }
+    }
+}
+
+impl CloudAuth {
+    pub(crate) fn new(settings: &HttpClient, components: &Components) -> Option<Self> {
+        let issuers = || Issuers::new(settings, components);
+        let grant: Grant = match settings.auth.clone() {
+            Auth::Aws(auth) => {
+                return Some(Self::Aws(Box::new(aws::AwsSigner::new(*auth, issuers()))));
+            }
+            Auth::Azure(auth) => {
+                Arc::new(move |variables, now| azure::request(&auth, variables, now))
+            }
+            Auth::Google(auth) => {
+                Arc::new(move |variables, now| google::request(&auth, variables, now))
+            }
+            Auth::None | Auth::Basic { .. } | Auth::Authorization { .. } | Auth::OAuth2(_) => {
+                return None;
+            }
+        };
+        Some(Self::Tokens(Box::new(Tokens {
+            grant,
+            issuers: issuers(),
+            last: Mutex::default(),
+        })))
+    }
+
+    /// Adds the proof to the `headers` with which `request` goes to `uri`.
+    pub(crate) async fn add(
+        &self,
+        headers: &mut HeaderMap,
+        uri: &Uri,
+        request: &http::Request<Bytes>,
+    ) -> Result<(), String> {
+        match self {
+            Self::Aws(signer) => signer.sign(headers, uri, request).await,
+            Self::Tokens(tokens) => {
+                let mut value = HeaderValue::try_from(tokens.header().await?)
+                    .map_err(|error| error.to_string())?;
+                value.set_sensitive(true);
+                headers.insert(header::AUTHORIZATION, value);
+                Ok(())
+            }
+        }
+    }
+}
+
+impl Tokens {
+    async fn header(&self) -> Result<String, String> {
+        let mut last = self.last.lock().await;
+        if let Some(token) = last.as_ref().filter(|token| token.is_valid()) {
+            return Ok(token.header.clone());
+        }
+        let (grant, now) = (Arc::clone(&self.grant), self.issuers.components.clock.now());
+        let build = move || {
+            grant(
+                &|name| std::env::var(name).ok().filter(|value| !value.is_empty()),
+                now,
+            )
+            .map_err(|error| error.to_string())
+        };
+        let request = self.issuers.components.offload.run(build).await?;
+        let token = Token::fetch(self.issuers.of(request.uri()), request).await;
+        Ok(last
+            .insert(token.map_err(|error| error.to_string())?)
+            .header
+            .clone())
+    }
+}
+
+fn form(fields: &[(&str, &str)]) -> String {
+    let fields = fields.iter().filter(|(_, value)| !value.is_empty());
+    form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(fields)
+        .finish()
+}
+
+fn post(url: &str, fields: &[(&str, &str)]) -> TokenRequest {
+    let request =
+        http::Request::post(url).header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+    Ok(request.body(form(fields).into())?)
+}
+
+fn read_text(path: &str) -> std::io::Result<String> {
+    Ok(String::from_utf8_lossy(&read_file(path)?)
+        .trim_start_matches('\u{feff}')
+        .to_owned())
+}

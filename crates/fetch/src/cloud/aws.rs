@@ -1,0 +1,212 @@
+//! Signature Version 4. `reqsign` finds the credentials as the SDKs of AWS do, with the network and the hashes of this process.
+use std::{fmt, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use config::AwsAuth;
+use http::{HeaderMap, Uri, header};
+use http_body_util::{BodyExt as _, Limited};
+use reqsign_aws_v4::{
+    AssumeRoleCredentialProvider, Credential, DefaultCredentialProvider, IMDSv2RegionProvider,
+    PercentEncodingMode, RequestSigner, SharedConfig, StaticCredentialProvider,
+};
+use reqsign_core::{Context, Error, FileRead, HttpSend, OsEnv, Signer, crypto::CryptoProvider};
+use ring::{digest, hmac};
+use runtime::Chain;
+use tokio::sync::OnceCell;
+
+use super::Issuers;
+use crate::{location::without_login, secret::read_file};
+
+/// The limits of a request for credentials.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
+
+/// Signs requests for one service.
+pub(crate) struct AwsSigner {
+    auth: AwsAuth,
+    context: Context,
+    /// The region, and the signer for it.
+    resolved: OnceCell<(String, Signer<Credential>)>,
+}
+
+impl AwsSigner {
+    pub(super) fn new(auth: AwsAuth, issuers: Issuers) -> Self {
+        let host = Host(Arc::new(issuers));
+        let context = Context::new()
+            .with_env(OsEnv)
+            .with_file_read(host.clone())
+            .with_http_send(host.clone())
+            .with_crypto(host);
+        Self {
+            auth,
+            context,
+            resolved: OnceCell::new(),
+        }
+    }
+
+    pub(crate) async fn region(&self) -> Result<&str, String> {
+        Ok(&self.resolved.get_or_try_init(|| self.resolve()).await?.0)
+    }
+
+    pub(super) async fn sign(
+        &self,
+        headers: &mut HeaderMap,
+        uri: &Uri,
+        request: &http::Request<Bytes>,
+    ) -> Result<(), String> {
+        let (_, signer) = self.resolved.get_or_try_init(|| self.resolve()).await?;
+        let hash = digest::digest(&digest::SHA256, request.body());
+        let hash = String::from_iter(hash.as_ref().iter().map(|byte| format!("{byte:02x}")));
+        let (mut parts, ()) = http::Request::new(()).into_parts();
+        (parts.method, parts.uri, parts.headers) = (
+            request.method().clone(),
+            without_login(uri),
+            headers.clone(),
+        );
+        parts.headers.insert(
+            "x-amz-content-sha256",
+            hash.parse().expect("digits are a valid value"),
+        );
+        // Proxies may change it.
+        parts.headers.remove(header::USER_AGENT);
+        signer
+            .sign(&mut parts, None)
+            .await
+            .map_err(|error| format!("sigv4: {}", Chain(&error)))?;
+        parts.headers.remove(header::HOST);
+        headers.extend(parts.headers);
+        Ok(())
+    }
+
+    async fn resolve(&self) -> Result<(String, Signer<Credential>), String> {
+        let auth = &self.auth;
+        let (mut shared, mut chain) = (
+            SharedConfig::new().with_imds(IMDSv2RegionProvider::new()),
+            DefaultCredentialProvider::builder(),
+        );
+        if !auth.profile.is_empty() {
+            (shared, chain) = (
+                shared.with_profile(&auth.profile),
+                chain.with_profile(&auth.profile).no_env(),
+            );
+        }
+        let region = match auth.region.as_str() {
+            "" => shared
+                .resolve_region(&self.context)
+                .await
+                .ok()
+                .flatten()
+                .ok_or("the region of AWS is unknown; set region, or AWS_REGION")?,
+            region => region.to_owned(),
+        };
+        let of_service = |service| {
+            RequestSigner::new(service, &region)
+                .with_percent_encoding_mode(PercentEncodingMode::Double)
+        };
+        let mut signer = Signer::new(
+            self.context.clone(),
+            chain.build(),
+            of_service(if auth.role_arn.is_empty() {
+                &auth.service
+            } else {
+                "sts"
+            }),
+        );
+        if !auth.access_key.is_empty() {
+            signer = signer.with_credential_provider(StaticCredentialProvider::new(
+                &auth.access_key,
+                auth.secret_key.reveal(),
+            ));
+        }
+        if !auth.role_arn.is_empty() {
+            let mut role = AssumeRoleCredentialProvider::new(auth.role_arn.clone(), signer)
+                .with_region(region.clone())
+                .with_regional_sts_endpoint();
+            if !auth.external_id.is_empty() {
+                role = role.with_external_id(auth.external_id.clone());
+            }
+            if auth.use_fips_sts_endpoint && !region.starts_with("us-gov-") {
+                role = role.with_sts_endpoint(format!("https://sts-fips.{region}.amazonaws.com"));
+            }
+            signer = Signer::new(self.context.clone(), role, of_service(&auth.service));
+        }
+        Ok((region, signer))
+    }
+}
+
+/// What `reqsign` needs of this process.
+#[derive(Clone)]
+struct Host(Arc<Issuers>);
+
+impl fmt::Debug for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Host")
+    }
+}
+
+fn unexpected(error: impl ToString) -> Error {
+    Error::unexpected(error.to_string())
+}
+
+impl FileRead for Host {
+    async fn file_read(&self, path: &str) -> Result<Vec<u8>, Error> {
+        let path = path.to_owned();
+        let read = self
+            .0
+            .components
+            .offload
+            .run(move || read_file(&path))
+            .await;
+        read.map_err(|error| unexpected("cannot read a file").with_source(error))
+    }
+}
+
+impl HttpSend for Host {
+    async fn http_send(
+        &self,
+        request: http::Request<Bytes>,
+    ) -> Result<http::Response<Bytes>, Error> {
+        let exchange = async {
+            let (head, body) = self
+                .0
+                .of(request.uri())
+                .send(request)
+                .await
+                .map_err(unexpected)?
+                .into_parts();
+            let body = Limited::new(body, MAX_RESPONSE_BYTES)
+                .collect()
+                .await
+                .map_err(unexpected)?;
+            Ok(http::Response::from_parts(head, body.to_bytes()))
+        };
+        tokio::time::timeout(TIMEOUT, exchange)
+            .await
+            .map_err(unexpected)?
+    }
+}
+
+fn array<const N: usize>(hash: impl AsRef<[u8]>) -> Result<[u8; N], Error> {
+    hash.as_ref().try_into().map_err(unexpected)
+}
+
+impl CryptoProvider for Host {
+    fn sha1(&self, input: &[u8]) -> Result<[u8; 20], Error> {
+        array(digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, input))
+    }
+
+    fn sha256(&self, input: &[u8]) -> Result<[u8; 32], Error> {
+        array(digest::digest(&digest::SHA256, input))
+    }
+
+    fn hmac_sha1(&self, key: &[u8], input: &[u8]) -> Result<[u8; 20], Error> {
+        array(hmac::sign(
+            &hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, key),
+            input,
+        ))
+    }
+
+    fn hmac_sha256(&self, key: &[u8], input: &[u8]) -> Result<[u8; 32], Error> {
+        array(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), input))
+    }
+}

@@ -1,0 +1,185 @@
+//! Each platform against a mock. All keys are static, and all addresses are on loopback.
+use std::sync::Arc;
+
+use axum::{
+    Router,
+    http::{HeaderMap, StatusCode, Uri},
+};
+use config::{Auth, Bundle, Config, Discovery, ParseContext};
+use expect_test::expect;
+use parking_lot::Mutex;
+use runtime::Chain;
+
+use super::*;
+use crate::discovery::testing::{lines, serve};
+
+/// Returns the requests of a listing and its targets. A request gets the first of `pages` whose key it contains.
+async fn listing(section: &str, pages: &'static [(&str, &str)]) -> String {
+    let log = Arc::new(Mutex::new(String::new()));
+    let requests = Arc::clone(&log);
+    let answer = async move |uri: Uri, headers: HeaderMap, body: String| {
+        let auth = headers
+            .get("authorization")
+            .map_or("", |value| value.to_str().unwrap());
+        let request = format!("{uri} {body} [{}]\n", auth.split('/').next().unwrap());
+        requests.lock().push_str(&request);
+        let page = pages
+            .iter()
+            .chain(&[("/token", r#"{"access_token": "t", "expires_in": 3600}"#)])
+            .find(|(key, _)| request.contains(key));
+        page.map_or((StatusCode::NOT_FOUND, "no such page"), |(_, page)| {
+            (StatusCode::OK, page)
+        })
+    };
+    let server = format!("http://{}", serve(Router::new().fallback(answer)).await);
+    let bundle = Bundle {
+        main: format!("scrape_configs: [{{job_name: a, {section}}}]"),
+        ..Bundle::default()
+    };
+    let mut config = Config::from_bundle(&bundle, &ParseContext::default()).unwrap();
+    let Discovery::Polled(mut discovery) = config.jobs.remove(0).discovery.remove(0) else {
+        panic!("{section}");
+    };
+    let account = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(
+        &account,
+        format!(
+            r#"{{"type": "authorized_user", "refresh_token": "r", "token_uri": "{server}/token"}}"#
+        ),
+    )
+    .unwrap();
+    match &mut discovery.http.auth {
+        Auth::Azure(auth) => auth.cloud.authority = server.clone().leak(),
+        Auth::Google(auth) => auth.credentials_file = account.path().display().to_string(),
+        _ => {}
+    }
+    discovery.server = server;
+    let api = Api::new(*discovery, Components::system());
+    let found = api
+        .groups()
+        .await
+        .map_or_else(|error| Chain(&error).to_string(), |groups| lines(&groups));
+    log.lock().clone() + &found.replace(&format!("__meta_{}_", api.mechanism()), "")
+}
+
+#[tokio::test]
+async fn ec2() {
+    let pages = &[
+        ("Zones", "<R><availabilityZoneInfo><item><zoneName>eu-1a</zoneName><zoneId>e1-az2</zoneId></item></availabilityZoneInfo></R>"),
+        ("NextToken=2", "<R><reservationSet><item><instancesSet><item><instanceId>ended</instanceId></item>
+          <item><instanceId>i-2</instanceId><vpcId>v</vpcId><dnsName/><networkInterfaceSet><item><subnetId>s</subnetId>
+          <attachment><deviceIndex>1</deviceIndex></attachment><ipv6AddressesSet><item><ipv6Address>fd00::1</ipv6Address></item>
+          <item><ipv6Address>fd00::2</ipv6Address><isPrimaryIpv6>true</isPrimaryIpv6></item></ipv6AddressesSet></item></networkInterfaceSet>
+          </item></instancesSet></item></reservationSet></R>"),
+        ("Instances", "<R xmlns='x'><reservationSet><item><ownerId>7</ownerId><groupSet/><instancesSet><item><instanceId>i-1</instanceId>
+          <instanceState><code>16</code><name>running</name></instanceState><placement><availabilityZone>eu-1a</availabilityZone></placement>
+          <privateIpAddress>10.0.0.1</privateIpAddress><ipAddress>192.0.2.1</ipAddress><dnsName>a.example</dnsName>
+          <tagSet><item><key>a:b</key><value>R &amp; D</value></item></tagSet></item></instancesSet></item></reservationSet><nextToken>2</nextToken></R>"),
+    ];
+    let section = "ec2_sd_configs: [{region: eu-1, access_key: k, secret_key: s, port: 9, filters: [{name: 'tag:a', values: [b, c]}]}]";
+    expect![].assert_eq(&listing(section, pages).await);
+    assert!(
+        listing(section, &[])
+            .await
+            .ends_with("404 Not Found: no such page")
+    );
+}
+
+#[tokio::test]
+async fn gce() {
+    let pages = &[
+        (
+            "pageToken=2",
+            r#"{"items": [{"id": "12", "name": "a", "status": "RUNNING", "labels": {"a-b": "c"}, "tags": {"items": ["x", "y"]},
+          "metadata": {"items": [{"key": "k", "value": "v"}, {"key": "none"}]}, "networkInterfaces": [
+          {"name": "nic0", "networkIP": "10.0.0.1", "accessConfigs": [{"type": "ONE_TO_ONE_NAT", "natIP": "192.0.2.1"}]}]}]}"#,
+        ),
+        (
+            "instances",
+            r#"{"items": [{"name": "without-interface"}], "nextPageToken": "2"}"#,
+        ),
+    ];
+    expect![].assert_eq(
+        &listing(
+            "gce_sd_configs: [{project: p, zone: z, filter: 'a = b'}]",
+            pages,
+        )
+        .await,
+    );
+}
+
+#[tokio::test]
+async fn azure() {
+    let pages = &[
+        (
+            "/nic/1",
+            r#"{"properties": {"primary": true, "ipConfigurations": [{"properties": {"privateIPAddress": "10.0.0.1",
+          "publicIPAddress": {"properties": {"ipAddress": "192.0.2.1"}}}}]}}"#,
+        ),
+        (
+            "ScaleSets",
+            r#"{"value": [{"id": "/set", "name": "pool"}]}"#,
+        ),
+        (
+            "Compute/virtualMachines",
+            r#"{"nextLink": "http://127.0.0.1:1/more/virtualMachines", "value": [
+          {"properties": {"networkProfile": {"networkInterfaces": [{"id": "/nic/deleted"}]}}}]}"#,
+        ),
+        (
+            "virtualMachines",
+            r#"{"value": [{"id": "/subscriptions/s/resourceGroups/g/a", "name": "a", "tags": {"a.b": "c"},
+          "properties": {"hardwareProfile": {"vmSize": "B1"}, "networkProfile": {"networkInterfaces": [{"id": "/nic/1"}]}}}]}"#,
+        ),
+    ];
+    expect![].assert_eq(&listing("azure_sd_configs: [{subscription_id: s, tenant_id: t, client_id: c, client_secret: x}]", pages).await);
+}
+
+#[tokio::test]
+async fn nomad() {
+    let pages = &[
+        (
+            "services",
+            r#"[{"Namespace": "shop", "Services": [{"ServiceName": "web"}]}]"#,
+        ),
+        (
+            "service/web",
+            r#"[{"ID": "1", "ServiceName": "web", "Namespace": "shop", "Datacenter": "d", "Tags": ["a"], "Address": "fd00::1", "Port": 81}]"#,
+        ),
+    ];
+    expect![].assert_eq(
+        &listing(
+            "nomad_sd_configs: [{namespace: '*', bearer_token: t}]",
+            pages,
+        )
+        .await,
+    );
+}
+
+#[tokio::test]
+async fn swarm() {
+    let pages = &[
+        (
+            "nodes",
+            r#"[{"ID": "n", "Status": {"Addr": "10.0.0.1"}, "ManagerStatus": {"Addr": "10.0.0.1:2377"}}]"#,
+        ),
+        (
+            "networks",
+            r#"[{"Id": "w", "Name": "front", "Ingress": false, "Labels": null}]"#,
+        ),
+        (
+            "services",
+            r#"[{"ID": "s", "Spec": {"Mode": {"Global": {}}, "Labels": {"a.b": "c"}},
+          "Endpoint": {"Ports": [{"Protocol": "udp", "PublishedPort": 53}], "VirtualIPs": [{"NetworkID": "w", "Addr": "10.1.0.1/24"}]}}]"#,
+        ),
+        (
+            "tasks",
+            r#"[{"ID": "t", "ServiceID": "s", "NodeID": "n", "NetworksAttachments": [{"Network": {"ID": "w"}, "Addresses": ["10.1.0.2/24"]}],
+          "Status": {"PortStatus": {"Ports": [{"Protocol": "tcp", "PublishedPort": 81, "PublishMode": "host"}]}}}]"#,
+        ),
+    ];
+    let mut all = String::new();
+    for role in ["nodes", "services", "tasks"] {
+        all += &listing(&format!("dockerswarm_sd_configs: [{{host: 'tcp://a', role: {role}, filters: [{{name: a, values: [b]}}]}}]"), pages).await;
+    }
+    expect![].assert_eq(&all);
+}
