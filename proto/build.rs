@@ -1,7 +1,15 @@
 //! Generates the messages, clients and servers from `proto/*.proto`.
 fn main() -> std::io::Result<()> {
     let files = [
-        "common", "cluster", "ingester", "pushdown", "querier", "raft", "remote", "ruler",
+        "common",
+        "cluster",
+        "forwarding",
+        "ingester",
+        "pushdown",
+        "querier",
+        "raft",
+        "remote",
+        "ruler",
         "scrapes",
     ];
     let paths = files.map(|name| format!("proto/{name}.proto"));

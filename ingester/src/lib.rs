@@ -8,12 +8,13 @@
 //! Targets and configuration come from the leading discoverer and are saved in the store, so that an ingester scrapes
 //! right after a restart, even while no discoverer is reachable.
 //!
-//! Three wings stand on `storage`, `targets` and `node`: `scrape` makes rows, `replication` keeps their copies, and `serve` answers calls.
+//! Four wings stand on `storage`, `targets` and `node`: `scrape` makes rows, `replication` keeps their copies, `forward` sends them out, and `serve` answers calls.
 //! [`run`] connects them; the clock, the network, the threads and the store are its arguments.
 
 mod args;
 mod ending;
 mod error;
+mod forward;
 mod limits;
 mod load;
 mod metrics;
@@ -43,6 +44,7 @@ pub use storage::state::FAMILY as STORE_FAMILY;
 
 use crate::{
     ending::Ending,
+    forward::{ForwardMetrics, Forwarding},
     limits::SeriesLimiter,
     load::{LoadMetrics, LoadStats},
     metrics::Registrar,
@@ -78,6 +80,7 @@ pub fn run(
         let (scrape_metrics, serve_metrics) = (ScrapeMetrics::new(r), ServeMetrics::new(r));
         let (shipping_metrics, repair_metrics) = (ShippingMetrics::new(r), RepairMetrics::new(r));
         let limiter = Arc::new(SeriesLimiter::new(settings.limits, r));
+        let forward_metrics = ForwardMetrics::new(r);
         let _exposed = components.exposed.add(registrar.0);
         let stop = CancellationToken::new();
         let mut tasks = Tasks::new(stop.clone());
@@ -127,7 +130,9 @@ pub fn run(
             targets: targets.clone(),
             metrics: repair_metrics,
         };
+        let forwarding = Forwarding::new(&node, &storage, &targets, forward_metrics);
         let serving = Arc::new(Serving {
+            forwarding: Arc::clone(&forwarding),
             node: Arc::clone(&node),
             storage: Arc::clone(&storage),
             targets: targets.clone(),
@@ -145,6 +150,7 @@ pub fn run(
         scrape::start(
             &mut tasks,
             &shipping,
+            &forwarding,
             scrape_metrics,
             &settings,
             &membership,
@@ -160,6 +166,7 @@ pub fn run(
         );
         storage::start(&mut tasks, &storage, disk_versions);
         tasks.spawn_until_stopped("shipping", ship::run(shipping));
+        tasks.spawn("remote write", |stop| forwarding.run(stop));
         tasks.spawn_until_stopped("load", refresh);
         serve::start(&mut tasks, &serving, &membership, listeners.grpc);
         let _registration = node

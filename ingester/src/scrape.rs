@@ -43,6 +43,7 @@ use self::{
     overflow::OverflowQueue, pool::Pool,
 };
 use crate::{
+    forward::Forwarding,
     limits::SeriesLimiter,
     node::Node,
     replication::ship::Shipping,
@@ -78,6 +79,7 @@ pub(crate) struct Scraping {
 pub(crate) fn start(
     tasks: &mut Tasks,
     shipping: &Arc<Shipping>,
+    forwarding: &Arc<Forwarding>,
     metrics: ScrapeMetrics,
     settings: &Settings,
     membership: &Membership,
@@ -101,7 +103,12 @@ pub(crate) fn start(
         is_only_ingester: settings.is_only_ingester,
     });
     let (changes_to, changes) = mpsc::channel(MAX_PENDING_CHANGES);
-    let configuration = ConfigFollower::new(Arc::clone(&scraping), settings, saved.config.as_ref());
+    let configuration = ConfigFollower::new(
+        Arc::clone(&scraping),
+        Arc::clone(forwarding),
+        settings,
+        saved.config.as_ref(),
+    );
     let pool = Pool::new(Arc::clone(&scraping), configuration.jobs(), saved.ends);
     let assignment =
         AssignmentFollower::new(Arc::clone(&scraping), membership, saved.targets, changes_to);

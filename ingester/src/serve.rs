@@ -33,6 +33,7 @@ use tonic::{Request, Status, service::interceptor::InterceptedService};
 use self::{local::Local, service::Service, write::Declined};
 pub(crate) use self::{pinned::QueryResources, status::StatusPages};
 use crate::{
+    forward::{self, Forwarding},
     limits::SeriesLimiter,
     metrics::{ByReason, Registrar},
     node::Node,
@@ -43,6 +44,7 @@ use crate::{
 
 /// The state that the handlers of all calls share.
 pub(crate) struct Serving {
+    pub(crate) forwarding: Arc<Forwarding>,
     pub(crate) node: Arc<Node>,
     pub(crate) storage: Arc<Storage>,
     pub(crate) targets: Targets,
@@ -122,14 +124,20 @@ pub(crate) fn start(
     let pushdown = pushdown::server(serving);
     let scrapes = ScrapesServer::new(Service(Arc::clone(serving)))
         .max_decoding_message_size(MAX_MESSAGE_BYTES);
+    let forwarding = v1::forwarding_server::ForwardingServer::new(forward::Service(Arc::clone(
+        &serving.forwarding,
+    )))
+    .max_decoding_message_size(MAX_MESSAGE_BYTES);
     let serving = Arc::clone(serving);
     let check_number = move |request| check_number(serving.node.id(), request);
     let scrapes = InterceptedService::new(scrapes, check_number.clone());
     let pushdown = InterceptedService::new(pushdown, check_number.clone());
+    let forwarding = InterceptedService::new(forwarding, check_number.clone());
     let service = InterceptedService::new(service, check_number);
     let routes = tonic::service::Routes::new(service)
         .add_service(pushdown)
         .add_service(scrapes)
+        .add_service(forwarding)
         .add_service(cache.server());
     tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));
 }

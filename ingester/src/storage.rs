@@ -76,6 +76,11 @@ pub(crate) struct StorageMetrics {
 
 impl StorageMetrics {
     pub(crate) fn new(r: &mut Registrar) -> Self {
+        let all_samples = r.add_as(
+            "prometheus_remote_storage_samples_in",
+            "The same as prometheus_tsdb_head_samples_appended_total",
+            Counter::default(),
+        );
         Self {
             scraped_samples: r.add("samples", "Samples stored from scrapes"),
             pushed_samples: r.add(
@@ -85,7 +90,7 @@ impl StorageMetrics {
             all_samples: r.add_as(
                 "prometheus_tsdb_head_samples_appended",
                 "Samples stored from scrapes, rules and remote write",
-                Counter::default(),
+                all_samples,
             ),
             exemplars: r.add("exemplars", "Exemplars stored"),
             out_of_order_exemplars: r.add_both(

@@ -13,6 +13,7 @@
 //! `docs/replication` describes the protocol.
 mod catch_up;
 mod codec;
+mod forward;
 mod handover;
 mod held;
 mod import_size;
@@ -25,6 +26,7 @@ mod tracker;
 
 pub use catch_up::{CatchUp, Check, Holdings, Peers};
 pub use codec::DecodeError;
+pub use forward::Forward;
 pub use handover::{Handovers, STALLED_AFTER};
 pub use held::{Beginning, Coverage, Lifetime};
 pub use import_size::ImportSizes;

@@ -137,6 +137,11 @@ impl Tracker {
         (self.version, newest.unwrap_or_default())
     }
 
+    /// Returns the coverage that holds if the state of the cluster has not changed, while the discoverers do not confirm that.
+    pub fn unconfirmed(&self, now: Timestamp) -> Option<&Coverage> {
+        (self.is_overdue(now) && self.stall.is_none()).then_some(&self.own)
+    }
+
     /// Returns a recent version of the coverage.
     pub fn version(&self, version: u64) -> Option<Arc<Coverage>> {
         let age = usize::try_from(self.version.checked_sub(version)?).ok()?;

@@ -155,6 +155,15 @@ impl Labels {
         self.edited(|_| true, [(name, value)])
     }
 
+    /// Returns the set with those of `defaults` whose names it lacks.
+    #[must_use]
+    pub fn with_defaults(&self, defaults: &Self) -> Self {
+        self.edited(
+            |_| true,
+            defaults.iter().filter(|(name, _)| self.get(name).is_none()),
+        )
+    }
+
     /// Returns the fingerprint of the set.
     pub fn fingerprint(&self) -> Fingerprint {
         Fingerprint::of(self.0.as_bytes())

@@ -54,6 +54,7 @@ mod series_labels;
 mod ship;
 mod small_queries;
 mod stats;
+mod tail;
 mod time_bounds;
 mod unreplicated;
 mod verify;

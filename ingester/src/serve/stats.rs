@@ -34,6 +34,7 @@ pub(super) async fn stats(
     let (stats, cardinality, usage) = serving.node.offload().run(collect).await;
     let times = stats.time_range;
     Ok(v1::StatsResponse {
+        queues: serving.forwarding.status(),
         n_series: stats.n_series,
         n_groups: stats.n_groups,
         n_targets: serving.targets.len() as u64,

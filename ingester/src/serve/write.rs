@@ -175,12 +175,16 @@ impl Push {
                 .node
                 .stamp(Outcome::Success, serving.node.rank(group))
         };
+        let open = serving.forwarding.begin_push(&series);
         let outcome = if self.backfill {
             serving.storage.db.backfill(&series, &stamp)?
         } else {
             serving.storage.db.append_pushed(&series, &stamp)?
         };
         serving.storage.store_exemplars(exemplars);
+        if let Some(open) = open {
+            open.finish(&outcome.rejected);
+        }
         let has_metadata = !metadata.is_empty();
         serving.targets.metadata_store().push(metadata)?;
         if !series.is_empty() || has_metadata {

@@ -28,6 +28,8 @@ const CHECKPOINT: &[u8] = b"checkpoint";
 const TARGET: &[u8] = b"target/";
 /// The prefix of the keys of pending ends.
 const END: &[u8] = b"end/";
+/// The prefix of the keys of the positions of remote write.
+const QUEUE: &[u8] = b"queue/";
 
 /// The row that will end the series of a removed target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -157,6 +159,28 @@ impl StateStore {
     /// Saves the configuration.
     pub(crate) fn save_config(&self, config: &v1::ConfigBundle) -> Result<(), StoreError> {
         self.put(CONFIG, config.encode_to_vec())
+    }
+
+    pub(crate) fn queue_position(
+        &self,
+        name: &str,
+    ) -> Result<Option<v1::QueuePosition>, StoreError> {
+        let bytes = self.store.get(FAMILY, &[QUEUE, name.as_bytes()].concat())?;
+        Ok(bytes.and_then(|bytes| v1::QueuePosition::decode(&*bytes).ok()))
+    }
+
+    /// Saves or deletes the position of a queue of remote write.
+    pub(crate) fn save_queue_position(
+        &self,
+        name: &str,
+        position: Option<&v1::QueuePosition>,
+    ) -> Result<(), StoreError> {
+        let (key, mut batch) = ([QUEUE, name.as_bytes()].concat(), Batch::new());
+        match position {
+            Some(position) => batch.put(FAMILY, key, position.encode_to_vec()),
+            None => batch.delete(FAMILY, key),
+        };
+        self.store.write(batch)
     }
 
     /// Saves the checkpoint, and the coverage if it has changed. The rows up to the watermark are in the log before.

@@ -1,0 +1,216 @@
+//! Sends requests to a receiver until it has accepted or refused them.
+//!
+//! Source: Prometheus, `storage/remote/client.go` and `sendWriteRequestWithBackoff` in `queue_manager.go`.
+use std::{sync::Arc, time::Duration};
+
+use fetch::{Client, Request};
+use http::StatusCode;
+use model::{Millis, Timestamp};
+use remote::{Version, WRITTEN_HEADERS};
+use runtime::Clock;
+use tokio::{sync::Semaphore, time::Instant};
+use tracing::warn;
+
+use super::{
+    Forwarding,
+    batch::Batch,
+    metrics::{QueueMetrics, count},
+    queue::Queue,
+    settings::QueueSettings,
+};
+
+/// The answers with which Prometheus refuses a whole request of version 1 because of one sample.
+const REFUSALS_OF_ALL: [&str; 4] = [
+    "out of order sample",
+    "duplicate sample for timestamp",
+    "out of bounds",
+    "too old sample",
+];
+/// The longest pause that a receiver can ask for.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
+/// A queue logs one failure in this time.
+const LOG_INTERVAL: Millis = Millis::from_seconds(30);
+
+/// The receiver of a queue. Clones share their connections.
+#[derive(Clone)]
+pub(super) struct Endpoint {
+    pub(super) queue: Arc<Queue>,
+    pub(super) settings: Arc<QueueSettings>,
+    pub(super) metrics: Arc<QueueMetrics>,
+    client: Arc<Client>,
+    /// One for each request that may be under way.
+    places: Arc<Semaphore>,
+    clock: Arc<dyn Clock>,
+}
+
+/// The last answer to a request.
+#[derive(Default)]
+struct Verdict {
+    /// Why the receiver has refused some of it.
+    refusal: Option<String>,
+    /// What a receiver of version 2 has stored.
+    written: [u64; 3],
+    is_refused_for_one: bool,
+}
+
+impl Endpoint {
+    pub(super) fn new(forwarding: &Forwarding, queue: Arc<Queue>, settings: QueueSettings) -> Self {
+        let (remote, mut components) = (&settings.remote, forwarding.node.components.clone());
+        if remote.round_robin_dns {
+            components.network = Arc::new(fetch::RoundRobin::new(components.network));
+        }
+        Self {
+            metrics: Arc::new(forwarding.metrics.of(&queue.name, remote)),
+            client: Arc::new(Client::new(remote.http.clone(), &components)),
+            places: Arc::new(Semaphore::new(
+                (remote.queue.max_shards as usize).min(Semaphore::MAX_PERMITS),
+            )),
+            clock: components.clock,
+            settings: Arc::new(settings),
+            queue,
+        }
+    }
+
+    /// Waits until another request may be under way, and returns the future that sends `batch`.
+    pub(super) async fn admit(&self, batch: Batch) -> impl Future<Output = ()> + use<> {
+        self.metrics.add_pending(batch.counts(), 1);
+        let (place, this) = (Arc::clone(&self.places).acquire_owned().await, self.clone());
+        async move {
+            let verdict = this.deliver(&batch).await;
+            if verdict.is_refused_for_one && batch.rows.len() > 1 {
+                // After a failover, it has some of the rows already.
+                for row in batch.split() {
+                    this.record(&row, this.deliver(&row).await);
+                }
+            } else {
+                this.record(&batch, verdict);
+            }
+            this.metrics.add_pending(batch.counts(), -1);
+            drop(place);
+        }
+    }
+
+    fn record(&self, batch: &Batch, verdict: Verdict) {
+        if let Some(refusal) = verdict.refusal {
+            let mut failed = batch.counts();
+            failed
+                .iter_mut()
+                .zip(verdict.written)
+                .for_each(|(n, written)| *n = n.saturating_sub(written));
+            count(&self.metrics.failed, failed);
+            self.report(refusal, false);
+        }
+    }
+
+    /// Repeats a request while it may still succeed.
+    async fn deliver(&self, batch: &Batch) -> Verdict {
+        let (remote, metrics, counts) = (&self.settings.remote, &self.metrics, batch.counts());
+        let mut request = Request::new(remote.url.clone(), remote.timeout.to_std())
+            .with_headers(remote.message.headers())
+            .with_headers(&remote.headers);
+        let (mut backoff, mut n_attempts) = (remote.queue.min_backoff.max(Millis::new(1)), 0);
+        while batch
+            .newest
+            .is_none_or(|newest| newest >= self.settings.oldest(self.clock.now()))
+        {
+            let begun = Instant::now();
+            let response = self
+                .client
+                .submit(&request, remote.message.content_type(), batch.body.clone())
+                .await;
+            metrics.record_attempt(counts, batch.body.len(), begun.elapsed());
+            let is_temporary = |status: StatusCode| {
+                status.is_server_error()
+                    || (status == StatusCode::TOO_MANY_REQUESTS && remote.queue.retry_on_rate_limit)
+            };
+            let (error, pause) = match response {
+                Ok(response) if !is_temporary(response.status) => {
+                    return Verdict::of(&response, remote.message);
+                }
+                Ok(response) => (
+                    response.error(),
+                    response
+                        .header("retry-after")
+                        .and_then(|text| retry_after(text, self.clock.now())),
+                ),
+                Err(error) => (error.to_string(), None),
+            };
+            self.report(error, true);
+            count(&metrics.retried, counts);
+            tokio::time::sleep(pause.unwrap_or(backoff.to_std())).await;
+            (backoff, n_attempts) = (
+                (backoff + backoff)
+                    .min(remote.queue.max_backoff)
+                    .max(backoff),
+                n_attempts + 1,
+            );
+            request = request.with_headers([("retry-attempt", n_attempts.to_string())]);
+        }
+        count(&metrics.too_old, counts);
+        Verdict::default()
+    }
+
+    fn report(&self, error: String, is_retried: bool) {
+        let (now, mut last) = (self.clock.now(), self.queue.last_error.lock());
+        if last.as_ref().is_none_or(|(at, _)| *at + LOG_INTERVAL < now) {
+            warn!(error, is_retried, "remote write failed");
+            *last = Some((now, error));
+        }
+    }
+}
+
+impl Verdict {
+    fn of(response: &fetch::Response, version: Version) -> Self {
+        let written =
+            WRITTEN_HEADERS.map(|name| response.header(name).and_then(|text| text.parse().ok()));
+        let refusal = if !response.status.is_success() {
+            Some(response.error())
+        } else if version == Version::V2 && written == [None; 3] {
+            Some("the receiver does not confirm any sample, so it probably lacks remote write 2.0; remove protobuf_message".to_owned())
+        } else {
+            None
+        };
+        let is_for_one = REFUSALS_OF_ALL
+            .iter()
+            .any(|text| response.body.starts_with(text.as_bytes()));
+        Self {
+            refusal,
+            written: written.map(Option::unwrap_or_default),
+            is_refused_for_one: is_for_one && version == Version::V1,
+        }
+    }
+}
+
+/// Returns the pause that a `Retry-After` header asks for, in seconds or as a date.
+fn retry_after(text: &str, now: Timestamp) -> Option<Duration> {
+    let pause = match chrono::DateTime::parse_from_rfc2822(text) {
+        Ok(date) => Duration::from_millis(
+            (date.timestamp_millis() - now.as_millis())
+                .try_into()
+                .ok()?,
+        ),
+        Err(_) => Duration::from_secs(text.parse().ok()?),
+    };
+    (!pause.is_zero()).then(|| pause.min(MAX_RETRY_AFTER))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pause_is_a_number_of_seconds_or_a_date() {
+        let texts = [
+            "7",
+            "Thu, 01 Jan 1970 00:01:00 GMT",
+            "Thu, 01 Jan 1970 00:00:01 GMT",
+            "0",
+            "soon",
+            "99999999999",
+        ];
+        let pauses = texts.map(|text| {
+            retry_after(text, Timestamp::from_millis(10_000)).map(|pause| pause.as_secs())
+        });
+        assert_eq!(pauses, [Some(7), Some(50), None, None, None, Some(3600)]);
+    }
+}

@@ -1,0 +1,83 @@
+//! The metadata of metrics: beside each sample in version 2, and in requests of its own in version 1.
+use std::{collections::HashSet, sync::Arc};
+
+use model::{Metadata, Millis};
+use remote::{Encoder, Version};
+
+use super::{Forwarding, batch::Batch, endpoint::Endpoint};
+use crate::storage::metadata::MetricMetadata;
+
+/// The metadata of some metrics, sorted by name.
+pub(super) struct MetadataIndex(Vec<Arc<MetricMetadata>>);
+
+impl MetadataIndex {
+    pub(super) fn new(mut all: Vec<Arc<MetricMetadata>>) -> Arc<Self> {
+        all.sort_by(|a, b| a.0.cmp(&b.0));
+        Arc::new(Self(all))
+    }
+
+    /// Returns the metadata of the family that the series `name` belongs to.
+    pub(super) fn of(&self, name: &str) -> Option<&Metadata> {
+        let suffixes = [
+            "", "_bucket", "_sum", "_count", "_total", "_created", "_info", "_gsum", "_gcount",
+        ];
+        let mut families = suffixes
+            .iter()
+            .filter_map(|suffix| name.strip_suffix(suffix));
+        let index = families.find_map(|family| {
+            self.0
+                .binary_search_by(|one| one.0.as_str().cmp(family))
+                .ok()
+        })?;
+        Some(&self.0[index].1)
+    }
+}
+
+/// Sends the metadata of the targets whose first replica this ingester is, and what was pushed to it.
+pub(super) async fn send_periodically(forwarding: &Arc<Forwarding>, endpoint: &Endpoint) {
+    let remote = &endpoint.settings.remote;
+    if !remote.metadata.send || remote.message != Version::V1 {
+        return;
+    }
+    loop {
+        tokio::time::sleep(
+            remote
+                .metadata
+                .interval
+                .max(Millis::from_seconds(1))
+                .to_std(),
+        )
+        .await;
+        let (own, size) = (
+            Arc::clone(forwarding),
+            remote.metadata.max_samples_per_send.max(1) as usize,
+        );
+        for batch in forwarding.compute(move || batches(&own, size)).await {
+            endpoint.admit(batch).await.await;
+        }
+    }
+}
+
+fn batches(Forwarding { node, targets, .. }: &Forwarding, size: usize) -> Vec<Batch> {
+    let (replicas, mut seen) = (node.replicas(), HashSet::new());
+    let mut all = Vec::from_iter(targets.metadata_store().pushed().into_iter().map(Arc::new));
+    for target in targets.all() {
+        if replicas.healthy(target.key.shard()).next() == Some(node.id()) {
+            // Equal metadata of targets shares its memory.
+            all.extend(
+                target
+                    .metadata()
+                    .iter()
+                    .filter(|one| seen.insert(Arc::as_ptr(one)))
+                    .cloned(),
+            );
+        }
+    }
+    let batch = |some: &[Arc<MetricMetadata>]| {
+        let mut encoder = Encoder::new(Version::V1, 0);
+        some.iter()
+            .for_each(|one| encoder.add_metadata(&one.0, &one.1));
+        Batch::of(&encoder.finish(), [0, 0, 0, some.len() as u64])
+    };
+    all.chunks(size).map(batch).collect()
+}

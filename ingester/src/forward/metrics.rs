@@ -1,0 +1,260 @@
+//! The metrics of the queues, under the names that Prometheus' dashboards and alerts use.
+use std::time::Duration;
+
+use config::RemoteWrite;
+use model::Timestamp;
+use prometheus_client::{
+    metrics::{
+        counter::Counter,
+        family::Family,
+        gauge::Gauge,
+        histogram::{Histogram, exponential_buckets},
+    },
+    registry::Metric,
+};
+
+use super::batch::Counts;
+use crate::metrics::Registrar;
+
+/// The kinds of [`Counts`].
+const KINDS: [&str; 4] = ["samples", "histograms", "exemplars", "metadata"];
+const REASONS: [&str; 2] = ["dropped_series", "too_old"];
+
+type QueueLabels = Vec<(&'static str, String)>;
+type ByQueue<M, const N: usize> = [Family<QueueLabels, M>; N];
+
+/// The metrics of all queues.
+pub(crate) struct ForwardMetrics {
+    sent: ByQueue<Counter, 4>,
+    failed: ByQueue<Counter, 4>,
+    retried: ByQueue<Counter, 4>,
+    dropped: ByQueue<Counter, 3>,
+    pending: ByQueue<Gauge, 3>,
+    bytes: ByQueue<Counter, 3>,
+    limits: ByQueue<Gauge, 4>,
+    lanes: ByQueue<Gauge, 2>,
+    times: ByQueue<Gauge, 2>,
+    durations: Family<QueueLabels, Histogram>,
+    highest_in: Gauge,
+}
+
+/// The metrics of one queue.
+pub(super) struct QueueMetrics {
+    labels: QueueLabels,
+    sent: [Counter; 4],
+    pub(super) failed: [Counter; 4],
+    pub(super) retried: [Counter; 4],
+    pub(super) relabeled: [Counter; 3],
+    pub(super) too_old: [Counter; 3],
+    pending: [Gauge; 3],
+    bytes: [Counter; 3],
+    lanes: [Gauge; 2],
+    times: [Gauge; 2],
+    duration: Histogram,
+    highest_in: Gauge,
+}
+
+/// Removes the metrics of a queue when it is dropped.
+pub(super) struct Removal<'a>(&'a ForwardMetrics, QueueLabels);
+
+fn add<M: Metric + Clone + Default>(r: &mut Registrar, (name, help): (&str, &str)) -> M {
+    r.add_as(
+        &format!("prometheus_remote_storage_{name}"),
+        help,
+        M::default(),
+    )
+}
+
+fn by_kind<M: Metric + Clone + Default, const N: usize>(
+    r: &mut Registrar,
+    suffix: &str,
+    help: &str,
+) -> [M; N] {
+    std::array::from_fn(|i| {
+        add(
+            r,
+            (
+                &format!("{}{suffix}", KINDS[i]),
+                &format!("Remote write: {} {help}", KINDS[i]),
+            ),
+        )
+    })
+}
+
+fn of<M: Clone, const N: usize>(families: &ByQueue<M, N>, labels: &QueueLabels) -> [M; N] {
+    families
+        .each_ref()
+        .map(|family| family.get_or_create(labels).clone())
+}
+
+fn with_reasons(labels: &QueueLabels) -> [QueueLabels; 2] {
+    REASONS.map(|reason| [&labels[..], &[("reason", reason.to_owned())]].concat())
+}
+
+/// Adds `counts` to the counters of their kinds.
+pub(super) fn count(counters: &[Counter], counts: Counts) {
+    for (counter, n) in counters.iter().zip(counts) {
+        counter.inc_by(n);
+    }
+}
+
+impl ForwardMetrics {
+    pub(crate) fn new(r: &mut Registrar) -> Self {
+        let new_histogram: fn() -> Histogram =
+            || Histogram::new(exponential_buckets(0.005, 2.0, 14));
+        Self {
+            sent: by_kind(r, "", "in requests, including repeated ones"),
+            failed: by_kind(r, "_failed", "that the receiver has refused for good"),
+            retried: by_kind(r, "_retried", "in requests that had to be repeated"),
+            dropped: by_kind(
+                r,
+                "_dropped",
+                "that relabeling or sample_age_limit has held back",
+            ),
+            pending: by_kind(r, "_pending", "in requests that have not ended"),
+            bytes: [
+                ("bytes", "Compressed size of the requests with samples"),
+                (
+                    "metadata_bytes",
+                    "Compressed size of the requests with metadata",
+                ),
+                (
+                    "enqueue_retries",
+                    "Always 0, since the storage is the queue",
+                ),
+            ]
+            .map(|metric| add(r, metric)),
+            limits: [
+                ("shards_min", "The setting min_shards"),
+                ("shards_max", "The setting max_shards"),
+                ("shard_capacity", "The setting capacity"),
+                ("max_samples_per_send", "The setting max_samples_per_send"),
+            ]
+            .map(|metric| add(r, metric)),
+            lanes: [
+                ("shards", "Groups that a queue sends side by side"),
+                (
+                    "shards_desired",
+                    "The same as prometheus_remote_storage_shards",
+                ),
+            ]
+            .map(|metric| add(r, metric)),
+            times: [
+                (
+                    "queue_highest_timestamp_seconds",
+                    "Time up to which a queue has samples, which is the present",
+                ),
+                (
+                    "queue_highest_sent_timestamp_seconds",
+                    "Time up to which the cluster has sent all samples of a queue",
+                ),
+            ]
+            .map(|metric| add(r, metric)),
+            durations: r.add_as(
+                "prometheus_remote_storage_sent_batch_duration_seconds",
+                "Duration of the requests of remote write",
+                Family::new_with_constructor(new_histogram),
+            ),
+            highest_in: add(
+                r,
+                (
+                    "highest_timestamp_in_seconds",
+                    "The present, while there are queues of remote write",
+                ),
+            ),
+        }
+    }
+
+    pub(super) fn of(&self, name: &str, remote: &RemoteWrite) -> QueueMetrics {
+        let labels = vec![
+            ("remote_name", name.to_owned()),
+            ("url", fetch::without_password(&remote.url)),
+        ];
+        let queue = &remote.queue;
+        for (gauge, limit) in of(&self.limits, &labels).iter().zip([
+            queue.min_shards,
+            queue.max_shards,
+            queue.capacity,
+            queue.max_samples_per_send,
+        ]) {
+            gauge.set(limit);
+        }
+        let [relabeled, too_old] = with_reasons(&labels).map(|labels| of(&self.dropped, &labels));
+        let duration = self.durations.get_or_create(&labels).clone();
+        QueueMetrics {
+            sent: of(&self.sent, &labels),
+            failed: of(&self.failed, &labels),
+            retried: of(&self.retried, &labels),
+            pending: of(&self.pending, &labels),
+            bytes: of(&self.bytes, &labels),
+            lanes: of(&self.lanes, &labels),
+            times: of(&self.times, &labels),
+            highest_in: self.highest_in.clone(),
+            relabeled,
+            too_old,
+            duration,
+            labels,
+        }
+    }
+
+    pub(super) fn removal_of(&self, queue: &QueueMetrics) -> Removal<'_> {
+        Removal(self, queue.labels.clone())
+    }
+}
+
+impl Drop for Removal<'_> {
+    fn drop(&mut self) {
+        let Self(all, labels) = self;
+        for labels in with_reasons(labels).iter().chain([&*labels]) {
+            for family in [
+                &all.sent[..],
+                &all.failed,
+                &all.retried,
+                &all.dropped,
+                &all.bytes,
+            ]
+            .into_iter()
+            .flatten()
+            {
+                family.remove(labels);
+            }
+        }
+        for family in [&all.pending[..], &all.limits, &all.lanes, &all.times]
+            .into_iter()
+            .flatten()
+        {
+            family.remove(labels);
+        }
+        all.durations.remove(labels);
+    }
+}
+
+impl QueueMetrics {
+    pub(super) fn record_attempt(&self, counts: Counts, n_bytes: usize, duration: Duration) {
+        count(&self.sent, counts);
+        self.bytes[usize::from(counts[3] > 0)].inc_by(n_bytes as u64);
+        self.duration.observe(duration.as_secs_f64());
+    }
+
+    pub(super) fn add_pending(&self, counts: Counts, sign: i64) {
+        for (gauge, n) in self.pending.iter().zip(counts) {
+            gauge.inc_by(sign * n as i64);
+        }
+    }
+
+    pub(super) fn set_lanes(&self, n_lanes: i64) {
+        for gauge in &self.lanes {
+            gauge.set(n_lanes);
+        }
+    }
+
+    pub(super) fn set_times(&self, now: Timestamp, sent_until: Timestamp) {
+        for (gauge, at) in [
+            (&self.highest_in, now),
+            (&self.times[0], now),
+            (&self.times[1], sent_until),
+        ] {
+            gauge.set(at.as_millis() / 1000);
+        }
+    }
+}

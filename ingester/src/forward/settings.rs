@@ -1,0 +1,64 @@
+//! The settings of the queues in a configuration.
+use std::collections::BTreeMap;
+
+use config::{Config, RemoteWrite};
+use model::{Labels, Millis, Timestamp, relabel};
+use remote::Version;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// All that a sender takes from the configuration.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct QueueSettings {
+    pub(super) remote: RemoteWrite,
+    pub(super) external_labels: Labels,
+}
+
+impl QueueSettings {
+    /// Returns the queues by name. One without a name gets a hash of its URL, which other edits do not change.
+    pub(super) fn of(config: &Config) -> BTreeMap<String, Self> {
+        let mut queues = BTreeMap::new();
+        for remote in &config.remote_write {
+            let (url, mut name) = (fetch::without_password(&remote.url), remote.name.clone());
+            while name.is_empty() || queues.contains_key(&name) {
+                name = format!("{:06x}", xxh3_64(format!("{url}{name}").as_bytes()) >> 40);
+            }
+            queues.insert(
+                name,
+                Self {
+                    remote: remote.clone(),
+                    external_labels: config.global.external_labels.clone(),
+                },
+            );
+        }
+        queues
+    }
+
+    /// Returns the labels under which a series is sent, or `None` if it is dropped.
+    pub(super) fn labels(&self, own: &Labels) -> Option<Labels> {
+        let rules = &self.remote.relabel;
+        let labels = if self.external_labels.is_empty() {
+            relabel(own, rules)
+        } else {
+            relabel(&own.with_defaults(&self.external_labels), rules)
+        };
+        labels.filter(|labels| !labels.is_empty())
+    }
+
+    pub(super) fn sends_histograms(&self) -> bool {
+        self.remote.send_native_histograms || self.remote.message == Version::V2
+    }
+
+    /// Returns the time of the oldest sample that may be sent at `now`.
+    pub(super) fn oldest(&self, now: Timestamp) -> Timestamp {
+        match self.remote.queue.sample_age_limit {
+            Millis::ZERO => Timestamp::MIN,
+            limit => now - limit,
+        }
+    }
+
+    /// Returns the time from one round to the next.
+    pub(super) fn period(&self) -> Millis {
+        (self.remote.queue.batch_send_deadline)
+            .clamp(Millis::from_seconds(1), Millis::from_seconds(15))
+    }
+}
