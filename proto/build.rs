@@ -11,6 +11,7 @@ fn main() -> std::io::Result<()> {
         "remote",
         "ruler",
         "scrapes",
+        "senders",
     ];
     let paths = files.map(|name| format!("proto/{name}.proto"));
     tonic_prost_build::configure().compile_protos(&paths, &["proto".to_owned()])

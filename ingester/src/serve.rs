@@ -9,6 +9,7 @@ mod pinned;
 mod pushdown;
 mod sample_messages;
 mod scrapes;
+mod senders;
 mod service;
 mod stats;
 mod status;
@@ -128,6 +129,10 @@ pub(crate) fn start(
         &serving.forwarding,
     )))
     .max_decoding_message_size(MAX_MESSAGE_BYTES);
+    let senders = v1::senders_server::SendersServer::new(senders::Senders::new(
+        serving.node.components.clone(),
+    ))
+    .max_decoding_message_size(MAX_MESSAGE_BYTES);
     let serving = Arc::clone(serving);
     let check_number = move |request| check_number(serving.node.id(), request);
     let scrapes = InterceptedService::new(scrapes, check_number.clone());
@@ -137,6 +142,7 @@ pub(crate) fn start(
     let routes = tonic::service::Routes::new(service)
         .add_service(pushdown)
         .add_service(scrapes)
+        .add_service(senders)
         .add_service(forwarding)
         .add_service(cache.server());
     tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));

@@ -15,7 +15,7 @@ const LAYERS: &[&[&str]] = &[
         "template",
     ],
     &["proto", "config", "kv", "merge"],
-    &["runtime", "rules"],
+    &["otlp", "runtime", "rules"],
     &["web"],
     &["cluster", "fetch", "operator"],
     &["discoverer", "ingester", "querier", "ruler"],

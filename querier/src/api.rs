@@ -13,7 +13,9 @@ mod features;
 mod labels;
 mod lifecycle;
 mod metadata;
+mod otlp;
 mod params;
+mod push;
 mod query;
 mod relabelling;
 mod reply;
@@ -42,8 +44,8 @@ use model::Timestamp;
 
 pub(crate) use error::ApiError;
 pub(crate) use params::Params;
+pub(crate) use push::Receiver;
 pub(crate) use reply::{Answered, Reply};
-pub(crate) use write::Receiver;
 
 use crate::{Settings, query::Engine};
 
@@ -86,6 +88,7 @@ pub(crate) fn router(api: Arc<Api>) -> Router {
         .route("/alerts/routing", get(routing::routing))
         .route("/alertmanagers", get(rules::alertmanagers))
         .route("/write", post(write::write))
+        .route("/otlp/v1/metrics", post(otlp::http))
         .route(
             "/admin/tsdb/delete_series",
             post(admin::delete_series).put(admin::delete_series),
@@ -114,6 +117,10 @@ pub(crate) fn router(api: Arc<Api>) -> Router {
         ));
     Router::new()
         .nest("/api/v1", v1)
+        .route(
+            "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export",
+            post(otlp::grpc),
+        )
         .route(
             "/-/reload",
             post(lifecycle::reload)

@@ -7,7 +7,7 @@ use config::parse_size;
 use model::{Millis, parse_duration};
 use proto::v1::Role;
 
-use crate::{QuerySettings, Settings, Strategy};
+use crate::{HaSettings, PushSettings, QuerySettings, Settings, Strategy};
 
 /// Flags of a querier. Each can also be set by an environment variable.
 #[derive(Clone, Debug, ClapArgs)]
@@ -46,6 +46,28 @@ pub struct ApiArgs {
         env = "PLEIADES_WEB_ENABLE_REMOTE_WRITE_RECEIVER"
     )]
     web_enable_remote_write_receiver: bool,
+    /// The messages of remote write that are accepted. May be repeated.
+    #[arg(long = "web.remote-write-receiver.accepted-protobuf-messages", env = "PLEIADES_WEB_REMOTE_WRITE_RECEIVER_ACCEPTED_PROTOBUF_MESSAGES", value_delimiter = ',', default_values_t = PushSettings::default().versions)]
+    messages: Vec<remote::Version>,
+    /// Of the senders that differ only in this label, such as __replica__, store one at a time, without the label.
+    #[arg(long = "ha.replica-label", env = "PLEIADES_HA_REPLICA_LABEL")]
+    ha_replica_label: Option<String>,
+    /// The label whose value the senders of one HA pair share.
+    #[arg(
+        long = "ha.cluster-label",
+        env = "PLEIADES_HA_CLUSTER_LABEL",
+        default_value = "cluster"
+    )]
+    ha_cluster_label: String,
+    /// Another sender of an HA pair takes over when the stored one has been silent for this long.
+    #[arg(long = "ha.failover-timeout", env = "PLEIADES_HA_FAILOVER_TIMEOUT", default_value = "30s", value_parser = duration)]
+    ha_failover_timeout: Millis,
+    /// Accept the metrics of OpenTelemetry at /api/v1/otlp/v1/metrics, and by gRPC on the same port.
+    #[arg(
+        long = "web.enable-otlp-receiver",
+        env = "PLEIADES_WEB_ENABLE_OTLP_RECEIVER"
+    )]
+    web_enable_otlp_receiver: bool,
     /// Let clients delete series and take snapshots below /api/v1/admin.
     #[arg(long = "web.enable-admin-api", env = "PLEIADES_WEB_ENABLE_ADMIN_API")]
     web_enable_admin_api: bool,
@@ -57,8 +79,29 @@ pub struct ApiArgs {
 impl ApiArgs {
     /// Returns the settings of the querier `member`.
     pub fn settings(self, member: MemberSettings, query: QueryArgs) -> Settings {
+        let features = &query.features;
+        let ha = |replica_label| HaSettings {
+            cluster_label: self.ha_cluster_label,
+            replica_label,
+            failover_timeout: self.ha_failover_timeout,
+        };
+        let push = PushSettings {
+            versions: self.messages,
+            ha: self.ha_replica_label.map(ha),
+            enable_otlp: self.web_enable_otlp_receiver,
+            deltas: if features.has(Feature::OtlpDeltatocumulative) {
+                otlp::Deltas::Accumulated
+            } else if features.has(Feature::OtlpNativeDeltaIngestion) {
+                otlp::Deltas::Stored
+            } else {
+                otlp::Deltas::Rejected
+            },
+            has_metadata_labels: features.has(Feature::TypeAndUnitLabels),
+            stores_starts: features.has(Feature::StStorage),
+        };
         Settings {
             member,
+            push,
             enable_lifecycle: self.web_enable_lifecycle,
             enable_remote_write_receiver: self.web_enable_remote_write_receiver,
             enable_admin_api: self.web_enable_admin_api,

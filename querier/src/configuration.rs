@@ -20,6 +20,8 @@ pub(crate) struct Configuration {
     pub(crate) relabeling: BTreeMap<String, Vec<RelabelRule>>,
     /// The recording rules, whose missing data makes the rules wait that select their results.
     pub(crate) recordings: Recordings,
+    /// How OTLP is translated; `None` until a configuration is known.
+    pub(crate) otlp: Option<config::Otlp>,
     /// Whether there are rules.
     pub(crate) has_rules: bool,
     /// Whether this process could parse it.
@@ -34,6 +36,7 @@ impl Default for Configuration {
             evaluation_interval: Millis::from_seconds(60),
             relabeling: BTreeMap::new(),
             recordings: Recordings::default(),
+            otlp: None,
             has_rules: false,
             is_valid: true,
         }
@@ -52,6 +55,7 @@ impl Configuration {
             Some(config) => Self {
                 text: config.redacted_yaml(&bundle).unwrap_or_default(),
                 recordings: Recordings::of(&config),
+                otlp: Some(config.otlp.clone()),
                 has_rules: !config.rule_groups.is_empty(),
                 evaluation_interval: config.global.evaluation_interval,
                 relabeling: config

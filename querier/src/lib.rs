@@ -28,7 +28,7 @@ mod write;
 
 pub use args::{ApiArgs, Args, QueryArgs};
 pub use embedded::{Answered, Embedded};
-pub use settings::{QuerySettings, Settings, Strategy};
+pub use settings::{HaSettings, PushSettings, QuerySettings, Settings, Strategy};
 
 use std::{sync::Arc, time::Duration};
 

@@ -13,6 +13,8 @@ pub struct Settings {
     pub enable_lifecycle: bool,
     /// Whether remote write is accepted.
     pub enable_remote_write_receiver: bool,
+    /// What is done with pushed samples.
+    pub push: PushSettings,
     /// Whether the API can delete series and take snapshots.
     pub enable_admin_api: bool,
     /// Whether the querier is ready only when an ingester has joined, because its readiness stands for that of the whole process.
@@ -23,6 +25,47 @@ pub struct Settings {
     pub query: QuerySettings,
     /// The names and values of the flags of the process, for `/api/v1/status/flags`.
     pub flags: Vec<(String, String)>,
+}
+
+/// What is done with pushed samples.
+#[derive(Clone, Debug)]
+pub struct PushSettings {
+    /// The accepted versions of remote write.
+    pub versions: Vec<remote::Version>,
+    /// How the senders of an HA pair are told apart, if they are.
+    pub ha: Option<HaSettings>,
+    /// Whether OTLP is accepted.
+    pub enable_otlp: bool,
+    /// What becomes of its deltas.
+    pub deltas: otlp::Deltas,
+    /// `--enable-feature=type-and-unit-labels`
+    pub has_metadata_labels: bool,
+    /// `--enable-feature=st-storage`
+    pub stores_starts: bool,
+}
+
+impl Default for PushSettings {
+    fn default() -> Self {
+        Self {
+            versions: vec![remote::Version::V1, remote::Version::V2],
+            ha: None,
+            enable_otlp: false,
+            deltas: otlp::Deltas::Rejected,
+            has_metadata_labels: false,
+            stores_starts: false,
+        }
+    }
+}
+
+/// How one sender of each HA pair is chosen.
+#[derive(Clone, Debug)]
+pub struct HaSettings {
+    /// The label that names the pair.
+    pub cluster_label: String,
+    /// The label that names the sender. It is not stored.
+    pub replica_label: String,
+    /// How long the chosen sender may be silent.
+    pub failover_timeout: Millis,
 }
 
 /// How a query gets its data from ingesters in other processes. The result is the same; where a strategy cannot guarantee that, the

@@ -1,6 +1,7 @@
-//! Validates the series of a remote write request.
+//! Validates pushed series, whatever their protocol.
 //!
 //! Source: Prometheus, `storage/remote/write_handler.go`.
+pub(crate) mod senders;
 mod series_cache;
 
 use std::sync::Arc;
@@ -9,9 +10,10 @@ use cluster::{KnownSeries, Push, PushedSeries};
 use foldhash::HashSet;
 use model::{Fingerprint, HistogramSample, Labels, Metadata, Millis, SeriesId, Timestamp};
 use proto::v1;
-use remote::{DecodeError, LabelsError, Reserve, TimeSeries};
+use remote::{Budget, DecodeError, FieldError, LabelsError, Reserve, TimeSeries, Version};
 
 pub(crate) use self::series_cache::SeriesCache;
+use crate::{HaSettings, PushSettings};
 
 /// How far in the future a sample may be.
 ///
@@ -31,31 +33,135 @@ pub(crate) struct ValidatedRequest {
     pub(crate) n_refused: u64,
     /// The reason for the first rejected sample.
     pub(crate) reason: Option<String>,
+    /// The cluster and the replica of a sender that is one of an HA pair.
+    pub(crate) sender: Option<[String; 2]>,
+    /// The series whose samples must be added to their totals, which are then written.
+    pub(crate) deltas: Vec<PushedSeries>,
 }
 
-/// Decodes and validates `request`, which arrived at `now`.
-///
-/// # Errors
-/// If `request` does not decode. Nothing of it may be written then.
-pub(crate) fn validate(
-    request: Vec<u8>,
-    cache: &SeriesCache,
+/// Decodes and validates one request. After an error, nothing of it may be written.
+pub(crate) struct Validator<'a> {
+    cache: &'a SeriesCache,
+    settings: &'a PushSettings,
     now: Timestamp,
-    reserve: &mut Reserve<'_>,
-) -> Result<ValidatedRequest, DecodeError> {
-    let latest = now + MAX_AHEAD;
-    let mut valid = ValidatedRequest::default();
-    // Known series are stored first. A series that was added with its labels must keep them, or its samples would change their order.
-    let mut with_labels = HashSet::default();
-    let metadata = remote::read(&request, reserve, |series| {
-        let encoded = &request[series.labels.clone()];
+    valid: ValidatedRequest,
+    /// Known series are stored first. A series that was added with its labels must keep them, or its samples would change their order.
+    with_labels: HashSet<Fingerprint>,
+    /// The labels of known series, unless the request has them as they are needed.
+    copied: Vec<u8>,
+}
+
+impl<'a> Validator<'a> {
+    /// Returns the validator for a request that arrived at `now`.
+    pub(crate) fn new(cache: &'a SeriesCache, settings: &'a PushSettings, now: Timestamp) -> Self {
+        Self {
+            cache,
+            settings,
+            now,
+            valid: ValidatedRequest::default(),
+            with_labels: HashSet::default(),
+            copied: Vec::new(),
+        }
+    }
+
+    /// Validates remote write. Its first series says whether the sender is one of an `ha` pair.
+    pub(crate) fn remote_write(
+        mut self,
+        request: Vec<u8>,
+        version: Version,
+        ha: Option<&HaSettings>,
+        reserve: &mut Reserve<'_>,
+    ) -> Result<ValidatedRequest, DecodeError> {
+        let (mut unchecked, has_metadata_labels) = (ha, self.settings.has_metadata_labels);
+        let mut add = |labels: &[u8], series: &mut TimeSeries| {
+            if let Some(ha) = unchecked.take()
+                && let Ok(labels) = remote::decode_labels(labels)
+            {
+                let names = [&ha.cluster_label, &ha.replica_label]
+                    .map(|name| labels.value(name).to_owned());
+                self.valid.sender = Some(names).filter(|names| !names.contains(&String::new()));
+            }
+            match ha.filter(|_| self.valid.sender.is_some()) {
+                None if version == Version::V1 => self.add(labels, series, false),
+                ha => self.add_copy(labels, ha.map(|ha| ha.replica_label.as_str()), series),
+            }
+        };
+        let metadata = match version {
+            Version::V1 => remote::read(&request, reserve, |series| {
+                add(&request[series.labels.clone()], series)
+            })?,
+            Version::V2 => remote::read_v2(&request, has_metadata_labels, reserve, add)?,
+        };
+        if self.copied.is_empty() {
+            self.copied = request;
+        }
+        if version == Version::V2 && self.valid.n_invalid > 0 {
+            self.valid.reject(0, || LabelsError::Invalid.to_string());
+        }
+        Ok(self.finish(metadata))
+    }
+
+    pub(crate) fn otlp(
+        mut self,
+        body: &[u8],
+        encoding: otlp::Encoding,
+        settings: &otlp::Settings,
+        reserve: &mut Reserve<'_>,
+    ) -> Result<ValidatedRequest, DecodeError> {
+        let mut budget = Budget::new(reserve);
+        let request = encoding.decode(body, &mut budget)?;
+        let translated = otlp::translate(
+            &request,
+            settings,
+            budget,
+            &mut |labels, series, is_delta| {
+                if is_delta {
+                    self.add(labels, series, true)
+                } else {
+                    self.add_copy(labels, None, series)
+                }
+            },
+        )?;
+        if let Some(reason) = translated.reason {
+            self.valid.reject(translated.n_rejected as usize, || reason);
+        }
+        Ok(self.finish(translated.metadata))
+    }
+
+    fn add_copy(
+        &mut self,
+        labels: &[u8],
+        without: Option<&str>,
+        series: &mut TimeSeries,
+    ) -> Result<(), FieldError> {
+        let mut copied = std::mem::take(&mut self.copied);
+        let start = copied.len();
+        match without {
+            Some(name) => remote::put_labels_without(&mut copied, labels, name)?,
+            None => copied.extend_from_slice(labels),
+        }
+        series.labels = start..copied.len();
+        let added = self.add(&copied[start..], series, false);
+        self.copied = copied;
+        added
+    }
+
+    fn add(
+        &mut self,
+        encoded: &[u8],
+        series: &mut TimeSeries,
+        is_delta: bool,
+    ) -> Result<(), FieldError> {
+        let (valid, latest) = (&mut self.valid, self.now + MAX_AHEAD);
         let (key, n_samples) = (
             Fingerprint::of(encoded),
             series.samples.len() + series.histograms.len(),
         );
-        if is_plain(series, latest)
-            && let Some(id) = cache.get(key)
-            && !with_labels.contains(&id.fingerprint)
+        series.starts.retain(|_| self.settings.stores_starts);
+        if !is_delta
+            && is_plain(series, latest)
+            && let Some(id) = self.cache.get(key)
+            && !self.with_labels.contains(&id.fingerprint)
         {
             valid
                 .push
@@ -65,40 +171,57 @@ pub(crate) fn validate(
             return Ok(());
         }
         match remote::decode_labels(encoded) {
+            Ok(labels) if is_delta => {
+                let checked = valid.check(labels, series, latest);
+                valid.deltas.extend(checked);
+            }
             Ok(labels) => {
                 let id = SeriesId::of(&labels);
-                cache.insert(key, id, now);
-                with_labels.insert(id.fingerprint);
-                valid.add(labels, series, latest);
+                self.cache.insert(key, id, self.now);
+                self.with_labels.insert(id.fingerprint);
+                if let Some(checked) = valid.check(labels, series, latest) {
+                    valid.n_samples += (checked.samples.len() + checked.histograms.len()) as u64;
+                    valid.push.series.push(checked);
+                }
             }
             Err(LabelsError::Fields(error)) => return Err(error),
             Err(LabelsError::Invalid) => valid.n_invalid += n_samples as u64,
             Err(error @ LabelsError::TooLarge) => valid.reject(n_samples, || error.to_string()),
         }
         Ok(())
-    })?;
-    valid.push.known.request = request;
-    let message = |(metric, metadata): (String, Metadata)| v1::MetricMetadata {
-        metric,
-        r#type: metadata.metric_type.as_str().to_owned(),
-        help: metadata.help,
-        unit: metadata.unit,
-        target: None,
-    };
-    valid.push.metadata = metadata.into_iter().map(message).collect();
-    Ok(valid)
+    }
+
+    fn finish(mut self, metadata: Vec<(String, Metadata)>) -> ValidatedRequest {
+        self.valid.push.known.request = self.copied;
+        let message = |(metric, metadata): (String, Metadata)| v1::MetricMetadata {
+            metric,
+            r#type: metadata.metric_type.as_str().to_owned(),
+            help: metadata.help,
+            unit: metadata.unit,
+            target: None,
+        };
+        self.valid.push.metadata = metadata.into_iter().map(message).collect();
+        self.valid
+    }
 }
 
 /// Returns true if `series` has only floats, up to the time `latest`, and fits into [`KnownSeries`].
 fn is_plain(series: &TimeSeries, latest: Timestamp) -> bool {
     series.histograms.is_empty()
         && series.exemplars.is_empty()
+        && series.starts.is_empty()
         && (1..=KnownSeries::MAX_SAMPLES).contains(&series.samples.len())
         && series.samples.iter().all(|sample| sample.at <= latest)
 }
 
 impl ValidatedRequest {
-    fn add(&mut self, labels: Labels, series: &mut TimeSeries, latest: Timestamp) {
+    /// Returns what is valid of `series`, and counts the rest.
+    fn check(
+        &mut self,
+        labels: Labels,
+        series: &mut TimeSeries,
+        latest: Timestamp,
+    ) -> Option<PushedSeries> {
         let samples = series.samples.iter().filter(|sample| sample.at <= latest);
         let samples: Vec<_> = samples.copied().collect();
         let mut n_ahead = series.samples.len() - samples.len();
@@ -120,16 +243,14 @@ impl ValidatedRequest {
         }
         let mut exemplars = std::mem::take(&mut series.exemplars);
         exemplars.retain(|exemplar| exemplar.at <= latest);
-        if !samples.is_empty() || !histograms.is_empty() || !exemplars.is_empty() {
-            self.n_samples += (samples.len() + histograms.len()) as u64;
-            self.push.series.push(PushedSeries {
-                labels,
-                samples,
-                histograms,
-                exemplars,
-                starts: Vec::new(),
-            });
-        }
+        series.starts.sort_by_key(|start| start.at);
+        (samples.len() + histograms.len() + exemplars.len() > 0).then(|| PushedSeries {
+            labels,
+            samples,
+            histograms,
+            exemplars,
+            starts: std::mem::take(&mut series.starts),
+        })
     }
 
     fn reject(&mut self, n_samples: usize, reason: impl FnOnce() -> String) {

@@ -420,6 +420,7 @@ fn querier_settings(host: Host) -> querier::Settings {
         enable_remote_write_receiver: true,
         enable_admin_api: true,
         waits_for_ingester: false,
+        push: querier::PushSettings::default(),
         cors_origin: None,
         flags: Vec::new(),
         query: querier::QuerySettings {

@@ -36,6 +36,10 @@ pub enum Feature {
     UseStartTimestamps,
     /// Report the number of samples per step with stats=all.
     PromqlPerStepStats,
+    /// Add up the deltas that arrive by OTLP.
+    OtlpDeltatocumulative,
+    /// Store the deltas that arrive by OTLP as they are.
+    OtlpNativeDeltaIngestion,
 }
 
 impl FeatureArgs {

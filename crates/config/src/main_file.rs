@@ -156,7 +156,6 @@ impl Config {
     pub fn without_effect(&self) -> Vec<&'static str> {
         let parts = [
             ("remote_read", !self.remote_read.is_empty()),
-            ("otlp", self.otlp != Otlp::default()),
             ("tracing", self.tracing.is_some()),
             (
                 "global.query_log_file",

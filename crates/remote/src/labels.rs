@@ -2,6 +2,8 @@
 use column::protobuf::{FieldError, Fields};
 use model::{Labels, METRIC_NAME};
 
+use crate::wire::Put as _;
+
 /// The maximum size of the labels of a series, which have to fit into the messages of ingesters.
 const MAX_BYTES: usize = 1 << 20;
 
@@ -26,6 +28,27 @@ pub enum LabelsError {
 /// [`LabelsError`]
 pub fn decode_labels(encoded: &[u8]) -> Result<Labels, LabelsError> {
     validate(&mut pairs(encoded)?)
+}
+
+/// Appends a label in the encoding of [`decode_labels`].
+#[inline]
+pub fn put_label(dst: &mut Vec<u8>, name: &[u8], value: &[u8]) {
+    dst.nested(1, |label| {
+        label.bytes(1, name);
+        label.bytes(2, value);
+    });
+}
+
+/// Appends the `encoded` labels without the one called `name`.
+///
+/// # Errors
+/// If they do not decode.
+pub fn put_labels_without(dst: &mut Vec<u8>, encoded: &[u8], name: &str) -> Result<(), FieldError> {
+    let others = pairs(encoded)?
+        .into_iter()
+        .filter(|(other, _)| *other != name.as_bytes());
+    others.for_each(|(name, value)| put_label(dst, name, value));
+    Ok(())
 }
 
 /// A name and a value, which may not be valid UTF-8.

@@ -9,12 +9,14 @@ mod encoder;
 mod histogram;
 mod labels;
 mod request;
+mod request_v2;
 mod version;
 mod wire;
 
 pub use column::protobuf::FieldError;
 pub use encoder::{Encoder, Entry, compress};
 pub use histogram::DecodedHistogram;
-pub use labels::{LabelsError, decode_labels};
-pub use request::{DecodeError, Reserve, TimeSeries, decompress, read};
+pub use labels::{LabelsError, decode_labels, put_label, put_labels_without};
+pub use request::{Budget, DecodeError, Reserve, TimeSeries, decompress, read};
+pub use request_v2::read_v2;
 pub use version::{Version, WRITTEN_HEADERS};

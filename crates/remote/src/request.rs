@@ -2,16 +2,16 @@
 use std::ops::Range;
 
 use column::protobuf::{FieldError, Fields, Value};
-use model::{Exemplar, Labels, Metadata, MetricType, Sample, Timestamp};
+use model::{Exemplar, Labels, Metadata, MetricType, Sample, StartTimestamp, Timestamp};
 
 use super::{histogram, labels::label};
 
 /// The memory of a decoded series, histogram, exemplar or metadata entry, without the parts of variable length.
-const BYTES_PER_ITEM: usize = 512;
+pub(crate) const BYTES_PER_ITEM: usize = 512;
 /// The memory of a label without its text, or of a sample, including the copies that are made to store it.
-const BYTES_PER_PAIR: usize = 64;
+pub(crate) const BYTES_PER_PAIR: usize = 64;
 /// The maximum memory per encoded byte of a histogram or an exemplar: a bucket has one byte, and an empty label two.
-const MAX_EXPANSION: usize = 32;
+pub(crate) const MAX_EXPANSION: usize = 32;
 
 /// Reserves a number of bytes. Returns false if they are not available.
 pub type Reserve<'r> = dyn FnMut(usize) -> bool + 'r;
@@ -33,6 +33,9 @@ pub enum DecodeError {
     /// The message is invalid.
     #[error(transparent)]
     Fields(#[from] FieldError),
+    /// The message contradicts itself.
+    #[error("{0}")]
+    Invalid(String),
     /// The decoded request would take too much memory.
     #[error("the decoded request needs too much memory")]
     TooMuchMemory,
@@ -45,16 +48,36 @@ fn require(reserve: &mut Reserve<'_>, n_bytes: usize) -> Result<(), DecodeError>
 }
 
 /// Reserves memory in large steps, since each reservation changes counters that all threads share.
-struct Budget<'b, 'r> {
+pub struct Budget<'b, 'r> {
     reserve: &'b mut Reserve<'r>,
     n_unused: usize,
 }
 
-impl Budget<'_, '_> {
+impl<'b, 'r> Budget<'b, 'r> {
     const STEP: usize = 16 << 10;
 
+    /// Returns a budget that has reserved nothing yet.
+    pub fn new(reserve: &'b mut Reserve<'r>) -> Self {
+        Self {
+            reserve,
+            n_unused: 0,
+        }
+    }
+
+    /// Reserves the memory of a series whose encoding has `n_bytes`.
+    ///
+    /// # Errors
+    /// [`DecodeError::TooMuchMemory`]
+    pub fn take_series(&mut self, n_bytes: usize) -> Result<(), DecodeError> {
+        self.take(BYTES_PER_ITEM + 4 * n_bytes)
+    }
+
+    /// Reserves `n_bytes`.
+    ///
+    /// # Errors
+    /// [`DecodeError::TooMuchMemory`]
     #[inline]
-    fn take(&mut self, n_bytes: usize) -> Result<(), DecodeError> {
+    pub fn take(&mut self, n_bytes: usize) -> Result<(), DecodeError> {
         if self.n_unused < n_bytes {
             require(self.reserve, n_bytes + Self::STEP)?;
             self.n_unused += n_bytes + Self::STEP;
@@ -93,6 +116,19 @@ pub struct TimeSeries {
     pub exemplars: Vec<Exemplar>,
     /// The native histograms.
     pub histograms: Vec<histogram::DecodedHistogram>,
+    /// The known start timestamps.
+    pub starts: Vec<StartTimestamp>,
+}
+
+impl TimeSeries {
+    /// Empties the series, and keeps its memory.
+    pub fn clear(&mut self) {
+        self.labels = 0..0;
+        self.samples.clear();
+        self.exemplars.clear();
+        self.histograms.clear();
+        self.starts.clear();
+    }
 }
 
 /// Calls `each` with every series of `request`, which `each` may empty. Returns the metadata by metric.
@@ -104,19 +140,13 @@ pub fn read(
     reserve: &mut Reserve<'_>,
     mut each: impl FnMut(&mut TimeSeries) -> Result<(), FieldError>,
 ) -> Result<Vec<(String, Metadata)>, DecodeError> {
-    let mut budget = Budget {
-        reserve,
-        n_unused: 0,
-    };
+    let mut budget = Budget::new(reserve);
     let mut fields = Fields::new(request);
     let (mut series, mut metadata) = (TimeSeries::default(), Vec::new());
     while let Some((number, value)) = fields.next().transpose()? {
         match number {
             1 => {
-                series.labels = 0..0;
-                series.samples.clear();
-                series.exemplars.clear();
-                series.histograms.clear();
+                series.clear();
                 let message = value.bytes("Timeseries")?;
                 let end = request.len() - fields.rest().len();
                 read_series(message, end, &mut budget, &mut series)?;
@@ -226,7 +256,7 @@ fn exemplar(message: &[u8]) -> Result<Option<Exemplar>, FieldError> {
 }
 
 #[inline]
-fn sample(message: &[u8]) -> Result<Sample, FieldError> {
+pub(crate) fn sample(message: &[u8]) -> Result<Sample, FieldError> {
     let mut sample = Sample {
         at: Timestamp::from_millis(0),
         value: 0.0,
@@ -353,7 +383,7 @@ mod tests {
                 let pairs = crate::labels::pairs(&bytes[std::mem::take(&mut series.labels)]).unwrap();
                 prop_assert!(sent.labels.iter().map(|l| (l.name.as_bytes(), l.value.as_bytes())).eq(pairs));
             }
-            let expected: Vec<TimeSeries> = request.timeseries.iter().map(|series| TimeSeries {
+            let expected: Vec<TimeSeries> = request.timeseries.iter().map(|series| TimeSeries { starts: Vec::new(),
                 labels: 0..0,
                 samples: series.samples.iter().map(|s| Sample {
                     at: Timestamp::from_millis(s.timestamp),

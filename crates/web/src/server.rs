@@ -9,10 +9,13 @@ use axum::{
 };
 use futures::future::BoxFuture;
 use http_body::Body as _;
-use hyper::{body::Incoming, server::conn, service::service_fn};
+use hyper::{body::Incoming, service::service_fn};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo},
-    server::graceful::{GracefulShutdown, Watcher},
+    server::{
+        conn::auto,
+        graceful::{GracefulShutdown, Watcher},
+    },
 };
 use runtime::{Connection, Listener, Peer};
 use tokio::{task::JoinSet, time::timeout};
@@ -140,7 +143,7 @@ impl Site {
         let mut peer = connection.peer().clone();
         let tls = self.configurations.current().await.tls.clone();
         let (io, is_http2) = match tls {
-            None => (connection, false),
+            None => (connection, None),
             Some(tls) => {
                 let handshake = TlsAcceptor::from(tls).accept(connection);
                 let stream = match timeout(HANDSHAKE_TIMEOUT, handshake).await {
@@ -154,7 +157,7 @@ impl Site {
                     peer = peer.with_certificate(certificate.clone().into_owned());
                 }
                 let is_http2 = session.alpn_protocol() == Some(b"h2");
-                (Connection::new(stream), is_http2)
+                (Connection::new(stream), Some(is_http2))
             }
         };
         let io = TokioIo::new(Stalling::new(io, Arc::clone(&client)));
@@ -162,18 +165,21 @@ impl Site {
             let (site, client, peer) = (Arc::clone(&self), Arc::clone(&client), peer.clone());
             async move { Ok::<_, Infallible>(site.respond(&client, &peer, request).await) }
         });
-        let result = if is_http2 {
-            let mut http2 = conn::http2::Builder::new(TokioExecutor::new());
-            http2.max_concurrent_streams(MAX_STREAMS);
-            watcher.watch(http2.serve_connection(io, service)).await
-        } else {
-            let mut http1 = conn::http1::Builder::new();
-            // `Client::expired` limits the time for the header.
-            http1
-                .max_buf_size(MAX_BUFFER_BYTES)
-                .header_read_timeout(None);
-            watcher.watch(http1.serve_connection(io, service)).await
+        let mut http = auto::Builder::new(TokioExecutor::new());
+        http.http2().max_concurrent_streams(MAX_STREAMS);
+        // `Client::expired` limits the time for the header.
+        http.http1()
+            .max_buf_size(MAX_BUFFER_BYTES)
+            .header_read_timeout(None);
+        let http = match is_http2 {
+            Some(true) => http.http2_only(),
+            Some(false) => http.http1_only(),
+            // Without TLS, clients of gRPC begin with the preface of HTTP/2.
+            None => http,
         };
+        let result = watcher
+            .watch(http.serve_connection(io, service).into_owned())
+            .await;
         if let Err(error) = result {
             debug!(%error, "connection ended");
         }

@@ -28,7 +28,8 @@ pub(super) async fn features(State(api): State<Arc<Api>>) -> Reply {
     let all = |names: &[&'static str]| names.iter().map(|name| (*name, true)).collect::<Vec<_>>();
     let mut of_api = all(&API);
     of_api.extend([
-        ("admin", false),
+        ("admin", api.settings.enable_admin_api),
+        ("otlp_write_receiver", api.settings.push.enable_otlp),
         ("lifecycle", api.settings.enable_lifecycle),
         (
             "remote_write_receiver",

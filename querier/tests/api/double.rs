@@ -140,6 +140,7 @@ impl Setup {
             enable_remote_write_receiver: self.remote_write,
             enable_admin_api: self.admin,
             waits_for_ingester: false,
+            push: querier::PushSettings::default(),
             cors_origin: None,
             flags: vec![("query.timeout".to_owned(), "2m".to_owned())],
             query: self.query,

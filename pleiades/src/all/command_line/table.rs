@@ -19,9 +19,7 @@ pub(super) enum Meaning {
 const GO: &str = "it tunes Go's runtime; --memory.limit defaults to the limit of the container";
 const STORAGE: &str = "it tunes Prometheus' own storage, and samples are stored in RocksDB";
 const NO_AGENT: &str = "there is no agent mode";
-const AGENT: &str = "an agent only forwards samples, and remote_write sends nothing yet; without the flag, samples are stored here";
-const OTLP: &str =
-    "there is no OTLP receiver yet, so its samples would be lost; send them by remote write";
+const AGENT: &str = "remote_write sends from the storage; in place of the flag, set a short --storage.tsdb.retention.time";
 const REMOTE: &str = "remote_write and remote read are not supported yet";
 const PAGES: &str = "console templates and other pages than the built-in UI are not served";
 const SEARCH: &str = "there is no search API";
@@ -31,7 +29,6 @@ const SCRAPES: &str = "samples have the time of their slot, and new targets are 
 /// The flags, without their dashes.
 pub(super) const FLAGS: &[(&[&str], Meaning)] = &[
     (&["agent"], Refused(AGENT)),
-    (&["web.enable-otlp-receiver"], Refused(OTLP)),
     (&["auto-gomaxprocs", "auto-gomemlimit"], Ignored(GO)),
     (
         &["auto-gomemlimit.ratio", "auto-gomemlimit.refresh-interval"],
@@ -52,10 +49,6 @@ pub(super) const FLAGS: &[(&[&str], Meaning)] = &[
         IgnoredValue("notifications are not streamed"),
     ),
     (&["web.search.max-limit"], IgnoredValue(SEARCH)),
-    (
-        &["web.remote-write-receiver.accepted-protobuf-messages"],
-        IgnoredValue("the receiver accepts remote write 1.0"),
-    ),
     (
         &[
             "storage.tsdb.no-lockfile",
@@ -129,7 +122,10 @@ pub(super) const FLAGS: &[(&[&str], Meaning)] = &[
 /// The names in `--enable-feature`.
 pub(super) const FEATURES: &[(&[&str], Meaning)] = &[
     (&["agent"], Refused(AGENT)),
-    (&["otlp-write-receiver"], Refused(OTLP)),
+    (
+        &["otlp-write-receiver"],
+        Implies("--web.enable-otlp-receiver"),
+    ),
     (
         &["remote-write-receiver"],
         Implies("--web.enable-remote-write-receiver"),
@@ -170,10 +166,6 @@ pub(super) const FEATURES: &[(&[&str], Meaning)] = &[
         Ignored(
             "no sample is made up; st-storage and use-start-timestamps count from the start of a series",
         ),
-    ),
-    (
-        &["otlp-deltatocumulative", "otlp-native-delta-ingestion"],
-        Ignored("there is no OTLP receiver yet"),
     ),
     (&["concurrent-rule-eval"], Ignored(CONCURRENT)),
     (&["old-ui"], Ignored(PAGES)),

@@ -1,0 +1,143 @@
+//! The requests and responses of the metrics service.
+use column::protobuf::{Fields, Value};
+pub use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest as Request;
+use opentelemetry_proto::tonic::collector::metrics::v1::{
+    ExportMetricsPartialSuccess, ExportMetricsServiceResponse,
+};
+use prost::Message as _;
+use remote::{Budget, DecodeError};
+use serde_json::json;
+
+/// How deeply messages may be nested.
+const MAX_DEPTH: usize = 40;
+
+/// The encoding of a request and its response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Encoding {
+    /// `application/x-protobuf`, and gRPC.
+    Protobuf,
+    /// `application/json`
+    Json,
+}
+
+impl Encoding {
+    /// Returns the media type.
+    pub const fn content_type(self) -> &'static str {
+        match self {
+            Self::Protobuf => "application/x-protobuf",
+            Self::Json => "application/json",
+        }
+    }
+
+    /// Reserves the memory of the request in `body`, and decodes it.
+    ///
+    /// # Errors
+    /// [`DecodeError`]
+    pub fn decode(self, body: &[u8], budget: &mut Budget<'_, '_>) -> Result<Request, DecodeError> {
+        let decoded = if self == Self::Json {
+            let n_bytes = |byte: &u8| match byte {
+                b'{' | b'[' => 768,
+                b',' => 128,
+                _ => 2,
+            };
+            budget.take(body.iter().map(n_bytes).sum())?;
+            serde_json::from_slice(body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body))
+                .map_err(|error| error.to_string())
+        } else {
+            Shape::Request.reserve(body, 0, budget)?;
+            Request::decode(body).map_err(|error| error.to_string())
+        };
+        decoded.map_err(DecodeError::Invalid)
+    }
+
+    /// Returns the response to a request of which `n_rejected` data points were not stored, for some `reason`.
+    pub fn response(self, n_rejected: u64, reason: Option<String>) -> Vec<u8> {
+        match (self, reason) {
+            (Self::Json, None) => b"{}".to_vec(),
+            (Self::Json, Some(reason)) => json!({"partialSuccess": {"rejectedDataPoints": n_rejected.to_string(), "errorMessage": reason}}).to_string().into_bytes(),
+            (Self::Protobuf, reason) => {
+                let partial = |error_message| ExportMetricsPartialSuccess { rejected_data_points: n_rejected as i64, error_message };
+                ExportMetricsServiceResponse { partial_success: reason.map(partial) }.encode_to_vec()
+            }
+        }
+    }
+}
+
+/// A type of message, as far as its memory depends on it.
+#[derive(Clone, Copy)]
+enum Shape {
+    Request,
+    ResourceMetrics,
+    Resource,
+    ScopeMetrics,
+    Metric,
+    /// The list of data points in this field of a metric.
+    Points(u64),
+    Point(u64),
+    /// A message with attributes in this field.
+    Attributes(u64),
+    KeyValue,
+    AnyValue,
+    Array,
+    /// A message of numbers or strings.
+    Flat,
+}
+
+impl Shape {
+    /// Returns the type of the message in a field, and its memory in a list that has just grown.
+    const fn child(self, field: u64) -> Option<(Self, usize)> {
+        Some(match (self, field) {
+            (Self::Request, 1) => (Self::ResourceMetrics, 512),
+            (Self::ResourceMetrics, 1) => (Self::Resource, 0),
+            (Self::ResourceMetrics, 2) => (Self::ScopeMetrics, 512),
+            (Self::ScopeMetrics, 1) => (Self::Attributes(3), 0),
+            (Self::ScopeMetrics, 2) => (Self::Metric, 768),
+            (Self::Metric, 5 | 7 | 9 | 10 | 11) => (Self::Points(field), 512),
+            (Self::Points(kind), 1) => (Self::Point(kind), 512),
+            (Self::Point(5 | 7), 5) | (Self::Point(9), 8) | (Self::Point(10), 11) => {
+                (Self::Attributes(7), 512)
+            }
+            (Self::Resource, 3) | (Self::Point(10), 8 | 9) | (Self::Point(11), 6) => {
+                (Self::Flat, 256)
+            }
+            (Self::Resource | Self::Point(10), 1)
+            | (Self::Metric, 12)
+            | (Self::Point(5 | 7 | 11), 7)
+            | (Self::Point(9), 9) => (Self::KeyValue, 256),
+            (Self::Attributes(number), _) if number == field => (Self::KeyValue, 256),
+            (Self::KeyValue, 2) => (Self::AnyValue, 0),
+            (Self::Array, 1) => (Self::AnyValue, 256),
+            (Self::AnyValue, 5) => (Self::Array, 0),
+            (Self::AnyValue, 6) => (Self::Attributes(1), 0),
+            _ => return None,
+        })
+    }
+
+    fn reserve(
+        self,
+        message: &[u8],
+        depth: usize,
+        budget: &mut Budget<'_, '_>,
+    ) -> Result<(), DecodeError> {
+        if depth > MAX_DEPTH {
+            return Err(DecodeError::Invalid(
+                "the values of attributes are nested too deeply".to_owned(),
+            ));
+        }
+        if matches!(self, Self::Flat) {
+            return budget.take(64 * message.len());
+        }
+        for field in Fields::new(message) {
+            let (number, value) = field?;
+            match (value, self.child(number)) {
+                (Value::Bytes(inner), Some((shape, n_bytes))) => {
+                    budget.take(n_bytes)?;
+                    shape.reserve(inner, depth + 1, budget)?;
+                }
+                (Value::Bytes(text), None) => budget.take(3 * text.len())?,
+                _ => budget.take(24)?,
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,256 @@
+//! Walks through the resources, scopes and metrics of a request.
+use std::collections::{BTreeMap, BTreeSet};
+
+use foldhash::HashMap;
+use model::{METRIC_NAME, Metadata, MetricType, Sample, TimeRange, Timestamp, quote::quote};
+use opentelemetry_proto::tonic::metrics::v1::{
+    AggregationTemporality, Metric, ResourceMetrics, metric::Data,
+};
+use remote::{Budget, DecodeError, TimeSeries, put_label};
+
+use crate::{Deltas, Request, Settings, Sink, Translated, attributes::Labeler, names};
+
+const TARGET_INFO: &str = "target_info";
+/// The most samples of `target_info` for one resource. A data point without a time would ask for millions.
+const MAX_INFO_SAMPLES: usize = 4096;
+
+/// What the series of one metric share.
+pub(crate) struct Family {
+    pub(crate) name: String,
+    metadata: Metadata,
+    /// `__type__` and `__unit__`, if they are wanted.
+    pub(crate) labels: Vec<(&'static str, String)>,
+    /// What becomes of its samples, if they are deltas.
+    pub(crate) deltas: Option<Deltas>,
+}
+
+/// The state of a translation.
+pub(crate) struct Translator<'a, 'b, 'r> {
+    pub(crate) settings: &'a Settings,
+    pub(crate) labeler: Labeler<'a>,
+    pub(crate) budget: Budget<'b, 'r>,
+    pub(crate) sink: &'a mut Sink<'a>,
+    /// The next series, and its labels.
+    pub(crate) series: TimeSeries,
+    pub(crate) encoded: Vec<u8>,
+    /// The times of the data points of the current resource.
+    pub(crate) times: Option<TimeRange>,
+    result: Translated,
+}
+
+/// The families by name, unit, type and temporality. Each resource repeats them.
+type Families<'a> = HashMap<(&'a str, &'a str, &'static str, Option<i32>), Result<Family, String>>;
+
+/// Passes the series of `request` to `sink`. A data point without a translation is counted, and does not affect the others.
+///
+/// # Errors
+/// If `budget` is used up, or `sink` fails.
+pub fn translate<'a>(
+    request: &'a Request,
+    settings: &'a Settings,
+    budget: Budget<'_, '_>,
+    sink: &'a mut Sink<'a>,
+) -> Result<Translated, DecodeError> {
+    let mut translator = Translator {
+        labeler: Labeler::new(&settings.section),
+        settings,
+        budget,
+        sink,
+        series: TimeSeries::default(),
+        encoded: Vec::new(),
+        times: None,
+        result: Translated::default(),
+    };
+    let (mut families, mut infos) = (
+        Families::default(),
+        BTreeMap::<_, BTreeSet<Timestamp>>::new(),
+    );
+    for resource in &request.resource_metrics {
+        if let Some((labels, range)) = translator.add_resource(resource, &mut families)? {
+            let step = (settings.lookback_delta.as_millis() / 2).max(1) as usize;
+            let times = (range.start().as_millis()..range.end().as_millis())
+                .step_by(step)
+                .take(MAX_INFO_SAMPLES);
+            translator
+                .budget
+                .take_series(labels.len() + 32 * times.clone().count())?;
+            infos
+                .entry(labels)
+                .or_default()
+                .extend(times.map(Timestamp::from_millis).chain([range.end()]));
+        }
+    }
+    let mut metadata = Vec::from_iter(
+        families
+            .into_values()
+            .flatten()
+            .map(|family| (family.name, family.metadata)),
+    );
+    if !infos.is_empty() {
+        metadata.push((
+            TARGET_INFO.to_owned(),
+            Metadata {
+                metric_type: MetricType::Gauge,
+                help: "Target metadata".to_owned(),
+                unit: String::new(),
+            },
+        ));
+    }
+    metadata.sort();
+    for (labels, times) in infos {
+        translator.series.clear();
+        translator
+            .series
+            .samples
+            .extend(times.into_iter().map(|at| Sample { at, value: 1.0 }));
+        (translator.sink)(&labels, &mut translator.series, false)?;
+    }
+    Ok(Translated {
+        metadata,
+        ..translator.result
+    })
+}
+
+impl<'a> Translator<'a, '_, '_> {
+    pub(crate) fn reject(&mut self, n_points: usize, reason: &str) {
+        self.result.n_rejected += n_points as u64;
+        self.result.reason.get_or_insert_with(|| reason.to_owned());
+    }
+
+    /// Returns the labels and the time range of its `target_info`.
+    fn add_resource(
+        &mut self,
+        resource: &'a ResourceMetrics,
+        families: &mut Families<'a>,
+    ) -> Result<Option<(Vec<u8>, TimeRange)>, DecodeError> {
+        let attributes = resource
+            .resource
+            .as_ref()
+            .map_or(&[][..], |resource| &resource.attributes);
+        let of_resource = self.labeler.set_resource(attributes);
+        for scope in &resource.scope_metrics {
+            let of_scope = self.labeler.set_scope(scope);
+            for metric in &scope.metrics {
+                let Some(data) = &metric.data else {
+                    self.reject(
+                        1,
+                        &format!("the metric {} has no valid data", quote(&metric.name)),
+                    );
+                    continue;
+                };
+                let (kind, temporality, n_points) = describe(data);
+                let family =
+                    families.entry((&metric.name, &metric.unit, kind.as_str(), temporality));
+                let family =
+                    family.or_insert_with(|| Family::of(metric, kind, temporality, self.settings));
+                match of_resource
+                    .as_ref()
+                    .and(of_scope.as_ref())
+                    .and(family.as_ref())
+                {
+                    Ok(family) => self.add_points(family, data)?,
+                    Err(reason) => self.reject(n_points, reason),
+                }
+            }
+        }
+        let has_info = self
+            .labeler
+            .set_target_info(attributes)
+            .inspect_err(|reason| self.reject(0, reason));
+        Ok(self
+            .times
+            .take()
+            .filter(|_| has_info == Ok(true))
+            .map(|range| {
+                let mut labels = Vec::new();
+                put_label(&mut labels, METRIC_NAME.as_bytes(), TARGET_INFO.as_bytes());
+                self.labeler.write(&mut labels, std::iter::empty());
+                (labels, range)
+            }))
+    }
+}
+
+/// Returns the type of a metric, its temporality, and the number of its data points.
+fn describe(data: &Data) -> (MetricType, Option<i32>, usize) {
+    match data {
+        Data::Gauge(gauge) => (MetricType::Gauge, None, gauge.data_points.len()),
+        Data::Sum(sum) => (
+            if sum.is_monotonic {
+                MetricType::Counter
+            } else {
+                MetricType::Gauge
+            },
+            Some(sum.aggregation_temporality),
+            sum.data_points.len(),
+        ),
+        Data::Histogram(all) => (
+            MetricType::Histogram,
+            Some(all.aggregation_temporality),
+            all.data_points.len(),
+        ),
+        Data::ExponentialHistogram(all) => (
+            MetricType::Histogram,
+            Some(all.aggregation_temporality),
+            all.data_points.len(),
+        ),
+        Data::Summary(summary) => (MetricType::Summary, None, summary.data_points.len()),
+    }
+}
+
+impl Family {
+    fn of(
+        metric: &Metric,
+        kind: MetricType,
+        temporality: Option<i32>,
+        settings: &Settings,
+    ) -> Result<Self, String> {
+        let deltas = match temporality.map(AggregationTemporality::try_from) {
+            None | Some(Ok(AggregationTemporality::Cumulative)) => None,
+            Some(Ok(AggregationTemporality::Delta)) if settings.deltas != Deltas::Rejected => {
+                Some(settings.deltas)
+            }
+            Some(_) => {
+                return Err(format!(
+                    "invalid temporality and type combination for metric {}; deltas need --enable-feature=otlp-deltatocumulative",
+                    quote(&metric.name)
+                ));
+            }
+        };
+        let ending = match (kind, temporality, metric.unit.as_str()) {
+            (MetricType::Counter, ..) => "total",
+            (MetricType::Gauge, None, "1") => "ratio",
+            _ => "",
+        };
+        let (metric_type, unit) = (
+            if deltas == Some(Deltas::Stored) {
+                MetricType::Unknown
+            } else {
+                kind
+            },
+            names::unit(&metric.unit),
+        );
+        let mut labels = Vec::new();
+        if settings.has_metadata_labels {
+            labels.extend(
+                (metric_type != MetricType::Unknown)
+                    .then(|| ("__type__", metric_type.as_str().to_owned())),
+            );
+            labels.extend((!unit.is_empty()).then(|| ("__unit__", unit.clone())));
+        }
+        Ok(Self {
+            name: names::metric(
+                &metric.name,
+                &metric.unit,
+                ending,
+                settings.section.translation,
+            )?,
+            metadata: Metadata {
+                metric_type,
+                help: metric.description.clone(),
+                unit,
+            },
+            labels,
+            deltas,
+        })
+    }
+}

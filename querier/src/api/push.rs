@@ -1,0 +1,280 @@
+//! What remote write and OTLP share: limits, errors, and the way from a body to the ingesters.
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    body::Body,
+    http::{HeaderMap, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use cluster::{Cluster, WriteError};
+use remote::{DecodeError, Reserve, Version};
+use runtime::RequestMemory;
+use tonic::Code;
+
+use super::{
+    Api,
+    body::{self, BodyError},
+};
+use crate::{
+    metrics::WriteMetrics,
+    write::{SeriesCache, ValidatedRequest, Validator, senders},
+};
+
+/// The maximum size of a compressed body. Prometheus sends far less than a megabyte.
+const MAX_BODY_BYTES: usize = 32 << 20;
+/// The maximum size of a decompressed body.
+pub(super) const MAX_DECODED_BYTES: usize = 128 << 20;
+/// The number of requests that are stored at the same time; more requests wait.
+const CONCURRENCY: usize = 32;
+/// The cache of series may take one of this many parts of the memory.
+const CACHE_PARTS: u64 = 8;
+/// The timeout for ingesters. Prometheus' own timeout is 30 s by default.
+const TIMEOUT: Duration = Duration::from_secs(25);
+/// The seconds after which senders should retry if the cluster cannot store samples.
+const RETRY_AFTER: &str = "5";
+
+/// The limits, cache and metrics of the receiver.
+#[derive(Debug)]
+pub(crate) struct Receiver {
+    places: tokio::sync::Semaphore,
+    cache: SeriesCache,
+    pub(super) metrics: WriteMetrics,
+}
+
+impl Receiver {
+    /// Returns a receiver that updates `metrics`, in a process with `memory` bytes.
+    pub(crate) fn new(metrics: WriteMetrics, memory: u64) -> Self {
+        let places = tokio::sync::Semaphore::const_new(CONCURRENCY);
+        let cache = SeriesCache::new((memory / CACHE_PARTS) as usize);
+        Self {
+            places,
+            cache,
+            metrics,
+        }
+    }
+}
+
+/// Why a request, or a part of it, was rejected.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum WriteRejection {
+    #[error("{0} write receiver needs to be enabled with --web.enable-{1}-receiver")]
+    Disabled(&'static str, &'static str),
+    /// The sender, the elected replica, and the number of dropped samples.
+    #[error("replicas did not match, rejecting sample: replica={0}, elected={1}")]
+    NotElected(String, String, u64),
+    #[error("{}", .0.message())]
+    Senders(#[from] tonic::Status),
+    #[error("{0}")]
+    MediaType(String),
+    #[error(transparent)]
+    Body(#[from] BodyError),
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+    #[error("{0}")]
+    Samples(String),
+    #[error("{0}")]
+    Cluster(&'static str),
+    #[error(transparent)]
+    Write(#[from] WriteError),
+}
+
+impl WriteRejection {
+    pub(super) fn status(&self) -> StatusCode {
+        match self {
+            Self::Disabled(..) => StatusCode::NOT_FOUND,
+            Self::NotElected(..) => StatusCode::ACCEPTED,
+            Self::MediaType(_) => StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            Self::Body(BodyError::TooLarge(_) | BodyError::TooMuchMemory) => {
+                StatusCode::PAYLOAD_TOO_LARGE
+            }
+            // A sender drops its samples after 400, but can repeat a body that stalled or broke off.
+            Self::Body(BodyError::Busy | BodyError::Read(_)) => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Decode(_) | Self::Samples(_) => StatusCode::BAD_REQUEST,
+            Self::Cluster(_)
+            | Self::Senders(_)
+            | Self::Write(WriteError::NoMap | WriteError::NoReplica { .. }) => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
+            Self::Write(WriteError::Replica { code, .. }) => match code {
+                Code::DataLoss
+                | Code::InvalidArgument
+                | Code::PermissionDenied
+                | Code::Unimplemented => StatusCode::INTERNAL_SERVER_ERROR,
+                _ => StatusCode::SERVICE_UNAVAILABLE,
+            },
+        }
+    }
+}
+
+impl IntoResponse for WriteRejection {
+    /// Responds like Go's `http.Error`.
+    fn into_response(self) -> Response {
+        let status = self.status();
+        let headers = [
+            (header::CONTENT_TYPE, "text/plain; charset=utf-8"),
+            (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        ];
+        let mut response = (status, headers, format!("{self}\n")).into_response();
+        if status == StatusCode::SERVICE_UNAVAILABLE {
+            let after = header::HeaderValue::from_static(RETRY_AFTER);
+            response.headers_mut().insert(header::RETRY_AFTER, after);
+        }
+        response
+    }
+}
+
+/// What became of a request.
+#[derive(Default)]
+pub(super) struct Stored {
+    /// The numbers of stored floats, histograms and exemplars.
+    pub(super) counts: [u64; 3],
+    pub(super) n_refused: u64,
+    /// Why the first sample was refused.
+    pub(super) reason: Option<String>,
+}
+
+/// Returns the value of a header, or an empty text.
+pub(super) fn header_text(headers: &HeaderMap, name: impl header::AsHeaderName) -> &str {
+    headers
+        .get(name)
+        .map_or("", |value| value.to_str().unwrap_or("?"))
+}
+
+/// Receives `body`, turns it into series by `decode`, and stores those that are valid.
+pub(super) async fn receive(
+    api: &Arc<Api>,
+    body: Body,
+    decode: impl FnOnce(
+        Validator<'_>,
+        Vec<u8>,
+        &mut Reserve<'_>,
+    ) -> Result<ValidatedRequest, DecodeError>
+    + Send
+    + 'static,
+) -> Result<Stored, WriteRejection> {
+    let memory = api.engine.new_request();
+    let body = body::receive(body, MAX_BODY_BYTES, &memory).await?;
+    // A client that stalls takes no place.
+    let _place = api
+        .receiver
+        .places
+        .acquire()
+        .await
+        .expect("it is never closed");
+    let request = validate(api, &memory, |validator, reserve| {
+        decode(validator, body, reserve)
+    })
+    .await?;
+    let cluster = api
+        .engine
+        .cluster()
+        .map_err(|_| WriteRejection::Cluster("the cluster is not known yet"))?;
+    let stored = tokio::time::timeout(TIMEOUT, store(api, &cluster, request, &memory)).await;
+    stored.map_err(|_| WriteRejection::Cluster("the ingesters took too long"))?
+}
+
+async fn validate(
+    api: &Arc<Api>,
+    memory: &Arc<RequestMemory>,
+    decode: impl FnOnce(Validator<'_>, &mut Reserve<'_>) -> Result<ValidatedRequest, DecodeError>
+    + Send
+    + 'static,
+) -> Result<ValidatedRequest, WriteRejection> {
+    let (own, memory, now) = (
+        Arc::clone(api),
+        Arc::clone(memory),
+        api.engine.components.clock.now(),
+    );
+    let work = move || {
+        let mut reserved = Ok(());
+        let decoded = decode(
+            Validator::new(&own.receiver.cache, &own.settings.push, now),
+            &mut |n_bytes| {
+                reserved = memory.reserve(n_bytes);
+                reserved.is_ok()
+            },
+        );
+        reserved.map_err(BodyError::from)?;
+        Ok(decoded?)
+    };
+    api.engine.components.offload.run(work).await
+}
+
+async fn store(
+    api: &Arc<Api>,
+    cluster: &Cluster,
+    mut request: ValidatedRequest,
+    memory: &Arc<RequestMemory>,
+) -> Result<Stored, WriteRejection> {
+    let (components, mut stored) = (&api.engine.components, Stored::default());
+    if let (Some(sender), Some(ha)) = (request.sender.take(), &api.settings.push.ha) {
+        let elected =
+            senders::elect(cluster, components, sender.clone(), ha.failover_timeout).await?;
+        if elected != sender[1] {
+            return Err(WriteRejection::NotElected(
+                sender[1].clone(),
+                elected,
+                request.n_samples,
+            ));
+        }
+    }
+    write(api, &request, &mut stored).await?;
+    if !request.deltas.is_empty() {
+        let totals = senders::accumulate(cluster, components, &request.deltas).await?;
+        let mut totals = validate(api, memory, |validator, reserve| {
+            validator.remote_write(totals, Version::V1, None, reserve)
+        })
+        .await?;
+        totals.n_refused = (request.deltas.len() as u64).saturating_sub(totals.n_samples);
+        totals.reason = (totals.n_refused > 0).then(|| {
+            "out of order sample: a later delta of the series was added already".to_owned()
+        });
+        write(api, &totals, &mut stored).await?;
+    }
+    Ok(stored)
+}
+
+async fn write(
+    api: &Api,
+    request: &ValidatedRequest,
+    stored: &mut Stored,
+) -> Result<(), WriteError> {
+    let metrics = &api.receiver.metrics;
+    metrics.invalid_labels.inc_by(request.n_invalid);
+    let written = cluster::write(
+        &request.push,
+        &api.engine.view.cluster,
+        &api.engine.components,
+    )
+    .await?;
+    let (n_stored, n_refused) = (
+        request.n_samples.saturating_sub(written.n_refused),
+        request.n_refused + written.n_refused,
+    );
+    metrics.samples.inc_by(n_stored);
+    metrics.refused_samples.inc_by(n_refused);
+    // Ingesters do not say of which kind the refused samples are.
+    let n_histograms = n_stored.min(
+        request
+            .push
+            .series
+            .iter()
+            .map(|series| series.histograms.len() as u64)
+            .sum(),
+    );
+    stored.counts[0] += n_stored - n_histograms;
+    stored.counts[1] += n_histograms;
+    stored.counts[2] += request
+        .push
+        .series
+        .iter()
+        .map(|series| series.exemplars.len() as u64)
+        .sum::<u64>();
+    stored.n_refused += n_refused;
+    stored.reason = stored
+        .reason
+        .take()
+        .or(request.reason.clone())
+        .or((written.n_refused > 0).then_some(written.reason));
+    Ok(())
+}

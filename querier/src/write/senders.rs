@@ -1,0 +1,110 @@
+//! Asks the ingesters about what all queriers must agree on: the elected replica of an HA pair, and the totals of deltas.
+use std::collections::BTreeMap;
+
+use cluster::{Cluster, PushedSeries};
+use model::{GroupKey, JOB_LABEL, Labels, Millis, NodeId, Sample};
+use proto::{
+    MAX_MESSAGE_BYTES,
+    v1::{self, senders_client::SendersClient},
+};
+use remote::{Encoder, Entry, Version};
+use runtime::{Components, TracedChannel};
+use tonic::Status;
+
+/// A call with deltas ends at this size.
+const MAX_CALL_BYTES: usize = 4 << 20;
+
+fn keeper(cluster: &Cluster, labels: &Labels) -> Option<NodeId> {
+    cluster.map()?;
+    cluster
+        .replicas
+        .healthy(GroupKey::for_pushed(labels).shard())
+        .next()
+}
+
+fn client(
+    cluster: &Cluster,
+    components: &Components,
+    node: Option<NodeId>,
+) -> Result<SendersClient<TracedChannel>, Status> {
+    let member = node
+        .and_then(|node| cluster.member(node))
+        .ok_or_else(|| Status::unavailable("no ingester is healthy"))?;
+    Ok(SendersClient::new(components.channels.to(&member.grpc)?)
+        .max_decoding_message_size(MAX_MESSAGE_BYTES))
+}
+
+/// Returns the replica of `pair` whose samples are stored. `replica` takes over if that has been silent for `timeout`.
+pub(crate) async fn elect(
+    cluster: &Cluster,
+    components: &Components,
+    [pair, replica]: [String; 2],
+    timeout: Millis,
+) -> Result<String, Status> {
+    let mut client = client(
+        cluster,
+        components,
+        keeper(cluster, &Labels::from_pairs([(JOB_LABEL, &pair)])),
+    )?;
+    let request = v1::ElectRequest {
+        cluster: pair,
+        replica,
+        timeout_millis: timeout.as_millis(),
+    };
+    Ok(client.elect(request).await?.into_inner().replica)
+}
+
+/// Returns the totals after `deltas`, as a request of remote write 1.0.
+pub(crate) async fn accumulate(
+    cluster: &Cluster,
+    components: &Components,
+    deltas: &[PushedSeries],
+) -> Result<Vec<u8>, Status> {
+    let (mut by_keeper, mut totals) = (BTreeMap::<_, Vec<&PushedSeries>>::new(), Vec::new());
+    for series in deltas {
+        by_keeper
+            .entry(keeper(cluster, &series.labels))
+            .or_default()
+            .push(series);
+    }
+    for (node, all) in by_keeper {
+        let (mut client, mut rest) = (client(cluster, components, node)?, all.into_iter());
+        while rest.len() > 0 {
+            let request = v1::EncodedSeries {
+                request: encode_some(&mut rest),
+            };
+            totals.extend(client.accumulate(request).await?.into_inner().request);
+        }
+    }
+    Ok(totals)
+}
+
+fn encode_some(all: &mut std::vec::IntoIter<&PushedSeries>) -> Vec<u8> {
+    let mut encoder = Encoder::new(Version::V1, 0);
+    while encoder.n_bytes() < MAX_CALL_BYTES
+        && let Some(series) = all.next()
+    {
+        let natives = series.histograms.iter().map(|one| {
+            (
+                Sample {
+                    at: one.at,
+                    value: 0.0,
+                },
+                Some(&*one.histogram),
+            )
+        });
+        for (sample, histogram) in series
+            .samples
+            .iter()
+            .map(|sample| (*sample, None))
+            .chain(natives)
+        {
+            encoder.add(&Entry {
+                histogram,
+                exemplars: &series.exemplars,
+                ..Entry::new(&series.labels, sample)
+            });
+        }
+    }
+    encoder.finish()
+}
