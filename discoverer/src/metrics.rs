@@ -106,6 +106,10 @@ discovery: Arc::new(discovery::Metrics::new(r)),
         self.crowded_shards.set(n_crowded as i64);
     }
 
+    pub(crate) fn has_reload_failed(&self) -> bool {
+        self.reload_successful.get() == 0.0
+    }
+
     /// Records whether a reload succeeded.
     pub(crate) fn reloaded(&self, successful: bool) {
         self.reload_successful.set(f64::from(u8::from(successful)));

@@ -37,7 +37,7 @@ pub struct ApiArgs {
         default_value = ""
     )]
     pub web_external_url: web::ExternalUrl,
-    /// Reload the configuration on POST /-/reload.
+    /// Reload the configuration on POST /-/reload, and stop on POST /-/quit.
     #[arg(long = "web.enable-lifecycle", env = "PLEIADES_WEB_ENABLE_LIFECYCLE")]
     web_enable_lifecycle: bool,
     /// Accept samples by remote write at /api/v1/write.
@@ -74,6 +74,8 @@ pub struct ApiArgs {
     /// A regular expression for the origins whose pages may read the API. It must match the whole origin.
     #[arg(long = "web.cors.origin", env = "PLEIADES_WEB_CORS_ORIGIN", default_value = ".*", value_parser = model::regex::Regex::new)]
     cors_origin: model::regex::Regex,
+    #[command(flatten)]
+    limits: crate::ApiLimits,
 }
 
 impl ApiArgs {
@@ -102,6 +104,8 @@ impl ApiArgs {
         Settings {
             member,
             push,
+            limits: self.limits,
+            enable_search: features.has(Feature::SearchApi),
             enable_lifecycle: self.web_enable_lifecycle,
             enable_remote_write_receiver: self.web_enable_remote_write_receiver,
             enable_admin_api: self.web_enable_admin_api,

@@ -2,10 +2,12 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use cluster::{Cluster, Committed, Configurations, bundle_of};
-use model::{Millis, RelabelRule, Timestamp};
+use model::{Labels, Millis, RelabelRule, Timestamp};
 use rules::Recordings;
 use runtime::Components;
 use tokio::sync::watch;
+
+use crate::read::Source;
 
 /// The configuration as a querier uses it.
 #[derive(Clone, Debug)]
@@ -14,6 +16,10 @@ pub(crate) struct Configuration {
     pub(crate) applied_at: Timestamp,
     /// The text, without secrets.
     pub(crate) text: String,
+    /// The same of each scrape job.
+    pub(crate) job_texts: BTreeMap<String, String>,
+    /// The file to which queries are logged, or empty.
+    pub(crate) query_log_file: String,
     /// The default step of subqueries.
     pub(crate) evaluation_interval: Millis,
     /// The relabeling rules of each scrape job.
@@ -22,6 +28,10 @@ pub(crate) struct Configuration {
     pub(crate) recordings: Recordings,
     /// How OTLP is translated; `None` until a configuration is known.
     pub(crate) otlp: Option<config::Otlp>,
+    /// The labels that series get when they leave.
+    pub(crate) external_labels: Labels,
+    /// The servers of `remote_read`.
+    pub(crate) sources: Arc<[Source]>,
     /// Whether there are rules.
     pub(crate) has_rules: bool,
     /// Whether this process could parse it.
@@ -37,6 +47,10 @@ impl Default for Configuration {
             relabeling: BTreeMap::new(),
             recordings: Recordings::default(),
             otlp: None,
+            job_texts: BTreeMap::new(),
+            query_log_file: String::new(),
+            external_labels: Labels::empty(),
+            sources: Arc::default(),
             has_rules: false,
             is_valid: true,
         }
@@ -44,10 +58,10 @@ impl Default for Configuration {
 }
 
 impl Configuration {
-    fn of(committed: Committed, now: Timestamp) -> Self {
+    fn of(committed: Committed, components: &Components) -> Self {
         let bundle = bundle_of(&committed.message);
         let base = Self {
-            applied_at: now,
+            applied_at: components.clock.now(),
             ..Self::default()
         };
         // Both texts have their secrets removed. A text that cannot be parsed is not shown, since it may contain secrets.
@@ -56,6 +70,10 @@ impl Configuration {
                 text: config.redacted_yaml(&bundle).unwrap_or_default(),
                 recordings: Recordings::of(&config),
                 otlp: Some(config.otlp.clone()),
+                external_labels: config.global.external_labels.clone(),
+                sources: Source::all(&config, components),
+                job_texts: config.redacted_jobs(&bundle),
+                query_log_file: config.global.query_log_file.clone(),
                 has_rules: !config.rule_groups.is_empty(),
                 evaluation_interval: config.global.evaluation_interval,
                 relabeling: config
@@ -82,8 +100,8 @@ pub(crate) async fn follow(
 ) {
     let mut configurations = Configurations::of(cluster, components.offload);
     while let Some(committed) = configurations.next().await {
-        let now = components.clock.now();
-        let parse = move || Configuration::of(committed, now);
+        let own = components.clone();
+        let parse = move || Configuration::of(committed, &own);
         to.send_replace(Arc::new(components.offload.run(parse).await));
     }
 }

@@ -15,6 +15,7 @@ mod delete;
 mod embedded;
 mod grpc;
 mod json;
+mod limits;
 mod metrics;
 mod number;
 mod page;
@@ -28,6 +29,7 @@ mod write;
 
 pub use args::{ApiArgs, Args, QueryArgs};
 pub use embedded::{Answered, Embedded};
+pub use limits::ApiLimits;
 pub use settings::{HaSettings, PushSettings, QuerySettings, Settings, Strategy};
 
 use std::{sync::Arc, time::Duration};
@@ -37,11 +39,11 @@ use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use proto::v1::querier_server::QuerierServer;
 use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    api::{Api, Receiver},
+    api::{Api, Notifications, Receiver},
     metrics::{Metrics, WriteMetrics},
     query::{Engine, View},
 };
@@ -71,7 +73,7 @@ pub fn run(
 ) -> BoxFuture<'static, Result<(), Error>> {
     Box::pin(async move {
         let listeners = settings.member.listen(&components).await?;
-        let mut tasks = Tasks::new(shutdown);
+        let mut tasks = Tasks::new(shutdown.clone());
         let membership = Membership::start(
             &mut tasks,
             &components,
@@ -116,6 +118,12 @@ pub fn run(
         let service = QuerierServer::new(grpc::Service(engine.clone()))
             .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
         let api = Arc::new(Api {
+            notifications: Notifications::start(&mut tasks, &engine, settings.limits.subscribers),
+            remote_reads: Arc::new(Semaphore::new(match settings.limits.concurrent_reads {
+                0 => Semaphore::MAX_PERMITS,
+                n => n,
+            })),
+            shutdown,
             engine,
             discoverers: membership.discoverers().clone(),
             receiver,

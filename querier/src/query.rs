@@ -7,8 +7,14 @@
 mod cached;
 pub(crate) mod evaluate;
 mod execution;
+pub(crate) mod log;
+mod select;
 
-use std::{num::NonZeroUsize, sync::Arc, time::Duration};
+use std::{
+    num::NonZeroUsize,
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
 
 use cluster::Cluster;
 use model::{Labels, Matcher, Millis, Steps};
@@ -160,6 +166,7 @@ pub(crate) struct Engine {
     cache: Arc<Cache>,
     /// The number of threads per query.
     threads: NonZeroUsize,
+    is_log_failing: Arc<AtomicBool>,
     metrics: Arc<Metrics>,
 }
 
@@ -185,6 +192,7 @@ impl Engine {
             parsers: Arc::new(Semaphore::new(threads.get().div_ceil(4))),
             cache: Arc::new(Cache::new(cache_size)),
             threads,
+            is_log_failing: Arc::default(),
             metrics,
         }
     }
@@ -220,7 +228,8 @@ impl Engine {
         };
         self.metrics.queries_active.inc();
         let span = tracing::info_span!("query", text = %query.text, steps = query.steps.count());
-        let answer = self.answer_within(query, begun).instrument(span).await;
+        let answer = self.answer_within(&query, begun).instrument(span).await;
+        self.log(&query, &answer).await;
         record.outcome = match &answer {
             Ok(answer) if answer.is_complete => Outcome::Success,
             Ok(_) => Outcome::Partial,
@@ -232,11 +241,10 @@ impl Engine {
         answer
     }
 
-    async fn answer_within(&self, query: Query, begun: Instant) -> Result<Answer, QueryError> {
+    async fn answer_within(&self, query: &Query, begun: Instant) -> Result<Answer, QueryError> {
         let limit = self.settings.timeout;
         let deadline = begun + query.timeout.map_or(limit, |asked| asked.min(limit));
-        let (options, language, steps) =
-            (self.options(&query), self.settings.language, query.steps);
+        let (options, language, steps) = (self.options(query), self.settings.language, query.steps);
         let plan = move |text: &str| -> Result<(Plan, Expr), QueryError> {
             let expr = promql::parse_with(text, language)?;
             Ok((promql::plan(&expr, steps, &options)?, expr))
@@ -248,9 +256,20 @@ impl Engine {
         let patterns = self.new_request();
         let reserved = patterns.reserve(plan.n_pattern_bytes);
         reserved.map_err(|_| EvalError::TooMuchMemory)?;
+        // Rules do not depend on other servers, and a query takes no place in the queue while it waits for them.
+        let configuration = self.configuration();
+        let sources = if query.completeness == Completeness::Warn {
+            &configuration.sources[..]
+        } else {
+            &[]
+        };
         let execution = Execution {
+            foreign: self
+                .reader
+                .read_sources(sources, &plan.selections, deadline)
+                .await?,
             engine: self,
-            query: &query,
+            query,
             permit: Arc::new(acquire(&self.permits, deadline).await?),
             queued: begun.elapsed(),
             deadline,

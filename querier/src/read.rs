@@ -13,6 +13,7 @@ pub(crate) mod explain;
 mod fanout;
 mod fetch;
 mod gaps;
+mod sources;
 
 use std::{
     collections::BTreeMap,
@@ -23,7 +24,10 @@ use cluster::{Aggregation, Cluster, IngesterClient, IngesterError};
 use coverage::Coverage;
 use futures::TryFutureExt as _;
 use merge::Slices;
-use model::{Changes, DataVersion, MAX_END_DELAY, Millis, NodeId, TimeRange, Timestamp};
+use model::{
+    Changes, DataVersion, GroupSlice, MAX_END_DELAY, Millis, NodeId, TimeRange, Timestamp,
+};
+use parking_lot::Mutex;
 use promql::{partial::Partial, source::Selection};
 use runtime::{Components, MemoryLimits, RequestMemory};
 use tokio::{sync::watch, time::Instant};
@@ -34,6 +38,7 @@ pub(crate) use self::{
     error::{ReadError, Retry},
     fanout::{Answers, Ingesters},
     gaps::Gaps,
+    sources::{Foreign, Source},
 };
 use self::{distribute::Distribution, explain::Explanation, fanout::Scope, fetch::Fetch};
 use crate::{QuerySettings, Strategy, metrics::Metrics};
@@ -43,6 +48,8 @@ pub(crate) struct Request<'a> {
     pub(crate) selections: &'a [Selection],
     /// The query whose selections these are, if its aggregations may be computed where the samples are.
     pub(crate) aggregation: Option<Aggregation>,
+    /// The series of [other servers](Reader::read_sources), which are merged with the stored ones.
+    pub(crate) foreign: &'a [(usize, GroupSlice)],
     /// The first strategy to try, unless the configured one is a later one.
     pub(crate) strategy: Strategy,
     pub(crate) purpose: Purpose,
@@ -108,6 +115,8 @@ pub(crate) struct Reader {
     /// The memory of all requests together in bytes.
     pub(crate) max_total_memory: u64,
     metrics: Arc<Metrics>,
+    /// When the ingesters were last asked where their samples begin, and their answer.
+    beginning: Arc<Mutex<Option<(Instant, Timestamp)>>>,
 }
 
 impl Reader {
@@ -124,6 +133,7 @@ impl Reader {
             settings,
             memory: MemoryLimits::within(&components.memory, settings.max_memory, max_total),
             max_total_memory: max_total,
+            beginning: Arc::default(),
             metrics: Arc::clone(metrics),
         }
     }
@@ -139,10 +149,12 @@ impl Reader {
     /// A limit, the deadline, or [`ReadError::NoCluster`].
     pub(crate) async fn read(&self, mut request: Request<'_>) -> Result<Response, ReadError> {
         request.strategy = request.strategy.max(self.settings.strategy);
+        // Any stored series may continue a foreign one.
+        request.aggregation.take_if(|_| !request.foreign.is_empty());
         let mut fallbacks = Vec::new();
         let mut shortcuts = Shortcuts {
             running_digests: true,
-            thinned_samples: true,
+            thinned_samples: request.foreign.is_empty(),
         };
         loop {
             let span = tracing::info_span!(
@@ -194,6 +206,9 @@ impl Reader {
             self.settings.max_samples,
             memory,
         ));
+        for (selection, slice) in request.foreign {
+            fetch.add(*selection, slice.clone());
+        }
         let max_memory = self.settings.max_memory.unwrap_or(u64::MAX);
         let distribution = Distribution {
             ingesters: &self.ingesters,

@@ -15,6 +15,10 @@ pub struct Settings {
     pub enable_remote_write_receiver: bool,
     /// What is done with pushed samples.
     pub push: PushSettings,
+    /// The limits of some endpoints.
+    pub limits: crate::ApiLimits,
+    /// `--enable-feature=search-api`
+    pub enable_search: bool,
     /// Whether the API can delete series and take snapshots.
     pub enable_admin_api: bool,
     /// Whether the querier is ready only when an ingester has joined, because its readiness stands for that of the whole process.

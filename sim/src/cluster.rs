@@ -420,6 +420,8 @@ fn querier_settings(host: Host) -> querier::Settings {
         enable_remote_write_receiver: true,
         enable_admin_api: true,
         waits_for_ingester: false,
+        limits: querier::ApiLimits::default(),
+        enable_search: true,
         push: querier::PushSettings::default(),
         cors_origin: None,
         flags: Vec::new(),

@@ -79,12 +79,12 @@ pub fn bundle_of(message: &v1::ConfigBundle) -> Bundle {
 
 /// Returns the part of `config` that `role` needs.
 ///
-/// Secrets of scrape jobs are for ingesters only, and those of Alertmanagers for rulers.
+/// Secrets of scrape jobs and remote write are for ingesters only. They keep the others for rulers and queriers, too.
 pub fn readable_config(role: v1::Role, config: v1::ConfigBundle) -> Option<v1::ConfigBundle> {
     let kept: &[&str] = match role {
         v1::Role::Ingester => return Some(config),
         v1::Role::Ruler => &["alerting"],
-        v1::Role::Querier => &[],
+        v1::Role::Querier => &["remote_read"],
         v1::Role::Discoverer | v1::Role::Unspecified => return None,
     };
     match bundle_of(&config).redacted(kept) {

@@ -40,6 +40,8 @@ pub enum Feature {
     OtlpDeltatocumulative,
     /// Store the deltas that arrive by OTLP as they are.
     OtlpNativeDeltaIngestion,
+    /// Search names and values below /api/v1/search.
+    SearchApi,
 }
 
 impl FeatureArgs {

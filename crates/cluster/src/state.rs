@@ -23,6 +23,8 @@ pub struct Cluster {
     pub replicas: Arc<Replicas>,
     /// The last committed configuration.
     pub config: Option<Arc<v1::ConfigBundle>>,
+    /// Whether the configuration files were invalid when the watched discoverer last read them.
+    pub has_reload_failed: bool,
     /// The name of the leading discoverer, or empty.
     pub leader: String,
     /// The load that each member reported with its last heartbeat; empty unless a leader is watched.
@@ -151,6 +153,7 @@ impl Cluster {
             members: message.members,
             replicas,
             config: message.config.map(Arc::new).or_else(|| self.config.clone()),
+            has_reload_failed: message.has_reload_failed,
             leader: message.leader,
             loads: message.loads,
             last_deletion: message.last_deletion,

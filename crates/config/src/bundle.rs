@@ -263,6 +263,26 @@ impl Config {
         ))
     }
 
+    /// Like [`Self::redacted_yaml`], for each scrape job of any file.
+    pub fn redacted_jobs(&self, bundle: &Bundle) -> BTreeMap<String, String> {
+        let files = bundle
+            .matching(&self.scrape_config_files)
+            .map(|(_, text)| text);
+        let generated = bundle
+            .generated
+            .get(generated::GENERATED_JOBS)
+            .map(String::as_str);
+        // Of two jobs with one name, the generated one is skipped.
+        let texts = generated
+            .into_iter()
+            .chain(files)
+            .chain([bundle.main.as_str()]);
+        texts
+            .filter_map(|text| yaml::parse(text).ok())
+            .flat_map(|root| print::redacted_jobs(root, self))
+            .collect()
+    }
+
     /// Parses all files of `bundle`.
     ///
     /// # Errors

@@ -155,7 +155,6 @@ impl Config {
     /// Returns the parts that are valid but have no effect, because Pleiades does not have their feature yet.
     pub fn without_effect(&self) -> Vec<&'static str> {
         let parts = [
-            ("remote_read", !self.remote_read.is_empty()),
             ("tracing", self.tracing.is_some()),
             (
                 "global.query_log_file",

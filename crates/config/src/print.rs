@@ -94,6 +94,27 @@ pub(crate) fn redacted_yaml_with_defaults(
     redacted_yaml(root, &[])
 }
 
+/// Returns the name and the text of each job in `root` that `config` has, with defaults and without secrets.
+pub(crate) fn redacted_jobs(root: Node, config: &Config) -> Vec<(String, String)> {
+    let Value::Mapping(sections) = defaults::with_defaults(root, config).value else {
+        return Vec::new();
+    };
+    let jobs = sections
+        .into_iter()
+        .flat_map(|(key, node)| match node.value {
+            Value::Sequence(jobs) if key.text == "scrape_configs" => jobs,
+            _ => Vec::new(),
+        });
+    let is_known = |name: &&str| config.jobs.iter().any(|job| job.name == *name);
+    jobs.filter_map(|job| {
+        Some((
+            job_name(&job).filter(is_known)?.to_owned(),
+            redacted_yaml(job, &[]),
+        ))
+    })
+    .collect()
+}
+
 /// Writes `node`: a collection as a block, anything else on the current line.
 fn write_node(text: &mut String, node: &Node, indent: usize) {
     match &node.value {

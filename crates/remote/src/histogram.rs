@@ -114,7 +114,7 @@ impl Side {
 }
 
 /// Returns true if `histogram` can travel with integer counts, which receivers store in less space.
-pub(crate) fn is_integer(histogram: &Histogram) -> bool {
+fn is_integer(histogram: &Histogram) -> bool {
     let buckets = histogram
         .positive
         .counts()
@@ -144,12 +144,7 @@ pub(crate) fn write(dst: &mut Vec<u8>, at: Timestamp, histogram: &Histogram) {
     dst.double(5, histogram.zero_threshold);
     let sides = [(8, &histogram.negative), (11, &histogram.positive)];
     for (field, buckets) in sides.into_iter().filter(|(_, buckets)| !buckets.is_empty()) {
-        for span in buckets.spans() {
-            dst.nested(field, |dst| {
-                dst.varint(1, column::zigzag(span.offset.into()));
-                dst.varint(2, span.length.into());
-            });
-        }
+        put_spans(dst, field, buckets);
         if is_integer {
             dst.nested(field + 1, |list| {
                 deltas(buckets.counts()).for_each(|delta| column::put_varint(list, delta))
@@ -170,8 +165,17 @@ pub(crate) fn write(dst: &mut Vec<u8>, at: Timestamp, histogram: &Histogram) {
     }
 }
 
+pub(crate) fn put_spans(dst: &mut Vec<u8>, field: u64, buckets: &Buckets) {
+    for span in buckets.spans() {
+        dst.nested(field, |dst| {
+            dst.varint(1, column::zigzag(span.offset.into()));
+            dst.varint(2, span.length.into());
+        });
+    }
+}
+
 /// Returns the differences between the whole counts of buckets.
-pub(crate) fn deltas(counts: &[f64]) -> impl Iterator<Item = i64> {
+fn deltas(counts: &[f64]) -> impl Iterator<Item = i64> {
     counts.iter().scan(0, |last, count| {
         Some(*count as i64 - std::mem::replace(last, *count as i64))
     })

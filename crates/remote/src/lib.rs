@@ -1,13 +1,16 @@
-//! The messages of Prometheus' remote write.
+//! The messages of Prometheus' remote write, remote read ([`query`]) and federation.
 //!
 //! ```text
 //! body -> snappy -> fields, borrowed -> series
 //! ```
 //!
 //! Two bytes of a request can take hundreds when they are decoded, so memory is reserved before it is allocated.
+mod chunks;
 mod encoder;
+pub mod federate;
 mod histogram;
 mod labels;
+pub mod query;
 mod request;
 mod request_v2;
 mod version;

@@ -48,6 +48,11 @@ impl Register for Registry {
 }
 
 impl Exposed {
+    /// Returns the metrics of the process in the text format.
+    pub fn text(&self) -> String {
+        self.page(Exposition::Text)
+    }
+
     /// Exposes the metrics of a role until the returned registry is dropped. Names must be unique within the process.
     #[must_use = "dropping the registry removes its metrics"]
     pub fn add(&self, registry: Registry) -> Arc<Registry> {

@@ -84,6 +84,7 @@ impl Updates for StateUpdates {
         };
         let leader = self.service.group.leader_id(&self.service.id);
         let mut message = self.watcher.message(&state, leader, loads);
+        message.has_reload_failed = self.service.reloader.metrics.has_reload_failed();
         if self.role != v1::Role::Ingester {
             message.deletions.clear();
         }

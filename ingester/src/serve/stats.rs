@@ -29,11 +29,12 @@ pub(super) async fn stats(
                 None => cardinality = Some(db.cardinality_stats(wanted, limit)),
             }
         }
-        (db.stats(), cardinality, usage)
+        (db.stats(), db.stored_ranges(), cardinality, usage)
     };
-    let (stats, cardinality, usage) = serving.node.offload().run(collect).await;
+    let (stats, days, cardinality, usage) = serving.node.offload().run(collect).await;
     let times = stats.time_range;
     Ok(v1::StatsResponse {
+        days: days.into_iter().map(Into::into).collect(),
         queues: serving.forwarding.status(),
         n_series: stats.n_series,
         n_groups: stats.n_groups,

@@ -1,5 +1,7 @@
-//! Receives request bodies within the limits of size and memory.
-use axum::body::{Body, HttpBody as _};
+//! Receives and sends bodies within the limits of size and memory.
+use std::{convert::Infallible, sync::Arc};
+
+use axum::body::{Body, Bytes, HttpBody as _};
 use http_body_util::BodyExt as _;
 use runtime::{MemoryExceeded, RequestMemory};
 
@@ -47,4 +49,17 @@ pub(super) async fn receive(
         bytes.extend_from_slice(&data);
     }
     Ok(bytes)
+}
+
+/// Returns a body of `parts`, which count in `memory` until the client has read them.
+pub(super) fn send(parts: Vec<Vec<u8>>, memory: Arc<RequestMemory>) -> Body {
+    let pieces = parts.into_iter().map(Bytes::from).flat_map(|mut part| {
+        std::iter::from_fn(move || {
+            (!part.is_empty()).then(|| part.split_to(part.len().min(64 << 10)))
+        })
+    });
+    Body::from_stream(futures::stream::iter(pieces.map(move |piece| {
+        let _ = &memory;
+        Ok::<_, Infallible>(piece)
+    })))
 }

@@ -119,3 +119,18 @@ impl From<ReadError> for ApiError {
         QueryError::from(error).into()
     }
 }
+
+/// An error of an endpoint whose clients read no JSON.
+pub(crate) struct PlainError(ApiError);
+
+impl<E: Into<ApiError>> From<E> for PlainError {
+    fn from(error: E) -> Self {
+        Self(error.into())
+    }
+}
+
+impl IntoResponse for PlainError {
+    fn into_response(self) -> Response {
+        (self.0.error_type.status(), self.0.message + "\n").into_response()
+    }
+}

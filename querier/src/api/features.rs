@@ -30,6 +30,8 @@ pub(super) async fn features(State(api): State<Arc<Api>>) -> Reply {
     of_api.extend([
         ("admin", api.settings.enable_admin_api),
         ("otlp_write_receiver", api.settings.push.enable_otlp),
+        ("openapi_3.1", true),
+        ("search", api.settings.enable_search),
         ("lifecycle", api.settings.enable_lifecycle),
         (
             "remote_write_receiver",

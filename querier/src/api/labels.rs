@@ -1,11 +1,12 @@
 //! `/labels`, `/label/<name>/values` and `/series`: the union of what the ingesters return.
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use axum::extract::{Path, State};
 use cluster::{IngesterClient, IngesterError};
 use coverage::Coverage;
 use futures::TryFutureExt as _;
 use model::{Labels, SeriesQuery};
+use runtime::RequestMemory;
 
 use super::{Answered, Api, ApiError, Params, Reply, query::TRUNCATED};
 use crate::{
@@ -66,7 +67,22 @@ where
     F: Future<Output = Result<Arc<Coverage>, IngesterError>> + Send + 'static,
 {
     let memory = api.engine.new_request();
-    let union = Arc::new(Union::new(query.limit, Arc::clone(&memory)));
+    let (items, warnings) = collect(api, query, read, &memory).await?;
+    Ok(Reply::streamed(["[", "]"], items.into_iter(), memory, write).with_warnings(warnings))
+}
+
+/// Returns the union of what `read` gets from each ingester, and the warnings about it.
+pub(super) async fn collect<T, F>(
+    api: &Api,
+    query: SeriesQuery,
+    read: impl Fn(IngesterClient, SeriesQuery, Arc<Union<T>>) -> F,
+    memory: &Arc<RequestMemory>,
+) -> Result<(BTreeSet<T>, Vec<String>), ApiError>
+where
+    T: Item + Send + 'static,
+    F: Future<Output = Result<Arc<Coverage>, IngesterError>> + Send + 'static,
+{
+    let union = Arc::new(Union::new(query.limit, Arc::clone(memory)));
     // One item above the limit shows that the result is truncated.
     let one_more = SeriesQuery {
         limit: query.limit.map(|limit| limit.saturating_add(1)),
@@ -84,8 +100,10 @@ where
         .await?;
     let (items, is_truncated) = union.take()?;
     let truncated = is_truncated.then(|| TRUNCATED.to_owned());
-    let warnings = asked.warning().into_iter().chain(truncated);
-    Ok(Reply::streamed(["[", "]"], items.into_iter(), memory, write).with_warnings(warnings))
+    Ok((
+        items,
+        asked.warning().into_iter().chain(truncated).collect(),
+    ))
 }
 
 /// Parses `match[]`, `start`, `end` and `limit`; `invalid` makes the error of an invalid selector.

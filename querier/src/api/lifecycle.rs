@@ -1,4 +1,4 @@
-//! `/-/reload`: the leading discoverer reloads the configuration.
+//! `/-/reload`: the leading discoverer reloads the configuration. `/-/quit` stops this process.
 use std::{sync::Arc, time::Duration};
 
 use axum::{
@@ -10,13 +10,14 @@ use proto::v1;
 
 use super::Api;
 
+const DISABLED: (StatusCode, &str) = (StatusCode::FORBIDDEN, "Lifecycle API is not enabled.");
 /// How long a reload waits until the committed configuration has arrived.
 const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// `POST /-/reload`
 pub(super) async fn reload(State(api): State<Arc<Api>>) -> Response {
     if !api.settings.enable_lifecycle {
-        return (StatusCode::FORBIDDEN, "Lifecycle API is not enabled.").into_response();
+        return DISABLED.into_response();
     }
     let reload = |mut leader: cluster::DiscovererClient| async move {
         leader.reload(v1::ReloadRequest {}).await
@@ -44,4 +45,13 @@ pub(super) async fn wrong_method() -> (StatusCode, &'static str) {
         StatusCode::METHOD_NOT_ALLOWED,
         "Only POST or PUT requests allowed",
     )
+}
+
+/// `/-/quit`
+pub(super) async fn quit(State(api): State<Arc<Api>>) -> (StatusCode, &'static str) {
+    if !api.settings.enable_lifecycle {
+        return DISABLED;
+    }
+    api.shutdown.cancel();
+    (StatusCode::OK, "Requesting termination... Goodbye!")
 }

@@ -113,6 +113,22 @@ fn write(fields: &mut Fields<'_>, metadata: &Metadata) {
         .string("unit", &metadata.unit);
 }
 
+/// Returns one entry for each metric.
+pub(super) async fn by_metric(
+    api: &Api,
+    memory: &Arc<RequestMemory>,
+) -> Result<BTreeMap<String, Metadata>, ApiError> {
+    let request = v1::MetadataRequest {
+        metric: String::new(),
+        without_targets: true,
+    };
+    let (entries, _) = entries(api, request, [].into(), memory).await?;
+    Ok(entries
+        .into_iter()
+        .map(|entry| (entry.metric, entry.metadata))
+        .collect())
+}
+
 /// Collects the entries of all ingesters whose target matches `matchers`; also returns a warning if some did not answer.
 async fn entries(
     api: &Api,

@@ -9,8 +9,8 @@ use promql::QueryValue;
 use super::{Answered, Api, ApiError, Params, Reply, explanation, result::Items};
 use crate::{
     Strategy,
-    json::{Fields, Json},
-    query::{Answer, Completeness, Costs, Query},
+    json::Json,
+    query::{Answer, Completeness, Query, log::write_costs},
 };
 
 /// The maximum number of points per series of a range query.
@@ -144,42 +144,6 @@ fn shorten<T>(items: &mut Vec<T>, limit: usize) -> usize {
     let n_items = items.len();
     items.truncate(limit);
     n_items
-}
-
-/// Writes the costs under the names of Prometheus' timers.
-fn write_costs(fields: &mut Fields<'_>, costs: &Costs) {
-    let [queued, fetching, evaluating] =
-        [costs.queued, costs.fetching, costs.evaluating].map(|span| span.as_secs_f64());
-    fields.key("timings").object(|fields| {
-        fields
-            .number("evalTotalTime", fetching + evaluating)
-            .number("resultSortTime", 0.0)
-            .number("queryPreparationTime", fetching)
-            .number("innerEvalTime", evaluating)
-            .number("execQueueTime", queued)
-            .number("execTotalTime", queued + fetching + evaluating);
-    });
-    fields.key("samples").object(|fields| {
-        let samples = &costs.samples;
-        if !samples.by_step.is_empty() {
-            let steps = fields.key("totalQueryableSamplesPerStep");
-            steps.array(costs.steps.iter().zip(&samples.by_step), |json, (at, n)| {
-                json.raw("[");
-                json.number(at.as_seconds());
-                json.raw(",");
-                json.integer(count(*n));
-                json.raw("]");
-            });
-        }
-        fields
-            .integer("totalQueryableSamples", count(samples.total))
-            .integer("peakSamples", count(samples.peak as u64));
-    });
-}
-
-/// Converts a count to a JSON integer.
-fn count(n: u64) -> i64 {
-    i64::try_from(n).unwrap_or(i64::MAX)
 }
 
 /// `/api/v1/format_query`

@@ -97,7 +97,14 @@ impl<T> List<T> {
 
 fn write_single(json: &mut Json, value: &QueryValue) {
     match value {
-        QueryValue::Scalar(sample) => json.sample(sample.at, sample.value),
+        // Unlike the value of a series, a scalar never has an exponent.
+        QueryValue::Scalar(sample) => {
+            json.raw("[");
+            json.time(sample.at);
+            json.raw(",");
+            json.string(&model::number::decimal(sample.value));
+            json.raw("]");
+        }
         QueryValue::String { at, text } => {
             json.raw("[");
             json.time(*at);

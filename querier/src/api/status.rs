@@ -1,24 +1,53 @@
 //! `/status/…`
 use std::sync::Arc;
 
-use axum::extract::State;
+use axum::{extract::State, http::header, response::IntoResponse};
 
-use super::{Api, Reply, times::rfc3339};
+use super::{Answered, Api, ApiError, Params, Reply, times::rfc3339};
+use crate::json::{Fields, Json};
 
 /// The version of Prometheus whose API this is. Clients use it to decide which calls they can make.
 const PROMETHEUS_VERSION: &str = "3.14.0";
 
 /// `/api/v1/status/buildinfo`, without the field `features`, by which Grafana recognizes other products.
 pub(super) async fn build_info() -> Reply {
-    Reply::object(|fields| {
-        fields
-            .string("version", PROMETHEUS_VERSION)
-            .string("revision", concat!("pleiades-", env!("CARGO_PKG_VERSION")))
-            .string("branch", "")
-            .string("buildUser", "")
-            .string("buildDate", "")
-            .string("goVersion", "");
-    })
+    Reply::object(write_version)
+}
+
+/// `/version`
+pub(super) async fn version() -> impl IntoResponse {
+    (
+        [(header::CONTENT_TYPE, "application/json")],
+        Json::of(|json| json.object(write_version)),
+    )
+}
+
+fn write_version(fields: &mut Fields<'_>) {
+    fields
+        .string("version", PROMETHEUS_VERSION)
+        .string("revision", concat!("pleiades-", env!("CARGO_PKG_VERSION")))
+        .string("branch", "")
+        .string("buildUser", "")
+        .string("buildDate", "")
+        .string("goVersion", "");
+}
+
+/// `/api/v1/scrape_pools/config`
+pub(super) async fn job(State(api): State<Arc<Api>>, params: Params) -> Answered {
+    let (name, configuration) = (params.get("scrapePool"), api.engine.configuration());
+    let text = configuration
+        .job_texts
+        .get(name)
+        .ok_or_else(|| match name {
+            "" => ApiError::bad_data("no scrapePool parameter provided"),
+            _ => ApiError::bad_data(format!(
+                "error retrieving scrape config: scrape pool {} not found",
+                model::quote::quote(name)
+            )),
+        })?;
+    Ok(Reply::object(|fields| {
+        fields.string("yaml", text);
+    }))
 }
 
 /// `/api/v1/status/config`
@@ -49,7 +78,10 @@ pub(super) async fn runtime_info(State(api): State<Arc<Api>>) -> Reply {
             .string("CWD", "/")
             .string("hostname", &api.settings.member.identity.id)
             .string("serverTime", &rfc3339(now));
-        fields.boolean("reloadConfigSuccess", configuration.is_valid);
+        fields.boolean(
+            "reloadConfigSuccess",
+            configuration.is_valid && !api.engine.view.cluster.borrow().has_reload_failed,
+        );
         fields
             .string("lastConfigTime", &rfc3339(configuration.applied_at))
             .integer("corruptionCount", 0)
@@ -70,9 +102,4 @@ pub(super) async fn wal_replay() -> Reply {
             .integer("max", 0)
             .integer("current", 0);
     })
-}
-
-/// `/api/v1/notifications`: always empty.
-pub(super) async fn notifications() -> Reply {
-    Reply::of(|json| json.raw("[]"))
 }

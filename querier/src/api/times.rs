@@ -3,7 +3,7 @@ use chrono::{DateTime, SecondsFormat};
 use model::Timestamp;
 
 /// Formats a time as `2023-11-14T22:13:20.125Z`. Zero means never, which Go prints as year 1.
-pub(super) fn rfc3339(at: Timestamp) -> String {
+pub(crate) fn rfc3339(at: Timestamp) -> String {
     match (
         at.as_millis(),
         DateTime::from_timestamp_millis(at.as_millis()),

@@ -19,7 +19,7 @@ impl Execution<'_> {
     ) -> Result<Answer, QueryError> {
         let (cache, steps) = (&self.engine.cache, plan.steps);
         let key = Key::of(&self.query.text, &plan)
-            .filter(|_| self.query.may_use_cache && cache.is_enabled());
+            .filter(|_| self.query.may_use_cache && self.foreign.is_none() && cache.is_enabled());
         let Some(key) = key else {
             drop(expr);
             return self.run(plan).await;

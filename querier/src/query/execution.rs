@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     Strategy,
-    read::{Data, Purpose, Request, Response, explain::Handling, look_ahead},
+    read::{Data, Foreign, Purpose, Request, Response, explain::Handling, look_ahead},
 };
 
 /// A query that has left the queue.
@@ -24,6 +24,8 @@ pub(super) struct Execution<'a> {
     pub(super) query: &'a Query,
     /// Released when all work has ended, even if the caller is gone.
     pub(super) permit: Arc<OwnedSemaphorePermit>,
+    /// `None` if no other server was asked.
+    pub(super) foreign: Option<Foreign>,
     pub(super) queued: Duration,
     pub(super) deadline: Instant,
 }
@@ -67,6 +69,7 @@ impl Execution<'_> {
                 text: query.text.as_str().into(),
                 plan: Arc::clone(plan),
             }),
+            foreign: self.foreign.as_ref().map_or(&[], |foreign| &foreign.slices),
             strategy,
             purpose: self.purpose(),
             deadline: self.deadline,
@@ -107,6 +110,11 @@ impl Execution<'_> {
         explanation.gaps.retain(|_| !is_complete);
         let mut warnings = annotations.warnings(&query.text);
         warnings.extend(incomplete.map(|incomplete| incomplete.text));
+        warnings.extend(
+            self.foreign
+                .iter()
+                .flat_map(|foreign| foreign.warnings.clone()),
+        );
         Ok(Answer {
             value,
             warnings,

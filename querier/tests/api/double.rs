@@ -140,6 +140,8 @@ impl Setup {
             enable_remote_write_receiver: self.remote_write,
             enable_admin_api: self.admin,
             waits_for_ingester: false,
+            limits: querier::ApiLimits::default(),
+            enable_search: true,
             push: querier::PushSettings::default(),
             cors_origin: None,
             flags: vec![("query.timeout".to_owned(), "2m".to_owned())],

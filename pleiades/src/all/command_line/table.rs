@@ -20,9 +20,7 @@ const GO: &str = "it tunes Go's runtime; --memory.limit defaults to the limit of
 const STORAGE: &str = "it tunes Prometheus' own storage, and samples are stored in RocksDB";
 const NO_AGENT: &str = "there is no agent mode";
 const AGENT: &str = "remote_write sends from the storage; in place of the flag, set a short --storage.tsdb.retention.time";
-const REMOTE: &str = "remote_write and remote read are not supported yet";
 const PAGES: &str = "console templates and other pages than the built-in UI are not served";
-const SEARCH: &str = "there is no search API";
 const CONCURRENT: &str = "groups are evaluated concurrently, and the rules of a group in order";
 const SCRAPES: &str = "samples have the time of their slot, and new targets are scraped at once";
 
@@ -44,11 +42,6 @@ pub(super) const FLAGS: &[(&[&str], Meaning)] = &[
         ],
         IgnoredValue(PAGES),
     ),
-    (
-        &["web.max-notifications-subscribers"],
-        IgnoredValue("notifications are not streamed"),
-    ),
-    (&["web.search.max-limit"], IgnoredValue(SEARCH)),
     (
         &[
             "storage.tsdb.no-lockfile",
@@ -96,13 +89,8 @@ pub(super) const FLAGS: &[(&[&str], Meaning)] = &[
         IgnoredValue(NO_AGENT),
     ),
     (
-        &[
-            "storage.remote.flush-deadline",
-            "storage.remote.read-sample-limit",
-            "storage.remote.read-concurrent-limit",
-            "storage.remote.read-max-bytes-in-frame",
-        ],
-        IgnoredValue(REMOTE),
+        &["storage.remote.flush-deadline"],
+        IgnoredValue("what is not sent at a stop stays in the storage, and is sent afterwards"),
     ),
     (&["rules.max-concurrent-evals"], IgnoredValue(CONCURRENT)),
     (
@@ -169,7 +157,6 @@ pub(super) const FEATURES: &[(&[&str], Meaning)] = &[
     ),
     (&["concurrent-rule-eval"], Ignored(CONCURRENT)),
     (&["old-ui"], Ignored(PAGES)),
-    (&["search-api"], Ignored(SEARCH)),
 ];
 
 /// Prometheus starts with a feature that it does not know, too.

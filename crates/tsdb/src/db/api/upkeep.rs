@@ -17,6 +17,16 @@ use crate::{
 };
 
 impl Tsdb {
+    /// Returns the time of each volume, and of each day that is not sealed.
+    pub fn stored_ranges(&self) -> Vec<model::TimeRange> {
+        self.inner
+            .families
+            .stored_days()
+            .iter()
+            .map(|(days, _)| crate::volume::range_of_days(days))
+            .collect()
+    }
+
     /// Does the maintenance that is due at the instant `now`. Must be called every few seconds.
     ///
     /// Every call flushes the groups with enough rows, and drops flushed generations of log records. Every 5 minutes, idle series

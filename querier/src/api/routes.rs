@@ -1,0 +1,143 @@
+//! The endpoints. Both the router and `openapi.yaml` are made from this table.
+use std::sync::Arc;
+
+use axum::{
+    handler::Handler,
+    routing::{MethodFilter, MethodRouter, on},
+};
+
+use super::{
+    Api, admin, cardinality, cluster, exemplars, features, federate, labels, lifecycle, metadata,
+    notifications, openapi, otlp, query, relabelling, remote_read, routing, rules, search,
+    self_metrics, status, storage, targets, trace, tree, tsdb, write,
+};
+
+type Methods = (MethodFilter, &'static [&'static str]);
+
+const GET: Methods = (MethodFilter::GET, &["get"]);
+/// The body is protobuf.
+const POST: Methods = (MethodFilter::POST, &["post"]);
+/// The parameters may also be a form.
+const FORM: Methods = (MethodFilter::GET.or(MethodFilter::POST), &["get", "post"]);
+const ACTION: Methods = (MethodFilter::POST.or(MethodFilter::PUT), &["post", "put"]);
+
+pub(super) const NDJSON: &str = "application/x-ndjson";
+pub(super) const PROTOBUF: &str = "application/x-protobuf";
+const TEXT: &str = "text/plain";
+
+/// An endpoint.
+pub(super) struct Route {
+    pub(super) path: &'static str,
+    pub(super) methods: &'static [&'static str],
+    pub(super) handler: MethodRouter<Arc<Api>>,
+    pub(super) summary: &'static str,
+    /// Separated by spaces. Required ones end with `!`.
+    pub(super) parameters: &'static str,
+    /// The type of the response, unless it is JSON with `status` and `data`. Empty if there is no content.
+    pub(super) content_type: Option<&'static str>,
+}
+
+fn route<T: 'static>(
+    (filter, methods): Methods,
+    path: &'static str,
+    handler: impl Handler<T, Arc<Api>>,
+    summary: &'static str,
+) -> Route {
+    Route {
+        path,
+        methods,
+        handler: on(filter, handler),
+        summary,
+        parameters: "",
+        content_type: None,
+    }
+}
+
+impl Route {
+    fn takes(self, parameters: &'static str) -> Self {
+        Self { parameters, ..self }
+    }
+
+    fn returns(self, content_type: &'static str) -> Self {
+        Self {
+            content_type: Some(content_type),
+            ..self
+        }
+    }
+}
+
+#[rustfmt::skip]
+pub(super) fn all() -> Vec<Route> {
+    vec![
+        route(FORM, "/api/v1/query", query::instant, "Evaluates an expression at one time.")
+            .takes("query! time timeout limit lookback_delta stats explain strategy"),
+        route(FORM, "/api/v1/query_range", query::range, "Evaluates an expression at each step of a range.")
+            .takes("query! start! end! step! timeout limit lookback_delta stats explain strategy"),
+        route(FORM, "/api/v1/query_exemplars", exemplars::query, "Lists the exemplars of the series in an expression.")
+            .takes("query! start end"),
+        route(FORM, "/api/v1/format_query", query::format, "Formats an expression.")
+            .takes("query!"),
+        route(FORM, "/api/v1/parse_query", tree::parse, "Returns the syntax tree of an expression.")
+            .takes("query!"),
+        route(FORM, "/api/v1/labels", labels::names, "Lists the names of labels.")
+            .takes("match[] start end limit"),
+        route(GET, "/api/v1/label/{name}/values", labels::values, "Lists the values of a label.")
+            .takes("name! match[] start end limit"),
+        route(FORM, "/api/v1/series", labels::series, "Lists series.")
+            .takes("match[]! start end limit"),
+        route(FORM, "/api/v1/search/metric_names", search::metric_names, "Searches the names of metrics.")
+            .takes("match[] search[] fuzz_threshold fuzz_alg case_sensitive sort_by sort_dir include_score start end limit batch_size include_metadata").returns(NDJSON),
+        route(FORM, "/api/v1/search/label_names", search::label_names, "Searches the names of labels.")
+            .takes("match[] search[] fuzz_threshold fuzz_alg case_sensitive sort_by sort_dir include_score start end limit batch_size").returns(NDJSON),
+        route(FORM, "/api/v1/search/label_values", search::label_values, "Searches the values of a label.")
+            .takes("label! match[] search[] fuzz_threshold fuzz_alg case_sensitive sort_by sort_dir include_score start end limit batch_size").returns(NDJSON),
+        route(GET, "/api/v1/targets", targets::targets, "Lists active and dropped targets.")
+            .takes("state scrapePool"),
+        route(GET, "/api/v1/targets/metadata", metadata::of_targets, "Lists the metadata of metrics by target.")
+            .takes("match_target metric limit"),
+        route(GET, "/api/v1/targets/relabel_steps", relabelling::steps, "Shows what each relabeling rule does to a label set.")
+            .takes("scrapePool! labels!"),
+        route(GET, "/api/v1/targets/trace", trace::trace, "Explains why something is scraped or not.")
+            .takes("name"),
+        route(GET, "/api/v1/scrape_pools", targets::pools, "Lists the scrape jobs."),
+        route(GET, "/api/v1/scrape_pools/config", status::job, "Returns the configuration of a scrape job.")
+            .takes("scrapePool!"),
+        route(GET, "/api/v1/metadata", metadata::of_metrics, "Lists the metadata of metrics.")
+            .takes("metric limit limit_per_metric"),
+        route(GET, "/api/v1/rules", rules::rules, "Lists rules and their states.")
+            .takes("type rule_name[] rule_group[] file[] match[] exclude_alerts group_limit group_next_token"),
+        route(GET, "/api/v1/alerts", rules::alerts, "Lists the active alerts."),
+        route(GET, "/api/v1/alerts/routing", routing::routing, "Lists the receivers and silences of alerts."),
+        route(GET, "/api/v1/alertmanagers", rules::alertmanagers, "Lists the Alertmanagers."),
+        route(POST, "/api/v1/write", write::write, "Stores a request of remote write 1.0 or 2.0.").returns(""),
+        route(POST, "/api/v1/read", remote_read::read, "Answers a request of remote read.").returns(PROTOBUF),
+        route(POST, "/api/v1/otlp/v1/metrics", otlp::http, "Stores the metrics of OpenTelemetry, as protobuf or JSON.").returns(PROTOBUF),
+        route(ACTION, "/api/v1/admin/tsdb/delete_series", admin::delete_series, "Deletes samples.")
+            .takes("match[]! start end").returns(""),
+        route(ACTION, "/api/v1/admin/tsdb/clean_tombstones", admin::clean_tombstones, "Frees the space of deleted samples.").returns(""),
+        route(ACTION, "/api/v1/admin/tsdb/snapshot", admin::snapshot, "Takes a snapshot on each ingester."),
+        route(GET, "/api/v1/status/buildinfo", status::build_info, "Returns the version."),
+        route(GET, "/api/v1/status/cardinality", cardinality::cardinality, "Counts series and bytes by the values of a label.")
+            .takes("by limit"),
+        route(GET, "/api/v1/status/cluster", cluster::cluster, "Describes the members and their shards."),
+        route(GET, "/api/v1/status/config", status::config, "Returns the configuration without secrets."),
+        route(GET, "/api/v1/status/flags", status::flags, "Returns the flags of the querier."),
+        route(GET, "/api/v1/status/remote_write", storage::remote_write, "Shows how far each queue of remote write is behind."),
+        route(GET, "/api/v1/status/runtimeinfo", status::runtime_info, "Describes the process."),
+        route(GET, "/api/v1/status/self_metrics", self_metrics::self_metrics, "Returns the metrics of the process.")
+            .takes("metric_name_pattern"),
+        route(GET, "/api/v1/status/tsdb", tsdb::tsdb, "Counts the active series.")
+            .takes("limit"),
+        route(GET, "/api/v1/status/tsdb/blocks", storage::blocks, "Lists the stored days of each ingester."),
+        route(GET, "/api/v1/status/walreplay", status::wal_replay, "Returns zeros, since a querier has no log."),
+        route(GET, "/api/v1/notifications", notifications::active, "Lists the notices about the server itself."),
+        route(GET, "/api/v1/notifications/live", notifications::live, "Streams these notices.").returns("text/event-stream"),
+        route(GET, "/api/v1/features", features::features, "Lists what is supported and enabled."),
+        route(GET, "/api/v1/openapi.yaml", openapi::document, "Returns this document.").returns("application/yaml"),
+        route(GET, "/federate", federate::federate, "Returns current samples for another server to scrape.")
+            .takes("match[]").returns(TEXT),
+        route(GET, "/version", status::version, "Returns the version without an envelope.").returns("application/json"),
+        route(ACTION, "/-/reload", lifecycle::reload, "Reloads the configuration.").returns(TEXT),
+        route(ACTION, "/-/quit", lifecycle::quit, "Stops this process.").returns(TEXT),
+    ]
+}
