@@ -23,9 +23,6 @@ pub(crate) fn parse(bundle: &ConfigBundle) -> Result<Config, LoadError> {
 
 /// Logs the parts of `config` that are accepted but do nothing.
 pub(crate) fn warn_without_effect(config: &Config) {
-    for part in config.without_effect() {
-        warn!(part, "this part of the configuration has no effect yet");
-    }
     for unread in &config.unread_documents {
         warn!(file = unread.path, "{unread}");
     }

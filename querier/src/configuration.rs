@@ -100,6 +100,9 @@ pub(crate) async fn follow(
 ) {
     let mut configurations = Configurations::of(cluster, components.offload);
     while let Some(committed) = configurations.next().await {
+        if let Some(config) = &committed.config {
+            fetch::export_traces(config.tracing.as_ref(), &components);
+        }
         let own = components.clone();
         let parse = move || Configuration::of(committed, &own);
         to.send_replace(Arc::new(components.offload.run(parse).await));

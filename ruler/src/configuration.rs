@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use cluster::Configurations;
 use config::Config;
-use runtime::{Chain, Offload, Tasks};
+use runtime::{Chain, Components, Tasks};
 use tokio::sync::watch;
 use tracing::error;
 
@@ -21,7 +21,7 @@ pub(crate) fn watch_configuration(
     tasks: &mut Tasks,
     mut committed: Configurations,
     timing: rules::AlertTiming,
-    offload: Offload,
+    components: Components,
 ) -> watch::Receiver<Arc<LoadedConfig>> {
     let (sender, config) = watch::channel(Arc::default());
     tasks.spawn_until_stopped("configuration", async move {
@@ -29,6 +29,7 @@ pub(crate) fn watch_configuration(
             let (version, Some(config)) = (committed.message.version, committed.config) else {
                 continue;
             };
+            fetch::export_traces(config.tracing.as_ref(), &components);
             let load = move || {
                 rules::groups(&config, timing).map(|groups| LoadedConfig {
                     version,
@@ -36,7 +37,7 @@ pub(crate) fn watch_configuration(
                     groups,
                 })
             };
-            match offload.run(load).await {
+            match components.offload.run(load).await {
                 Ok(loaded) => drop(sender.send_replace(Arc::new(loaded))),
                 Err(error) => error!(version, error = %Chain(&error), "loading rules failed"),
             }

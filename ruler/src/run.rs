@@ -57,7 +57,7 @@ pub fn run(
         let (id, cluster) = (settings.member.identity.id, membership.cluster());
         let committed = Configurations::of(cluster.clone(), components.offload);
         let config =
-            watch_configuration(&mut tasks, committed, settings.timing, components.offload);
+            watch_configuration(&mut tasks, committed, settings.timing, components.clone());
         let alertmanagers = cluster::follow_alertmanagers(&mut tasks, &membership);
         let queriers = Queriers::new(cluster.clone(), settings.queriers, components.clone());
         let (queriers, states) = (Arc::new(queriers), Arc::new(States::default()));

@@ -83,8 +83,8 @@ pub fn bundle_of(message: &v1::ConfigBundle) -> Bundle {
 pub fn readable_config(role: v1::Role, config: v1::ConfigBundle) -> Option<v1::ConfigBundle> {
     let kept: &[&str] = match role {
         v1::Role::Ingester => return Some(config),
-        v1::Role::Ruler => &["alerting"],
-        v1::Role::Querier => &["remote_read"],
+        v1::Role::Ruler => &["alerting", "tracing"],
+        v1::Role::Querier => &["remote_read", "tracing"],
         v1::Role::Discoverer | v1::Role::Unspecified => return None,
     };
     match bundle_of(&config).redacted(kept) {

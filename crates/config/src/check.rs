@@ -104,9 +104,6 @@ pub fn check_config(
                 for unread in &config.unread_documents {
                     report.out(format!("  WARNING: {}: {unread}", unread.path));
                 }
-                for part in config.without_effect() {
-                    report.out(format!("  WARNING: {part} has no effect in Pleiades yet"));
-                }
                 if !rule_files.is_empty() {
                     report.out(format!("  SUCCESS: {} rule files found", rule_files.len()));
                 }

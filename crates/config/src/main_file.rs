@@ -152,19 +152,6 @@ impl Config {
             .collect()
     }
 
-    /// Returns the parts that are valid but have no effect, because Pleiades does not have their feature yet.
-    pub fn without_effect(&self) -> Vec<&'static str> {
-        let parts = [
-            ("tracing", self.tracing.is_some()),
-            (
-                "global.query_log_file",
-                !self.global.query_log_file.is_empty(),
-            ),
-        ];
-        let present = parts.into_iter().filter(|(_, is_present)| *is_present);
-        present.map(|(part, _)| part).collect()
-    }
-
     /// Fails if a mechanism of service discovery is not supported.
     ///
     /// # Errors
@@ -240,20 +227,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-
-    #[test]
-    fn parts_without_effect_are_known() {
-        let parts = |text: &str| {
-            let config = Config::parse_main(text, Path::new("/etc"), |_| None).unwrap();
-            config.without_effect()
-        };
-        let text = "global: {query_log_file: a}\nremote_write: [{url: 'http://a'}]\notlp: {translation_strategy: NoTranslation}";
-        assert_eq!(
-            parts(text),
-            ["remote_write", "otlp", "global.query_log_file"]
-        );
-        assert!(parts("global: {scrape_interval: 5s}").is_empty());
-    }
 
     proptest! {
         #![proptest_config(ProptestConfig { cases: 300, ..ProptestConfig::default() })]

@@ -119,6 +119,13 @@ impl Client {
         }
     }
 
+    pub(crate) fn http2_only(self) -> Self {
+        Self {
+            transport: self.transport.http2_only(),
+            ..self
+        }
+    }
+
     /// Sends a GET request. The body of the response is decoded into `buffer` and counted in `memory`.
     ///
     /// # Errors

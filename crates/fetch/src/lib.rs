@@ -15,6 +15,7 @@ mod proxy;
 mod round_robin;
 mod secret;
 mod tls;
+mod traces;
 mod transport;
 mod tunnel;
 
@@ -26,3 +27,4 @@ pub use oauth2::{KeyError, TokenError};
 pub use proxy::proxy_from_environment;
 pub use round_robin::RoundRobin;
 pub use tls::check_tls;
+pub use traces::export_traces;

@@ -39,6 +39,7 @@ type Pool = legacy::Client<Connector, Full<Bytes>>;
 /// The connections of a client.
 pub(crate) struct Transport {
     connector: Connector,
+    is_http2_only: bool,
     /// The connections, and the certificates with which they were made.
     pool: Mutex<(Arc<Pool>, Option<Arc<ClientConfig>>)>,
 }
@@ -55,8 +56,21 @@ impl Transport {
             tls: Arc::new(tls),
             proxies: Arc::new(Proxies::new(&settings.proxy)),
         };
-        let pool = Mutex::new((new_pool(&connector), None));
-        Self { connector, pool }
+        let pool = Mutex::new((new_pool(&connector, false), None));
+        Self {
+            connector,
+            is_http2_only: false,
+            pool,
+        }
+    }
+
+    /// Speaks HTTP/2 without asking, as gRPC does.
+    pub(crate) fn http2_only(self) -> Self {
+        Self {
+            pool: Mutex::new((new_pool(&self.connector, true), None)),
+            is_http2_only: true,
+            ..self
+        }
     }
 
     /// Returns the response to the request that `request` makes, or Go's message for the failure.
@@ -113,13 +127,13 @@ impl Transport {
             .replace(Arc::clone(&config))
             .is_some_and(|old| !Arc::ptr_eq(&old, &config))
         {
-            *pool = new_pool(&self.connector);
+            *pool = new_pool(&self.connector, self.is_http2_only);
         }
         Ok(Arc::clone(pool))
     }
 }
 
-fn new_pool(connector: &Connector) -> Arc<Pool> {
+fn new_pool(connector: &Connector, is_http2_only: bool) -> Arc<Pool> {
     let pool = legacy::Client::builder(TokioExecutor::new())
         .timer(TokioTimer::new())
         .pool_timer(TokioTimer::new())
@@ -132,6 +146,7 @@ fn new_pool(connector: &Connector) -> Arc<Pool> {
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true)
+        .http2_only(is_http2_only)
         .http2_keep_alive_interval(PING_AFTER)
         .http2_keep_alive_timeout(PING_TIMEOUT)
         .http2_keep_alive_while_idle(true)

@@ -48,6 +48,6 @@ pub use peer::{CLUSTER_NAME, Peer};
 pub use process::ProcessUsage;
 pub use server::serve_grpc;
 pub use tasks::{TaskError, Tasks};
-pub use telemetry::{LogFormat, Telemetry, TelemetrySettings};
+pub use telemetry::{LogFormat, Telemetry, TelemetrySettings, TraceSink, set_trace_sink};
 pub use tls::{CertificateError, CertificateFiles, ClusterTlsArgs, MutualTls, TlsArgsError};
 pub use trace::parent_of;

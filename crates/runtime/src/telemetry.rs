@@ -1,4 +1,6 @@
 //! Sets up the logs and traces of a process.
+mod configured;
+
 use std::io;
 
 use opentelemetry::trace::TracerProvider as _;
@@ -6,10 +8,11 @@ use opentelemetry_otlp::WithExportConfig as _;
 use opentelemetry_sdk::{Resource, propagation::TraceContextPropagator, trace::SdkTracerProvider};
 use tracing_subscriber::{
     EnvFilter, Layer as _,
-    filter::{LevelFilter, Targets},
+    filter::{LevelFilter, filter_fn},
     layer::SubscriberExt as _,
 };
 
+pub use self::configured::{TraceSink, set_trace_sink};
 use crate::logfmt::Logfmt;
 
 /// The format of log lines.
@@ -29,7 +32,7 @@ pub struct TelemetrySettings {
     pub level: String,
     /// The format of log lines.
     pub format: LogFormat,
-    /// The address of the OTLP collector (gRPC) for traces; `None` disables tracing.
+    /// The address of the OTLP collector (gRPC) for traces; `None` leaves that to the configuration.
     pub otlp_endpoint: Option<String>,
     /// The service name in traces.
     pub service: String,
@@ -57,7 +60,7 @@ pub enum TelemetryError {
 /// Keeps telemetry running. Dropping it sends the remaining traces.
 #[derive(Debug)]
 pub struct Telemetry {
-    provider: Option<SdkTracerProvider>,
+    provider: SdkTracerProvider,
 }
 
 impl Telemetry {
@@ -73,15 +76,18 @@ impl Telemetry {
             LogFormat::Logfmt => lines.fmt_fields(Logfmt).event_format(Logfmt).boxed(),
             LogFormat::Json => lines.json().boxed(),
         };
-        let provider = match &settings.otlp_endpoint {
-            Some(endpoint) => Some(provider(endpoint, &settings.service)?),
-            None => None,
+        let resource = Resource::builder()
+            .with_service_name(settings.service.clone())
+            .build();
+        let (provider, has_flag) = match &settings.otlp_endpoint {
+            Some(endpoint) => (provider(endpoint, resource)?, true),
+            None => (configured::provider(resource), false),
         };
-        let traces = provider
-            .as_ref()
-            .map(|p| tracing_opentelemetry::layer().with_tracer(p.tracer("pleiades")));
+        let traces = tracing_opentelemetry::layer().with_tracer(provider.tracer("pleiades"));
+        let traced =
+            filter_fn(move |span| is_traced(span) && (has_flag || configured::is_enabled()));
         let subscriber = tracing_subscriber::registry()
-            .with(traces.with_filter(traced(provider.is_some())))
+            .with(traces.with_filter(traced.with_max_level_hint(LevelFilter::DEBUG)))
             .with(lines.with_filter(filter));
         tracing::subscriber::set_global_default(subscriber)?;
         Ok(Self { provider })
@@ -90,9 +96,7 @@ impl Telemetry {
 
 impl Drop for Telemetry {
     fn drop(&mut self) {
-        if let Some(provider) = &self.provider
-            && let Err(error) = provider.shutdown()
-        {
+        if let Err(error) = self.provider.shutdown() {
             tracing::warn!(%error, "sending the last traces failed");
         }
     }
@@ -116,22 +120,20 @@ fn filter(level: &str) -> Result<EnvFilter, TelemetryError> {
     EnvFilter::try_new(directives.join(",")).map_err(|_| invalid())
 }
 
-/// Returns which spans are exported; none unless `wanted`.
+/// Returns true for the spans and events that belong into traces.
 ///
 /// The span of a scrape has level debug: as an info span it would be formatted for the log at every scrape, which takes a
 /// twentieth of the CPU time of a small scrape.
-fn traced(wanted: bool) -> Targets {
-    let targets = Targets::new();
-    if wanted {
-        targets
-            .with_default(LevelFilter::INFO)
-            .with_target("ingester::scrape", LevelFilter::DEBUG)
-    } else {
-        targets
-    }
+fn is_traced(span: &tracing::Metadata<'_>) -> bool {
+    *span.level()
+        <= if span.target().starts_with("ingester::scrape") {
+            LevelFilter::DEBUG
+        } else {
+            LevelFilter::INFO
+        }
 }
 
-fn provider(endpoint: &str, service: &str) -> Result<SdkTracerProvider, TelemetryError> {
+fn provider(endpoint: &str, resource: Resource) -> Result<SdkTracerProvider, TelemetryError> {
     let exporter = opentelemetry_otlp::SpanExporter::builder()
         .with_tonic()
         .with_endpoint(endpoint)
@@ -142,11 +144,7 @@ fn provider(endpoint: &str, service: &str) -> Result<SdkTracerProvider, Telemetr
         })?;
     Ok(SdkTracerProvider::builder()
         .with_batch_exporter(exporter)
-        .with_resource(
-            Resource::builder()
-                .with_service_name(service.to_owned())
-                .build(),
-        )
+        .with_resource(resource)
         .build())
 }
 

@@ -74,6 +74,7 @@ impl ConfigFollower {
                 continue;
             };
             self.resize_exemplars(config.storage.max_exemplars).await;
+            fetch::export_traces(config.tracing.as_ref(), &self.scraping.node.components);
             self.apply(config);
             let (version, n_jobs) = (message.version, self.jobs.borrow().len());
             info!(version, n_jobs, "configuration applied");

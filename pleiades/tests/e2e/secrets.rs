@@ -1,4 +1,4 @@
-//! What a server reveals about its configuration: the sections without effect, and none of the secrets.
+//! A server reveals none of the secrets in its configuration.
 use std::{
     fs::{self, File},
     os::unix::fs::PermissionsExt as _,
@@ -17,13 +17,13 @@ const SECRET: &str = "hunter2";
 /// Nothing listens on port 1, so each use of a secret causes an error message.
 const CONFIG: &str = "
 global: {scrape_interval: 1s, query_log_file: queries.log}
-remote_write: [{url: 'http://127.0.0.1:1', authorization: {credentials: hunter2}}]
-remote_read: [{url: 'http://127.0.0.1:1', basic_auth: {username: a, password: hunter2}}]
+remote_write: [{url: 'http://a:hunter2@127.0.0.1:1', authorization: {credentials: hunter2}}]
+remote_read: [{url: 'http://127.0.0.1:1', required_matchers: {job: old}, basic_auth: {username: a, password: hunter2}}]
 otlp: {translation_strategy: NoTranslation}
 tracing: {endpoint: '127.0.0.1:1'}
 alerting:
   alertmanagers:
-  - {static_configs: [{targets: ['127.0.0.1:1']}], sigv4: {access_key: a, secret_key: hunter2}}
+  - {static_configs: [{targets: ['127.0.0.1:1']}], sigv4: {region: r, access_key: a, secret_key: hunter2}}
 scrape_configs:
 - job_name: basic
   basic_auth: {username: a, password: hunter2}
@@ -36,20 +36,6 @@ scrape_configs:
   consul_sd_configs: [{server: '127.0.0.1:1', token: hunter2}]
   http_sd_configs: [{url: 'http://a:hunter2@127.0.0.1:1', bearer_token: hunter2}]
 ";
-const WITHOUT_EFFECT: [&str; 6] = [
-    "remote_write",
-    "remote_read",
-    "otlp",
-    "tracing",
-    "query_log_file",
-    "sigv4",
-];
-
-/// Returns how often `text` reports each section without effect.
-fn n_reports(text: &str) -> [usize; 6] {
-    let reports = || text.lines().filter(|line| line.contains("has no effect"));
-    WITHOUT_EFFECT.map(|part| reports().filter(|line| line.contains(part)).count())
-}
 
 /// Asserts that only the owner has access to `path` and to everything below it.
 fn assert_private(path: &Path) {
@@ -61,14 +47,17 @@ fn assert_private(path: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sections_without_effect_are_reported_and_secrets_are_not() {
+async fn secrets_show_nowhere() {
     let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let [config, log, data] = ["prometheus.yml", "log", "data"].map(|name| dir.path().join(name));
     fs::write(&config, CONFIG).unwrap();
     let checked = pleiades(&["check", "config", config.to_str().unwrap()]).await;
     let output = String::from_utf8_lossy(&checked.stdout);
-    assert_eq!(n_reports(&output), [1; 6], "{checked:?}");
+    assert!(
+        !output.contains("no effect") && !output.contains(SECRET),
+        "{checked:?}"
+    );
 
     let mut command = clean(Command::new(BINARY));
     command
@@ -92,9 +81,13 @@ async fn sections_without_effect_are_reported_and_secrets_are_not() {
     for path in ["/-/reload", "/-/reload", "/api/v1/admin/tsdb/snapshot"] {
         assert_eq!(api.send(Method::POST, path).await.unwrap().0, 200);
     }
-    until("start and reloads have reported", SOON, async || {
-        let counts = n_reports(&fs::read_to_string(&log).unwrap());
-        equal(counts.map(|n| n >= 3), [true; 6])
+    until("remote write has failed", SOON, async || {
+        equal(
+            fs::read_to_string(&log)
+                .unwrap()
+                .contains("remote write failed"),
+            true,
+        )
     })
     .await;
     for path in [
@@ -102,6 +95,9 @@ async fn sections_without_effect_are_reported_and_secrets_are_not() {
         "/api/v1/status/config",
         "/api/v1/status/flags",
         "/api/v1/status/cluster",
+        "/api/v1/status/remote_write",
+        "/api/v1/scrape_pools/config?scrapePool=basic",
+        "/api/v1/query?query=up%7Bjob=%22old%22%7D",
         "/api/v1/targets",
         "/api/v1/alertmanagers",
     ] {
