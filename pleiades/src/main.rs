@@ -6,13 +6,17 @@
 mod all;
 mod certificates;
 mod check;
+mod client;
 mod clock;
 mod data_dir;
+mod debug;
 mod drain;
+mod expression;
 mod flags;
 mod local;
 mod memory;
 mod promqltest;
+mod push;
 mod query;
 mod ring;
 mod roles;
@@ -40,6 +44,9 @@ struct Cli {
     command: Command,
     #[command(flatten)]
     telemetry: TelemetryArgs,
+    /// promtool needs it for `promql`.
+    #[arg(long, global = true, hide = true)]
+    experimental: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -71,8 +78,24 @@ enum Command {
     #[command(name = "promqltest")]
     PromqlTest(promqltest::PromqlTest),
     /// Run a query against a server with Prometheus' HTTP API.
+    Query {
+        #[command(subcommand)]
+        command: query::Command,
+        #[command(flatten)]
+        client: client::ClientArgs,
+    },
+    /// Send samples to a receiver of remote write.
+    Push {
+        #[command(subcommand)]
+        command: push::Command,
+        #[command(flatten)]
+        client: client::ClientArgs,
+    },
+    /// Format and edit PromQL.
     #[command(subcommand)]
-    Query(query::Command),
+    Promql(expression::Command),
+    /// Save the metrics and the status of a server as debug.tar.gz.
+    Debug(debug::Debug),
     /// Inspect, import into, compact and verify the data directory of an ingester that is not running.
     #[command(subcommand)]
     Tsdb(tsdb::Command),
@@ -139,7 +162,10 @@ async fn main() -> ExitCode {
         }
         Command::TestAlert(args) => test_alert::run(args).await,
         Command::PromqlTest(args) => return promqltest::run(args).await,
-        Command::Query(command) => query::run(command).await,
+        Command::Query { command, client } => query::run(command, &client).await,
+        Command::Push { command, client } => push::run(command, &client).await,
+        Command::Promql(command) => expression::run(command),
+        Command::Debug(args) => debug::run(args).await,
         Command::Tsdb(command) => tsdb::run(command),
         Command::Completion(args) => {
             version::completion(&args);

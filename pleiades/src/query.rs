@@ -1,4 +1,5 @@
 //! `pleiades query`: queries a Prometheus HTTP API and prints the result as promtool does.
+mod analyze;
 mod explain;
 mod print;
 mod time;
@@ -7,11 +8,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand, ValueEnum};
-use fetch::{Client, Request};
 use model::{Millis, format_duration};
-use runtime::Components;
 use serde_json::Value;
 use url::form_urlencoded::Serializer;
+
+use crate::client::ClientArgs;
 
 /// The timeout of a request. The server's own timeout for queries is shorter.
 const TIMEOUT: Duration = Duration::from_secs(3600);
@@ -39,6 +40,8 @@ pub(crate) enum Command {
     Series(Series),
     /// List the values of a label.
     Labels(Labels),
+    /// Count how many buckets of histograms are in use.
+    Analyze(analyze::Analyze),
 }
 
 /// The server to query, and the output format.
@@ -127,18 +130,21 @@ pub(crate) struct Labels {
 }
 
 /// Runs a query and prints the result.
-pub(crate) async fn run(command: Command) -> anyhow::Result<()> {
+pub(crate) async fn run(command: Command, client: &ClientArgs) -> anyhow::Result<()> {
     match command {
+        Command::Analyze(args) => args.run(client).await,
         Command::Instant(args) => {
             let mut form = Form::default();
             form.add("query", &args.expr);
             form.add_some("time", args.time.as_deref());
-            let data = form.post(&args.server, "query").await?;
+            let data = form.post(client, &args.server.server, "query").await?;
             print_result(&args.server, &data)
         }
         Command::Range(args) => {
             let form = Form::for_range(&args)?;
-            let data = form.post(&args.server, "query_range").await?;
+            let data = form
+                .post(client, &args.server.server, "query_range")
+                .await?;
             print_result(&args.server, &data)
         }
         Command::Explain(Explain { query, strategy }) => {
@@ -151,7 +157,7 @@ pub(crate) async fn run(command: Command) -> anyhow::Result<()> {
             } else {
                 "query"
             };
-            let data = form.post(&query.server, path).await?;
+            let data = form.post(client, &query.server.server, path).await?;
             let explanation = data.get("explanation").context(
                 "the response has no explanation: use the address of a Pleiades querier",
             )?;
@@ -164,14 +170,14 @@ pub(crate) async fn run(command: Command) -> anyhow::Result<()> {
         Command::Series(args) => {
             let form =
                 Form::for_selectors(&args.matches, args.start.as_deref(), args.end.as_deref());
-            let data = form.post(&args.server, "series").await?;
+            let data = form.post(client, &args.server.server, "series").await?;
             print_list(&args.server, &data, print::metric)
         }
         Command::Labels(args) => {
             let form =
                 Form::for_selectors(&args.matches, args.start.as_deref(), args.end.as_deref());
             let path = format!("label/{}/values", args.name);
-            let data = form.get(&args.server, &path).await?;
+            let data = form.get(client, &args.server.server, &path).await?;
             let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
             print_list(&args.server, &data, text)
         }
@@ -247,24 +253,24 @@ impl Form {
             .finish()
     }
 
-    async fn post(&self, server: &Server, path: &str) -> anyhow::Result<Value> {
-        call(url(server, path), Some(self.encoded())).await
+    async fn post(&self, client: &ClientArgs, server: &str, path: &str) -> anyhow::Result<Value> {
+        call(client, server, path, Some(self.encoded())).await
     }
 
-    async fn get(&self, server: &Server, path: &str) -> anyhow::Result<Value> {
-        call(format!("{}?{}", url(server, path), self.encoded()), None).await
+    async fn get(&self, client: &ClientArgs, server: &str, path: &str) -> anyhow::Result<Value> {
+        call(client, server, &format!("{path}?{}", self.encoded()), None).await
     }
 }
 
-fn url(server: &Server, path: &str) -> String {
-    format!("{}/api/v1/{path}", server.server.trim_end_matches('/'))
-}
-
-/// Calls the API at `url`, with POST if there is a `form`, and returns the data of the response.
-async fn call(url: String, form: Option<String>) -> anyhow::Result<Value> {
-    let client = Client::new(config::HttpClient::default(), &Components::system());
-    let response = client.call(&Request::new(url, TIMEOUT), form).await?;
-    data(&response.body)
+/// Calls the API, with POST if there is a `form`, and returns the data of the response.
+async fn call(
+    client: &ClientArgs,
+    server: &str,
+    path: &str,
+    form: Option<String>,
+) -> anyhow::Result<Value> {
+    let (client, request) = client.open(server, &format!("/api/v1/{path}"), TIMEOUT)?;
+    data(&client.call(&request, form).await?.body)
 }
 
 /// Returns the `data` of a JSON response and logs its warnings.

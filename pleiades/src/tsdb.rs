@@ -25,6 +25,8 @@ pub(crate) enum Command {
     List(days::List),
     /// Dump series and samples.
     Dump(dump::Dump),
+    /// Dump floats as `create-blocks-from openmetrics` reads them, without native histograms and staleness markers.
+    DumpOpenmetrics(dump::Selected),
     /// Show which metrics and labels have the most series on a day, and which change most.
     Analyze(analyze::Analyze),
     /// Run all pending flushes and compactions, which the ingester would spread over the next hours.
@@ -75,6 +77,7 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         },
         Command::List(args) => args.run(),
         Command::Dump(args) => args.run(),
+        Command::DumpOpenmetrics(args) => args.dump_open_metrics(),
         Command::Analyze(args) => args.run(),
         Command::Compact(args) => args.run(),
         Command::Verify(args) => verify::verify(&args),

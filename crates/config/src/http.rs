@@ -207,6 +207,23 @@ impl HttpFields {
 }
 
 impl HttpClient {
+    /// Parses a file with only these settings, as `--http.config.file` names it. Relative paths are resolved against `directory`.
+    ///
+    /// # Errors
+    /// [`Error`]
+    pub fn parse(text: &str, directory: &Path) -> Result<Self, Error> {
+        let root = crate::yaml::parse(text)?;
+        if root.is_null() {
+            return Ok(Self::default());
+        }
+        let mut fields = Fields::new(&root, "config.plain")?;
+        let http = HttpFields::take(&mut fields, true)?;
+        fields.finish()?;
+        let mut http = http.validate().map_err(|message| fields.invalid(message))?;
+        http.resolve_paths(directory);
+        Ok(http)
+    }
+
     /// Resolves relative paths against `directory`.
     pub(crate) fn resolve_paths(&mut self, directory: &Path) {
         self.tls.resolve_paths(directory);

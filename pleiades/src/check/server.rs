@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use fetch::{Client, Request};
 use http::StatusCode;
-use runtime::Components;
+
+use crate::client::ClientArgs;
 
 /// The timeout of the request.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -17,19 +17,18 @@ pub(crate) struct Server {
     /// Where the server listens.
     #[arg(long, default_value = "http://localhost:9090")]
     url: String,
+    #[command(flatten)]
+    client: ClientArgs,
 }
 
 impl Server {
     /// Returns the body of the response at `path`. Fails unless the status is 200.
     pub(super) async fn ask(&self, path: &str) -> anyhow::Result<String> {
-        let server = if self.url.contains("://") {
-            self.url.clone()
-        } else {
-            format!("http://{}", self.url)
-        };
-        let url = format!("{}{path}", server.trim_end_matches('/'));
-        let client = Client::new(config::HttpClient::default(), &Components::system());
-        let response = client.call(&Request::new(url, TIMEOUT), None).await?;
+        let (client, request) = self.client.open(&self.url, path, TIMEOUT)?;
+        let (response, server) = (
+            client.call(&request, None).await?,
+            request.url.trim_end_matches(path),
+        );
         if response.status != StatusCode::OK {
             let status = response.status.as_u16();
             bail!("check failed: URL={server}, status={status}");
@@ -53,6 +52,7 @@ mod tests {
         let address = listener.local_addr().unwrap();
         let serving = tokio::spawn(async { axum::serve(listener, router).await });
         let server = Server {
+            client: ClientArgs::default(),
             url: format!("{address}/"),
         };
         assert_eq!(server.ask("/-/healthy").await.unwrap(), "Healthy.\n");

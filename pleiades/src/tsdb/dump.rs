@@ -5,13 +5,23 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
-use model::{Labels, Matcher, TimeRange, Timestamp, number::general};
+use model::{Labels, METRIC_NAME, Matcher, TimeRange, Timestamp, number::general};
 
 use super::{Directory, days::times, open};
 
 /// Dump samples from a data directory.
 #[derive(Debug, Args)]
 pub(crate) struct Dump {
+    #[command(flatten)]
+    selected: Selected,
+    /// What is printed.
+    #[arg(long, value_enum, default_value_t = Format::Prom)]
+    format: Format,
+}
+
+/// Some samples of a data directory.
+#[derive(Debug, Args)]
+pub(crate) struct Selected {
     /// Skip samples before this time, in milliseconds since 1970.
     #[arg(long, default_value_t = i64::MIN, hide_default_value = true, allow_negative_numbers = true)]
     min_time: i64,
@@ -21,9 +31,6 @@ pub(crate) struct Dump {
     /// Print only the series of this selector. May be repeated.
     #[arg(long = "match", default_value = "{__name__=~'(?s:.*)'}")]
     matches: Vec<String>,
-    /// What is printed.
-    #[arg(long, value_enum, default_value_t = Format::Prom)]
-    format: Format,
     #[command(flatten)]
     directory: Directory,
 }
@@ -42,12 +49,78 @@ pub(super) fn selectors(texts: &[String]) -> anyhow::Result<Vec<Vec<Matcher>>> {
     Ok(parsed.collect::<Result<_, _>>()?)
 }
 
+impl Selected {
+    fn open(&self) -> anyhow::Result<(tsdb::Tsdb, Vec<Vec<Matcher>>, TimeRange)> {
+        let (selectors, [start, end]) = (
+            selectors(&self.matches)?,
+            [self.min_time, self.max_time].map(Timestamp::from_millis),
+        );
+        Ok((
+            open::existing(&self.directory.path)?,
+            selectors,
+            TimeRange::new(start, end)?,
+        ))
+    }
+
+    /// Prints one metric after the other, since OpenMetrics wants the series of each together, and each series in order.
+    pub(super) fn dump_open_metrics(&self) -> anyhow::Result<()> {
+        let ((db, selectors, range), mut out) =
+            (self.open()?, BufWriter::new(std::io::stdout().lock()));
+        let query = model::SeriesQuery {
+            selectors,
+            range,
+            limit: None,
+        };
+        for name in db.label_values(METRIC_NAME, &query)? {
+            let mut slices = merge::Slices::default();
+            for slice in db.select(&[Matcher::equal(METRIC_NAME, &name)], range)? {
+                let mut slice = slice?;
+                slice.series.retain(|series| {
+                    query
+                        .selectors
+                        .iter()
+                        .any(|matchers| Matcher::all_match(matchers, &series.labels))
+                });
+                slices.add(slice);
+            }
+            let merged = merge::Merged::new(slices, range);
+            for part in 0..merged.size().n_parts {
+                let mut written = Ok(());
+                merged.part(part, &mut |series| {
+                    let text = remote::federate::series_text(
+                        &name,
+                        series
+                            .labels
+                            .iter()
+                            .filter(|(name, _)| *name != METRIC_NAME),
+                    );
+                    let mut samples = series
+                        .samples
+                        .iter()
+                        .filter(|sample| !model::is_stale_nan(sample.value));
+                    if written.is_ok() {
+                        written = samples.try_for_each(|sample| {
+                            writeln!(
+                                out,
+                                "{text} {} {:.3}",
+                                general(sample.value, None),
+                                sample.at.as_seconds()
+                            )
+                        });
+                    }
+                    Ok(())
+                })?;
+                written?;
+            }
+        }
+        writeln!(out, "# EOF")?;
+        Ok(out.flush()?)
+    }
+}
+
 impl Dump {
     pub(super) fn run(&self) -> anyhow::Result<()> {
-        let selectors = selectors(&self.matches)?;
-        let db = open::existing(&self.directory.path)?;
-        let [start, end] = [self.min_time, self.max_time].map(Timestamp::from_millis);
-        let range = TimeRange::new(start, end)?;
+        let (db, selectors, range) = self.selected.open()?;
         let mut out = BufWriter::new(std::io::stdout().lock());
         if self.format == Format::Seriesjson {
             let query = model::SeriesQuery {
