@@ -84,7 +84,7 @@ enum GenerateError {
 struct Cache {
     values: Values,
     reported: BTreeSet<(Kind, String, String, String)>,
-    reported_alerting: Option<String>,
+    reported_sections: Vec<String>,
 }
 
 impl Generator {
@@ -212,14 +212,15 @@ pub(crate) async fn remove_generated(group: &Group) {
 impl Cache {
     /// Logs objects that are rejected now and were not before.
     fn report(&mut self, generated: &Generated) {
-        let alerting = &generated.rejected_alerting;
-        if let Some(reason) = alerting
-            .as_ref()
-            .filter(|_| *alerting != self.reported_alerting)
+        for reason in generated
+            .rejected_sections
+            .iter()
+            .filter(|reason| !self.reported_sections.contains(reason))
         {
-            warn!(%reason, "alertmanagers of the manifest rejected");
+            warn!(%reason, "section of the manifest rejected");
         }
-        self.reported_alerting.clone_from(alerting);
+        self.reported_sections
+            .clone_from(&generated.rejected_sections);
         let all = generated.rejected.iter().map(|one| {
             let (namespace, name) = (one.namespace.clone(), one.name.clone());
             (one.kind, namespace, name, one.reason.clone())

@@ -182,8 +182,13 @@ impl Bundle {
             // An invalid file would be skipped.
             *jobs = redact(jobs, &[]).unwrap_or_default();
         }
-        if let Some(alerting) = redacted.generated.get_mut(generated::GENERATED_ALERTING) {
-            *alerting = redact(alerting, kept).unwrap_or_default();
+        for name in [
+            generated::GENERATED_ALERTING,
+            generated::GENERATED_REMOTE_WRITE,
+        ] {
+            if let Some(text) = redacted.generated.get_mut(name) {
+                *text = redact(text, kept).unwrap_or_default();
+            }
         }
         Ok(redacted)
     }

@@ -22,6 +22,8 @@ use crate::{
 pub const GENERATED_JOBS: &str = "scrape_configs.yaml";
 /// The name of the generated file with the section `alerting`.
 pub const GENERATED_ALERTING: &str = "alerting.yaml";
+/// The generated file with further receivers of remote write.
+pub const GENERATED_REMOTE_WRITE: &str = "remote_write.yaml";
 /// The prefix of the names of generated rule files.
 pub const GENERATED_RULES: &str = "rules/";
 /// The prefix of generated files in messages and in the API.
@@ -68,8 +70,8 @@ pub(crate) fn merge(
     for (name, text) in files {
         if name == GENERATED_JOBS {
             add_jobs(config, text, directory);
-        } else if name == GENERATED_ALERTING {
-            add_alertmanagers(config, text, directory);
+        } else if name == GENERATED_ALERTING || name == GENERATED_REMOTE_WRITE {
+            add_receivers(config, name, text, directory);
         } else if name.starts_with(GENERATED_RULES) {
             add_rules(config, &format!("{ORIGIN}{name}"), text, context);
         }
@@ -100,15 +102,14 @@ fn add_jobs(config: &mut Config, text: &str, directory: &Path) {
     }
 }
 
-fn add_alertmanagers(config: &mut Config, text: &str, directory: &Path) {
+fn add_receivers(config: &mut Config, name: &str, text: &str, directory: &Path) {
     match Config::parse_main(text, directory, |_| None) {
         Ok(generated) => {
             let alertmanagers = generated.alerting.alertmanagers;
             config.alerting.alertmanagers.extend(alertmanagers);
+            config.remote_write.extend(generated.remote_write);
         }
-        Err(error) => config
-            .generated
-            .skip(&format!("{ORIGIN}{GENERATED_ALERTING}"), error),
+        Err(error) => config.generated.skip(&format!("{ORIGIN}{name}"), error),
     }
 }
 

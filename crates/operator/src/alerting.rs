@@ -41,11 +41,6 @@ fn section(
             return Err(from.get(name).reason("the field is required"));
         }
     }
-    if from.get("sigv4").is_present() {
-        return Err(from
-            .get("sigv4")
-            .reason("requests cannot be signed for AWS"));
-    }
     let mut section = Map::new();
     let scheme = from.get("scheme").text()?.map(str::to_lowercase);
     section.put("scheme", scheme);
@@ -58,6 +53,7 @@ fn section(
         lookup,
         namespace: settings.namespace(),
     };
+    client.copy(&mut section, from, "sigv4")?;
     client.credentials(&mut section, from)?;
     client.proxy(&mut section, from)?;
     client.tls(&mut section, &from.get("tlsConfig"), None)?;
@@ -101,7 +97,7 @@ mod tests {
             {name: other, port: 9093, scheme: HTTPS, authorization: {credentials: {name: a, key: b}}, \
              alertRelabelings: [{action: labeldrop, regex: replica}]}]}\n";
         let generated = generate_from(&settings(spec), &[]);
-        assert_eq!(generated.rejected_alerting, None);
+        assert_eq!(generated.rejected_sections, [""; 0]);
         expect![[r#"
             {
               "alerting": {

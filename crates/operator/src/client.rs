@@ -37,7 +37,52 @@ impl Put for Map<String, Value> {
     }
 }
 
+/// Returns the name that the configuration has for a field of an object.
+fn config_name(name: &str) -> String {
+    let snake = |c: char| {
+        if c.is_ascii_uppercase() {
+            format!("_{}", c.to_ascii_lowercase())
+        } else {
+            c.to_string()
+        }
+    };
+    let irregular = match name {
+        "azureAd" => "azuread",
+        "enableHTTP2" => "enable_http2",
+        "retryOnRateLimit" => "retry_on_http_429",
+        "roundRobinDNS" => "round_robin_dns",
+        "useFIPSSTSEndpoint" => "use_fips_sts_endpoint",
+        regular => return regular.chars().map(snake).collect(),
+    };
+    irregular.to_owned()
+}
+
 impl Client<'_> {
+    /// Copies the field `name` with all that it contains, and with secrets in place of their references.
+    pub(crate) fn copy(
+        &self,
+        section: &mut Map<String, Value>,
+        from: &Field<'_>,
+        name: &str,
+    ) -> Result<()> {
+        let field = from.get(name);
+        let value = match (name, field.value()) {
+            // Prometheus no longer has it.
+            ("maxRetries", _) => Value::Null,
+            ("accessKey" | "secretKey" | "clientSecret", _) => self.secret(&field)?.into(),
+            (_, Value::Object(fields)) => {
+                let mut inner = Map::new();
+                fields
+                    .keys()
+                    .try_for_each(|name| self.copy(&mut inner, &field, name))?;
+                inner.into()
+            }
+            (_, value) => value,
+        };
+        section.put(&config_name(name), value);
+        Ok(())
+    }
+
     /// Returns the value of the secret that `field` names.
     pub(crate) fn secret(&self, field: &Field<'_>) -> Result<Option<String>> {
         self.lookup.get(self.namespace, Store::Secret, field)

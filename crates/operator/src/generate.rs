@@ -5,8 +5,8 @@ use std::{
 };
 
 use config::{
-    Bundle, Config, GENERATED_ALERTING, GENERATED_JOBS, GENERATED_RULES, LoadError, ParseContext,
-    parse_rules,
+    Bundle, Config, GENERATED_ALERTING, GENERATED_JOBS, GENERATED_REMOTE_WRITE, GENERATED_RULES,
+    LoadError, ParseContext, parse_rules,
 };
 use model::NameValidation;
 use serde_json::{Map, Value, json};
@@ -20,7 +20,7 @@ use crate::{
     pod_monitor, probe,
     reference::{Reference, ValueLookup},
     relabel_check::invalid_rule,
-    rules, scrape_config, service_monitor,
+    remote_write, rules, scrape_config, service_monitor,
     settings::Settings,
 };
 
@@ -32,8 +32,8 @@ pub struct Generated {
     pub files: BTreeMap<String, String>,
     /// The objects that were rejected.
     pub rejected: Vec<RejectedObject>,
-    /// Why the Alertmanagers of the `Prometheus` object were rejected.
-    pub rejected_alerting: Option<String>,
+    /// Why the Alertmanagers or the receivers of remote write in the `Prometheus` object were rejected.
+    pub rejected_sections: Vec<String>,
     /// The number of selected objects of each kind, including rejected ones.
     pub selected: BTreeMap<Kind, usize>,
 }
@@ -54,7 +54,7 @@ pub struct RejectedObject {
 /// Returns the keys of Secrets and ConfigMaps that the selected objects refer to.
 pub fn references(settings: &Settings, objects: &Objects) -> BTreeSet<Reference> {
     let lookup = ValueLookup::Record(RefCell::default());
-    let _: Result<_> = alerting::file(settings, &lookup);
+    let _ = own_files(settings, &lookup);
     for kind in Kind::ALL {
         for object in settings.selected(kind, objects) {
             // Errors are reported by `generate`.
@@ -105,14 +105,26 @@ pub fn generate(
         let text = jobs_file(&all_jobs);
         generated.files.insert(GENERATED_JOBS.to_owned(), text);
     }
-    match alerting::file(settings, &lookup) {
-        Ok(text) => {
-            let file = text.map(|text| (GENERATED_ALERTING.to_owned(), text));
-            generated.files.extend(file);
+    for (name, text) in own_files(settings, &lookup) {
+        match text {
+            Ok(text) => generated
+                .files
+                .extend(text.map(|text| (name.to_owned(), text))),
+            Err(Reason(reason)) => generated.rejected_sections.push(reason),
         }
-        Err(Reason(reason)) => generated.rejected_alerting = Some(reason),
     }
     generated
+}
+
+/// Returns the files that come from the `Prometheus` object itself.
+fn own_files(
+    settings: &Settings,
+    lookup: &ValueLookup<'_>,
+) -> [(&'static str, Result<Option<String>>); 2] {
+    [
+        (GENERATED_ALERTING, alerting::file(settings, lookup)),
+        (GENERATED_REMOTE_WRITE, remote_write::file(settings, lookup)),
+    ]
 }
 
 /// Returns the jobs of an object. A PrometheusRule has none.

@@ -11,7 +11,7 @@ const USED: &str = "alerting arbitraryFSAccessThroughSMs bodySizeLimit convertCl
     enforcedKeepDroppedTargets enforcedLabelLimit enforcedLabelNameLengthLimit enforcedLabelValueLengthLimit enforcedNamespaceLabel \
     enforcedSampleLimit enforcedTargetLimit excludedFromEnforcement ignoreNamespaceSelectors keepDroppedTargets labelLimit \
     labelNameLengthLimit labelValueLengthLimit nameEscapingScheme nameValidationScheme overrideHonorLabels overrideHonorTimestamps \
-    podTargetLabels prometheusRulesExcludedFromEnforce sampleLimit scrapeClasses scrapeClassicHistograms scrapeInterval \
+    podTargetLabels prometheusRulesExcludedFromEnforce remoteWrite sampleLimit scrapeClasses scrapeClassicHistograms scrapeInterval \
     scrapeNativeHistograms scrapeProtocols scrapeTimeout serviceDiscoveryRole targetLimit";
 
 /// Ignored fields, by what to do instead.
@@ -19,7 +19,7 @@ const ADVICE: [(&str, &str); 4] = [
     (
         "set it in prometheus.yml",
         "additionalAlertManagerConfigs additionalAlertRelabelConfigs additionalScrapeConfigs apiserverConfig evaluationInterval \
-        exemplars externalLabels otlp prometheusExternalLabelName queryLogFile remoteRead remoteWrite replicaExternalLabelName \
+        exemplars externalLabels otlp prometheusExternalLabelName queryLogFile remoteRead replicaExternalLabelName \
         retention retentionSize ruleQueryOffset scrapeFailureLogFile tracingConfig tsdb",
     ),
     (

@@ -29,6 +29,7 @@ mod probe;
 mod reference;
 mod relabel;
 mod relabel_check;
+mod remote_write;
 mod rules;
 mod scrape_config;
 mod selector;

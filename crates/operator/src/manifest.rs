@@ -46,7 +46,7 @@ fn check_defaults(settings: &Settings) -> Result<()> {
         let values: BTreeMap<Reference, String> = values.into_iter().map(named).collect();
         let generated = generate(&all, &objects, &values, &config::ParseContext::default());
         let rejected = generated.rejected.into_iter().map(|one| one.reason).next();
-        if let Some(reason) = rejected.or(generated.rejected_alerting) {
+        if let Some(reason) = rejected.or(generated.rejected_sections.first().cloned()) {
             return Err(Reason(reason));
         }
     }

@@ -97,6 +97,12 @@ impl Settings {
         &self.namespace
     }
 
+    pub(crate) fn name(&self) -> &str {
+        self.manifest["metadata"]["name"]
+            .as_str()
+            .unwrap_or_default()
+    }
+
     pub(crate) fn spec(&self) -> Field<'_> {
         Field::root(&self.manifest).get("spec")
     }

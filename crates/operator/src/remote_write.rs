@@ -1,0 +1,104 @@
+//! The receivers in `spec.remoteWrite` of a `Prometheus` object.
+//!
+//! Source: `GenerateRemoteWriteConfig` in `pkg/prometheus/promcfg.go` of the Prometheus Operator.
+use serde_json::{Map, Value, json};
+
+use crate::{
+    client::{Client, Put},
+    field::{Field, Reason, Result},
+    generate::parse_config,
+    json_path::describe_error,
+    reference::ValueLookup,
+    relabel::RelabelRules,
+    settings::Settings,
+};
+
+/// The fields whose values the configuration has, too, but for the spelling of names.
+const FIELDS: &str = "url name remoteTimeout sendExemplars sendNativeHistograms roundRobinDNS followRedirects enableHTTP2 bearerToken \
+    bearerTokenFile queueConfig metadataConfig sigv4 azureAd";
+
+/// Returns a file with the section `remote_write`, if the object has receivers.
+pub(crate) fn file(settings: &Settings, lookup: &ValueLookup<'_>) -> Result<Option<String>> {
+    let (all, client) = (
+        settings.spec().get("remoteWrite").items()?,
+        Client {
+            lookup,
+            namespace: settings.namespace(),
+        },
+    );
+    let sections = all
+        .iter()
+        .map(|one| section(settings, client, one))
+        .collect::<Result<Vec<_>>>()?;
+    let text = serde_json::to_string_pretty(&json!({"remote_write": sections}))
+        .expect("a tree of values can be written");
+    parse_config(&text).map_err(|error| Reason(describe_error(&error, &text)))?;
+    Ok((!all.is_empty()).then_some(text))
+}
+
+fn section(
+    settings: &Settings,
+    client: Client<'_>,
+    from: &Field<'_>,
+) -> Result<Map<String, Value>> {
+    let mut section = Map::new();
+    for name in FIELDS.split(' ') {
+        client.copy(&mut section, from.object()?, name)?;
+    }
+    section.put_unless_empty("headers", json!(from.get("headers").labels()?));
+    match from.get("messageVersion").text()? {
+        None | Some("V1.0") => {}
+        Some("V2.0") => section.put("protobuf_message", "io.prometheus.write.v2.Request"),
+        Some(_) => return Err(from.get("messageVersion").reason("use V1.0 or V2.0")),
+    }
+    client.credentials(&mut section, from)?;
+    client.proxy(&mut section, from)?;
+    client.tls(&mut section, &from.get("tlsConfig"), None)?;
+    // Without the external labels of the object, the receiver would mix these series with those of other clusters.
+    let (mut labels, mut rules) = (
+        settings.spec().get("externalLabels").labels()?,
+        RelabelRules::default(),
+    );
+    let own = settings
+        .spec()
+        .get("prometheusExternalLabelName")
+        .str()?
+        .unwrap_or("prometheus");
+    labels.insert(
+        own.to_owned(),
+        format!("{}/{}", settings.namespace(), settings.name()),
+    );
+    for (name, value) in labels.iter().filter(|(name, _)| !name.is_empty()) {
+        rules.push(json!({"source_labels": [name], "regex": "^$", "target_label": name, "replacement": value.replace('$', "$$")}));
+    }
+    rules.extend(&from.get("writeRelabelConfigs"))?;
+    section.put_unless_empty("write_relabel_configs", rules.into_value());
+    Ok(section)
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use crate::tests::{generate_from, settings};
+
+    #[test]
+    fn receivers_get_their_settings_secrets_and_the_external_labels() {
+        let spec = "  externalLabels: {site: a}\n  remoteWrite: [{url: 'http://a', messageVersion: V2.0, enableHTTP2: true, headers: {X-Org: b}, \
+            queueConfig: {maxShards: 2, retryOnRateLimit: true, maxRetries: 3}, writeRelabelConfigs: [{action: labeldrop, regex: pod}], \
+            sigv4: {region: r, useFIPSSTSEndpoint: true, accessKey: {name: a, key: b}, secretKey: {name: a, key: c}}}]\n";
+        let generated = generate_from(&settings(spec), &[]);
+        expect![].assert_eq(
+            &generated.files[config::GENERATED_REMOTE_WRITE].replace([' ', '\n', '"'], ""),
+        );
+        let rejected = generate_from(
+            &settings(&spec.replace("maxShards: 2", "maxShards: -1")),
+            &[],
+        )
+        .rejected_sections;
+        assert!(
+            rejected[0].contains("max_shards must be positive"),
+            "{rejected:?}"
+        );
+    }
+}
