@@ -9,6 +9,7 @@ import { now } from "../../core/range";
 import { Answer, Note, Panel, Skeleton } from "../../parts/basics";
 import { Ingesters } from "./Ingesters";
 import { Others } from "./Others";
+import { RemoteWrite } from "./RemoteWrite";
 import { Repair } from "./Repair";
 
 export function Cluster() {
@@ -27,6 +28,7 @@ export function Cluster() {
       <Sentence state={state} />
       <div class="evidence">
         <Ingesters members={of("ingester")} copies={state.replicationFactor} figures={figures} />
+        <RemoteWrite />
         <div class="roles">
           <Others title="Discoverers" about="agree on members and shards" members={of("discoverer")} columns={[["Role", (member) => (member.id === state.leader ? "leads" : "follows")]]} />
           <Others title="Queriers" about="answer queries" members={of("querier")} columns={[["Queries/s", (member) => figures("queries", member, short)]]} />
