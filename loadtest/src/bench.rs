@@ -15,11 +15,13 @@ mod history;
 mod ingest;
 mod jitter;
 mod kubernetes;
+mod otlp;
 mod push;
 mod query;
 mod receiver;
 mod restart;
 mod scraper;
+mod send;
 mod server;
 mod system;
 
@@ -51,6 +53,10 @@ pub enum Command {
     Query(query::Args),
     /// Measure the time from kill -9 to the first complete query results.
     Restart(restart::Args),
+    /// Measure the CPU time of sending scraped samples by remote write.
+    Send(send::Args),
+    /// Measure the CPU time of receiving OTLP.
+    Otlp(otlp::Args),
 }
 
 /// The systems to measure.
@@ -133,6 +139,8 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Kubernetes(args) => kubernetes::run(args).await,
         Command::Push(args) => push::run(args).await,
         Command::Query(args) => query::run(args).await,
+        Command::Send(args) => send::run(args).await,
+        Command::Otlp(args) => otlp::run(args).await,
         Command::Restart(args) => restart::run(args).await,
     }
 }

@@ -11,6 +11,7 @@ mod fault;
 mod gaps;
 mod prober;
 mod pusher;
+mod receiver;
 mod relay;
 mod repair;
 mod report;
@@ -32,6 +33,7 @@ use tokio::{
 use self::{
     cluster::LocalCluster,
     fault::{Fault, FaultArgs},
+    receiver::Receiver,
     report::Report,
     trial::Trial,
     workload::{Expectations, Workload},
@@ -80,7 +82,15 @@ impl Args {
             return Ok(self.faults.clone());
         }
         let all = Fault::value_variants().iter().copied();
-        Ok(all.filter(|f| has_other || *f != Fault::Upgrade).collect())
+        Ok(all
+            .filter(|f| {
+                *f != if has_other {
+                    Fault::Receiver
+                } else {
+                    Fault::Upgrade
+                }
+            })
+            .collect())
     }
 }
 
@@ -102,14 +112,22 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
     };
     let workload = Workload::start(args.samples_per_second, args.interval, &dir).await?;
     let binary = pleiades_binary(args.pleiades.as_deref())?;
+    // Earlier releases send nothing.
+    let receiver = match args.fault.other {
+        None => Some(Receiver::start(&dir, &workload.config).await?),
+        Some(_) => None,
+    };
     let cluster = LocalCluster::start(&binary, &workload.config, &dir).await?;
     let mut report = Report::default();
     let result = tokio::select! {
-        result = test_all(&faults, &args, &cluster, &workload, &mut report) => result,
+        result = test_all(&faults, &args, &cluster, receiver.as_ref(), &workload, &mut report) => result,
         _ = interrupted => Ok(()),
     };
     print_line(&format!("\n{report}"));
     cluster.stop().await?;
+    if let Some(receiver) = receiver {
+        receiver.stop().await?;
+    }
     workload.stop().await?;
     result.map(|()| report.is_success())
 }
@@ -119,6 +137,7 @@ async fn test_all(
     faults: &[Fault],
     args: &Args,
     cluster: &LocalCluster,
+    receiver: Option<&Receiver>,
     workload: &Workload,
     report: &mut Report,
 ) -> anyhow::Result<()> {
@@ -129,6 +148,7 @@ async fn test_all(
     let testing = async {
         let expectations = wait_for_targets(cluster, workload).await?;
         let trial = Trial {
+            receiver,
             cluster,
             expectations: &expectations,
             pushed: &pushed,
@@ -143,6 +163,7 @@ async fn test_all(
             report.faults.push((*fault, measurement));
         }
         let window = trial.stored_since(start).await;
+        report.whole_received = trial.count_received(window).await;
         report.whole_test = Some(trial.count(window).await);
         Ok(())
     };

@@ -43,7 +43,7 @@ impl Scraper {
         Self::launch(installed.clone(), folder)
     }
 
-    fn launch(installed: Installation, folder: PathBuf) -> anyhow::Result<Self> {
+    pub(super) fn launch(installed: Installation, folder: PathBuf) -> anyhow::Result<Self> {
         let (process, client) = installed.launch(&folder, &[])?;
         Ok(Self {
             installed,

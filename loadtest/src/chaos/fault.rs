@@ -6,7 +6,10 @@ use clap::ValueEnum as _;
 use model::Millis;
 use tokio::time::sleep;
 
-use super::cluster::{INGESTERS, LocalCluster};
+use super::{
+    cluster::{INGESTERS, LocalCluster},
+    receiver::Receiver,
+};
 use crate::duration;
 
 /// A fault or a planned change that must not lose samples.
@@ -28,6 +31,8 @@ pub(super) enum Fault {
     Scale,
     /// Restart all members one after the other.
     Restart,
+    /// The receiver of remote write is down for --receiver-downtime.
+    Receiver,
     /// Restart all members one after the other with the binary --other.
     Upgrade,
 }
@@ -41,6 +46,9 @@ pub(super) struct FaultArgs {
     /// How long a killed member stays down, and how long the cluster stays scaled out.
     #[arg(long, default_value = "15s", value_parser = duration)]
     downtime: Millis,
+    /// How long the receiver of remote write is down.
+    #[arg(long, default_value = "10m", value_parser = duration)]
+    receiver_downtime: Millis,
     /// The pleiades binary to which `upgrade` changes.
     #[arg(long)]
     pub(super) other: Option<PathBuf>,
@@ -58,6 +66,7 @@ impl Fault {
     pub(super) async fn inject(
         self,
         cluster: &LocalCluster,
+        receiver: Option<&Receiver>,
         args: &FaultArgs,
         limit: Duration,
     ) -> anyhow::Result<()> {
@@ -118,6 +127,12 @@ impl Fault {
                 scale(INGESTERS).await?;
             }
             Self::Restart => restart(cluster, limit).await?,
+            Self::Receiver => {
+                let receiver = receiver.context("with --other, there is no receiver")?;
+                receiver.stop().await?;
+                sleep(args.receiver_downtime.to_std()).await;
+                receiver.resume().await?;
+            }
             Self::Upgrade => {
                 let binary = args.other.as_ref().context("--other is not set")?;
                 cluster.replace_program(binary)?;

@@ -19,6 +19,8 @@ pub(super) struct Measurement {
     pub(super) samples: anyhow::Result<SampleErrors>,
     /// The same samples while one ingester was stopped, by its ID.
     pub(super) without: Vec<(String, anyhow::Result<SampleErrors>)>,
+    /// The same in the receiver of remote write, if there is one.
+    pub(super) received: Option<anyhow::Result<SampleErrors>>,
     /// The answers to queries from then until the last of these checks.
     pub(super) answers: Answers,
 }
@@ -30,6 +32,11 @@ impl Measurement {
         let errors = [self.injected.as_ref().err(), self.repaired.as_ref().err()];
         problems.extend(errors.iter().flatten().map(|error| format!("{error:#}")));
         problems.extend(descriptions("all ingesters", &self.samples));
+        problems.extend(
+            self.received
+                .iter()
+                .flat_map(|samples| descriptions("receiver", samples)),
+        );
         for (id, samples) in &self.without {
             problems.extend(descriptions(&format!("without {id}"), samples));
         }
@@ -64,6 +71,8 @@ pub(super) struct Report {
     pub(super) faults: Vec<(Fault, Measurement)>,
     /// The samples of the whole test. `None` until all faults are over.
     pub(super) whole_test: Option<anyhow::Result<SampleErrors>>,
+    /// The same in the receiver.
+    pub(super) whole_received: Option<anyhow::Result<SampleErrors>>,
 }
 
 impl Report {
@@ -76,6 +85,11 @@ impl Report {
                 problems.map(move |problem| format!("{fault}: {problem}"))
             })
             .collect();
+        problems.extend(
+            self.whole_received
+                .iter()
+                .flat_map(|samples| descriptions("whole test, receiver", samples)),
+        );
         match &self.whole_test {
             Some(samples) => problems.extend(descriptions("whole test", samples)),
             None => problems.push("the test was interrupted".to_owned()),
@@ -101,6 +115,7 @@ impl fmt::Display for Report {
             "missing samples",
             "counters with resets",
             "gaps without one ingester",
+            "missing in the receiver",
             "queries",
             "with a warning",
             "wrong",
@@ -115,7 +130,7 @@ impl fmt::Display for Report {
     }
 }
 
-fn row(fault: Fault, measurement: &Measurement) -> [String; 13] {
+fn row(fault: Fault, measurement: &Measurement) -> [String; 14] {
     let unknown = || "unknown".to_owned();
     let seconds = |span: Duration| format_number(span.as_secs_f64());
     let samples = measurement.samples.as_ref().ok();
@@ -145,6 +160,12 @@ fn row(fault: Fault, measurement: &Measurement) -> [String; 13] {
             .sum::<Option<u64>>()
             .filter(|_| !measurement.without.is_empty())
             .map_or_else(unknown, |n| n.to_string()),
+        measurement
+            .received
+            .iter()
+            .flatten()
+            .next()
+            .map_or_else(unknown, |errors| errors.total().n_samples.to_string()),
         answers.total().to_string(),
         answers.warned.to_string(),
         answers.wrong.to_string(),
@@ -165,6 +186,7 @@ mod tests {
             took: Duration::from_secs(61),
             injected: Ok(()),
             repaired: Ok(Some(Duration::from_millis(2500))),
+            received: Some(Ok(SampleErrors::default())),
             longest_push: Duration::from_millis(1500),
             samples: Ok(SampleErrors::default()),
             without: vec![("ingester-0".to_owned(), Ok(SampleErrors::default()))],
@@ -179,6 +201,7 @@ mod tests {
     fn report(measurement: Measurement) -> Report {
         Report {
             faults: vec![(Fault::Pause, measurement)],
+            whole_received: None,
             whole_test: Some(Ok(SampleErrors::default())),
         }
     }

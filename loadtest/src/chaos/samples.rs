@@ -5,10 +5,10 @@ use anyhow::Context as _;
 use serde_json::Value;
 
 use super::{
-    cluster::LocalCluster,
     expectation::{Expectation, Window, warning},
     gaps::Gaps,
 };
+use crate::compare::Query;
 
 /// What is wrong with the samples in a window.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl SampleErrors {
 
     /// Compares the samples of `cluster` in `window` with `expectations`.
     pub(super) async fn find(
-        cluster: &LocalCluster,
+        server: impl AsyncFn(&Query) -> anyhow::Result<Value>,
         expectations: &[Expectation],
         window: Window,
     ) -> anyhow::Result<Self> {
@@ -42,7 +42,7 @@ impl SampleErrors {
         for expectation in expectations {
             let kind = expectation.kind;
             let ask = async |query| {
-                let answer = cluster.query(&query).await;
+                let answer = server(&query).await;
                 answer.with_context(|| format!("query {kind} series"))
             };
             if let Some(query) = expectation.counts(window) {

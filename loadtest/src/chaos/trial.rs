@@ -13,6 +13,7 @@ use super::{
     fault::{Fault, FaultArgs},
     prober::{Answers, ask_every_second},
     pusher::Progress,
+    receiver::Receiver,
     repair::wait_until_repaired,
     report::Measurement,
     samples::SampleErrors,
@@ -31,6 +32,7 @@ const PUSH_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Trial<'t> {
     pub(super) cluster: &'t LocalCluster,
+    pub(super) receiver: Option<&'t Receiver>,
     pub(super) expectations: &'t Expectations,
     pub(super) pushed: &'t watch::Sender<Progress>,
     /// How long a member may take to become ready, and the cluster to repair its data.
@@ -64,13 +66,16 @@ impl Trial<'_> {
         let started = Instant::now();
         self.pushed
             .send_modify(|progress| progress.longest = Duration::ZERO);
-        let injected = fault.inject(self.cluster, args, self.limit).await;
+        let injected = fault
+            .inject(self.cluster, self.receiver, args, self.limit)
+            .await;
         let injected = injected.and(self.cluster.recover(self.limit).await);
         let took = started.elapsed();
         let repaired = wait_until_repaired(self.cluster, self.limit).await;
         let window = self.stored_since(start).await;
         let longest_push = self.pushed.borrow().longest;
         let samples = self.count(window).await;
+        let received = self.count_received(window).await;
         let mut without = Vec::new();
         // Without a repair, samples are known to be missing.
         if repaired.is_ok() {
@@ -86,6 +91,7 @@ impl Trial<'_> {
             longest_push,
             samples,
             without,
+            received,
             answers: Answers::default(),
         })
     }
@@ -106,7 +112,12 @@ impl Trial<'_> {
 
     /// Compares the samples in `window` with those that should be there.
     pub(super) async fn count(self, window: Window) -> anyhow::Result<SampleErrors> {
-        SampleErrors::find(self.cluster, &self.expectations.all, window).await
+        SampleErrors::find(
+            async |query| self.cluster.query(query).await,
+            &self.expectations.all,
+            window,
+        )
+        .await
     }
 
     /// Counts the samples while the ingester `id` is stopped. Returns when it has repaired what it missed.
@@ -117,5 +128,17 @@ impl Trial<'_> {
         self.cluster.start_member(id, self.limit).await?;
         wait_until_repaired(self.cluster, self.limit).await?;
         samples
+    }
+
+    /// Counts the samples of `window` in the receiver, if there is one.
+    pub(super) async fn count_received(
+        self,
+        window: Window,
+    ) -> Option<anyhow::Result<SampleErrors>> {
+        Some(
+            self.receiver?
+                .count(&self.expectations.all, window, self.limit)
+                .await,
+        )
     }
 }

@@ -75,6 +75,22 @@ impl Client {
         self.send(request, body).await.map(drop)
     }
 
+    /// Sends a protobuf message to `path`.
+    ///
+    /// # Errors
+    /// If there is no response, or its status is an error.
+    pub async fn send_message(
+        &self,
+        path: &str,
+        message: &impl prost::Message,
+    ) -> anyhow::Result<()> {
+        let request =
+            Request::post(self.uri(path)?).header("content-type", "application/x-protobuf");
+        self.send(request, message.encode_to_vec().into())
+            .await
+            .map(drop)
+    }
+
     /// Sends a POST request without a body to `path` and returns the body of the response.
     ///
     /// # Errors
