@@ -19,8 +19,8 @@ fn read(request: &[u8]) {
         reserved += n_bytes;
         true
     };
-    let _ = remote::read(request, &mut reserve, |series| {
-        let labels = remote::decode_labels(&request[series.labels.clone()]);
+    let mut check = |labels: &[u8], series: &mut remote::TimeSeries| {
+        let labels = remote::decode_labels(labels);
         used += labels.map_or(0, |labels| labels.n_bytes()) + size_of_val(&series.samples[..]);
         for exemplar in &series.exemplars {
             used += size_of_val(exemplar) + exemplar.labels.n_bytes();
@@ -30,6 +30,8 @@ fn read(request: &[u8]) {
             used += histogram.n_bytes();
         }
         Ok(())
-    });
+    };
+    let _ = remote::read(request, &mut reserve, |series| check(&request[series.labels.clone()], series));
+    let _ = remote::read_v2(request, true, &mut reserve, check);
     assert!(used <= reserved);
 }

@@ -1,35 +1,15 @@
 //! A real Prometheus sends its samples by remote write. Both servers then return the same results, even after a crash.
 //!
 //! The test is skipped if `prometheus` is not installed. The tests of the querier cover the receiver as well.
-use std::{fs, path::Path, process::Stdio, time::Duration};
+use std::{fs, path::Path, time::Duration};
 
 use rustix::process::Signal;
-use tokio::process::{Child, Command};
 
-use crate::support::{Api, Pages, Process, equal, free_address, start_all, turn, until};
+use crate::support::{
+    Api, Pages, Process, equal, free_address, prometheus, start_all, turn, until,
+};
 
 const SOON: Duration = Duration::from_secs(20);
-
-/// Starts a Prometheus with `config` that listens on `address`.
-fn prometheus(dir: &Path, config: &str, address: &str) -> Child {
-    fs::create_dir(dir).unwrap();
-    let path = dir.join("prometheus.yml");
-    fs::write(&path, config).unwrap();
-    Command::new("prometheus")
-        .arg(format!("--config.file={}", path.display()))
-        .arg(format!(
-            "--storage.tsdb.path={}",
-            dir.join("data").display()
-        ))
-        .arg(format!("--web.listen-address={address}"))
-        .arg("--enable-feature=native-histograms")
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap()
-}
 
 /// Starts a receiver with its data in `dir` that scrapes nothing.
 async fn receiver(dir: &Path) -> (Process, Api) {

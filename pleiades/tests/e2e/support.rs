@@ -4,6 +4,7 @@ mod cluster;
 mod native;
 mod pages;
 mod process;
+mod prometheus;
 mod stored;
 mod write_request;
 
@@ -22,6 +23,7 @@ pub(crate) use self::{
     cluster::Cluster,
     pages::{Pages, known_value},
     process::{BINARY, Process, clean, free_address, has_ended, pleiades, without_privileges},
+    prometheus::prometheus,
     stored::{assert_same_samples, assert_samples, pleiades_at, problems, stored_samples, unpack},
     write_request::write_request,
 };

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use http::Method;
 use opentelemetry_proto::tonic::{
     collector::trace::v1::{
         ExportTraceServiceRequest, ExportTraceServiceResponse,
@@ -18,7 +19,7 @@ use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Request, Response, Status, transport::Server};
 
-use crate::support::{Cluster, turn, until};
+use crate::support::{Cluster, equal, start_all, turn, until};
 
 /// Longer than the 5 s after which a process exports its spans.
 const SOON: Duration = Duration::from_secs(20);
@@ -153,4 +154,50 @@ async fn a_query_is_one_trace_through_querier_and_ingester() {
         }
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reload_turns_on_traces_and_the_query_log_and_its_failure_is_a_notification() {
+    let _turn = turn().await;
+    let ((collector, endpoint), dir, soon) = (
+        Collector::start().await,
+        tempfile::tempdir().unwrap(),
+        Duration::from_secs(60),
+    );
+    let config = dir.path().join("prometheus.yml");
+    fs::write(&config, "").unwrap();
+    let (process, api) = start_all(
+        &config,
+        &dir.path().join("data"),
+        &["--web.enable-lifecycle"],
+    )
+    .await;
+    let valid = format!(
+        "global: {{query_log_file: log}}\ntracing: {{endpoint: '{}', insecure: true, sampling_fraction: 1}}",
+        &endpoint["http://".len()..]
+    );
+    for (text, status, notice) in [
+        ("a: b", 500, Some("Configuration reload has failed.")),
+        (&valid, 200, None),
+    ] {
+        fs::write(&config, text).unwrap();
+        assert_eq!(api.send(Method::POST, "/-/reload").await.unwrap().0, status);
+        until("the notice follows", soon, async || {
+            equal(
+                api.data("/api/v1/notifications").await?[0]["text"].as_str(),
+                notice,
+            )
+        })
+        .await;
+    }
+    until("a query is traced", soon, async || {
+        api.value("vector(7)").await?;
+        equal(collector.spans("pleiades", "query").is_empty(), false)
+    })
+    .await;
+    let log = fs::read_to_string(dir.path().join("log")).unwrap();
+    let entry: serde_json::Value = serde_json::from_str(log.lines().next().unwrap()).unwrap();
+    assert_eq!(entry["params"]["query"], "vector(7)");
+    assert_eq!(api.send(Method::POST, "/-/quit").await.unwrap().0, 200);
+    assert!(process.ended(soon).await);
 }

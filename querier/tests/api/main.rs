@@ -2,6 +2,7 @@
 mod double;
 mod endpoints;
 mod failures;
+mod introspection;
 mod queries;
 mod rulers;
 mod write;

@@ -1,0 +1,218 @@
+//! Samples leave by remote write, remote read and federation, and a real Prometheus has the same ones afterwards.
+use std::{fs, time::Duration};
+
+use http::Method;
+
+use crate::support::{
+    Api, Cluster, Pages, equal, free_address, prometheus, start_all, turn, until, write_request,
+};
+
+const SOON: Duration = Duration::from_secs(90);
+
+fn config(pages: &Pages) -> String {
+    format!(
+        "{}- {{job_name: native, scrape_native_histograms: true, metrics_path: /native, static_configs: [{{targets: ['{}']}}]}}\n",
+        pages.config(6, "1s"),
+        pages.address()
+    )
+}
+
+/// Returns a time before which all targets have a few samples, and no more will come.
+async fn settled(api: &Api) -> f64 {
+    let query = "min(timestamp(up)) and on () count(count_over_time(up[1m]) > 4) == 7";
+    until("all targets are scraped", SOON, async || {
+        api.value(query).await
+    })
+    .await
+        - 2.0
+}
+
+async fn assert_same(wanted: &Api, got: &Api, time: f64, queries: &[&str]) {
+    for query in queries {
+        until(query, SOON, async || {
+            let wanted = wanted.query(query, Some(time)).await?;
+            equal(
+                (false, got.query(query, Some(time)).await?),
+                (wanted.is_empty(), wanted),
+            )
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn receivers_get_every_sample_after_their_outage_and_the_loss_of_a_sender() {
+    if !testdata::has_program("prometheus") {
+        return;
+    }
+    let _turn = turn().await;
+    let (dir, pages, address) = (
+        tempfile::tempdir().unwrap(),
+        Pages::start().await,
+        free_address(),
+    );
+    let file = |name| dir.path().join(name);
+    fs::write(file("empty.yml"), "").unwrap();
+    let (_second, second) = start_all(
+        &file("empty.yml"),
+        &file("second"),
+        &["--web.enable-remote-write-receiver"],
+    )
+    .await;
+    let queue =
+        "queue_config: {batch_send_deadline: 1s, max_backoff: 1s, max_samples_per_send: 50}";
+    let more = format!(
+        "rule_files: [rules.yml]\nremote_write:\n- {{url: 'http://{address}/api/v1/write', {queue}}}\n\
+         - {{url: '{}/api/v1/write', protobuf_message: io.prometheus.write.v2.Request, {queue}}}\n",
+        second.url()
+    );
+    fs::write(
+        file("rules.yml"),
+        "groups: [{name: g, interval: 1s, rules: [{record: 'a:b', expr: vector(time())}]}]",
+    )
+    .unwrap();
+    let config = pages.config_with_known_values(6, "5s") + &more;
+    fs::write(file("prometheus.yml"), config).unwrap();
+    let cluster = Cluster::up(
+        dir.path(),
+        &[
+            "--discoverers=1",
+            "--ingesters=2",
+            "--querier-arg=--web.enable-remote-write-receiver",
+        ],
+    )
+    .await;
+    let (api, first) = (cluster.api(), Api::new(&address));
+    let now = until("only one receiver is behind", SOON, async || {
+        cluster.is_repaired().await?;
+        equal(
+            api.data("/api/v1/status/remote_write")
+                .await?
+                .to_string()
+                .matches("connection refused")
+                .count(),
+            1,
+        )?;
+        second
+            .value("a:b and on () count(count_over_time(up[1m]) > 2) == 6")
+            .await
+    })
+    .await;
+    // The queues have passed the time of these samples.
+    let late = write_request(
+        &[("__name__", "late")],
+        &[900.0, 5.0].map(|age| (((now - age) * 1e3) as i64, age)),
+    );
+    until("they are stored", SOON, async || {
+        equal(api.write(late.clone()).await?.0, 204)
+    })
+    .await;
+    let _first = prometheus(&file("first"), "", &address);
+    until("it receives", SOON, async || first.value("count(up)").await).await;
+    cluster.local(&["kill", "ingester-0"]).await.unwrap();
+    let time = api.value("floor(vector(time()))").await.unwrap() + 5.0;
+    for receiver in [&first, &second] {
+        until("the other one sends", SOON, async || {
+            receiver
+                .value(&format!("min(timestamp(up)) > {time}"))
+                .await
+        })
+        .await;
+    }
+    cluster.local(&["start", "ingester-0"]).await.unwrap();
+    for receiver in [&first, &second] {
+        assert_same(
+            &api,
+            receiver,
+            time,
+            &["count_over_time(up[1h])", "a:b[1h]", "late[1h]"],
+        )
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn prometheus_and_pleiades_read_and_federate_from_each_other() {
+    if !testdata::has_program("prometheus") {
+        return;
+    }
+    let _turn = turn().await;
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
+    let start = async |name: &str, config: String| {
+        let file = dir.path().join(name).with_extension("yml");
+        fs::write(&file, config).unwrap();
+        start_all(&file, &dir.path().join(name), &[]).await
+    };
+    let peer = |name: &str, config: &str, address: String| {
+        (
+            prometheus(&dir.path().join(name), config, &address),
+            Api::new(&address),
+        )
+    };
+    let reads = |from: &Api| {
+        format!(
+            "remote_read: [{{url: '{}/api/v1/read', read_recent: true}}]\n",
+            from.url()
+        )
+    };
+    let federates = |from: &Api, more: &str| {
+        format!(
+            "scrape_configs: [{{job_name: f, scrape_interval: 1s, honor_labels: true, metrics_path: /federate, {more}\
+         params: {{'match[]': [native, level]}}, static_configs: [{{targets: ['{}']}}]}}]",
+            from.url().trim_start_matches("http://")
+        )
+    };
+    let (mut copy_process, copy) = peer("copy", "", free_address());
+    let writes = format!(
+        "remote_write: [{{url: '{}/api/v1/write', send_native_histograms: true, queue_config: {{batch_send_deadline: 1s}}}}]",
+        copy.url()
+    );
+    let (_origin, origin) = start("origin", config(&pages) + &writes).await;
+    let (their_reader, our_reader) = (
+        peer("a", &reads(&origin), free_address()),
+        start("b", reads(&copy)).await,
+    );
+    let (theirs, ours) = (
+        peer("c", &federates(&origin, ""), free_address()),
+        start("d", federates(&copy, "scrape_native_histograms: true, ")).await,
+    );
+    let time = settled(&origin).await;
+    for other in [&copy, &their_reader.1, &our_reader.1] {
+        assert_same(
+            &origin,
+            other,
+            time,
+            &[
+                r#"{job="pages"}[1h]"#,
+                "native[1h]",
+                "sum(count_over_time(up[1h]))",
+            ],
+        )
+        .await;
+    }
+    for other in [&theirs.1, &ours.1] {
+        let time = until("it has federated", SOON, async || {
+            other.value("timestamp(native) and on () level").await
+        })
+        .await;
+        assert_same(&origin, other, time, &["native"]).await;
+    }
+    let (_, page) = origin
+        .send(Method::GET, "/federate?match[]=up&match[]=up")
+        .await
+        .unwrap();
+    assert!(
+        page.starts_with("# TYPE up untyped\nup{instance=") && page.lines().count() == 8,
+        "{page}"
+    );
+    copy_process.kill().await.unwrap();
+    let (status, answer) = our_reader.1.get("/api/v1/query?query=up").await.unwrap();
+    assert!(
+        status == 200
+            && answer["warnings"][0]
+                .as_str()
+                .unwrap()
+                .starts_with("remote_read: "),
+        "{answer}"
+    );
+}

@@ -1,0 +1,126 @@
+//! Clients that push may reach any querier: an HA pair, and OpenTelemetry with deltas.
+use std::{fs, time::Duration};
+
+use opentelemetry_proto::tonic::collector::metrics::v1::{
+    ExportMetricsServiceRequest, metrics_service_client::MetricsServiceClient,
+};
+use serde_json::json;
+use tonic::codec::CompressionEncoding;
+
+use crate::support::{Api, Cluster, equal, pleiades, turn, until, write_request};
+
+const SOON: Duration = Duration::from_secs(60);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas() {
+    let _turn = turn().await;
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("prometheus.yml"), "").unwrap();
+    let flags = [
+        "web.enable-remote-write-receiver",
+        "web.enable-otlp-receiver",
+        "enable-feature=otlp-deltatocumulative",
+        "ha.replica-label=replica",
+        "ha.failover-timeout=5s",
+    ]
+    .map(|flag| format!("--querier-arg=--{flag}"));
+    let members = [
+        "--discoverers=1",
+        "--ingesters=2",
+        "--queriers=2",
+        "--rulers=0",
+    ];
+    let cluster = Cluster::up(
+        dir.path(),
+        &[&members[..], &flags.each_ref().map(String::as_str)].concat(),
+    )
+    .await;
+    let apis = ["querier-0", "querier-1"].map(|id| Api::new(&cluster.member(id).http));
+    until("shards have their owners", SOON, async || {
+        cluster.is_repaired().await
+    })
+    .await;
+    let start = apis[0].value("floor(vector(time() - 60))").await.unwrap() as i64 * 1000;
+
+    let push = async |sender: usize, step: i64| {
+        let labels = [
+            ("__name__", "paired"),
+            ("cluster", "c"),
+            ("replica", ["a", "b"][sender]),
+        ];
+        apis[sender]
+            .write(write_request(&labels, &[(start + step, step as f64)]))
+            .await
+            .map(|(status, _)| status)
+    };
+    until("the first is elected", SOON, async || {
+        equal(push(0, 1).await?, 204)
+    })
+    .await;
+    assert_eq!((push(0, 2).await, push(1, 4).await), (Ok(204), Ok(202)));
+    until("the second takes over", SOON, async || {
+        equal(push(1, 8).await?, 204)
+    })
+    .await;
+    assert_eq!(
+        apis[0].value("sum_over_time(paired{replica=''}[1h])").await,
+        Ok(11.0)
+    );
+
+    for (querier, step) in [(0, 1), (1, 2), (0, 2), (0, 3)] {
+        let points = json!([{"timeUnixNano": format!("{}000000", start + step), "asInt": "5"}]);
+        let metrics = json!([{"name": "sold", "sum": {"aggregationTemporality": 1, "isMonotonic": true, "dataPoints": points}}, {"name": "", "gauge": {"dataPoints": points}}]);
+        let request: ExportMetricsServiceRequest = serde_json::from_value(
+            json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": metrics}]}]}),
+        )
+        .unwrap();
+        let client = MetricsServiceClient::connect(apis[querier].url().to_owned())
+            .await
+            .unwrap();
+        let response = client
+            .send_compressed(CompressionEncoding::Gzip)
+            .export(request)
+            .await
+            .unwrap();
+        assert_eq!(
+            response
+                .into_inner()
+                .partial_success
+                .unwrap()
+                .rejected_data_points,
+            1
+        );
+    }
+    assert_eq!(
+        apis[1].value("sum_over_time(sold_total[1h])").await,
+        Ok(5.0 + 10.0 + 15.0)
+    );
+
+    let file = dir.path().join("page.prom");
+    let page = [("1", 0, 0), ("+Inf", 1, 0), ("1", 2, 1), ("+Inf", 3, 1)]
+        .map(|(bound, n, step)| format!("a_bucket{{le=\"{bound}\"}} {n} {}", start + step));
+    fs::write(&file, page.join("\r\n")).unwrap();
+    let pushed = pleiades(&[
+        "push",
+        "metrics",
+        "--protobuf_message=io.prometheus.write.v2.Request",
+        apis[0].url(),
+        file.to_str().unwrap(),
+    ])
+    .await;
+    let report = pleiades(&[
+        "query",
+        "--header=A=b",
+        "analyze",
+        "--type=histogram",
+        "--match=a_bucket",
+        "--server",
+        apis[0].url(),
+    ])
+    .await;
+    assert!(
+        String::from_utf8_lossy(&report.stdout)
+            .contains("- a_bucket{job=\"promtool\"} (classic): 1/1.500/2\n"),
+        "{pushed:?} {report:?}"
+    );
+}
