@@ -88,7 +88,7 @@ mod tests {
             queueConfig: {maxShards: 2, retryOnRateLimit: true, maxRetries: 3}, writeRelabelConfigs: [{action: labeldrop, regex: pod}], \
             sigv4: {region: r, useFIPSSTSEndpoint: true, accessKey: {name: a, key: b}, secretKey: {name: a, key: c}}}]\n";
         let generated = generate_from(&settings(spec), &[]);
-        expect![].assert_eq(
+        expect!["{remote_write:[{enable_http2:true,headers:{X-Org:b},protobuf_message:io.prometheus.write.v2.Request,queue_config:{max_shards:2,retry_on_http_429:true},sigv4:{access_key:secret,region:r,secret_key:secret,use_fips_sts_endpoint:true},url:http://a,write_relabel_configs:[{regex:^$,replacement:monitoring/k8s,source_labels:[prometheus],target_label:prometheus},{regex:^$,replacement:a,source_labels:[site],target_label:site},{action:labeldrop,regex:pod}]}]}"].assert_eq(
             &generated.files[config::GENERATED_REMOTE_WRITE].replace([' ', '\n', '"'], ""),
         );
         let rejected = generate_from(

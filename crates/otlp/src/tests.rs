@@ -59,7 +59,22 @@ fn translated(settings: &Settings) -> String {
 
 #[test]
 fn with_the_defaults() {
-    expect![].assert_eq(&translated(&Settings::default()));
+    expect![[r#"
+        {__name__="http_requests_total", a_b="1;2" …, key_9="1e-7", key_c="true", list="[1,\"x\"]"} 7
+        {__name__="cpu_utilization_ratio" …, k8s_pod="own"} 0.5
+        {__name__="cpu_utilization_ratio" …} NaN
+        {__name__="_3d_speed_meters_per_second" …} -1
+        {__name__="latency_milliseconds_sum" …} 9
+        {__name__="latency_milliseconds_count" …} 3
+        {__name__="latency_milliseconds_bucket" …, le="0.5"} 0
+        {__name__="latency_milliseconds_bucket" …, le="5"} 2 # {trace_id="abababababababababababababababab"}
+        {__name__="latency_milliseconds_bucket" …, le="+Inf"} 3
+        {__name__="size_bytes" …} {count:7, sum:6, [-1e-128,1e-128]:1, (0.9972960560854698,1]:1, (1,1.0027112750502025]:5}
+        {__name__="pause_sum" …} 3
+        {__name__="pause_count" …} 2
+        {__name__="pause" …, quantile="1"} 2
+        {__name__="target_info" …, k8s_pod="p"} 1
+        1 rejected invalid temporality and type combination for metric "sold"; deltas need --enable-feature=otlp-deltatocumulative"#]].assert_eq(&translated(&Settings::default()));
 }
 
 #[test]
@@ -72,7 +87,19 @@ fn with_all_options() {
         promote_scope_metadata: true,
         ..Otlp::default()
     };
-    expect![].assert_eq(&translated(&Settings {
+    expect![[r#"
+        {"9"="1e-7", __name__="http.requests_total", __type__="counter", _c="true", "a.b"="1", a_b="2" …, "k8s.pod"="p", list="[1,\"x\"]", otel_scope_name="lib"} 7
+        {__name__="cpu.utilization_ratio", __type__="gauge" …, "k8s.pod"="own", otel_scope_name="lib"} 0.5
+        {__name__="cpu.utilization_ratio", __type__="gauge" …, "k8s.pod"="p", otel_scope_name="lib"} NaN
+        {__name__="3d.speed_meters_per_second", __type__="gauge", __unit__="meters_per_second" …, "k8s.pod"="p", otel_scope_name="lib"} -1
+        {__name__="latency_milliseconds", __type__="histogram", __unit__="milliseconds" …, "k8s.pod"="p", otel_scope_name="lib"} {count:3, sum:9, (0.5,5]:2, (5,+Inf]:1} # {trace_id="abababababababababababababababab"}
+        {__name__="size.bytes", __type__="histogram", __unit__="bytes" …, "k8s.pod"="p", otel_scope_name="lib"} {count:7, sum:6, [-1e-128,1e-128]:1, (0.9972960560854698,1]:1, (1,1.0027112750502025]:5}
+        {__name__="pause_sum", __type__="summary" …, "k8s.pod"="p", otel_scope_name="lib"} 3
+        {__name__="pause_count", __type__="summary" …, "k8s.pod"="p", otel_scope_name="lib"} 2
+        {__name__="pause", __type__="summary" …, "k8s.pod"="p", otel_scope_name="lib", quantile="1"} 2
+        {__name__="sold_total", __type__="counter" …, "k8s.pod"="p", otel_scope_name="lib"} 2 delta
+        {__name__="target_info" …, "k8s.pod"="p", "service.instance.id"="1", "service.name"="cart", "service.namespace"="shop"} 1
+        0 rejected "#]].assert_eq(&translated(&Settings {
         section,
         deltas: Deltas::Accumulated,
         has_metadata_labels: true,

@@ -926,6 +926,22 @@ data:
             labels: {severity: warning}
             annotations:
               summary: "{{ "{{" }} $labels.pod }} fails to send alerts to {{ "{{" }} $labels.alertmanager }}"
+          - alert: PleiadesRemoteWriteBehind
+            expr: |
+              max by (remote_name, url) (
+                prometheus_remote_storage_queue_highest_timestamp_seconds{job="pleiades"}
+                  - prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="pleiades"}
+              ) > 120
+            for: 15m
+            labels: {severity: warning}
+            annotations:
+              summary: "Remote write to {{ "{{" }} $labels.url }} is {{ "{{" }} $value | humanizeDuration }} behind"
+          - alert: PleiadesRemoteWriteRefused
+            expr: sum by (remote_name, url) (rate(prometheus_remote_storage_samples_failed_total{job="pleiades"}[5m])) > 0
+            for: 15m
+            labels: {severity: warning}
+            annotations:
+              summary: "{{ "{{" }} $labels.url }} refuses samples, which are not sent again"
   prometheus.yml: {{ printf "%q" .Values.config }}
   rules.yml: |
     # pleiades:fallback

@@ -260,10 +260,10 @@ mod tests {
         report.faults.push((Fault::Kill, complete()));
         report.whole_test = Some(Ok(SampleErrors::new([("pushed", gaps)], 0)));
         expect![[r#"
-            | fault | result | seconds | repaired after | longest push | series with gaps | missing samples | counters with resets | gaps without one ingester | queries | with a warning | wrong | failed |
-            | ----- | -----: | ------: | -------------: | -----------: | ---------------: | --------------: | -------------------: | ------------------------: | ------: | -------------: | ----: | -----: |
-            | pause | FAILED |    61.0 |           2.50 |         1.50 |                2 |               4 |                    1 |                         0 |     305 |              5 |     0 |      0 |
-            | kill  |     ok |    61.0 |           2.50 |         1.50 |                0 |               0 |                    0 |                         0 |     305 |              5 |     0 |      0 |
+            | fault | result | seconds | repaired after | longest push | series with gaps | missing samples | counters with resets | gaps without one ingester | missing in the receiver | queries | with a warning | wrong | failed |
+            | ----- | -----: | ------: | -------------: | -----------: | ---------------: | --------------: | -------------------: | ------------------------: | ----------------------: | ------: | -------------: | ----: | -----: |
+            | pause | FAILED |    61.0 |           2.50 |         1.50 |                2 |               4 |                    1 |                         0 |                       0 |     305 |              5 |     0 |      0 |
+            | kill  |     ok |    61.0 |           2.50 |         1.50 |                0 |               0 |                    0 |                         0 |                       0 |     305 |              5 |     0 |      0 |
 
             pause: all ingesters: scraped: 2 series lack 4 samples, up to 2 each
             pause: all ingesters: 1 counters decrease

@@ -13,7 +13,27 @@ async fn search() {
     ] {
         all += &cluster.get(&format!("/api/v1/search/{query}")).await.1;
     }
-    expect![].assert_eq(&all);
+    expect![[r#"
+        7F
+        {"results":[{"name":"n_total","score":1}]}
+        {"results":[{"name":"gone","score":0.374625}]}
+        {"status":"success","has_more":true}
+
+        0
+
+        48
+        {"results":[{"name":"instance"}]}
+        {"status":"success","has_more":false}
+
+        0
+
+        54
+        {"results":[{"value":"b:1"},{"value":"a:1"}]}
+        {"status":"success","has_more":false}
+
+        0
+
+        {"status":"error","errorType":"bad_data","error":"missing required parameter \"label\""}{"status":"error","errorType":"bad_data","error":"limit 10001 exceeds the configured maximum (10000, see --web.search.max-limit)"}"#]].assert_eq(&all);
 }
 
 #[tokio::test(start_paused = true)]
@@ -45,17 +65,24 @@ async fn each_operation_of_the_openapi_document_has_a_route() {
 #[tokio::test(start_paused = true)]
 async fn own_metrics_scalars_and_federation() {
     let cluster = pair().await;
-    check(cluster.get("/api/v1/query?query=1e22").await, expect![]);
+    check(cluster.get("/api/v1/query?query=1e22").await, expect![[r#"200 {"status":"success","data":{"resultType":"scalar","result":[1700000000,"10000000000000000000000"]}}"#]]);
     check(
         cluster
             .get("/api/v1/status/self_metrics?metric_name_pattern=pleiades_querier_queries_total")
             .await,
-        expect![],
+        expect![[r#"200 {"status":"success","data":[{"help":"Queries by outcome.","metric":[{"counter":{"value":1.0},"label":[{"name":"outcome","value":"Success"}]}],"name":"pleiades_querier_queries_total","type":"COUNTER"}]}"#]],
     );
     check(
         cluster
             .get("/federate?match[]=gone&match[]=%7B%22http.n%22%7D")
             .await,
-        expect![],
+        expect![[r#"
+            200 50
+            # TYPE http_n untyped
+            http_n{instance="b:1",job="a",_="\"\n"} NaN 1700000000000
+
+            0
+
+        "#]],
     );
 }

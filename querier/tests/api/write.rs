@@ -135,9 +135,7 @@ async fn requests_of_other_versions_are_rejected_as_by_prometheus() {
             &body,
         )
         .await,
-        expect![[r#"
-            415 io.prometheus.write.v2.Request protobuf message is not accepted by this server; accepted [prometheus.WriteRequest]
-        "#]],
+        expect!["204 "],
     );
     check(
         &send("content-encoding: zstd\r\n", &body).await,

@@ -39,28 +39,26 @@ fn alerting() {
     check(
         &alerting.alertmanagers[0],
         expect![[r#"
-        Alertmanagers {
-        scheme: "https",
-        path_prefix: "/alerts",
-        timeout: Millis(4000),
-        discovery: [Static([TargetGroup {source: "0", targets: [{__address__="alerts-1:9093"}, {__address__="alerts-2:9093"}], labels: {}}])],
-        http: HttpClient {auth: Basic {username: Inline(<secret>), password: Inline(<secret>)}, tls: default, follow_redirects: true, enable_http2: true, proxy: default, headers: {}},
-        sigv4: false,
-        relabel: [RelabelRule {source_labels: ["__address__"], separator: ";", regex: Regex("alerts-2:.*"), modulus: 0, target_label: "", replacement: "$1", action: Drop, names: Legacy}],
-        alert_relabel: [RelabelRule {source_labels: [], separator: ";", regex: Regex("(.*)"), modulus: 0, target_label: "region", replacement: "north", action: Replace, names: Legacy}]}"#]],
+            Alertmanagers {
+            scheme: "https",
+            path_prefix: "/alerts",
+            timeout: Millis(4000),
+            discovery: [Static([TargetGroup {source: "0", targets: [{__address__="alerts-1:9093"}, {__address__="alerts-2:9093"}], labels: {}}])],
+            http: HttpClient {auth: Basic {username: Inline(<secret>), password: Inline(<secret>)}, tls: default, follow_redirects: true, enable_http2: true, proxy: default, headers: {}},
+            relabel: [RelabelRule {source_labels: ["__address__"], separator: ";", regex: Regex("alerts-2:.*"), modulus: 0, target_label: "", replacement: "$1", action: Drop, names: Legacy}],
+            alert_relabel: [RelabelRule {source_labels: [], separator: ";", regex: Regex("(.*)"), modulus: 0, target_label: "region", replacement: "north", action: Replace, names: Legacy}]}"#]],
     );
     check(
         &alerting.alertmanagers[1],
         expect![[r#"
-        Alertmanagers {
-        scheme: "http",
-        path_prefix: "",
-        timeout: Millis(10000),
-        discovery: [Static([TargetGroup {source: "0", targets: [{__address__="managed:443"}], labels: {}}])],
-        http: default,
-        sigv4: true,
-        relabel: [],
-        alert_relabel: []}"#]],
+            Alertmanagers {
+            scheme: "http",
+            path_prefix: "",
+            timeout: Millis(10000),
+            discovery: [Static([TargetGroup {source: "0", targets: [{__address__="managed:443"}], labels: {}}])],
+            http: HttpClient {auth: Aws(AwsAuth {service: "aps", region: "eu-north-1", access_key: "", secret_key: , profile: "", role_arn: "", external_id: "", use_fips_sts_endpoint: false}), tls: default, follow_redirects: true, enable_http2: true, proxy: default, headers: {}},
+            relabel: [],
+            alert_relabel: []}"#]],
     );
 }
 

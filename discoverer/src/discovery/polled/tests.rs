@@ -77,7 +77,14 @@ async fn ec2() {
           <tagSet><item><key>a:b</key><value>R &amp; D</value></item></tagSet></item></instancesSet></item></reservationSet><nextToken>2</nextToken></R>"),
     ];
     let section = "ec2_sd_configs: [{region: eu-1, access_key: k, secret_key: s, port: 9, filters: [{name: 'tag:a', values: [b, c]}]}]";
-    expect![].assert_eq(&listing(section, pages).await);
+    expect![[r#"
+        / Action=DescribeAvailabilityZones&Version=2016-11-15 [AWS4-HMAC-SHA256 Credential=k]
+        / Action=DescribeInstances&Version=2016-11-15&Filter.1.Name=tag%3Aa&Filter.1.Value.1=b&Filter.1.Value.2=c [AWS4-HMAC-SHA256 Credential=k]
+        / Action=DescribeInstances&Version=2016-11-15&NextToken=2&Filter.1.Name=tag%3Aa&Filter.1.Value.1=b&Filter.1.Value.2=c [AWS4-HMAC-SHA256 Credential=k]
+        ec2
+          __address__=10.0.0.1:9 availability_zone=eu-1a availability_zone_id=e1-az2 instance_id=i-1 instance_state=running owner_id=7 private_ip=10.0.0.1 public_dns_name=a.example public_ip=192.0.2.1 region=eu-1 tag_a_b=R & D
+          __address__=[fd00::2]:9 default_ipv6_address=fd00::2 instance_id=i-2 ipv6_addresses=,fd00::1,fd00::2, primary_ipv6_addresses=,,fd00::2, region=eu-1 subnet_id=,s, vpc_id=v
+    "#]].assert_eq(&listing(section, pages).await);
     assert!(
         listing(section, &[])
             .await
@@ -99,7 +106,13 @@ async fn gce() {
             r#"{"items": [{"name": "without-interface"}], "nextPageToken": "2"}"#,
         ),
     ];
-    expect![].assert_eq(
+    expect![[r#"
+        /token grant_type=refresh_token&refresh_token=r []
+        /compute/v1/projects/p/zones/z/instances?filter=a+%3D+b  [Bearer t]
+        /compute/v1/projects/p/zones/z/instances?filter=a+%3D+b&pageToken=2  [Bearer t]
+        gce
+          __address__=10.0.0.1:80 instance_id=12 instance_name=a instance_status=RUNNING interface_ipv4_nic0=10.0.0.1 label_a_b=c metadata_k=v private_ip=10.0.0.1 project=p public_ip=192.0.2.1 tags=,x,y,
+    "#]].assert_eq(
         &listing(
             "gce_sd_configs: [{project: p, zone: z, filter: 'a = b'}]",
             pages,
@@ -131,7 +144,19 @@ async fn azure() {
           "properties": {"hardwareProfile": {"vmSize": "B1"}, "networkProfile": {"networkInterfaces": [{"id": "/nic/1"}]}}}]}"#,
         ),
     ];
-    expect![].assert_eq(&listing("azure_sd_configs: [{subscription_id: s, tenant_id: t, client_id: c, client_secret: x}]", pages).await);
+    expect![[r#"
+        /t/oauth2/v2.0/token grant_type=client_credentials&client_id=c&scope=https%3A%2F%2Fmanagement.azure.com%2F.default&client_secret=x []
+        /subscriptions/s/providers/Microsoft.Compute/virtualMachines?api-version=2024-03-01  [Bearer t]
+        /nic/deleted?api-version=2023-05-01&%24expand=IPConfigurations%2FPublicIPAddress  [Bearer t]
+        /more/virtualMachines  [Bearer t]
+        /nic/1?api-version=2023-05-01&%24expand=IPConfigurations%2FPublicIPAddress  [Bearer t]
+        /subscriptions/s/providers/Microsoft.Compute/virtualMachineScaleSets?api-version=2024-03-01  [Bearer t]
+        /set/virtualMachines?api-version=2024-03-01  [Bearer t]
+        /nic/1?api-version=2018-10-01&%24expand=IPConfigurations%2FPublicIPAddress  [Bearer t]
+        azure
+          __address__=10.0.0.1:80 machine_id=/subscriptions/s/resourceGroups/g/a machine_name=a machine_private_ip=10.0.0.1 machine_public_ip=192.0.2.1 machine_resource_group=g machine_size=B1 machine_tag_a_b=c subscription_id=s tenant_id=t
+          __address__=10.0.0.1:80 machine_id=/subscriptions/s/resourceGroups/g/a machine_name=a machine_private_ip=10.0.0.1 machine_public_ip=192.0.2.1 machine_resource_group=g machine_scale_set=pool machine_size=B1 machine_tag_a_b=c subscription_id=s tenant_id=t
+    "#]].assert_eq(&listing("azure_sd_configs: [{subscription_id: s, tenant_id: t, client_id: c, client_secret: x}]", pages).await);
 }
 
 #[tokio::test]
@@ -146,7 +171,12 @@ async fn nomad() {
             r#"[{"ID": "1", "ServiceName": "web", "Namespace": "shop", "Datacenter": "d", "Tags": ["a"], "Address": "fd00::1", "Port": 81}]"#,
         ),
     ];
-    expect![].assert_eq(
+    expect![[r#"
+        /v1/services?namespace=*&region=global&stale=true  [Bearer t]
+        /v1/service/web?namespace=shop&region=global&stale=true  [Bearer t]
+        nomad
+          __address__=[fd00::1]:81 address=fd00::1 dc=d namespace=shop service=web service_address=fd00::1 service_id=1 service_port=81 tags=,a,
+    "#]].assert_eq(
         &listing(
             "nomad_sd_configs: [{namespace: '*', bearer_token: t}]",
             pages,
@@ -181,5 +211,20 @@ async fn swarm() {
     for role in ["nodes", "services", "tasks"] {
         all += &listing(&format!("dockerswarm_sd_configs: [{{host: 'tcp://a', role: {role}, filters: [{{name: a, values: [b]}}]}}]"), pages).await;
     }
-    expect![].assert_eq(&all);
+    expect![[r#"
+        /nodes?filters=%7B%22a%22%3A%7B%22b%22%3Atrue%7D%7D  []
+        dockerswarm
+          __address__=10.0.0.1:80 node_address=10.0.0.1 node_id=n node_manager_address=10.0.0.1:2377 node_manager_leader=false
+        /services?filters=%7B%22a%22%3A%7B%22b%22%3Atrue%7D%7D  []
+        /networks  []
+        dockerswarm
+          __address__=10.1.0.1:80 network_id=w network_ingress=false network_name=front service_id=s service_label_a_b=c service_mode=global
+        /tasks?filters=%7B%22a%22%3A%7B%22b%22%3Atrue%7D%7D  []
+        /services  []
+        /nodes  []
+        /networks  []
+        dockerswarm
+          __address__=10.0.0.1:81 node_address=10.0.0.1 node_id=n service_id=s service_label_a_b=c service_mode=global task_id=t task_port_publish_mode=host task_slot=0
+          __address__=10.1.0.2:80 network_id=w network_ingress=false network_name=front node_address=10.0.0.1 node_id=n service_id=s service_label_a_b=c service_mode=global task_id=t task_slot=0
+    "#]].assert_eq(&all);
 }
