@@ -6,6 +6,7 @@
 //!
 //! Source: Prometheus, `storage/remote/otlptranslator`, and prometheus/otlptranslator.
 mod attributes;
+mod json;
 mod message;
 mod names;
 mod points;

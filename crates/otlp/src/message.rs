@@ -34,20 +34,13 @@ impl Encoding {
     /// # Errors
     /// [`DecodeError`]
     pub fn decode(self, body: &[u8], budget: &mut Budget<'_, '_>) -> Result<Request, DecodeError> {
-        let decoded = if self == Self::Json {
-            let n_bytes = |byte: &u8| match byte {
-                b'{' | b'[' => 768,
-                b',' => 128,
-                _ => 2,
-            };
-            budget.take(body.iter().map(n_bytes).sum())?;
-            serde_json::from_slice(body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body))
-                .map_err(|error| error.to_string())
-        } else {
-            Shape::Request.reserve(body, 0, budget)?;
-            Request::decode(body).map_err(|error| error.to_string())
-        };
-        decoded.map_err(DecodeError::Invalid)
+        if self == Self::Json {
+            budget.take(crate::json::n_bytes(body))?;
+            let converted = crate::json::to_protobuf(body).map_err(DecodeError::Invalid)?;
+            return Self::Protobuf.decode(&converted, budget);
+        }
+        Shape::Request.reserve(body, 0, budget)?;
+        Request::decode(body).map_err(|error| DecodeError::Invalid(error.to_string()))
     }
 
     /// Returns the response to a request of which `n_rejected` data points were not stored, for some `reason`.
