@@ -11,6 +11,7 @@ mod body;
 mod clients;
 mod configuration;
 mod external_url;
+mod request_line;
 mod server;
 mod settings;
 mod stall;

@@ -30,6 +30,7 @@ use crate::{
     body::TimelyBody,
     clients::{Client, Clients},
     configuration::{ConfigurationError, Configurations},
+    request_line,
     stall::Stalling,
 };
 
@@ -88,6 +89,7 @@ impl Server {
                 configurations: self.configurations,
                 route_prefix: self.settings.route_prefix,
                 read_timeout: self.settings.read_timeout,
+                stop: stop.clone(),
             });
             let clients = Clients::new(self.settings.max_connections);
             let (mut connections, shutdown) = (JoinSet::new(), GracefulShutdown::new());
@@ -136,6 +138,7 @@ struct Site {
     configurations: Configurations,
     route_prefix: String,
     read_timeout: Duration,
+    stop: CancellationToken,
 }
 
 impl Site {
@@ -159,6 +162,13 @@ impl Site {
                 let is_http2 = session.alpn_protocol() == Some(b"h2");
                 (Connection::new(stream), Some(is_http2))
             }
+        };
+        let Some(Ok(io)) = self
+            .stop
+            .run_until_cancelled(request_line::escape_first(io))
+            .await
+        else {
+            return;
         };
         let io = TokioIo::new(Stalling::new(io, Arc::clone(&client)));
         let service = service_fn(move |request| {

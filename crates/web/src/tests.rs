@@ -66,6 +66,16 @@ async fn occupy(network: &InProcess, n: usize, request: &str) -> Vec<Connection>
     connections
 }
 
+#[tokio::test]
+async fn quotes_in_a_url_need_no_escaping_and_those_of_the_body_stay() {
+    let request = "POST /?query=a{b=\"c\"}>1 HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 3\r\n\r\n\"d\"";
+    let answer = ask(&serve(Settings::default()).await, request).await;
+    assert!(
+        answer.starts_with("HTTP/1.1 200") && answer.ends_with("\"d\""),
+        "{answer}"
+    );
+}
+
 #[tokio::test(start_paused = true)]
 async fn health_and_metrics_are_answered_while_the_server_is_busy() {
     let network = serve(Settings {
