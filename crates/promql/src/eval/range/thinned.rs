@@ -32,7 +32,8 @@ impl OmittedCounts {
                 before
             }));
         }
-        self.totals == self.previous
+        // `==` would pass the dangling pointers of empty vectors to memcmp, whose masked loads are then slow.
+        self.totals.iter().eq(&self.previous)
     }
 
     /// Returns the number of omitted samples in a window.
