@@ -36,9 +36,12 @@ impl PageFormat {
                 || (range.contains(PROTOBUF) && range.contains("encoding=delimited"))
         });
         let best = known.max_by(|a, b| weight(a).total_cmp(&weight(b)));
+        let mut preferred = header
+            .split(',')
+            .filter(|range| best.is_none_or(|best| weight(range) >= weight(&best)));
         Self {
             is_protobuf: best.is_some_and(|range| range.contains(PROTOBUF)),
-            allows_utf8: header.contains("escaping=allow-utf-8"),
+            allows_utf8: preferred.any(|range| range.contains("escaping=allow-utf-8")),
         }
     }
 

@@ -225,6 +225,12 @@ impl Lane {
             if histogram.is_some() && !settings.sends_histograms() {
                 continue;
             }
+            if settings.remote.message == Version::V1
+                && histogram.is_some_and(|native| native.has_custom_buckets())
+            {
+                metrics.custom_buckets.inc();
+                continue;
+            }
             let labels = part.labels[point.series as usize].as_ref();
             let Some(labels) = labels.filter(|_| point.sample.at >= oldest) else {
                 let dropped = if labels.is_some() {

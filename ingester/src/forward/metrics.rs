@@ -18,7 +18,7 @@ use crate::metrics::Registrar;
 
 /// The kinds of [`Counts`].
 const KINDS: [&str; 4] = ["samples", "histograms", "exemplars", "metadata"];
-const REASONS: [&str; 2] = ["dropped_series", "too_old"];
+const REASONS: [&str; 3] = ["dropped_series", "too_old", "nhcb_in_rw1_not_supported"];
 
 type QueueLabels = Vec<(&'static str, String)>;
 type ByQueue<M, const N: usize> = [Family<QueueLabels, M>; N];
@@ -46,6 +46,8 @@ pub(super) struct QueueMetrics {
     pub(super) retried: [Counter; 4],
     pub(super) relabeled: [Counter; 3],
     pub(super) too_old: [Counter; 3],
+    /// Histograms with custom buckets, which version 1 does not have.
+    pub(super) custom_buckets: Counter,
     pending: [Gauge; 3],
     bytes: [Counter; 3],
     lanes: [Gauge; 2],
@@ -87,7 +89,7 @@ fn of<M: Clone, const N: usize>(families: &ByQueue<M, N>, labels: &QueueLabels) 
         .map(|family| family.get_or_create(labels).clone())
 }
 
-fn with_reasons(labels: &QueueLabels) -> [QueueLabels; 2] {
+fn with_reasons(labels: &QueueLabels) -> [QueueLabels; 3] {
     REASONS.map(|reason| [&labels[..], &[("reason", reason.to_owned())]].concat())
 }
 
@@ -106,11 +108,7 @@ impl ForwardMetrics {
             sent: by_kind(r, "", "in requests, including repeated ones"),
             failed: by_kind(r, "_failed", "that the receiver has refused for good"),
             retried: by_kind(r, "_retried", "in requests that had to be repeated"),
-            dropped: by_kind(
-                r,
-                "_dropped",
-                "that relabeling or sample_age_limit has held back",
-            ),
+            dropped: by_kind(r, "_dropped", "that were held back, by reason"),
             pending: by_kind(r, "_pending", "in requests that have not ended"),
             bytes: [
                 ("bytes", "Compressed size of the requests with samples"),
@@ -179,7 +177,9 @@ impl ForwardMetrics {
         ]) {
             gauge.set(limit);
         }
-        let [relabeled, too_old] = with_reasons(&labels).map(|labels| of(&self.dropped, &labels));
+        let [of_all @ .., of_histograms] = with_reasons(&labels);
+        let [relabeled, too_old] = of_all.map(|labels| of(&self.dropped, &labels));
+        let custom_buckets = self.dropped[1].get_or_create(&of_histograms).clone();
         let duration = self.durations.get_or_create(&labels).clone();
         QueueMetrics {
             sent: of(&self.sent, &labels),
@@ -192,6 +192,7 @@ impl ForwardMetrics {
             highest_in: self.highest_in.clone(),
             relabeled,
             too_old,
+            custom_buckets,
             duration,
             labels,
         }
