@@ -33,7 +33,6 @@ mod self_metrics;
 mod status;
 mod storage;
 mod targets;
-mod times;
 mod trace;
 mod tree;
 mod tsdb;
@@ -57,7 +56,6 @@ pub(crate) use notifications::Notifications;
 pub(crate) use params::Params;
 pub(crate) use push::Receiver;
 pub(crate) use reply::{Answered, Reply};
-pub(crate) use times::rfc3339;
 
 use crate::{Settings, query::Engine};
 

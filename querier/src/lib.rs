@@ -24,6 +24,7 @@ mod read;
 mod settings;
 #[cfg(test)]
 mod testing;
+mod times;
 mod union;
 mod write;
 
@@ -101,7 +102,7 @@ pub fn run(
 
         let (ready, mut cluster) = (readiness.clone(), membership.cluster());
         let is_ready = move |state: &Arc<Cluster>| {
-            let has_ingester = state.members_of(proto::v1::Role::Ingester).next().is_some();
+            let has_ingester = state.map().is_some();
             state.version > 0 && (has_ingester || !settings.waits_for_ingester)
         };
         tasks.spawn("readiness", move |stop| async move {

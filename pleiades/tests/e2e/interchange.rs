@@ -4,7 +4,8 @@ use std::{fs, time::Duration};
 use http::Method;
 
 use crate::support::{
-    Api, Cluster, Pages, equal, free_address, prometheus, start_all, turn, until, write_request,
+    Api, Cluster, Pages, equal, free_address, now, prometheus, start_all, turn, until,
+    write_request,
 };
 
 const SOON: Duration = Duration::from_secs(90);
@@ -176,17 +177,18 @@ async fn prometheus_and_pleiades_read_and_federate_from_each_other() {
         peer("c", &federates(&origin, ""), free_address()),
         start("d", federates(&copy, "scrape_native_histograms: true, ")).await,
     );
+    let (_third_process, third) = start("e", reads(&origin)).await;
     let time = settled(&origin).await;
+    // The remote read of Debian's Prometheus has no native histograms.
+    for other in [&copy, &third] {
+        assert_same(&origin, other, time, &["native[1h]"]).await;
+    }
     for other in [&copy, &their_reader.1, &our_reader.1] {
         assert_same(
             &origin,
             other,
             time,
-            &[
-                r#"{job="pages"}[1h]"#,
-                "native[1h]",
-                "sum(count_over_time(up[1h]))",
-            ],
+            &[r#"{job="pages"}[1h]"#, "sum(count_over_time(up[1h]))"],
         )
         .await;
     }
@@ -215,4 +217,22 @@ async fn prometheus_and_pleiades_read_and_federate_from_each_other() {
                 .starts_with("remote_read: "),
         "{answer}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_process_that_is_ready_accepts_the_first_push() {
+    let _turn = turn().await;
+    for _ in 0..3 {
+        let dir = tempfile::tempdir().unwrap();
+        let config = dir.path().join("empty.yml");
+        fs::write(&config, "").unwrap();
+        let (_process, api) = start_all(
+            &config,
+            &dir.path().join("data"),
+            &["--web.enable-remote-write-receiver"],
+        )
+        .await;
+        let request = write_request(&[("__name__", "a")], &[((now() * 1e3) as i64, 1.0)]);
+        assert_eq!(api.write(request).await.unwrap().0, 204);
+    }
 }

@@ -6,8 +6,8 @@ use hashring::ShardMap;
 use model::{NodeId, Shard, Timestamp};
 use proto::{short_name, v1};
 
-use super::{Answered, Api, Reply, times::rfc3339};
-use crate::{json::Fields, query::QueryError};
+use super::{Answered, Api, Reply};
+use crate::{json::Fields, query::QueryError, times::rfc3339};
 
 /// The shards of an ingester.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

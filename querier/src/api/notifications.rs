@@ -14,8 +14,8 @@ use model::Timestamp;
 use runtime::Tasks;
 use tokio::sync::{Semaphore, watch};
 
-use super::{Api, Reply, times::rfc3339};
-use crate::{json::Json, query::Engine};
+use super::{Api, Reply};
+use crate::{json::Json, query::Engine, times::rfc3339};
 
 /// Clients know the notices by Prometheus' texts.
 const RELOAD_FAILED: &str = "Configuration reload has failed.";

@@ -10,12 +10,12 @@ use tokio::time::timeout;
 use super::{
     Answered, Api, ApiError, Params, Reply,
     rulers::{RulerRpc, ask_rulers},
-    times::rfc3339,
 };
 use crate::{
     json::{Fields, Json},
     number::push_exponent,
     query::Engine,
+    times::rfc3339,
 };
 
 /// How long the roles of one process may take to find each other.

@@ -3,8 +3,11 @@ use std::sync::Arc;
 
 use axum::{extract::State, http::header, response::IntoResponse};
 
-use super::{Answered, Api, ApiError, Params, Reply, times::rfc3339};
-use crate::json::{Fields, Json};
+use super::{Answered, Api, ApiError, Params, Reply};
+use crate::{
+    json::{Fields, Json},
+    times::rfc3339,
+};
 
 /// The version of Prometheus whose API this is. Clients use it to decide which calls they can make.
 const PROMETHEUS_VERSION: &str = "3.14.0";

@@ -6,8 +6,11 @@ use cluster::IngesterClient;
 use model::{TimeRange, Timestamp};
 use proto::v1;
 
-use super::{Answered, Api, ApiError, Reply, times::rfc3339};
-use crate::read::{Answers, Purpose, explain::id_of};
+use super::{Answered, Api, ApiError, Reply};
+use crate::{
+    read::{Answers, Purpose, explain::id_of},
+    times::rfc3339,
+};
 
 async fn stats(api: &Api) -> Result<Answers<v1::StatsResponse>, ApiError> {
     let ask = |ingester: IngesterClient| {

@@ -9,8 +9,8 @@ use cluster::IngesterClient;
 use model::{GroupKey, Labels, NodeId, Target, TimeRange, Timestamp, format_duration};
 use proto::v1;
 
-use super::{Answered, Api, ApiError, Params, Reply, times::rfc3339};
-use crate::{json::Fields, read::Purpose};
+use super::{Answered, Api, ApiError, Params, Reply};
+use crate::{json::Fields, read::Purpose, times::rfc3339};
 
 /// The discovered targets.
 #[derive(Debug, Default)]

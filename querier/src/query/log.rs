@@ -6,8 +6,8 @@ use tracing::warn;
 
 use super::{Answer, Completeness, Costs, Engine, Query, QueryError};
 use crate::{
-    api::rfc3339,
     json::{Fields, Json},
+    times::rfc3339,
 };
 
 impl Engine {

@@ -242,7 +242,11 @@ impl Cluster {
         let answer = self.exchange(head, body.as_bytes()).await;
         let (head, body) = answer.split_once("\r\n\r\n").unwrap();
         let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-        (status, body.to_owned())
+        if !head.contains("transfer-encoding: chunked") {
+            return (status, body.to_owned());
+        }
+        // Every other part is the length of a chunk.
+        (status, body.split("\r\n").skip(1).step_by(2).collect())
     }
 
     /// Sends a request with the start line and headers `head`. Returns the whole response.

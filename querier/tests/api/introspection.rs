@@ -49,7 +49,7 @@ async fn each_operation_of_the_openapi_document_has_a_route() {
             path = line.replace("{name}", "job");
         } else if ["get", "post", "put"].contains(&line) && !path.ends_with("/live") {
             let (status, body) = cluster
-                .call(&format!("{} {path} HTTP/1.1", line.to_uppercase()), "")
+                .call(&format!("{} {path} HTTP/1.1\r\n", line.to_uppercase()), "")
                 .await;
             assert!(
                 status != 405 && !body.is_empty() && !body.contains("page not found")
@@ -65,12 +65,19 @@ async fn each_operation_of_the_openapi_document_has_a_route() {
 #[tokio::test(start_paused = true)]
 async fn own_metrics_scalars_and_federation() {
     let cluster = pair().await;
-    check(cluster.get("/api/v1/query?query=1e22").await, expect![[r#"200 {"status":"success","data":{"resultType":"scalar","result":[1700000000,"10000000000000000000000"]}}"#]]);
+    check(
+        cluster.get("/api/v1/query?query=1e22").await,
+        expect![[
+            r#"200 {"status":"success","data":{"resultType":"scalar","result":[1700000000,"10000000000000000000000"]}}"#
+        ]],
+    );
     check(
         cluster
             .get("/api/v1/status/self_metrics?metric_name_pattern=pleiades_querier_queries_total")
             .await,
-        expect![[r#"200 {"status":"success","data":[{"help":"Queries by outcome.","metric":[{"counter":{"value":1.0},"label":[{"name":"outcome","value":"Success"}]}],"name":"pleiades_querier_queries_total","type":"COUNTER"}]}"#]],
+        expect![[
+            r#"200 {"status":"success","data":[{"help":"Queries by outcome.","metric":[{"counter":{"value":1.0},"label":[{"name":"outcome","value":"Success"}]}],"name":"pleiades_querier_queries_total","type":"COUNTER"}]}"#
+        ]],
     );
     check(
         cluster

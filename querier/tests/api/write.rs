@@ -131,7 +131,7 @@ async fn requests_of_other_versions_are_rejected_as_by_prometheus() {
     );
     check(
         &send(
-            "content-type: application/x-protobuf;proto=io.prometheus.write.v2.Request\r\n",
+            "content-type: application/x-protobuf;proto=io.prometheus.write.v3.Request\r\n",
             &body,
         )
         .await,
