@@ -51,7 +51,7 @@ fn append(db: &Tsdb, slot: i64) -> Result<(), TsdbError> {
     maintained.map(drop)
 }
 
-/// Appends the rows after `slot`, and leaves it at the first that is refused.
+/// Appends rows until one is refused, and returns its error. `slot` advances to the slot of that row.
 fn append_until_refused(db: &Tsdb, slot: &mut i64, accepted: &mut Vec<i64>) -> TsdbError {
     loop {
         *slot += 1;

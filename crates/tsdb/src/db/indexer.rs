@@ -18,7 +18,7 @@ use crate::{
     volume::IndexId,
 };
 
-/// The prefix of the keys in [`META`] that mark an index as being replaced; its family follows.
+/// The prefix of the keys in [`META`] that mark an index as being replaced. The name of the index's family completes the key.
 const REPLACING: &[u8] = b"replacing ";
 
 /// A damaged entry that was skipped.
@@ -100,6 +100,7 @@ impl<'d> Indexer<'d> {
     }
 
     /// Schedules the indexes of days whose replacement a crash has interrupted. They may be empty, which no checksum shows.
+    /// `Sealer::open` recognizes those of volumes by their missing periods.
     pub(super) fn resume(&self) -> Result<(), TsdbError> {
         let SeriesReader {
             families, damage, ..
