@@ -48,7 +48,7 @@ const POLL: Duration = Duration::from_millis(500);
 /// Arguments of `chaos`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// The faults, in this order. The default is all of them, `upgrade` only with --other.
+    /// The faults, in this order. The default is all of them: `upgrade` only with --other, and `receiver` only without.
     #[arg(long, value_enum, value_delimiter = ',')]
     faults: Vec<Fault>,
     #[command(flatten)]
@@ -213,7 +213,8 @@ mod tests {
         };
         let all = Fault::value_variants();
         assert_eq!(faults(&[]).unwrap(), all[..all.len() - 1]);
-        assert_eq!(faults(&["--other=x"]).unwrap(), all);
+        let with_other = faults(&["--other=x"]).unwrap();
+        assert!(with_other.contains(&Fault::Upgrade) && !with_other.contains(&Fault::Receiver));
         let chosen = faults(&["--faults=restart,kill"]).unwrap();
         assert_eq!(chosen, [Fault::Restart, Fault::Kill]);
         assert!(faults(&["--faults=upgrade"]).is_err());

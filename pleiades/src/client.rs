@@ -32,6 +32,16 @@ fn header(text: &str) -> anyhow::Result<(String, String)> {
     Ok((name, value))
 }
 
+/// Returns the URL of a server that may be given as an address.
+pub(crate) fn with_scheme(server: &str) -> String {
+    let scheme = if server.contains("://") {
+        ""
+    } else {
+        "http://"
+    };
+    format!("{scheme}{server}")
+}
+
 impl ClientArgs {
     /// Returns the client, and a request for `path` at `server`, whose scheme may be left out.
     pub(crate) fn open(
@@ -49,15 +59,7 @@ impl ClientArgs {
         let settings = self.http_config_file.as_ref().map(|file| {
             read(file).with_context(|| format!("cannot use --http.config.file {}", file.display()))
         });
-        let url = format!(
-            "{}{}{path}",
-            if server.contains("://") {
-                ""
-            } else {
-                "http://"
-            },
-            server.trim_end_matches('/')
-        );
+        let url = format!("{}{path}", with_scheme(server).trim_end_matches('/'));
         Ok((
             Client::new(
                 settings.transpose()?.unwrap_or_default(),

@@ -185,7 +185,5 @@ mod tests {
         };
         expect!["spec.alerting.alertmanagers[0].port: the field is required"]
             .assert_eq(&error("{name: a}"));
-        expect!["spec.alerting.alertmanagers[0].sigv4: requests cannot be signed for AWS"]
-            .assert_eq(&error("{name: a, port: web, sigv4: {region: a}}"));
     }
 }

@@ -91,14 +91,10 @@ mod tests {
         expect!["{remote_write:[{enable_http2:true,headers:{X-Org:b},protobuf_message:io.prometheus.write.v2.Request,queue_config:{max_shards:2,retry_on_http_429:true},sigv4:{access_key:secret,region:r,secret_key:secret,use_fips_sts_endpoint:true},url:http://a,write_relabel_configs:[{regex:^$,replacement:monitoring/k8s,source_labels:[prometheus],target_label:prometheus},{regex:^$,replacement:a,source_labels:[site],target_label:site},{action:labeldrop,regex:pod}]}]}"].assert_eq(
             &generated.files[config::GENERATED_REMOTE_WRITE].replace([' ', '\n', '"'], ""),
         );
-        let rejected = generate_from(
-            &settings(&spec.replace("maxShards: 2", "maxShards: -1")),
-            &[],
-        )
-        .rejected_sections;
-        assert!(
-            rejected[0].contains("max_shards must be positive"),
-            "{rejected:?}"
-        );
+        let object =
+            format!("apiVersion: monitoring.coreos.com/v1\nkind: Prometheus\nspec:\n{spec}");
+        let error =
+            crate::Settings::parse(&object.replace("maxShards: 2", "maxShards: -1")).unwrap_err();
+        expect![""].assert_eq(&error.to_string());
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::bail;
 use http::StatusCode;
 
-use crate::client::ClientArgs;
+use crate::client::{ClientArgs, with_scheme};
 
 /// The timeout of the request.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -25,11 +25,9 @@ impl Server {
     /// Returns the body of the response at `path`. Fails unless the status is 200.
     pub(super) async fn ask(&self, path: &str) -> anyhow::Result<String> {
         let (client, request) = self.client.open(&self.url, path, TIMEOUT)?;
-        let (response, server) = (
-            client.call(&request, None).await?,
-            request.url.trim_end_matches(path),
-        );
+        let response = client.call(&request, None).await?;
         if response.status != StatusCode::OK {
+            let server = with_scheme(&self.url);
             let status = response.status.as_u16();
             bail!("check failed: URL={server}, status={status}");
         }

@@ -1,34 +1,29 @@
-# Prometheus finds targets in these ways, too. Their sections are checked, but nothing is discovered.
-# warning: line 34: aws_sd_configs of scrape job "clouds" is not supported
-# line 35: azure_sd_configs of scrape job "clouds" is not supported
-# line 36: digitalocean_sd_configs of scrape job "clouds" is not supported
-# line 37: dockerswarm_sd_configs of scrape job "clouds" is not supported
-# line 38: ec2_sd_configs of scrape job "clouds" is not supported
-# line 39: ecs_sd_configs of scrape job "clouds" is not supported
-# line 40: elasticache_sd_configs of scrape job "clouds" is not supported
-# line 41: eureka_sd_configs of scrape job "clouds" is not supported
-# line 42: gce_sd_configs of scrape job "clouds" is not supported
-# line 43: hetzner_sd_configs of scrape job "clouds" is not supported
-# line 44: ionos_sd_configs of scrape job "clouds" is not supported
-# line 45: kuma_sd_configs of scrape job "clouds" is not supported
-# line 46: lightsail_sd_configs of scrape job "clouds" is not supported
-# line 47: linode_sd_configs of scrape job "clouds" is not supported
-# line 48: marathon_sd_configs of scrape job "clouds" is not supported
-# line 49: msk_sd_configs of scrape job "clouds" is not supported
-# line 50: nerve_sd_configs of scrape job "clouds" is not supported
-# line 51: nomad_sd_configs of scrape job "clouds" is not supported
-# line 52: oci_sd_configs of scrape job "clouds" is not supported
-# line 53: openstack_sd_configs of scrape job "clouds" is not supported
-# line 54: outscale_sd_configs of scrape job "clouds" is not supported
-# line 55: ovhcloud_sd_configs of scrape job "clouds" is not supported
-# line 56: puppetdb_sd_configs of scrape job "clouds" is not supported
-# line 57: rds_sd_configs of scrape job "clouds" is not supported
-# line 58: scaleway_sd_configs of scrape job "clouds" is not supported
-# line 59: serverset_sd_configs of scrape job "clouds" is not supported
-# line 60: stackit_sd_configs of scrape job "clouds" is not supported
-# line 61: triton_sd_configs of scrape job "clouds" is not supported
-# line 62: uyuni_sd_configs of scrape job "clouds" is not supported
-# line 63: vultr_sd_configs of scrape job "clouds" is not supported
+# Prometheus finds targets in these ways, too. The sections of those that Pleiades lacks are only checked.
+# warning: line 29: aws_sd_configs of scrape job "clouds" is not supported
+# line 31: digitalocean_sd_configs of scrape job "clouds" is not supported
+# line 34: ecs_sd_configs of scrape job "clouds" is not supported
+# line 35: elasticache_sd_configs of scrape job "clouds" is not supported
+# line 36: eureka_sd_configs of scrape job "clouds" is not supported
+# line 38: hetzner_sd_configs of scrape job "clouds" is not supported
+# line 39: ionos_sd_configs of scrape job "clouds" is not supported
+# line 40: kuma_sd_configs of scrape job "clouds" is not supported
+# line 41: lightsail_sd_configs of scrape job "clouds" is not supported
+# line 42: linode_sd_configs of scrape job "clouds" is not supported
+# line 43: marathon_sd_configs of scrape job "clouds" is not supported
+# line 44: msk_sd_configs of scrape job "clouds" is not supported
+# line 45: nerve_sd_configs of scrape job "clouds" is not supported
+# line 47: oci_sd_configs of scrape job "clouds" is not supported
+# line 48: openstack_sd_configs of scrape job "clouds" is not supported
+# line 49: outscale_sd_configs of scrape job "clouds" is not supported
+# line 50: ovhcloud_sd_configs of scrape job "clouds" is not supported
+# line 51: puppetdb_sd_configs of scrape job "clouds" is not supported
+# line 52: rds_sd_configs of scrape job "clouds" is not supported
+# line 53: scaleway_sd_configs of scrape job "clouds" is not supported
+# line 54: serverset_sd_configs of scrape job "clouds" is not supported
+# line 55: stackit_sd_configs of scrape job "clouds" is not supported
+# line 56: triton_sd_configs of scrape job "clouds" is not supported
+# line 57: uyuni_sd_configs of scrape job "clouds" is not supported
+# line 58: vultr_sd_configs of scrape job "clouds" is not supported
 scrape_configs:
 - job_name: clouds
   aws_sd_configs: [{role: ec2, region: eu-north-1}]

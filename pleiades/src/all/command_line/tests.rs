@@ -60,11 +60,7 @@ fn switches_and_numbers_are_spelt_as_for_prometheus() {
 
 #[test]
 fn a_flag_whose_samples_would_be_lost_is_refused() {
-    for flag in [
-        "--agent",
-        "--enable-feature=agent",
-        "--web.enable-otlp-receiver",
-    ] {
+    for flag in ["--agent", "--enable-feature=agent"] {
         let error = translate(["pleiades", "all", flag].map(OsString::from).into()).unwrap_err();
         assert!(
             error.starts_with(&format!("{flag} is refused: ")),
