@@ -6,7 +6,11 @@ use otlp::{Deltas, Encoding, Settings};
 use remote::{Budget, LabelsError};
 
 fuzz_target!(|input: &[u8]| {
-    let mut settings = Settings { deltas: Deltas::Stored, has_metadata_labels: true, ..Settings::default() };
+    let mut settings = Settings {
+        deltas: Deltas::Stored,
+        has_metadata_labels: true,
+        ..Settings::default()
+    };
     if input.len() % 2 == 1 {
         settings.section.translation = Strategy::NoUtf8EscapingWithSuffixes;
         settings.section.promote = config::PromotedAttributes::AllExcept(Vec::new());
@@ -18,10 +22,18 @@ fuzz_target!(|input: &[u8]| {
         let mut budget = Budget::new(reserve);
         if let Ok(request) = encoding.decode(input, &mut budget) {
             otlp::translate(&request, &settings, budget, &mut |labels, series, _| {
-                assert!(matches!(remote::decode_labels(labels), Ok(_) | Err(LabelsError::TooLarge)));
-                series.histograms.iter().flat_map(|(_, decoded)| decoded).for_each(|native| native.check().unwrap());
+                assert!(matches!(
+                    remote::decode_labels(labels),
+                    Ok(_) | Err(LabelsError::TooLarge)
+                ));
+                series
+                    .histograms
+                    .iter()
+                    .flat_map(|(_, decoded)| decoded)
+                    .for_each(|native| native.check().unwrap());
                 Ok(())
-            }).unwrap();
+            })
+            .unwrap();
         }
     }
 });

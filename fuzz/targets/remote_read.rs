@@ -5,9 +5,15 @@ use remote::query::{ReadRequest, decode_response, frames};
 
 fuzz_target!(|input: &[u8]| {
     if let Ok(request) = ReadRequest::decode(input, &mut |_| true) {
-        assert_eq!(ReadRequest::decode(&request.encode(), &mut |_| true), Ok(request));
+        assert_eq!(
+            ReadRequest::decode(&request.encode(), &mut |_| true),
+            Ok(request)
+        );
     }
-    for series in decode_response(input, &mut |_| true, |labels| labels).into_iter().flatten() {
+    for series in decode_response(input, &mut |_| true, |labels| labels)
+        .into_iter()
+        .flatten()
+    {
         assert!(series.samples.is_sorted_by(|a, b| a.at < b.at));
         assert!(!frames(&series.labels, &series, 0, 100).is_empty());
     }

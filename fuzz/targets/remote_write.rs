@@ -31,7 +31,9 @@ fn read(request: &[u8]) {
         }
         Ok(())
     };
-    let _ = remote::read(request, &mut reserve, |series| check(&request[series.labels.clone()], series));
+    let _ = remote::read(request, &mut reserve, |series| {
+        check(&request[series.labels.clone()], series)
+    });
     let _ = remote::read_v2(request, true, &mut reserve, check);
     assert!(used <= reserved);
 }

@@ -95,6 +95,7 @@ mod tests {
             format!("apiVersion: monitoring.coreos.com/v1\nkind: Prometheus\nspec:\n{spec}");
         let error =
             crate::Settings::parse(&object.replace("maxShards: 2", "maxShards: -1")).unwrap_err();
-        expect![""].assert_eq(&error.to_string());
+        expect!["remote_write[0]: remote write queue max_shards must be positive"]
+            .assert_eq(&error.to_string());
     }
 }

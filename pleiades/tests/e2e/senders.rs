@@ -70,10 +70,11 @@ async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas(
     for (querier, step) in [(0, 1), (1, 2), (0, 2), (0, 3)] {
         let points = json!([{"timeUnixNano": format!("{}000000", start + step), "asInt": "5"}]);
         let metrics = json!([{"name": "sold", "sum": {"aggregationTemporality": 1, "isMonotonic": true, "dataPoints": points}}, {"name": "", "gauge": {"dataPoints": points}}]);
-        let request: ExportMetricsServiceRequest = serde_json::from_value(
-            json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": metrics}]}]}),
-        )
-        .unwrap();
+        let text =
+            json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": metrics}]}]}).to_string();
+        let request: ExportMetricsServiceRequest = otlp::Encoding::Json
+            .decode(text.as_bytes(), &mut remote::Budget::new(&mut |_| true))
+            .unwrap();
         let client = MetricsServiceClient::connect(apis[querier].url().to_owned())
             .await
             .unwrap();

@@ -14,25 +14,13 @@ async fn search() {
         all += &cluster.get(&format!("/api/v1/search/{query}")).await.1;
     }
     expect![[r#"
-        7F
         {"results":[{"name":"n_total","score":1}]}
         {"results":[{"name":"gone","score":0.374625}]}
         {"status":"success","has_more":true}
-
-        0
-
-        48
         {"results":[{"name":"instance"}]}
         {"status":"success","has_more":false}
-
-        0
-
-        54
         {"results":[{"value":"b:1"},{"value":"a:1"}]}
         {"status":"success","has_more":false}
-
-        0
-
         {"status":"error","errorType":"bad_data","error":"missing required parameter \"label\""}{"status":"error","errorType":"bad_data","error":"limit 10001 exceeds the configured maximum (10000, see --web.search.max-limit)"}"#]].assert_eq(&all);
 }
 
@@ -84,12 +72,8 @@ async fn own_metrics_scalars_and_federation() {
             .get("/federate?match[]=gone&match[]=%7B%22http.n%22%7D")
             .await,
         expect![[r#"
-            200 50
-            # TYPE http_n untyped
+            200 # TYPE http_n untyped
             http_n{instance="b:1",job="a",_="\"\n"} NaN 1700000000000
-
-            0
-
         "#]],
     );
 }

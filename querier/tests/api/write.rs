@@ -135,7 +135,9 @@ async fn requests_of_other_versions_are_rejected_as_by_prometheus() {
             &body,
         )
         .await,
-        expect!["204 "],
+        expect![[r#"
+            415 got application/x-protobuf;proto=io.prometheus.write.v3.Request content type; unknown type for remote write protobuf message io.prometheus.write.v3.Request, supported: prometheus.WriteRequest, io.prometheus.write.v2.Request
+        "#]],
     );
     check(
         &send("content-encoding: zstd\r\n", &body).await,
