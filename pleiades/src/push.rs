@@ -91,7 +91,7 @@ impl Metrics {
         let page = page.replace("\r\n", "\n").replace('\r', "\n") + "\n";
         let (mut parser, mut encoder) = (
             Parser::new(page.as_bytes(), Format::Text),
-            Encoder::new(self.version, 0),
+            Encoder::new(self.version),
         );
         let (defaults, now, mut metadata) = (
             Labels::from_pairs(self.labels.clone()),

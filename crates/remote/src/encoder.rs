@@ -42,6 +42,8 @@ pub struct Encoder {
     version: Version,
     series: Vec<u8>,
     symbols: Symbols,
+    /// Room for compressing, which would be cleared for each request if it were new.
+    scratch: Vec<u8>,
 }
 
 /// The texts of a request of version 2. The empty one has the number 0.
@@ -52,6 +54,13 @@ struct Symbols {
 }
 
 impl Symbols {
+    fn reset(&mut self, version: Version) {
+        self.numbers.clear();
+        if version == Version::V2 {
+            self.number("");
+        }
+    }
+
     fn number(&mut self, text: &str) -> u64 {
         if let Some(number) = self.numbers.get(text) {
             return (*number).into();
@@ -73,16 +82,15 @@ impl Symbols {
 }
 
 impl Encoder {
-    /// Returns an empty request with room for `n_bytes`.
-    pub fn new(version: Version, n_bytes: usize) -> Self {
+    /// Returns an empty request.
+    pub fn new(version: Version) -> Self {
         let mut symbols = Symbols::default();
-        if version == Version::V2 {
-            symbols.number("");
-        }
+        symbols.reset(version);
         Self {
             version,
-            series: Vec::with_capacity(n_bytes),
+            series: Vec::new(),
             symbols,
+            scratch: Vec::new(),
         }
     }
 
@@ -145,11 +153,22 @@ impl Encoder {
     }
 
     /// Returns the message, which is not [compressed](compress) yet.
-    pub fn finish(self) -> Vec<u8> {
-        match self.version {
-            Version::V1 => self.series,
-            Version::V2 => [self.symbols.encoded, self.series].concat(),
-        }
+    pub fn finish(mut self) -> Vec<u8> {
+        self.prepend_symbols();
+        self.series
+    }
+
+    fn prepend_symbols(&mut self) {
+        self.series.splice(..0, self.symbols.encoded.drain(..));
+    }
+
+    /// Returns the compressed message, and begins the next one in the same memory.
+    pub fn take(&mut self) -> Vec<u8> {
+        self.prepend_symbols();
+        let body = compress_in(&self.series, &mut self.scratch);
+        self.series.clear();
+        self.symbols.reset(self.version);
+        body
     }
 }
 
@@ -165,7 +184,18 @@ fn type_number(metadata: &Metadata) -> u64 {
 /// # Panics
 /// If it has more than 3 GiB.
 pub fn compress(message: &[u8]) -> Vec<u8> {
-    snap::raw::Encoder::new()
-        .compress_vec(message)
-        .expect("callers limit the size")
+    compress_in(message, &mut Vec::new())
+}
+
+fn compress_in(message: &[u8], scratch: &mut Vec<u8>) -> Vec<u8> {
+    scratch.resize(
+        scratch
+            .len()
+            .max(snap::raw::max_compress_len(message.len())),
+        0,
+    );
+    let n_bytes = snap::raw::Encoder::new()
+        .compress(message, scratch)
+        .expect("callers limit the size");
+    scratch[..n_bytes].to_vec()
 }

@@ -33,6 +33,14 @@ pub fn decode_labels(encoded: &[u8]) -> Result<Labels, LabelsError> {
 /// Appends a label in the encoding of [`decode_labels`].
 #[inline]
 pub fn put_label(dst: &mut Vec<u8>, name: &[u8], value: &[u8]) {
+    // Nearly all labels are so short that each length is one byte.
+    if let length @ ..0x80 = name.len() + value.len() + 4 {
+        dst.extend_from_slice(&[0x0a, length as u8, 0x0a, name.len() as u8]);
+        dst.extend_from_slice(name);
+        dst.extend_from_slice(&[0x12, value.len() as u8]);
+        dst.extend_from_slice(value);
+        return;
+    }
     dst.nested(1, |label| {
         label.bytes(1, name);
         label.bytes(2, value);

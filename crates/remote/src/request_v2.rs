@@ -262,10 +262,12 @@ mod tests {
                 ..Entry::new(&labels, Sample { at, value: 0.0 })
             };
             let [v1, v2] = [Version::V1, Version::V2].map(|version| {
-                let mut encoder = Encoder::new(version, 0);
+                let mut encoder = Encoder::new(version);
                 encoder.add(&entry);
                 encoder.add_metadata("a", &metadata);
-                encoder.finish()
+                let body = encoder.take();
+                assert_eq!(encoder.take(), Encoder::new(version).take());
+                crate::decompress(&body, usize::MAX, &mut |_| true).unwrap()
             });
             let mut n_starts = Vec::new();
             let mut check = |encoded: &[u8], series: &mut TimeSeries| {

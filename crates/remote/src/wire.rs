@@ -9,6 +9,8 @@ pub(crate) trait Put {
     fn bytes(&mut self, field: u64, value: &[u8]);
     /// Appends a message or a packed list, which `write` fills.
     fn nested(&mut self, field: u64, write: impl FnOnce(&mut Self));
+    /// Appends a `Label` for each pair, as field 1.
+    fn labels(&mut self, labels: &Labels);
 
     #[inline]
     fn time(&mut self, field: u64, at: Timestamp) {
@@ -20,17 +22,6 @@ pub(crate) trait Put {
     fn sample(&mut self, sample: Sample) {
         self.double(1, sample.value);
         self.time(2, sample.at);
-    }
-
-    /// Appends a `Label` for each pair, as field 1.
-    #[inline]
-    fn labels(&mut self, labels: &Labels) {
-        for (name, value) in labels.iter() {
-            self.nested(1, |label| {
-                label.bytes(1, name.as_bytes());
-                label.bytes(2, value.as_bytes());
-            });
-        }
     }
 }
 
@@ -65,5 +56,11 @@ impl Put for Vec<u8> {
             (at, length) = (at + 1, length >> 7);
         }
         self[at] = length as u8;
+    }
+
+    fn labels(&mut self, labels: &Labels) {
+        for (name, value) in labels.iter() {
+            crate::put_label(self, name.as_bytes(), value.as_bytes());
+        }
     }
 }

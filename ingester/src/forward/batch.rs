@@ -31,9 +31,9 @@ pub(super) struct Batch {
 }
 
 impl BatchBuilder {
-    pub(super) fn new(version: Version, n_bytes: usize) -> Self {
+    pub(super) fn new(version: Version) -> Self {
         Self {
-            encoder: Encoder::new(version, n_bytes),
+            encoder: Encoder::new(version),
             n_entries: 0,
             batch: Batch::default(),
         }
@@ -59,21 +59,20 @@ impl BatchBuilder {
     }
 
     /// Returns the request unless it is empty, and begins the next one.
-    pub(super) fn take(&mut self, version: Version) -> Option<Batch> {
-        let full = std::mem::replace(self, Self::new(version, self.encoder.n_bytes()));
-        (full.n_entries > 0).then(|| Batch {
-            body: remote::compress(&full.encoder.finish()).into(),
-            ..full.batch
+    pub(super) fn take(&mut self) -> Option<Batch> {
+        (std::mem::take(&mut self.n_entries) > 0).then(|| Batch {
+            body: self.encoder.take().into(),
+            ..std::mem::take(&mut self.batch)
         })
     }
 }
 
 impl Batch {
-    /// Returns the request with `message`.
-    pub(super) fn of(message: &[u8], counts: Counts) -> Self {
+    /// Returns a request of one row, which has `n_bytes` before compression.
+    pub(super) fn of(n_bytes: usize, body: Vec<u8>, counts: Counts) -> Self {
         Self {
-            body: remote::compress(message).into(),
-            rows: vec![(0..message.len(), counts)],
+            body: body.into(),
+            rows: vec![(0..n_bytes, counts)],
             ..Self::default()
         }
     }
@@ -88,7 +87,11 @@ impl Batch {
             .expect("it was compressed here");
         let row = |(bytes, counts): &(Range<usize>, Counts)| Self {
             newest: self.newest,
-            ..Self::of(&message[bytes.clone()], *counts)
+            ..Self::of(
+                bytes.len(),
+                remote::compress(&message[bytes.clone()]),
+                *counts,
+            )
         };
         self.rows.iter().map(row).collect()
     }

@@ -144,7 +144,7 @@ pub(super) async fn run(round: &Arc<Round>) -> LaneStats {
         round: Arc::clone(round),
         unread: None,
         part: None,
-        builder: BatchBuilder::new(round.endpoint.settings.remote.message, 0),
+        builder: BatchBuilder::new(round.endpoint.settings.remote.message),
         ready: Vec::new(),
         last_group: None,
         previous: None,
@@ -182,7 +182,7 @@ impl Lane {
         {
             if let Some(mut part) = self.part.take() {
                 if self.encode(&mut part) {
-                    self.ready.extend(self.builder.take(remote.message));
+                    self.ready.extend(self.builder.take());
                     self.previous = self.last_group.take();
                     self.part = Some(part);
                 }
@@ -190,7 +190,7 @@ impl Lane {
             }
             self.unread = self.unread.or_else(|| round.groups.lock().pop_first());
             let Some(group) = self.unread else {
-                self.ready.extend(self.builder.take(remote.message));
+                self.ready.extend(self.builder.take());
                 return Ok(false);
             };
             let (slice, is_last) = if group.is_pushed() {

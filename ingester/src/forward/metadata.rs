@@ -74,10 +74,14 @@ fn batches(Forwarding { node, targets, .. }: &Forwarding, size: usize) -> Vec<Ba
         }
     }
     let batch = |some: &[Arc<MetricMetadata>]| {
-        let mut encoder = Encoder::new(Version::V1, 0);
+        let mut encoder = Encoder::new(Version::V1);
         some.iter()
             .for_each(|one| encoder.add_metadata(&one.0, &one.1));
-        Batch::of(&encoder.finish(), [0, 0, 0, some.len() as u64])
+        Batch::of(
+            encoder.n_bytes(),
+            encoder.take(),
+            [0, 0, 0, some.len() as u64],
+        )
     };
     all.chunks(size).map(batch).collect()
 }

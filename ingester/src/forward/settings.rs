@@ -38,6 +38,8 @@ impl QueueSettings {
         let rules = &self.remote.relabel;
         let labels = if self.external_labels.is_empty() {
             relabel(own, rules)
+        } else if rules.is_empty() {
+            Some(own.with_defaults(&self.external_labels))
         } else {
             relabel(&own.with_defaults(&self.external_labels), rules)
         };

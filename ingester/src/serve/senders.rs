@@ -96,7 +96,7 @@ impl Table<Total> {
     }
 
     fn add_all(&mut self, request: &[u8], now: Timestamp) -> Result<Vec<u8>, remote::DecodeError> {
-        let mut totals = Encoder::new(Version::V1, request.len());
+        let mut totals = Encoder::new(Version::V1);
         remote::read(request, &mut |_| true, |series| {
             let labels = remote::decode_labels(&request[series.labels.clone()]).unwrap_or_default();
             let floats = series.samples.iter().map(|Sample { at, value }| Total {

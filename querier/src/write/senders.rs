@@ -80,7 +80,7 @@ pub(crate) async fn accumulate(
 }
 
 fn encode_some(all: &mut std::vec::IntoIter<&PushedSeries>) -> Vec<u8> {
-    let mut encoder = Encoder::new(Version::V1, 0);
+    let mut encoder = Encoder::new(Version::V1);
     while encoder.n_bytes() < MAX_CALL_BYTES
         && let Some(series) = all.next()
     {
