@@ -3,7 +3,7 @@
 use config::TranslationStrategy as Strategy;
 use libfuzzer_sys::fuzz_target;
 use otlp::{Deltas, Encoding, Settings};
-use remote::{Budget, LabelsError};
+use remote::{Budget, DecodeError, LabelsError};
 
 fuzz_target!(|input: &[u8]| {
     let mut settings = Settings {
@@ -21,19 +21,20 @@ fuzz_target!(|input: &[u8]| {
         let reserve = &mut |_| true;
         let mut budget = Budget::new(reserve);
         if let Ok(request) = encoding.decode(input, &mut budget) {
-            otlp::translate(&request, &settings, budget, &mut |labels, series, _| {
-                assert!(matches!(
-                    remote::decode_labels(labels),
-                    Ok(_) | Err(LabelsError::TooLarge)
-                ));
-                series
-                    .histograms
-                    .iter()
-                    .flat_map(|(_, decoded)| decoded)
-                    .for_each(|native| native.check().unwrap());
-                Ok(())
-            })
-            .unwrap();
+            let translated =
+                otlp::translate(&request, &settings, budget, &mut |labels, series, _| {
+                    assert!(matches!(
+                        remote::decode_labels(labels),
+                        Ok(_) | Err(LabelsError::TooLarge)
+                    ));
+                    series
+                        .histograms
+                        .iter()
+                        .flat_map(|(_, decoded)| decoded)
+                        .for_each(|native| native.check().unwrap());
+                    Ok(())
+                });
+            assert!(matches!(translated, Ok(_) | Err(DecodeError::Invalid(_))));
         }
     }
 });

@@ -110,6 +110,8 @@ impl<'a> Validator<'a> {
     ) -> Result<ValidatedRequest, DecodeError> {
         let mut budget = Budget::new(reserve);
         let request = encoding.decode(body, &mut budget)?;
+        // The buckets of a histogram repeat its attributes. Pages that stay unused cost nothing.
+        self.copied.reserve(4 * body.len());
         let translated = otlp::translate(
             &request,
             settings,

@@ -1,8 +1,10 @@
 //! The requests and responses of the metrics service.
+use std::borrow::Cow;
+
 use column::protobuf::{Fields, Value};
-pub use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest as Request;
-use opentelemetry_proto::tonic::collector::metrics::v1::{
-    ExportMetricsPartialSuccess, ExportMetricsServiceResponse,
+use opentelemetry_proto::tonic::{
+    collector::metrics::v1::{ExportMetricsPartialSuccess, ExportMetricsServiceResponse},
+    metrics::v1::ResourceMetrics,
 };
 use prost::Message as _;
 use remote::{Budget, DecodeError};
@@ -10,6 +12,27 @@ use serde_json::json;
 
 /// How deeply messages may be nested.
 const MAX_DEPTH: usize = 40;
+
+/// An `ExportMetricsServiceRequest` in protobuf.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Request<'b>(pub(crate) Cow<'b, [u8]>);
+
+impl Request<'_> {
+    /// Decodes one resource at a time, so that each takes the memory of the previous one.
+    pub(crate) fn resources(&self) -> impl Iterator<Item = Result<ResourceMetrics, DecodeError>> {
+        Fields::new(&self.0).filter_map(|field| match field {
+            Ok((1, Value::Bytes(resource))) => Some(
+                ResourceMetrics::decode(resource)
+                    .map_err(|error| DecodeError::Invalid(error.to_string())),
+            ),
+            Ok((1, _)) => Some(Err(DecodeError::Invalid(
+                "resource_metrics is not a message".to_owned(),
+            ))),
+            Ok(_) => None,
+            Err(error) => Some(Err(error.into())),
+        })
+    }
+}
 
 /// The encoding of a request and its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,18 +52,24 @@ impl Encoding {
         }
     }
 
-    /// Reserves the memory of the request in `body`, and decodes it.
+    /// Reserves the memory for decoding the request in `body`.
     ///
     /// # Errors
     /// [`DecodeError`]
-    pub fn decode(self, body: &[u8], budget: &mut Budget<'_, '_>) -> Result<Request, DecodeError> {
-        if self == Self::Json {
-            budget.take(crate::json::n_bytes(body))?;
-            let converted = crate::json::to_protobuf(body).map_err(DecodeError::Invalid)?;
-            return Self::Protobuf.decode(&converted, budget);
-        }
-        Shape::Request.reserve(body, 0, budget)?;
-        Request::decode(body).map_err(|error| DecodeError::Invalid(error.to_string()))
+    pub fn decode<'b>(
+        self,
+        body: &'b [u8],
+        budget: &mut Budget<'_, '_>,
+    ) -> Result<Request<'b>, DecodeError> {
+        let message = match self {
+            Self::Protobuf => Cow::Borrowed(body),
+            Self::Json => {
+                budget.take(crate::json::n_bytes(body))?;
+                Cow::Owned(crate::json::to_protobuf(body).map_err(DecodeError::Invalid)?)
+            }
+        };
+        Shape::Request.reserve(&message, 0, budget)?;
+        Ok(Request(message))
     }
 
     /// Returns the response to a request of which `n_rejected` data points were not stored, for some `reason`.

@@ -1,7 +1,6 @@
 //! Prometheus 3.12 stores the same series for this request, if the deltas that it refuses are left out.
 use config::{Otlp, PromotedAttributes, TranslationStrategy};
 use expect_test::expect;
-use prost::Message as _;
 use remote::{Budget, DecodeError};
 
 use super::*;
@@ -13,9 +12,7 @@ fn translated(settings: &Settings) -> String {
         .decode(include_bytes!("../testdata/request.json"), &mut budget)
         .unwrap();
     assert_eq!(
-        Encoding::Protobuf
-            .decode(&request.encode_to_vec(), &mut budget)
-            .unwrap(),
+        Encoding::Protobuf.decode(&request.0, &mut budget).unwrap(),
         request
     );
     let result = translate(
@@ -116,6 +113,7 @@ fn empty_messages_count_with_their_decoded_size() {
             .map(|rest| n_left = rest)
             .is_some()
     };
-    let decoded = Encoding::Protobuf.decode(&[0x0a, 0].repeat(10_000), &mut Budget::new(reserve));
+    let body = [0x0a, 0].repeat(10_000);
+    let decoded = Encoding::Protobuf.decode(&body, &mut Budget::new(reserve));
     assert_eq!(decoded, Err(DecodeError::TooMuchMemory));
 }

@@ -24,48 +24,50 @@ pub(crate) struct Family {
     pub(crate) deltas: Option<Deltas>,
 }
 
-/// The state of a translation.
+/// The state of the translation of one resource.
 pub(crate) struct Translator<'a, 'b, 'r> {
     pub(crate) settings: &'a Settings,
     pub(crate) labeler: Labeler<'a>,
-    pub(crate) budget: Budget<'b, 'r>,
+    pub(crate) budget: &'a mut Budget<'b, 'r>,
     pub(crate) sink: &'a mut Sink<'a>,
     /// The next series, and its labels.
     pub(crate) series: TimeSeries,
     pub(crate) encoded: Vec<u8>,
     /// The times of the data points of the current resource.
     pub(crate) times: Option<TimeRange>,
-    result: Translated,
+    result: &'a mut Translated,
 }
 
 /// The families by name, unit, type and temporality. Each resource repeats them.
-type Families<'a> = HashMap<(&'a str, &'a str, &'static str, Option<i32>), Result<Family, String>>;
+type Families = HashMap<(String, String, &'static str, Option<i32>), Result<Family, String>>;
 
 /// Passes the series of `request` to `sink`. A data point without a translation is counted, and does not affect the others.
 ///
 /// # Errors
-/// If `budget` is used up, or `sink` fails.
-pub fn translate<'a>(
-    request: &'a Request,
-    settings: &'a Settings,
-    budget: Budget<'_, '_>,
-    sink: &'a mut Sink<'a>,
+/// If a resource is malformed, `budget` is used up, or `sink` fails.
+pub fn translate(
+    request: &Request<'_>,
+    settings: &Settings,
+    mut budget: Budget<'_, '_>,
+    sink: &mut Sink<'_>,
 ) -> Result<Translated, DecodeError> {
-    let mut translator = Translator {
-        labeler: Labeler::new(&settings.section),
-        settings,
-        budget,
-        sink,
-        series: TimeSeries::default(),
-        encoded: Vec::new(),
-        times: None,
-        result: Translated::default(),
-    };
+    let mut result = Translated::default();
     let (mut families, mut infos) = (
         Families::default(),
         BTreeMap::<_, BTreeSet<Timestamp>>::new(),
     );
-    for resource in &request.resource_metrics {
+    for resource in request.resources() {
+        let resource = &resource?;
+        let mut translator = Translator {
+            labeler: Labeler::new(&settings.section),
+            settings,
+            budget: &mut budget,
+            sink: &mut *sink,
+            series: TimeSeries::default(),
+            encoded: Vec::new(),
+            times: None,
+            result: &mut result,
+        };
         if let Some((labels, range)) = translator.add_resource(resource, &mut families)? {
             let step = (settings.lookback_delta.as_millis() / 2).max(1) as usize;
             let times = (range.start().as_millis()..range.end().as_millis())
@@ -98,17 +100,13 @@ pub fn translate<'a>(
     }
     metadata.sort();
     for (labels, times) in infos {
-        translator.series.clear();
-        translator
-            .series
+        let mut series = TimeSeries::default();
+        series
             .samples
             .extend(times.into_iter().map(|at| Sample { at, value: 1.0 }));
-        (translator.sink)(&labels, &mut translator.series, false)?;
+        sink(&labels, &mut series, false)?;
     }
-    Ok(Translated {
-        metadata,
-        ..translator.result
-    })
+    Ok(Translated { metadata, ..result })
 }
 
 impl<'a> Translator<'a, '_, '_> {
@@ -121,7 +119,7 @@ impl<'a> Translator<'a, '_, '_> {
     fn add_resource(
         &mut self,
         resource: &'a ResourceMetrics,
-        families: &mut Families<'a>,
+        families: &mut Families,
     ) -> Result<Option<(Vec<u8>, TimeRange)>, DecodeError> {
         let attributes = resource
             .resource
@@ -139,8 +137,12 @@ impl<'a> Translator<'a, '_, '_> {
                     continue;
                 };
                 let (kind, temporality, n_points) = describe(data);
-                let family =
-                    families.entry((&metric.name, &metric.unit, kind.as_str(), temporality));
+                let family = families.entry((
+                    metric.name.clone(),
+                    metric.unit.clone(),
+                    kind.as_str(),
+                    temporality,
+                ));
                 let family =
                     family.or_insert_with(|| Family::of(metric, kind, temporality, self.settings));
                 match of_resource
