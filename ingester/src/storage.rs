@@ -63,6 +63,7 @@ pub(crate) struct StorageMetrics {
     scraped_samples: Counter,
     pushed_samples: Counter,
     all_samples: Counter,
+    pub(crate) histograms: Counter,
     exemplars: Counter,
     out_of_order_exemplars: Counter,
     append_failures: Counter,
@@ -92,7 +93,8 @@ impl StorageMetrics {
                 "Samples stored from scrapes, rules and remote write",
                 all_samples,
             ),
-            exemplars: r.add("exemplars", "Exemplars stored"),
+            histograms: r.add_as("prometheus_remote_storage_histograms_in", "Native histograms that this ingester has scraped itself, or received from rules and remote write", Counter::default()),
+            exemplars: r.add_both("exemplars", "prometheus_remote_storage_exemplars_in", "Exemplars stored"),
             out_of_order_exemplars: r.add_both(
                 "out_of_order_exemplars",
                 "prometheus_target_scrapes_exemplar_out_of_order",

@@ -171,6 +171,13 @@ impl RowValues {
         }
     }
 
+    /// Returns the number of series whose value is a histogram.
+    pub fn n_histograms(&self) -> usize {
+        self.extras
+            .as_ref()
+            .map_or(0, |extras| extras.histograms.iter().count())
+    }
+
     /// Returns the histogram of `series`, or `None` if its value is a float.
     pub fn histogram(&self, series: Ordinal) -> Option<&Arc<Histogram>> {
         let extras = self.extras.as_deref()?;
@@ -259,6 +266,7 @@ mod tests {
         assert_eq!(row.get(9), Some(4.0));
         assert_eq!(row.histogram(Ordinal(9)), Some(&histogram));
         assert_eq!(row.histogram(Ordinal(2)), None);
+        assert_eq!(row.n_histograms(), 1);
         assert_eq!(row.start(Ordinal(2)), Some(Timestamp::from_millis(1)));
         let mut other = RowValues::new(DictionaryId(0));
         for index in [9, 2, 70, 5] {

@@ -226,6 +226,11 @@ impl Attempt {
         if self.relay.is_none() {
             if committed.is_ok() && state.slots().record_row(self.slot) {
                 scraping.storage.metrics.count_scraped(n_samples);
+                scraping
+                    .storage
+                    .metrics
+                    .histograms
+                    .inc_by(cycle.row().n_histograms() as u64);
             }
             scraping
                 .storage

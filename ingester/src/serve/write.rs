@@ -191,6 +191,12 @@ impl Push {
             serving.storage.db.sync()?;
         }
         serving.storage.metrics.count_pushed(outcome.n_stored);
+        let n_histograms = series.iter().map(|one| one.histograms.len() as u64);
+        serving
+            .storage
+            .metrics
+            .histograms
+            .inc_by(n_histograms.sum());
         Ok(Rejected::by_database(serving, &series, &outcome.rejected))
     }
 }
