@@ -19,7 +19,7 @@ use crate::{Client, oauth2::Token, secret::read_file};
 type Variables<'v> = &'v dyn Fn(&str) -> Option<String>;
 /// The request for a token, or why there can be none.
 type TokenRequest = Result<http::Request<Bytes>, Box<dyn std::error::Error + Send + Sync>>;
-/// Returns the request for a token at some time. It may read files.
+/// Builds the request for a token from the environment and the current time. It may read files.
 type Grant = Arc<dyn Fn(Variables<'_>, Timestamp) -> TokenRequest + Send + Sync>;
 
 /// What proves the identity of a client in a cloud.

@@ -46,7 +46,7 @@ pub struct Args {
 }
 
 pub(super) async fn run(mut args: Args) -> anyhow::Result<()> {
-    // It translates by other rules.
+    // VictoriaMetrics translates by other rules.
     args.systems
         .systems
         .retain(|system| *system != System::VictoriaMetrics);

@@ -49,7 +49,7 @@ pub struct Args {
 }
 
 pub(super) async fn run(mut args: Args) -> anyhow::Result<()> {
-    // Only its agent sends.
+    // VictoriaMetrics has no `remote_write`; that is left to vmagent.
     args.systems
         .systems
         .retain(|system| *system != System::VictoriaMetrics);
