@@ -19,7 +19,7 @@ pub struct Request<'b>(pub(crate) Cow<'b, [u8]>);
 
 impl Request<'_> {
     /// Decodes one resource at a time, so that each takes the memory of the previous one.
-    pub(crate) fn resources(&self) -> impl Iterator<Item = Result<ResourceMetrics, DecodeError>> {
+    pub fn resources(&self) -> impl Iterator<Item = Result<ResourceMetrics, DecodeError>> {
         Fields::new(&self.0).filter_map(|field| match field {
             Ok((1, Value::Bytes(resource))) => Some(
                 ResourceMetrics::decode(resource)

@@ -72,9 +72,12 @@ async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas(
         let metrics = json!([{"name": "sold", "sum": {"aggregationTemporality": 1, "isMonotonic": true, "dataPoints": points}}, {"name": "", "gauge": {"dataPoints": points}}]);
         let text =
             json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": metrics}]}]}).to_string();
-        let request: ExportMetricsServiceRequest = otlp::Encoding::Json
+        let request = otlp::Encoding::Json
             .decode(text.as_bytes(), &mut remote::Budget::new(&mut |_| true))
             .unwrap();
+        let request = ExportMetricsServiceRequest {
+            resource_metrics: request.resources().map(Result::unwrap).collect(),
+        };
         let client = MetricsServiceClient::connect(apis[querier].url().to_owned())
             .await
             .unwrap();
