@@ -6,6 +6,7 @@ const LAYERS: &[&[&str]] = &[
     &["allocator", "column", "pki", "store", "testdata"],
     &["model"],
     &[
+        "blocks",
         "exposition",
         "remote",
         "tsdb",
@@ -30,6 +31,7 @@ const HEAVY: &[(&str, &[&str])] = &[
     ("openraft", &["discoverer"]),
     ("consistent_hash", &["hashring"]),
     ("serde-saphyr", &["config", "operator"]),
+    ("object_store", &["pleiades"]),
     ("rcgen", &["pki"]),
     ("reqsign-aws-v4", &["fetch"]),
     ("opentelemetry", &["runtime"]),

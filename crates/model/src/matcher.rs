@@ -1,5 +1,8 @@
 //! Label matchers.
-use std::fmt;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use crate::quote::quote;
 use crate::{
@@ -54,6 +57,31 @@ enum Test {
 }
 
 impl Matcher {
+    /// Returns selectors for all of `sets`, and mostly few others. Each lists the values of the sets that have the same names.
+    pub fn covering<'l>(sets: impl IntoIterator<Item = &'l Labels>) -> Vec<Vec<Self>> {
+        let mut shapes: BTreeMap<Vec<&str>, Vec<BTreeSet<&str>>> = BTreeMap::new();
+        for labels in sets {
+            let columns = shapes
+                .entry(labels.iter().map(|(name, _)| name).collect())
+                .or_insert_with(|| vec![BTreeSet::new(); labels.len()]);
+            for (values, (_, value)) in columns.iter_mut().zip(labels.iter()) {
+                values.insert(value);
+            }
+        }
+        let any_of = |(name, values): (&str, BTreeSet<&str>)| {
+            Self::new(
+                MatchOp::Regex,
+                name,
+                &Vec::from_iter(values.into_iter().map(regex_syntax::escape)).join("|"),
+            )
+            .ok()
+        };
+        shapes
+            .into_iter()
+            .map(|(names, columns)| names.into_iter().zip(columns).filter_map(any_of).collect())
+            .collect()
+    }
+
     /// Creates the matcher `name op value`.
     ///
     /// # Errors

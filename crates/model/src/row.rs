@@ -64,6 +64,15 @@ pub struct Stamp {
 }
 
 impl Stamp {
+    /// The stamp of history from another system. It is the lowest, so that the cluster's own samples win.
+    pub const HISTORY: Self = Self {
+        outcome: Outcome::Success,
+        epoch: 0,
+        rank: u8::MAX,
+        node: NodeId(0),
+        timestamps: TimestampRules::NONE,
+    };
+
     /// Returns true if a row with this stamp replaces a row of the same slot with the stamp `other`.
     ///
     /// Success precedes failure, then a higher epoch, a lower rank and a lower node number decide.

@@ -1,7 +1,7 @@
 //! Samples, and series of samples.
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
-use crate::{Histogram, Labels, Omitted, Timestamp};
+use crate::{Histogram, Labels, Omitted, TimeRange, Timestamp};
 
 /// The staleness marker: the NaN that marks the end of a series.
 ///
@@ -103,6 +103,66 @@ pub struct Series {
 }
 
 impl Series {
+    /// Returns the number of floats and histograms.
+    pub const fn n_samples(&self) -> usize {
+        self.samples.len() + self.histograms.len()
+    }
+
+    /// Returns the floats and the sums of the histograms, sorted by time.
+    pub fn values(&self) -> Cow<'_, [Sample]> {
+        let mut all = Cow::from(&self.samples);
+        if !self.histograms.is_empty() {
+            all.to_mut()
+                .extend(self.histograms.iter().map(|one| Sample {
+                    at: one.at,
+                    value: one.histogram.sum,
+                }));
+            all.to_mut().sort_by_key(|sample| sample.at);
+        }
+        all
+    }
+
+    /// Returns the times of the first and the last sample.
+    pub fn range(&self) -> Option<TimeRange> {
+        let values = self.values();
+        TimeRange::new(values.first()?.at, values.last()?.at).ok()
+    }
+
+    /// Keeps the samples whose time `is_kept`.
+    pub fn retain(&mut self, is_kept: impl Fn(Timestamp) -> bool) {
+        self.samples.retain(|one| is_kept(one.at));
+        self.histograms.retain(|one| is_kept(one.at));
+        self.starts.retain(|one| is_kept(one.at));
+    }
+
+    /// Keeps the samples in `range`.
+    pub fn crop(&mut self, range: TimeRange) {
+        self.retain(|at| range.contains(at));
+    }
+
+    /// Appends the samples of `other`, whatever their times.
+    pub fn append(&mut self, other: Self) {
+        self.samples.extend(other.samples);
+        self.histograms.extend(other.histograms);
+        self.starts.extend(other.starts);
+    }
+
+    /// Sorts the samples by time. Of several for one time, the first histogram stays, or else the first float.
+    pub fn sort(&mut self) {
+        fn by_time<T>(all: &mut Vec<T>, time: impl Fn(&T) -> Timestamp) {
+            all.sort_by_key(&time);
+            all.dedup_by_key(|one| time(one));
+        }
+        by_time(&mut self.samples, |one| one.at);
+        by_time(&mut self.histograms, |one| one.at);
+        by_time(&mut self.starts, |one| one.at);
+        self.samples.retain(|float| {
+            self.histograms
+                .binary_search_by_key(&float.at, |one| one.at)
+                .is_err()
+        });
+    }
+
     /// Creates a series of floats.
     pub const fn from_samples(labels: Labels, samples: Vec<Sample>) -> Self {
         Self {
