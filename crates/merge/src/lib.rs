@@ -20,12 +20,13 @@
 //! A range may begin between two rows, so that a staleness marker in its first row is lost. That changes no result: the marker
 //! would only end a sample before the range.
 //!
-//! **Thinned series** ([`SeriesSlice::omitted`]) are expanded, but never merged: see [`Slices::needs_raw_samples`].
+//! **Thinned series** ([`SeriesSlice::omitted`]) are only joined with series that lie before or after them: see [`Slices::needs_raw_samples`].
 //!
 //! [`Slices`] collects what arrives and drops duplicates. [`Merged`] expands it to samples, group by group, when the evaluation
 //! asks for it. An ingester whose replica of a group is the result of the merge can [`aggregate()`] the group itself.
 mod aggregate;
 mod expand;
+pub mod gaps;
 mod group;
 mod points;
 mod pushed;
@@ -119,6 +120,11 @@ impl Slices {
     /// Returns the number of samples, counting every replica.
     pub fn n_samples(&self) -> usize {
         self.groups.values().flatten().map(n_samples).sum()
+    }
+
+    /// Returns all slices.
+    pub fn iter(&self) -> impl Iterator<Item = &GroupSlice> {
+        self.groups.values().flatten()
     }
 
     /// Returns the group and the labels of each series, once for each replica.

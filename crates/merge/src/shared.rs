@@ -2,8 +2,10 @@
 use model::{GroupSlice, Labels, Outcome, Series, TimeRange, Timestamp, is_stale_nan};
 
 use super::{
+    expand::Rows,
     group_series,
     sample::{FullSample, in_order},
+    thinned::is_thinned,
 };
 
 /// The samples that one group has of a series.
@@ -26,8 +28,27 @@ pub(super) fn series(
             continue;
         }
         let ends = ends(replicas);
-        let series = group_series(replicas, range, &is_shared).into_iter();
-        all.extend(series.map(|series| Contribution {
+        let series = match &replicas[..] {
+            [slice] if is_thinned(slice) => {
+                let (mut expanded, columns) = (
+                    Vec::new(),
+                    slice
+                        .series
+                        .iter()
+                        .filter(|column| is_shared(&column.labels)),
+                );
+                let collect = &mut |series: &Series| {
+                    expanded.push(series.clone());
+                    Ok(())
+                };
+                Rows::of(slice, range)
+                    .visit(columns, collect)
+                    .expect("collecting cannot fail");
+                expanded
+            }
+            _ => group_series(replicas, range, &is_shared),
+        };
+        all.extend(series.into_iter().map(|series| Contribution {
             series,
             ends: ends.clone(),
         }));
@@ -70,5 +91,10 @@ fn unite(contributions: &[Contribution]) -> Series {
         };
         samples.extend(FullSample::all(series).filter(|full| !is_void(full)));
     }
-    in_order(contributions[0].series.labels.clone(), samples)
+    let mut united = in_order(contributions[0].series.labels.clone(), samples);
+    united
+        .omitted
+        .extend(contributions.iter().flat_map(|one| &one.series.omitted));
+    united.omitted.sort_by_key(|entry| entry.after);
+    united
 }

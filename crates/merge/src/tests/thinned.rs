@@ -278,6 +278,37 @@ proptest! {
             prop_assert!(got.samples.peak <= expected.samples.peak);
         }
     }
+
+    #[test]
+    fn thinned_series_of_two_groups_are_joined_exactly_or_read_again(
+        earlier in group(), mut later in group(), distance in -30..60_i64, step in 40..200_u64, width in 1..400_i64,
+    ) {
+        let shift = earlier.rows.last().unwrap().at - at(-distance);
+        later.group.0 += 2;
+        let times = later.series.iter_mut().flat_map(|series| &mut series.times);
+        for time in later.rows.iter_mut().flat_map(|row| [&mut row.slot, &mut row.at]).chain(times) {
+            *time = *time + shift;
+        }
+        let steps = Steps::Range {
+            range: TimeRange::new(at(0), at(1500)).unwrap(),
+            step: NonZeroU64::new(step).unwrap(),
+        };
+        let options = QueryOptions { lookback_delta: model::Millis::new(width), ..QueryOptions::default() };
+        for query in QUERIES {
+            let query = query.replace('X', &format!("x[{width}ms]"));
+            let plan = promql::plan(&promql::parse(&query).unwrap(), steps, &options).unwrap();
+            let thinned = [&earlier, &later].map(|slice| thin(slice, &plan.selections[0].windows.unwrap(), &(0..0)));
+            if collect(thinned.clone()).needs_raw_samples() {
+                prop_assert!(distance < 25, "series that lie apart need no merge");
+                continue;
+            }
+            let (mut got, expected) = (evaluate(&plan, thinned.into()), evaluate(&plan, vec![earlier.clone(), later.clone()]));
+            if query.starts_with("sum") || query.starts_with("avg") {
+                round_like(&mut got.value, &expected.value);
+            }
+            prop_assert_eq!(got.value, expected.value, "{}", query);
+        }
+    }
 }
 
 /// Replaces the values of `got` that differ from those of `expected` only by rounding, or by the bits of a NaN.
