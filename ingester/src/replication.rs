@@ -5,6 +5,7 @@ mod coverage;
 mod damage;
 pub(crate) mod deletions;
 mod handover;
+mod history;
 mod import;
 mod leave;
 pub(crate) mod past;
@@ -17,6 +18,7 @@ use std::sync::{Arc, atomic::AtomicU64};
 
 use ::coverage::ShardTimes;
 use cluster::Membership;
+use futures::future::OptionFuture;
 use model::{NodeId, Timestamp};
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 use runtime::{Readiness, Tasks};
@@ -94,7 +96,10 @@ pub(crate) fn start(
     if let Some(interval) = settings.scrub_interval {
         tasks.spawn_until_stopped("scrub", scrub::run(Arc::clone(&replica), interval));
     }
-    let left = leave::until_left(Arc::clone(&replica), membership.clone());
+    let copied = OptionFuture::from(
+        (!settings.is_only_ingester).then(|| history::copy(Arc::clone(&replica))),
+    );
+    let left = leave::until_left(Arc::clone(&replica), membership.clone(), copied);
     let repairer = Repairer::new(replica, readiness.clone(), last_seen);
     tasks.spawn_until_stopped("repair", async move {
         tokio::select! {

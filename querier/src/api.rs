@@ -11,6 +11,7 @@ mod exemplars;
 mod explanation;
 mod features;
 mod federate;
+mod import;
 mod labels;
 mod lifecycle;
 mod metadata;

@@ -101,6 +101,29 @@ impl<'a> Validator<'a> {
         Ok(self.finish(metadata))
     }
 
+    /// Validates history in a request of version 2. Its series stay out of the cache.
+    pub(crate) fn history(
+        mut self,
+        request: &[u8],
+        reserve: &mut Reserve<'_>,
+    ) -> Result<ValidatedRequest, DecodeError> {
+        let valid = &mut self.valid;
+        remote::read_v2(request, false, reserve, |labels, series| {
+            series.starts.retain(|_| self.settings.stores_starts);
+            match remote::decode_labels(labels) {
+                Ok(labels) => {
+                    let checked = valid.check(labels, series, self.now + MAX_AHEAD);
+                    valid.push.series.extend(checked);
+                }
+                Err(error) => valid.reject(series.samples.len() + series.histograms.len(), || {
+                    error.to_string()
+                }),
+            }
+            Ok(())
+        })?;
+        Ok(self.valid)
+    }
+
     pub(crate) fn otlp(
         mut self,
         body: &[u8],

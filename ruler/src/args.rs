@@ -34,7 +34,7 @@ pub struct Args {
     pub alerts: AlertArgs,
 }
 
-/// Prometheus' flags for alerts.
+/// The flags for alerts.
 #[derive(Clone, Copy, Debug, ClapArgs)]
 pub struct AlertArgs {
     /// The longest outage after which alerts continue their `for`.
@@ -79,6 +79,9 @@ pub struct AlertArgs {
     )]
     #[arg(action = ArgAction::Set, default_value = "true", default_missing_value = "true", num_args = 0..=1, require_equals = true)]
     drain_queue: bool,
+    /// Evaluate all rules, but notify nobody, while another system still does.
+    #[arg(long, env = "PLEIADES_SHADOW")]
+    shadow: bool,
 }
 
 impl AlertArgs {
@@ -97,6 +100,7 @@ impl AlertArgs {
             capacity: self.queue_capacity,
             batch_size: self.batch_size,
             drains: self.drain_queue,
+            is_shadow: self.shadow,
         }
     }
 }

@@ -75,7 +75,7 @@ impl Notifier {
 
     /// Queues `alerts`. The caller never waits.
     pub(crate) fn notify(&self, alerts: Vec<PostableAlert>) {
-        if alerts.is_empty() {
+        if alerts.is_empty() || self.queue.is_shadow {
             return;
         }
         let alerts: Vec<_> = alerts.into_iter().map(Arc::new).collect();

@@ -52,7 +52,10 @@ pub fn run(
             &components,
             &settings.member,
             Past::default(),
-            Load::default,
+            move || Load {
+                is_shadow: settings.queue.is_shadow,
+                ..Load::default()
+            },
         );
         let (id, cluster) = (settings.member.identity.id, membership.cluster());
         let committed = Configurations::of(cluster.clone(), components.offload);

@@ -29,6 +29,8 @@ pub struct QueueSettings {
     pub batch_size: NonZeroUsize,
     /// Whether the alerts that wait are still sent when the ruler stops or the Alertmanager is removed.
     pub drains: bool,
+    /// Whether no alert enters the queues.
+    pub is_shadow: bool,
 }
 
 impl Default for QueueSettings {
@@ -37,6 +39,7 @@ impl Default for QueueSettings {
             capacity: 10_000,
             batch_size: NonZeroUsize::new(256).expect("the size is above zero"),
             drains: true,
+            is_shadow: false,
         }
     }
 }

@@ -29,6 +29,8 @@ pub struct Load {
     pub retention: Option<Millis>,
     /// The size of the stored samples; `None` for roles without any.
     pub disk_bytes: Option<u64>,
+    /// Whether a ruler notifies nobody.
+    pub is_shadow: bool,
 }
 
 /// This process as a member of the cluster. Clones share their state.

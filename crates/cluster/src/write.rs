@@ -14,7 +14,9 @@ mod send;
 use std::{sync::Arc, time::Duration};
 
 use futures::{TryFutureExt as _, future::join_all};
-use model::{Exemplar, HistogramSample, Labels, Sample, StartTimestamp, protocol::PUSH_ATTEMPT};
+use model::{
+    Exemplar, HistogramSample, Labels, Sample, Series, StartTimestamp, protocol::PUSH_ATTEMPT,
+};
 use proto::v1;
 use runtime::Components;
 use tokio::{
@@ -60,9 +62,42 @@ pub struct Push {
     pub metadata: Vec<v1::MetricMetadata>,
     /// Whether samples may be older than the newest sample of their series.
     pub backfill: bool,
+    /// Whether the samples are [history](Self::history).
+    pub is_history: bool,
+}
+
+impl From<PushedSeries> for Series {
+    fn from(pushed: PushedSeries) -> Self {
+        Self {
+            histograms: pushed.histograms,
+            starts: pushed.starts,
+            ..Self::from_samples(pushed.labels, pushed.samples)
+        }
+    }
 }
 
 impl Push {
+    /// Returns the push of history from another system. Ingesters store it as blocks, and keep the samples that they have.
+    pub fn history(all: Vec<Series>) -> Self {
+        let pushed = |series: Series| PushedSeries {
+            labels: series.labels,
+            samples: series.samples,
+            histograms: series.histograms,
+            starts: series.starts,
+            exemplars: Vec::new(),
+        };
+        Self {
+            series: all
+                .into_iter()
+                .filter(|series| !series.is_empty())
+                .map(pushed)
+                .collect(),
+            backfill: true,
+            is_history: true,
+            ..Self::default()
+        }
+    }
+
     /// Returns the number of known and other series.
     pub fn n_series(&self) -> usize {
         self.known.n_series() + self.series.len()

@@ -44,7 +44,7 @@ impl Expr {
     }
 
     /// Returns the expression inside all parentheses.
-    pub(crate) fn unparenthesized(&self) -> &Self {
+    pub fn unparenthesized(&self) -> &Self {
         match &self.node {
             Node::Paren(inner) => inner.unparenthesized(),
             _ => self,

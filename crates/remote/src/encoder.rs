@@ -1,7 +1,7 @@
 //! Builds the requests of remote write, sample by sample.
 use column::put_uvarint;
 use foldhash::HashMap;
-use model::{Exemplar, Histogram, Labels, Metadata, MetricType, Sample, Timestamp};
+use model::{Exemplar, Histogram, Labels, Metadata, MetricType, Sample, Series, Timestamp};
 
 use crate::{Version, histogram, wire::Put as _};
 
@@ -113,16 +113,7 @@ impl Encoder {
                 }
             };
             put_labels(dst, entry.labels);
-            match entry.histogram {
-                Some(native) => dst.nested(histograms, |dst| {
-                    histogram::write(dst, entry.sample.at, native);
-                    start.into_iter().for_each(|start| dst.time(17, start));
-                }),
-                None => dst.nested(2, |dst| {
-                    dst.sample(entry.sample);
-                    start.into_iter().for_each(|start| dst.time(3, start));
-                }),
-            }
+            put_value(dst, histograms, entry.sample, entry.histogram, start);
             for exemplar in entry.exemplars {
                 dst.nested(exemplars, |dst| {
                     put_labels(dst, &exemplar.labels);
@@ -136,6 +127,35 @@ impl Encoder {
                     dst.varint(3, symbols.number(&metadata.help));
                     dst.varint(4, symbols.number(&metadata.unit));
                 });
+            }
+        });
+    }
+
+    /// Appends a series with all its samples.
+    ///
+    /// # Panics
+    /// If the request has version 1.
+    pub fn add_series(&mut self, series: &Series) {
+        assert_eq!(self.version, Version::V2);
+        let start = |at| {
+            Some(series.starts[series.starts.binary_search_by_key(&at, |one| one.at).ok()?].start)
+        };
+        self.series.nested(5, |dst| {
+            self.symbols.put_labels(dst, &series.labels);
+            for sample in &series.samples {
+                put_value(dst, 3, *sample, None, start(sample.at));
+            }
+            for one in &series.histograms {
+                put_value(
+                    dst,
+                    3,
+                    Sample {
+                        at: one.at,
+                        value: 0.0,
+                    },
+                    Some(&one.histogram),
+                    start(one.at),
+                );
             }
         });
     }
@@ -169,6 +189,27 @@ impl Encoder {
         self.series.clear();
         self.symbols.reset(self.version);
         body
+    }
+}
+
+/// Appends a float, or a histogram as the field `histograms`.
+#[inline]
+fn put_value(
+    dst: &mut Vec<u8>,
+    histograms: u64,
+    sample: Sample,
+    native: Option<&Histogram>,
+    start: Option<Timestamp>,
+) {
+    match native {
+        Some(native) => dst.nested(histograms, |dst| {
+            histogram::write(dst, sample.at, native);
+            start.into_iter().for_each(|start| dst.time(17, start));
+        }),
+        None => dst.nested(2, |dst| {
+            dst.sample(sample);
+            start.into_iter().for_each(|start| dst.time(3, start));
+        }),
     }
 }
 

@@ -35,6 +35,7 @@ mod graft;
 mod group_read;
 mod head;
 mod head_cache;
+mod history;
 mod import;
 mod indexer;
 mod label_queries;

@@ -6,6 +6,7 @@ use std::{sync::Arc, time::Duration};
 
 use cluster::{Cluster, Membership};
 use coverage::Leave;
+use futures::FutureExt as _;
 use model::{Millis, NodeId, Timestamp};
 use proto::v1::{LeaveRequest, MemberState, Role};
 use tracing::debug;
@@ -18,8 +19,12 @@ const PERIOD: Duration = Duration::from_secs(2);
 /// How long pushes and shipped rows that are already under way may still be stored.
 const DRAIN_TIME: Millis = Millis::from_seconds(12);
 
-/// Returns when this ingester was told to leave and has left.
-pub(crate) async fn until_left(replica: Arc<Replica>, membership: Membership) {
+/// Returns when this ingester was told to leave and has left, which it does not before `copied`.
+pub(crate) async fn until_left(
+    replica: Arc<Replica>,
+    membership: Membership,
+    copied: impl Future<Output = Option<()>>,
+) {
     let mut node = membership.node();
     let leaver = Leaver {
         replica,
@@ -33,7 +38,7 @@ pub(crate) async fn until_left(replica: Arc<Replica>, membership: Membership) {
     tokio::select! {
         // The sender is dropped when the process ends.
         _ = has_left => {}
-        () = leaver.run() => {}
+        () = copied.then(|_| leaver.run()) => {}
     }
 }
 

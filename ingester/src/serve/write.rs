@@ -8,12 +8,12 @@ use std::{
 };
 
 use model::{
-    Exemplar, HistogramSample, Labels, Outcome, Sample, SamplesById, SeriesId, StartTimestamp,
-    Timestamp,
+    Exemplar, HistogramSample, Labels, Outcome, Sample, SamplesById, Series, SeriesId,
+    StartTimestamp, Timestamp,
 };
 use proto::{SKIP_KEY, v1};
 use tonic::Status;
-use tsdb::{PushedSamples, RejectReason, RejectedSample, TsdbError};
+use tsdb::{PushedSamples, RejectReason, RejectedSample, Tsdb, TsdbError};
 
 pub(crate) use self::turn::Declined;
 use super::exemplars;
@@ -70,6 +70,9 @@ pub(crate) async fn write(
         let status = Status::unavailable("the disk does not respond");
         return Err(skip(serving, status));
     }
+    if request.is_history {
+        return write_history(serving, request).await;
+    }
     let may_decline = request.may_decline;
     let mut push = Push::try_from(request)?;
     let n_stored_by_id = push.by_id.iter().len() as u64;
@@ -97,14 +100,7 @@ pub(crate) async fn write(
     if matches!(stored, Err(TsdbError::UnknownSeries { .. })) {
         return Ok(v1::WriteResponse::default());
     }
-    serving.storage.disk.record(&stored);
-    let by_database = stored.map_err(|error| {
-        if is_disk_error(&error) {
-            skip(serving, status(&error))
-        } else {
-            status(&error)
-        }
-    })?;
+    let by_database = check_disk(serving, stored)?;
     let rejected = [conflicts, by_limits, by_database];
     let refused: v1::SamplesById = rejected
         .iter()
@@ -119,6 +115,39 @@ pub(crate) async fn write(
             .into_iter()
             .find_map(|part| part.reason)
             .unwrap_or_default(),
+    })
+}
+
+/// Stores history, whose series do not become active, so that no limit applies.
+async fn write_history(
+    serving: &Serving,
+    request: v1::WriteRequest,
+) -> Result<v1::WriteResponse, Status> {
+    let store = |db: &Tsdb| {
+        let series = |one: PushedSeries| Series {
+            histograms: one.histograms,
+            starts: one.starts,
+            ..Series::from_samples(one.labels, one.samples)
+        };
+        Push::try_from(request)
+            .map(|push| db.store_history(push.series.into_iter().map(series).collect()))
+    };
+    let n_refused = check_disk(serving, serving.storage.with_db(store).await?)?;
+    Ok(v1::WriteResponse {
+        n_refused,
+        ..v1::WriteResponse::default()
+    })
+}
+
+/// Records what a write shows about the disk.
+fn check_disk<T>(serving: &Serving, stored: Result<T, TsdbError>) -> Result<T, Status> {
+    serving.storage.disk.record(&stored);
+    stored.map_err(|error| {
+        if is_disk_error(&error) {
+            skip(serving, status(&error))
+        } else {
+            status(&error)
+        }
     })
 }
 

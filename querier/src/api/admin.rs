@@ -89,7 +89,7 @@ fn name(at: Timestamp, random: u64) -> String {
 }
 
 /// Fails unless the admin API is enabled.
-fn enabled(api: &Api) -> Result<(), ApiError> {
+pub(super) fn enabled(api: &Api) -> Result<(), ApiError> {
     if api.settings.enable_admin_api {
         Ok(())
     } else {

@@ -100,6 +100,12 @@ fn write_member(
 
 fn write_usage(fields: &mut Fields<'_>, usage: &v1::Usage) {
     fields.string("version", &usage.version);
+    if usage.is_shadow {
+        fields.boolean("shadow", true);
+    }
+    if let Some(millis) = usage.retention_millis {
+        fields.integer("retentionSeconds", millis / 1000);
+    }
     if let Some(cores) = usage.cpu_cores.filter(|cores| cores.is_finite()) {
         fields.number("cpuCores", cores);
     }

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The maximum size of a compressed body. Prometheus sends far less than a megabyte.
-const MAX_BODY_BYTES: usize = 32 << 20;
+pub(super) const MAX_BODY_BYTES: usize = 32 << 20;
 /// The maximum size of a decompressed body.
 pub(super) const MAX_DECODED_BYTES: usize = 128 << 20;
 /// The number of requests that are stored at the same time; more requests wait.
@@ -173,7 +173,7 @@ pub(super) async fn receive(
     stored.map_err(|_| WriteRejection::Cluster("the ingesters took too long"))?
 }
 
-async fn validate(
+pub(super) async fn validate(
     api: &Arc<Api>,
     memory: &Arc<RequestMemory>,
     decode: impl FnOnce(Validator<'_>, &mut Reserve<'_>) -> Result<ValidatedRequest, DecodeError>

@@ -7,9 +7,9 @@ use axum::{
 };
 
 use super::{
-    Api, admin, cardinality, cluster, exemplars, features, federate, labels, lifecycle, metadata,
-    notifications, openapi, otlp, query, relabelling, remote_read, routing, rules, search,
-    self_metrics, status, storage, targets, trace, tree, tsdb, write,
+    Api, admin, cardinality, cluster, exemplars, features, federate, import, labels, lifecycle,
+    metadata, notifications, openapi, otlp, query, relabelling, remote_read, routing, rules,
+    search, self_metrics, status, storage, targets, trace, tree, tsdb, write,
 };
 
 type Methods = (MethodFilter, &'static [&'static str]);
@@ -115,6 +115,7 @@ pub(super) fn all() -> Vec<Route> {
         route(ACTION, "/api/v1/admin/tsdb/delete_series", admin::delete_series, "Deletes samples.")
             .takes("match[]! start end").returns(""),
         route(ACTION, "/api/v1/admin/tsdb/clean_tombstones", admin::clean_tombstones, "Frees the space of deleted samples.").returns(""),
+        route(POST, "/api/v1/admin/tsdb/import", import::import, "Stores a request of remote write 2.0 as history, where the series have no samples of their own."),
         route(ACTION, "/api/v1/admin/tsdb/snapshot", admin::snapshot, "Takes a snapshot on each ingester."),
         route(GET, "/api/v1/status/buildinfo", status::build_info, "Returns the version."),
         route(GET, "/api/v1/status/cardinality", cardinality::cardinality, "Counts series and bytes by the values of a label.")

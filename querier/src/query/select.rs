@@ -10,10 +10,42 @@ use tokio::time::Instant;
 use super::{Engine, QueryError};
 use crate::{
     Strategy,
-    read::{Purpose, Request, look_ahead},
+    read::{Purpose, Request, Response, look_ahead},
 };
 
 impl Engine {
+    /// Returns the slices of `selectors`, of which there must be one at least, and the range that was read. Fails if data is unreachable.
+    pub(crate) async fn read_whole(
+        &self,
+        selectors: Vec<Vec<Matcher>>,
+        range: TimeRange,
+    ) -> Result<(Response, TimeRange), QueryError> {
+        let mut selections = Vec::from_iter(selectors.into_iter().map(|matchers| Selection {
+            matchers,
+            range,
+            windows: None,
+        }));
+        look_ahead(&mut selections, self.components.clock.now());
+        let request = Request {
+            selections: &selections,
+            aggregation: None,
+            foreign: &[],
+            strategy: Strategy::OneCopy,
+            purpose: Purpose::Query,
+            deadline: Instant::now() + self.timeout(),
+        };
+        let mut response = self.reader.read(request).await?;
+        if let Some(incomplete) = response
+            .gaps
+            .take()
+            .and_then(|gaps| gaps.of(&selections, Vec::new))
+            .filter(|one| !one.is_lost)
+        {
+            return Err(QueryError::Unavailable(incomplete.text));
+        }
+        Ok((response, selections[0].range))
+    }
+
     /// Returns what `convert` makes of each selected series. It also returns the size of that, which counts in `memory`.
     ///
     /// # Errors
@@ -25,35 +57,14 @@ impl Engine {
         memory: &Arc<RequestMemory>,
         convert: impl Fn(&Series) -> (T, usize) + Send + 'static,
     ) -> Result<Vec<T>, QueryError> {
-        let (deadline, permit) = (Instant::now() + self.timeout(), self.permit().await?);
-        let mut selections = [Selection {
-            matchers,
-            range,
-            windows: None,
-        }];
-        look_ahead(&mut selections, self.components.clock.now());
-        let request = Request {
-            selections: &selections,
-            aggregation: None,
-            foreign: &[],
-            strategy: Strategy::OneCopy,
-            purpose: Purpose::Query,
-            deadline,
-        };
-        let mut response = self.reader.read(request).await?;
-        if let Some(incomplete) = response
-            .gaps
-            .and_then(|gaps| gaps.of(&selections, Vec::new))
-            .filter(|one| !one.is_lost)
-        {
-            return Err(QueryError::Unavailable(incomplete.text));
-        }
+        let permit = self.permit().await?;
+        let (mut response, read) = self.read_whole(vec![matchers], range).await?;
         let (canceled, memory) = (Canceled::default(), Arc::clone(memory));
         let _guard = canceled.on_drop();
         let work = move || {
             let (_permit, merged, mut all) = (
                 permit,
-                Merged::new(response.data.slices.remove(0), selections[0].range),
+                Merged::new(response.data.slices.remove(0), read),
                 Vec::new(),
             );
             for part in (0..merged.size().n_parts).take_while(|_| !canceled.get()) {
@@ -63,8 +74,7 @@ impl Engine {
                     .map_err(|_| EvalError::TooMuchMemory)?;
                 merged.part(part, &mut |series| {
                     let mut series = series.clone();
-                    series.samples.retain(|sample| range.contains(sample.at));
-                    series.histograms.retain(|sample| range.contains(sample.at));
+                    series.crop(range);
                     let converted = (!series.is_empty()).then(|| convert(&series));
                     converted.map_or(Ok(()), |(item, n_bytes)| {
                         memory

@@ -8,6 +8,7 @@ import { Note } from "../parts/basics";
 import { Day } from "./Day";
 import { Find } from "./Find";
 import { Help } from "./Help";
+import { Shadow } from "./Shadow";
 
 const STARS = [[2, 9.2, 1.5], [1.9, 7.4, 0.9], [8.8, 8.2, 2.1], [13.6, 11, 1.5], [15.7, 3.5, 1.6], [19.6, 8, 1.6], [18.2, 1.7, 1.3]];
 
@@ -52,6 +53,7 @@ export function Frame({ children }: { children: ComponentChildren }) {
             Pleiades does not answer. This page may show old data.
           </Note>
         )}
+        <Shadow />
         {children}
       </main>
       <Help />

@@ -66,7 +66,11 @@ impl Holder {
                 }
                 // The lease starts when the heartbeat is sent, not when its answer arrives.
                 let sent_at = Instant::now();
-                let usage = meter.report(process(), load.disk_bytes);
+                let usage = v1::Usage {
+                    retention_millis: load.retention.map(Millis::as_millis),
+                    is_shadow: load.is_shadow,
+                    ..meter.report(process(), load.disk_bytes)
+                };
                 match self.heartbeat(disk, load, usage).await {
                     Ok(answer) if answer.has_left => {
                         info!(id = %self.identity.id, node = node.0, "left the cluster");

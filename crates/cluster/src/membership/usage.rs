@@ -27,6 +27,7 @@ impl UsageMeter {
             cpu_cores: process.and_then(|process| self.cores(process.cpu_seconds)),
             memory_bytes: process.map(|process| process.memory_bytes),
             disk_bytes,
+            ..v1::Usage::default()
         }
     }
 

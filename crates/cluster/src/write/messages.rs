@@ -8,6 +8,8 @@ use super::{Push, PushedSeries, Route};
 
 /// The approximate size at which a message ends; far below the limit of ingesters.
 const MESSAGE_BYTES: usize = 4 << 20;
+/// The same for history, of which each message becomes blocks of its own.
+const HISTORY_BYTES: usize = 12 << 20;
 /// The approximate encoded size of a sample: the time as a varint, and the value.
 const BYTES_PER_SAMPLE: usize = 15;
 /// The approximate encoded size of an exemplar.
@@ -136,7 +138,14 @@ impl Iterator for Messages<'_> {
         if !has_known && self.left.len() + self.metadata.len() == 0 && self.rest.is_none() {
             return None;
         }
-        let (push, mut room) = (self.push, MESSAGE_BYTES);
+        let (push, mut room) = (
+            self.push,
+            if self.push.is_history {
+                HISTORY_BYTES
+            } else {
+                MESSAGE_BYTES
+            },
+        );
         let by_id = (has_known && self.uses_ids).then(|| self.known_by_id(&mut room));
         let mut series = self.known_with_labels(&mut room);
         self.append_others(room, &mut series);
@@ -150,6 +159,7 @@ impl Iterator for Messages<'_> {
                 .collect(),
             backfill: self.backfill,
             may_decline: self.may_decline,
+            is_history: push.is_history,
             ..v1::WriteRequest::default()
         })
     }

@@ -35,7 +35,7 @@ pub(super) struct Arrivals(Mutex<Vec<Arrival>>);
 
 impl Arrival {
     /// Returns the record for samples with timestamps in `sampled` that arrive at `now`, or `None` if they need none.
-    fn of_push(now: Timestamp, sampled: TimeRange) -> Option<Self> {
+    pub(super) fn of_push(now: Timestamp, sampled: TimeRange) -> Option<Self> {
         let kind = FamilyKind::Rows;
         let quarters = |first, last| kind.range(first).union(kind.range(last));
         let quarter = kind.span_at(now);

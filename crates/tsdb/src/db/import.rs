@@ -70,6 +70,8 @@ struct ImportedRows {
     columns: Vec<(Labels, Column)>,
 }
 
+type FindNew<'f> = dyn Fn(GroupSlice) -> Result<ImportedRows, TsdbError> + 'f;
+
 /// Stores the rows of other replicas, and removes the corrupt blocks that they replace.
 pub(super) struct Importer<'d> {
     pub(super) store: &'d dyn Store,
@@ -108,6 +110,33 @@ impl<'d> Importer<'d> {
         arrivals: &[Arrival],
         deletion: u64,
     ) -> Result<ImportOutcome, TsdbError> {
+        self.import_with(slices, arrivals, &|slice| {
+            self.find_new_rows(slice, deletion)
+        })
+    }
+
+    /// Stores `slices` of pushed groups without looking for their samples among the stored ones.
+    pub(super) fn import_new(
+        &self,
+        slices: Vec<GroupSlice>,
+        arrivals: &[Arrival],
+    ) -> Result<ImportOutcome, TsdbError> {
+        self.import_with(slices, arrivals, &|slice| {
+            Ok(ImportedRows {
+                group: slice.group,
+                new: (0..slice.rows.len()).collect(),
+                rows: slice.rows,
+                columns: slice.series.into_iter().map(column).collect(),
+            })
+        })
+    }
+
+    fn import_with(
+        &self,
+        slices: Vec<GroupSlice>,
+        arrivals: &[Arrival],
+        find_new: &FindNew<'_>,
+    ) -> Result<ImportOutcome, TsdbError> {
         let outcome = {
             // Nothing else may add to an index, delete samples or drop days meanwhile.
             let _maintenance = self.maintenance.lock();
@@ -115,7 +144,7 @@ impl<'d> Importer<'d> {
             let first = slots.map(|row| row.slot).min();
             let pushed = slices.iter().filter(|slice| slice.group.is_pushed());
             let last_pushed = pushed.filter_map(|slice| Some(slice.rows.last()?.at)).max();
-            let outcome = self.store_slices(slices, arrivals, deletion);
+            let outcome = self.store_slices(slices, arrivals, find_new);
             if let Some(last) = last_pushed {
                 self.head.hide_until(last);
             }
@@ -135,7 +164,7 @@ impl<'d> Importer<'d> {
         &self,
         slices: Vec<GroupSlice>,
         arrivals: &[Arrival],
-        deletion: u64,
+        find_new: &FindNew<'_>,
     ) -> Result<ImportOutcome, TsdbError> {
         let DictionaryId(number) = self
             .head
@@ -151,7 +180,7 @@ impl<'d> Importer<'d> {
             outcome: ImportOutcome::default(),
         };
         for slice in slices {
-            let imported = self.find_new_rows(slice, deletion)?;
+            let imported = find_new(slice)?;
             if let Some(last) = imported.new.last().filter(|_| imported.group.is_pushed()) {
                 self.head
                     .invalidate_digest(imported.group, imported.rows[*last].slot);
@@ -426,7 +455,9 @@ mod tests {
         let db = open(&store, 0);
         db.sync().unwrap();
         Importer::new(&db.inner)
-            .store_slices(export(), &[], 0)
+            .store_slices(export(), &[], &|slice| {
+                Importer::new(&db.inner).find_new_rows(slice, 0)
+            })
             .unwrap();
         db.inner.head.dictionary_ids.lock().end_import();
         let expected = ["10: a/1=1", "20: a/1=1"];

@@ -1,9 +1,9 @@
-//! Remembers that samples were imported from files. No replica has them, whatever its coverage says.
+//! Remembers that samples were imported from files. Replicas may lack them, whatever their coverage says.
 use model::Timestamp;
 use parking_lot::Mutex;
 use store::{Batch, Store};
 
-use super::families::Families;
+use super::{families::Families, history::COPIED};
 use crate::{error::TsdbError, keys::META};
 
 const KEY: &[u8] = b"unreplicated";
@@ -24,12 +24,14 @@ pub(super) fn record(
     until: Timestamp,
 ) -> Result<(), TsdbError> {
     let mut recorded = recorded.lock();
-    if *recorded < Some(until) {
-        let mut batch = Batch::new();
-        batch.put(META, KEY, until.as_millis().to_be_bytes());
-        families.write(batch)?;
-        *recorded = Some(until);
-    }
+    let (until, mut batch) = (
+        recorded.map_or(until, |earlier| earlier.max(until)),
+        Batch::new(),
+    );
+    batch.put(META, KEY, until.as_millis().to_be_bytes());
+    batch.delete(META, COPIED);
+    families.write(batch)?;
+    *recorded = Some(until);
     Ok(())
 }
 #[cfg(test)]

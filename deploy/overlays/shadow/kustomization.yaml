@@ -1,0 +1,12 @@
+# The overlay `operator` while Prometheus still runs: no alert is sent, and history can be imported. See docs/migrate.md.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - ../operator
+patches:
+  - target: {kind: StatefulSet, name: ruler}
+    patch: |
+      - {op: add, path: /spec/template/spec/containers/0/args/-, value: --shadow}
+  - target: {kind: StatefulSet, name: querier}
+    patch: |
+      - {op: add, path: /spec/template/spec/containers/0/args/-, value: --web.enable-admin-api}

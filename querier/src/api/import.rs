@@ -1,0 +1,122 @@
+//! `POST /api/v1/admin/tsdb/import`: stores history from another system around the cluster's own samples.
+use std::sync::Arc;
+
+use axum::{body::Body, extract::State, response::Result};
+use cluster::Push;
+use foldhash::HashMap;
+use merge::{
+    Slices,
+    gaps::{REACH, keep_in_gaps},
+};
+use model::{Labels, Matcher, Series, Stamp, TimeRange, Timestamp};
+
+use super::{
+    Api, ApiError, Reply, admin, body,
+    push::{self, MAX_BODY_BYTES, MAX_DECODED_BYTES, WriteRejection},
+};
+
+/// The most series of a request, which may need a selector each.
+const MAX_SERIES: usize = 5000;
+
+pub(super) async fn import(State(api): State<Arc<Api>>, body: Body) -> Result<Reply> {
+    admin::enabled(&api)?;
+    let (engine, memory) = (&api.engine, api.engine.new_request());
+    let body = body::receive(body, MAX_BODY_BYTES, &memory)
+        .await
+        .map_err(WriteRejection::from)?;
+    let request = push::validate(&api, &memory, move |validator, reserve| {
+        validator.history(
+            &remote::decompress(&body, MAX_DECODED_BYTES, reserve)?,
+            reserve,
+        )
+    })
+    .await?;
+    let mut all = Vec::from_iter(request.push.series.into_iter().map(Series::from));
+    if all.len() > MAX_SERIES {
+        return Err(ApiError::bad_data(format!(
+            "the request has more than {MAX_SERIES} series; send smaller ones"
+        ))
+        .into());
+    }
+    let count = |all: &[Series]| all.iter().map(Series::n_samples).sum::<usize>() as i64;
+    let (offload, n_valid) = (engine.components.offload, count(&all));
+    let selection;
+    (selection, all) = offload
+        .run(move || {
+            all.iter_mut().for_each(Series::sort);
+            (surroundings(&all), all)
+        })
+        .await;
+    if let Some((selectors, range)) = selection {
+        let (stored, _) = engine
+            .read_whole(selectors, range)
+            .await
+            .map_err(ApiError::from)?;
+        all = offload
+            .run(move || {
+                let stored = stored;
+                without_own(all, &stored.data.slices)
+            })
+            .await;
+    }
+    let n_kept = count(&all);
+    let written = cluster::write(
+        &Push::history(all),
+        &engine.view.cluster,
+        &engine.components,
+    )
+    .await
+    .map_err(WriteRejection::from)?;
+    Ok(Reply::object(|fields| {
+        fields
+            .integer("samples", n_kept)
+            .integer("overlapping", n_valid - n_kept)
+            .integer("invalid", request.n_refused as i64)
+            .string("reason", &request.reason.unwrap_or_default())
+            .boolean("beyondRetention", written.n_refused > 0);
+    }))
+}
+
+/// Returns the selection of the stored samples that decide about those of `all`.
+fn surroundings(all: &[Series]) -> Option<(Vec<Vec<Matcher>>, TimeRange)> {
+    let range = all
+        .iter()
+        .filter_map(Series::range)
+        .reduce(TimeRange::union)?;
+    let selectors = Matcher::covering(all.iter().map(|series| &series.labels));
+    Some((
+        selectors,
+        TimeRange::new(range.start() - REACH, range.end() + REACH).ok()?,
+    ))
+}
+
+/// Removes the samples of times for which the cluster has recorded the series itself. Earlier imports do not count, so that a repeat gives the same.
+fn without_own(mut all: Vec<Series>, stored: &[Slices]) -> Vec<Series> {
+    let mut own: HashMap<Labels, Vec<Timestamp>> = all
+        .iter()
+        .map(|series| (series.labels.clone(), Vec::new()))
+        .collect();
+    for slice in stored.iter().flat_map(Slices::iter) {
+        for column in &slice.series {
+            let rows = column
+                .rows
+                .iter()
+                .map(|row| &slice.rows[row as usize])
+                .enumerate();
+            let rows = rows.filter(|(_, row)| row.stamp != Stamp::HISTORY);
+            if let Some(times) = own.get_mut(&column.labels) {
+                times.extend(
+                    rows.map(|(index, row)| column.times.get(index).copied().unwrap_or(row.at)),
+                );
+            }
+        }
+    }
+    for times in own.values_mut() {
+        times.sort_unstable();
+        times.dedup();
+    }
+    for series in &mut all {
+        keep_in_gaps(series, &own[&series.labels]);
+    }
+    all
+}
