@@ -43,6 +43,13 @@ pub(crate) fn with_scheme(server: &str) -> String {
 }
 
 impl ClientArgs {
+    pub(crate) fn of_file(http_config_file: Option<PathBuf>) -> Self {
+        Self {
+            http_config_file,
+            headers: Vec::new(),
+        }
+    }
+
     /// Returns the client, and a request for `path` at `server`, whose scheme may be left out.
     pub(crate) fn open(
         &self,

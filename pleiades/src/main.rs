@@ -4,15 +4,18 @@
 //! this machine (`local`), and for the tools of promtool.
 
 mod all;
+mod api;
 mod certificates;
 mod check;
 mod client;
 mod clock;
+mod compare;
 mod data_dir;
 mod debug;
 mod drain;
 mod expression;
 mod flags;
+mod import;
 mod local;
 mod memory;
 mod promqltest;
@@ -68,6 +71,10 @@ enum Command {
     /// Run a cluster of several processes on this machine, for evaluation and testing.
     #[command(subcommand)]
     Local(local::Command),
+    /// Copy the history of Prometheus, Thanos, Mimir or Cortex into a running Pleiades.
+    Import(import::Import),
+    /// Say whether Pleiades and a Prometheus that run side by side give the same results.
+    Compare(compare::Compare),
     /// Show the members of a cluster and their shares of shards, targets and series.
     Ring(ring::Ring),
     /// Add or remove ingesters of a cluster in Kubernetes, or change its replication factor. Run it in a discoverer's pod.
@@ -154,6 +161,8 @@ async fn main() -> ExitCode {
         Command::Certificates(args) => certificates::run(args).await,
         Command::Check(command) => return check::run(command).await,
         Command::Local(command) => local::run(command, &cli.telemetry).await,
+        Command::Import(args) => import::run(args).await,
+        Command::Compare(args) => return compare::run(args).await,
         Command::Ring(args) => ring::run(args).await,
         Command::Scale(args) => scale::run(args).await,
         Command::Size(args) => {

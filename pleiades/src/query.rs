@@ -2,20 +2,17 @@
 mod analyze;
 mod explain;
 mod print;
-mod time;
-
-use std::time::Duration;
+pub(crate) mod time;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use model::{Millis, format_duration};
 use serde_json::Value;
-use url::form_urlencoded::Serializer;
 
-use crate::client::ClientArgs;
-
-/// The timeout of a request. The server's own timeout for queries is shorter.
-const TIMEOUT: Duration = Duration::from_secs(3600);
+use crate::{
+    api::{self, Api},
+    client::ClientArgs,
+};
 
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -247,45 +244,29 @@ impl Form {
         value.into_iter().for_each(|value| self.add(name, value));
     }
 
-    fn encoded(&self) -> String {
-        Serializer::new(String::new())
-            .extend_pairs(&self.0)
-            .finish()
-    }
-
     async fn post(&self, client: &ClientArgs, server: &str, path: &str) -> anyhow::Result<Value> {
-        call(client, server, path, Some(self.encoded())).await
+        call(client, server, path, Some(api::form(&self.0))).await
     }
 
     async fn get(&self, client: &ClientArgs, server: &str, path: &str) -> anyhow::Result<Value> {
-        call(client, server, &format!("{path}?{}", self.encoded()), None).await
+        call(
+            client,
+            server,
+            &format!("{path}?{}", api::form(&self.0)),
+            None,
+        )
+        .await
     }
 }
 
-/// Calls the API, with POST if there is a `form`, and returns the data of the response.
+/// Calls the API, with POST if there is a `form`, and returns the data of the response. Logs its warnings.
 async fn call(
     client: &ClientArgs,
     server: &str,
     path: &str,
     form: Option<String>,
 ) -> anyhow::Result<Value> {
-    let (client, request) = client.open(server, &format!("/api/v1/{path}"), TIMEOUT)?;
-    data(&client.call(&request, form).await?.body)
-}
-
-/// Returns the `data` of a JSON response and logs its warnings.
-fn data(body: &[u8]) -> anyhow::Result<Value> {
-    let mut response: Value = serde_json::from_slice(body).with_context(|| {
-        let text = String::from_utf8_lossy(body);
-        format!(
-            "the response is not JSON of the Prometheus API: {}",
-            text.chars().take(200).collect::<String>()
-        )
-    })?;
-    if response["status"] != "success" {
-        let text = |key: &str| response[key].as_str().unwrap_or_default().to_owned();
-        bail!("{}: {}", text("errorType"), text("error"));
-    }
+    let mut response = Api::new(client, server)?.call(path, form).await?;
     for kind in ["warnings", "infos"] {
         for note in response[kind].as_array().into_iter().flatten() {
             tracing::warn!("{}", note.as_str().unwrap_or_default());

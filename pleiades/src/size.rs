@@ -16,7 +16,7 @@ const CPU_PER_SAMPLE: f64 = 1.74e-6;
 /// Resident memory for an active series.
 const MEMORY_PER_SERIES: f64 = 781.0;
 /// Size of a sample in a sealed day with its summaries, if many values have full precision. Most data takes less.
-const DISK_PER_SAMPLE: f64 = 1.45;
+pub(crate) const DISK_PER_SAMPLE: f64 = 1.45;
 /// Memory of the leading discoverer for a target with its labels.
 const MEMORY_PER_TARGET: f64 = 16_384.0;
 /// Number of series of a target, on average.

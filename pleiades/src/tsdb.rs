@@ -8,7 +8,6 @@ mod compact;
 mod days;
 mod dump;
 mod open;
-mod pages;
 mod verify;
 
 use std::path::PathBuf;

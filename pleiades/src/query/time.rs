@@ -22,7 +22,7 @@ pub(super) fn default_step(start: f64, end: f64) -> f64 {
 }
 
 /// Parses an RFC 3339 time or a Unix timestamp into Unix seconds.
-fn seconds(text: &str) -> anyhow::Result<f64> {
+pub(crate) fn seconds(text: &str) -> anyhow::Result<f64> {
     if let Ok(seconds) = text.parse() {
         return Ok(seconds);
     }

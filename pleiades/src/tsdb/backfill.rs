@@ -1,13 +1,13 @@
 //! `pleiades tsdb create-blocks-from openmetrics`: imports samples of any age into a data directory.
-use std::{collections::HashMap, fs::File, path::PathBuf};
+use std::{fs::File, path::PathBuf};
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
-use exposition::{Entry, Format, Parser};
-use model::{GroupKey, Labels, NodeId, Outcome, Sample, Stamp, quote::quote};
+use model::{Series, Stamp, quote::quote};
 use tsdb::{PushedSamples, Tsdb};
 
-use super::{open, pages::Pages};
+use super::open;
+use crate::import::text;
 
 /// Read a file in the OpenMetrics format, which may be larger than memory.
 #[derive(Debug, Args)]
@@ -44,7 +44,7 @@ impl OpenMetrics {
             n_rejected: 0,
             first_rejection: None,
         };
-        let imported = import.pages(Pages::new(input));
+        let imported = import.file(input);
         import.db.sync()?;
         import.db.compact(open::now())?;
         imported.map_err(|error| match import.n_samples - import.n_rejected {
@@ -75,95 +75,34 @@ struct Import<'a> {
 }
 
 impl Import<'_> {
-    fn pages(&mut self, mut pages: Pages<File>) -> anyhow::Result<()> {
-        while let (line_offset, Some(page)) = (pages.line_offset(), pages.next()) {
-            self.page(&page?, line_offset)?;
-        }
-        Ok(())
+    fn file(&mut self, input: File) -> anyhow::Result<()> {
+        text::read(input, |series, _| self.page(series))
     }
 
-    /// Imports one page, which follows `line_offset` lines.
-    fn page(&mut self, page: &[u8], line_offset: usize) -> anyhow::Result<()> {
-        let series = self.series(page, line_offset)?;
-        let pushed: Vec<PushedSamples<'_>> = series
-            .iter()
-            .map(|(labels, samples)| PushedSamples::floats(labels, samples))
-            .collect();
-        let samples = series.iter().flat_map(|(_, samples)| samples);
+    fn page(&mut self, mut series: Vec<Series>) -> anyhow::Result<()> {
+        for one in &mut series {
+            for (name, value) in self.labels {
+                one.labels = one.labels.with(name, value);
+            }
+        }
+        let pushed = Vec::from_iter(
+            series
+                .iter()
+                .map(|one| PushedSamples::floats(&one.labels, &one.samples)),
+        );
+        let samples = series.iter().flat_map(|one| &one.samples);
         if let Some(newest) = samples.map(|sample| sample.at).max() {
             self.db.record_unreplicated(newest.min(open::now()))?;
         }
-        let written = self.db.backfill(&pushed, &stamp)?;
-        self.n_samples += series
-            .iter()
-            .map(|(_, samples)| samples.len())
-            .sum::<usize>();
+        let written = self.db.backfill(&pushed, &|_| Stamp::HISTORY)?;
+        self.n_samples += series.iter().map(Series::n_samples).sum::<usize>();
         self.n_rejected += written.rejected.len();
         if let (None, Some(rejection)) = (&self.first_rejection, written.rejected.first()) {
-            let (labels, at) = (&series[rejection.series].0, rejection.sample.at);
+            let (labels, at) = (&series[rejection.series].labels, rejection.sample.at);
             self.first_rejection = Some(format!("{}: {labels} at {at}", rejection.reason));
         }
         self.db.maintain(open::now())?;
         Ok(())
-    }
-
-    /// Parses `page` into series with their samples.
-    fn series(
-        &self,
-        page: &[u8],
-        line_offset: usize,
-    ) -> anyhow::Result<Vec<(Labels, Vec<Sample>)>> {
-        let mut indexes: HashMap<&[u8], usize> = HashMap::new();
-        let mut all: Vec<(Labels, Vec<Sample>)> = Vec::new();
-        let mut parser = Parser::new(page, Format::OpenMetrics);
-        while let Some(entry) = parser.next() {
-            let entry = entry.map_err(|error| {
-                anyhow!(
-                    "parse: line {}: {}",
-                    line_offset + error.line,
-                    error.message
-                )
-            })?;
-            let line = || format!("line {}", line_offset + parser.line());
-            let Entry::Series(series) = entry else {
-                continue;
-            };
-            let series_idx = match indexes.get(series.text) {
-                Some(series_idx) => *series_idx,
-                None => {
-                    let mut labels = series.labels().with_context(line)?.to_builder();
-                    for (name, value) in self.labels {
-                        labels.set(name, value);
-                    }
-                    all.push((labels.build(), Vec::new()));
-                    indexes.insert(series.text, all.len() - 1);
-                    all.len() - 1
-                }
-            };
-            let (labels, samples) = &mut all[series_idx];
-            let Some(at) = series.timestamp else {
-                bail!(
-                    "{}: expected timestamp for series {labels}, got none",
-                    line()
-                );
-            };
-            samples.push(Sample {
-                at,
-                value: series.value,
-            });
-        }
-        Ok(all)
-    }
-}
-
-/// Returns the lowest stamp, so that samples that a cluster wrote win over imported ones.
-fn stamp(_: GroupKey) -> Stamp {
-    Stamp {
-        outcome: Outcome::Success,
-        epoch: 0,
-        rank: u8::MAX,
-        node: NodeId(0),
-        timestamps: model::TimestampRules::NONE,
     }
 }
 

@@ -4,6 +4,7 @@
 mod alerts;
 mod all;
 mod cluster;
+mod compare;
 mod config;
 mod crash;
 mod deletions;
@@ -11,6 +12,7 @@ mod flags;
 mod full;
 mod grafana;
 mod healing;
+mod import;
 mod interchange;
 mod killed;
 mod pushdown;

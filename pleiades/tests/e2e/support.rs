@@ -75,6 +75,15 @@ pub(crate) async fn start_all(config: &Path, data: &Path, more: &[&str]) -> (Pro
     (process, api)
 }
 
+/// Runs the binary. Returns its exit code, and all that it has printed.
+pub(crate) async fn printed(args: &[&str]) -> (i32, String) {
+    let output = pleiades(args).await;
+    (
+        output.status.code().unwrap(),
+        String::from_utf8([output.stderr, output.stdout].concat()).unwrap(),
+    )
+}
+
 /// Returns `Ok` if both are equal, otherwise a description of the difference.
 pub(crate) fn equal<T: PartialEq + Debug>(have: T, wanted: T) -> Result<(), String> {
     if have == wanted {

@@ -5,7 +5,7 @@ use tokio::process::{Child, Command};
 
 /// Starts a Prometheus with `config` that listens on `address`.
 pub(crate) fn prometheus(dir: &Path, config: &str, address: &str) -> Child {
-    fs::create_dir(dir).unwrap();
+    fs::create_dir_all(dir).unwrap();
     let path = dir.join("prometheus.yml");
     fs::write(&path, config).unwrap();
     Command::new("prometheus")
@@ -17,6 +17,7 @@ pub(crate) fn prometheus(dir: &Path, config: &str, address: &str) -> Child {
         .arg(format!("--web.listen-address={address}"))
         .args([
             "--enable-feature=native-histograms",
+            "--web.enable-admin-api",
             "--web.enable-remote-write-receiver",
         ])
         .stdin(Stdio::null())

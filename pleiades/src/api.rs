@@ -1,0 +1,114 @@
+//! A client of Prometheus' HTTP API.
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use fetch::{Client, Request};
+use model::{Labels, Timestamp};
+use serde_json::Value;
+use url::form_urlencoded::Serializer;
+
+use crate::client::ClientArgs;
+
+/// The timeout of a request. The server's own timeout for queries is shorter.
+const TIMEOUT: Duration = Duration::from_secs(3600);
+
+/// The API of one server.
+pub(crate) struct Api {
+    pub(crate) client: Client,
+    root: Request,
+}
+
+impl Api {
+    pub(crate) fn new(args: &ClientArgs, server: &str) -> anyhow::Result<Self> {
+        let (client, root) = args.open(server, "/api/v1/", TIMEOUT)?;
+        Ok(Self { client, root })
+    }
+
+    pub(crate) fn request(&self, path: &str) -> Request {
+        Request {
+            url: format!("{}{path}", self.root.url),
+            ..self.root.clone()
+        }
+    }
+
+    /// Returns the whole JSON of a successful response. Sends a POST if there is a `form`.
+    pub(crate) async fn call(&self, path: &str, form: Option<String>) -> anyhow::Result<Value> {
+        success(&self.client.call(&self.request(path), form).await?.body)
+    }
+
+    /// Returns the data at `path`.
+    pub(crate) async fn get(&self, path: &str) -> anyhow::Result<Value> {
+        let context = || {
+            format!(
+                "cannot get {}",
+                fetch::without_password(&self.request(path).url)
+            )
+        };
+        Ok(self.call(path, None).await.with_context(context)?["data"].take())
+    }
+
+    /// Returns the labels of the results of `query`.
+    pub(crate) async fn label_sets(
+        &self,
+        query: &str,
+        at: Timestamp,
+    ) -> anyhow::Result<Vec<Labels>> {
+        let answer = self
+            .call(
+                "query",
+                Some(form(&[
+                    ("query", query),
+                    ("time", &at.as_seconds().to_string()),
+                ])),
+            )
+            .await?;
+        Ok(items(&answer["data"]["result"])
+            .iter()
+            .map(|one| labels(&one["metric"]))
+            .collect())
+    }
+}
+
+pub(crate) fn form(pairs: &[(&str, impl AsRef<str>)]) -> String {
+    Serializer::new(String::new()).extend_pairs(pairs).finish()
+}
+
+/// Parses a response, and fails with its error if it has one.
+pub(crate) fn success(body: &[u8]) -> anyhow::Result<Value> {
+    let response: Value = serde_json::from_slice(body).with_context(|| {
+        let start = String::from_iter(String::from_utf8_lossy(body).chars().take(200));
+        format!("the response is not JSON of the Prometheus API: {start}")
+    })?;
+    if response["status"] != "success" {
+        bail!(
+            "{}: {}",
+            text(&response["errorType"]),
+            text(&response["error"])
+        );
+    }
+    Ok(response)
+}
+
+/// Returns the items of a list, and none of anything else.
+pub(crate) fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Returns a string, and an empty one for anything else.
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(crate) fn labels(object: &Value) -> Labels {
+    object
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(name, value)| (name, text(value)))
+        .collect()
+}
+
+/// Returns the selector of all series of a metric.
+pub(crate) fn selector(metric: &str) -> String {
+    format!("{{__name__={}}}", model::quote::quote(metric))
+}

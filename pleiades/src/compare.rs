@@ -1,0 +1,165 @@
+//! `pleiades compare`: says whether it is safe to switch from a Prometheus that runs beside Pleiades.
+//!
+//! Targets come first, then the definitions of rules, series, and queries. A difference gets the cause of an earlier one from which it follows.
+mod comparison;
+mod dashboards;
+pub(crate) mod nearest;
+mod noise;
+mod report;
+mod rules;
+mod servers;
+
+use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
+
+use anyhow::ensure;
+use model::{Matcher, Millis, parse_duration};
+use runtime::{Clock as _, SystemClock};
+
+use self::{
+    comparison::Comparison,
+    noise::N_STEPS,
+    report::{Area, Report},
+    servers::Servers,
+};
+use crate::{
+    api::{Api, items, text},
+    client::ClientArgs,
+};
+
+/// The matchers of one argument.
+type Selector = Vec<Matcher>;
+
+/// The arguments of `compare`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Compare {
+    /// A querier or `pleiades all`. Only it gets --header and --http.config.file.
+    #[arg(long)]
+    url: String,
+    /// The Prometheus.
+    #[arg(long, value_name = "URL")]
+    against: String,
+    /// Like --http.config.file, for the Prometheus.
+    #[arg(long = "against.http.config.file", value_name = "FILE")]
+    against_http: Option<PathBuf>,
+    /// A folder with Grafana's JSON files, or one of them, whose queries are compared, too. May be repeated.
+    #[arg(long, value_name = "DIR")]
+    dashboards: Vec<PathBuf>,
+    /// Leave out the targets, series, alerts and rules of this selector, such as '{job="prometheus"}'. May be repeated.
+    #[arg(long, value_name = "SELECTOR", value_parser = promql::parse_selector)]
+    ignore: Vec<Selector>,
+    /// By how many percent values may differ, beyond their own changes between two scrapes.
+    #[arg(long, default_value_t = 5.0)]
+    tolerance: f64,
+    /// Print the report as JSON.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    client: ClientArgs,
+}
+
+/// Exits as `diff` does: with 1 for differences, and with 2 for errors.
+pub(crate) async fn run(args: Compare) -> ExitCode {
+    match args.report().await {
+        Ok(report) => {
+            crate::print(&if args.json {
+                report.json()
+            } else {
+                report.text()
+            });
+            u8::from(!report.is_equal()).into()
+        }
+        Err(error) => {
+            crate::print_error(&format!("pleiades: {error:#}"));
+            2.into()
+        }
+    }
+}
+
+impl Compare {
+    async fn report(&self) -> anyhow::Result<Report> {
+        ensure!(
+            (0.0..100.0).contains(&self.tolerance),
+            "--tolerance must be at least 0, and below 100"
+        );
+        let dashboards = self
+            .dashboards
+            .iter()
+            .map(|path| dashboards::read(path))
+            .collect::<anyhow::Result<Vec<_>>>()?;
+        let apis = [
+            Api::new(
+                &ClientArgs::of_file(self.against_http.clone()),
+                &self.against,
+            )?,
+            Api::new(&self.client, &self.url)?,
+        ];
+        let (targets, groups) = (
+            servers::get(&apis, "targets?state=active").await?,
+            servers::get(&apis, "rules").await?,
+        );
+        let (targets, groups) = (
+            targets.each_ref().map(|data| items(&data["activeTargets"])),
+            groups.each_ref().map(|data| items(&data["groups"])),
+        );
+        let of_targets = targets
+            .into_iter()
+            .flatten()
+            .filter_map(|target| parse_duration(text(&target["scrapeInterval"])).ok());
+        let of_rules = groups
+            .into_iter()
+            .flatten()
+            .filter_map(|group| Some(Millis::new((group["interval"].as_f64()? * 1e3) as i64)));
+        let step = of_targets
+            .chain(of_rules)
+            .max()
+            .unwrap_or(Millis::from_seconds(60))
+            .clamp(Millis::from_seconds(1), Millis::from_seconds(300));
+        let servers = Servers {
+            apis,
+            end: SystemClock.now(),
+            step,
+            ignored: self.ignore.clone(),
+        };
+        let mut comparison = Comparison::new(&servers, self.tolerance / 100.0).await?;
+
+        comparison.targets(targets).await?;
+        let shared_rules = rules::compare(groups, &mut comparison);
+        let names = servers::get(
+            &servers.apis,
+            &format!(
+                "label/__name__/values?start={}",
+                servers.before(N_STEPS as i64).as_seconds()
+            ),
+        )
+        .await?;
+        let mut names = BTreeSet::from_iter(names.iter().flat_map(items).map(text));
+        names.retain(|name| !["up", "ALERTS", "ALERTS_FOR_STATE"].contains(name));
+        let (recorded, scraped): (Vec<&str>, Vec<&str>) = names.iter().partition(|name| {
+            shared_rules
+                .iter()
+                .any(|rule| rule.output.metric_name() == **name)
+        });
+        for name in scraped {
+            comparison.metric(Area::Series, name).await?;
+        }
+        for rule in &shared_rules {
+            if let Some(cause) = comparison
+                .query(Area::Rules, &rule.name, &rule.query)
+                .await?
+            {
+                comparison.blame(rule.output.clone(), cause);
+            }
+        }
+        for name in recorded {
+            comparison.metric(Area::Series, name).await?;
+        }
+        comparison.metric(Area::Alerts, "ALERTS").await?;
+        for dashboard in dashboards.iter().flatten() {
+            for (place, query) in dashboard.queries(&servers.apis[0], servers.end, step).await {
+                comparison.report.count(Area::Panels, 1);
+                comparison.query(Area::Panels, &place, &query).await?;
+            }
+        }
+        Ok(comparison.report)
+    }
+}

@@ -1,0 +1,356 @@
+//! Compares targets, series and the results of queries, and remembers the causes that later differences may follow from.
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::Context as _;
+use model::{INSTANCE_LABEL, JOB_LABEL, Labels, METRIC_NAME, Matcher, Millis, Steps};
+use promql::ast::{AggregateOp, Expr, Node};
+use serde_json::Value;
+
+use super::{
+    Area, Report,
+    nearest::Nearest,
+    noise::{N_LASTING, Track},
+    servers::{SIDES, Servers, Tracks},
+};
+use crate::api::{self, text};
+
+/// The metrics whose values describe the server that has recorded them.
+const OWN_METRICS: [&str; 3] = [
+    "scrape_duration_seconds",
+    "scrape_series_added",
+    "ALERTS_FOR_STATE",
+];
+/// So many differing series of each metric are remembered.
+const MAX_BLAMED: usize = 200;
+
+/// A comparison in progress.
+pub(super) struct Comparison<'s> {
+    pub(super) servers: &'s Servers,
+    pub(super) report: Report,
+    tolerance: f64,
+    ages: [Option<Millis>; 2],
+    /// The cause for each target that differs, by its job and instance.
+    targets: BTreeMap<Labels, String>,
+    /// The labels that differing series have at least, with their causes, by metric.
+    blamed: BTreeMap<String, Vec<(Labels, String)>>,
+}
+
+/// A series that only one side has.
+struct Unmatched<'t> {
+    labels: &'t Labels,
+    side: usize,
+    /// How the series differs that Pleiades has in its place, and that series.
+    counterpart: Option<(String, &'t Labels)>,
+}
+
+fn unmatched(both: &[Tracks; 2]) -> Vec<Unmatched<'_>> {
+    let [theirs, mut own] = [0, 1].map(|side| {
+        let missing = both[side].iter().filter(|(labels, track)| {
+            track.is_missing_in(&both[1 - side].get(*labels).copied().unwrap_or_default())
+        });
+        BTreeSet::from_iter(missing.map(|(labels, _)| labels))
+    });
+    let nearest = Nearest::new(own.iter().copied());
+    let mut all = Vec::from_iter(theirs.into_iter().map(|labels| Unmatched {
+        labels,
+        side: 0,
+        counterpart: nearest.difference(labels, SIDES),
+    }));
+    // Each counterpart stands for the series that is nearest to it.
+    all.sort_by_key(|one| one.counterpart.as_ref().map(|(cause, _)| cause.len()));
+    for one in &mut all {
+        one.counterpart.take_if(|(_, other)| !own.remove(other));
+    }
+    all.extend(own.into_iter().map(|labels| Unmatched {
+        labels,
+        side: 1,
+        counterpart: None,
+    }));
+    all
+}
+
+/// Returns the series whose values differ, with the last ones.
+fn differing(
+    [theirs, own]: &[Tracks; 2],
+    tolerance: f64,
+) -> impl Iterator<Item = (&Labels, [f64; 2])> {
+    theirs.iter().filter_map(move |(labels, track)| {
+        own.get(labels)
+            .filter(|other| track.differs_from(other, tolerance))
+            .map(|other| (labels, [track, other].map(Track::last)))
+    })
+}
+
+fn instance(labels: &Labels) -> Labels {
+    labels.filtered(|name| name == JOB_LABEL || name == INSTANCE_LABEL)
+}
+
+fn of_job(labels: &Labels) -> String {
+    labels
+        .get(JOB_LABEL)
+        .map(|job| format!(" of the job `{job}`"))
+        .unwrap_or_default()
+}
+
+impl<'s> Comparison<'s> {
+    pub(super) async fn new(servers: &'s Servers, tolerance: f64) -> anyhow::Result<Self> {
+        Ok(Self {
+            servers,
+            report: Report::default(),
+            tolerance,
+            ages: servers.ages().await?,
+            targets: BTreeMap::new(),
+            blamed: BTreeMap::new(),
+        })
+    }
+
+    /// Remembers that series with at least `labels` differ.
+    pub(super) fn blame(&mut self, labels: Labels, cause: String) {
+        let known = self
+            .blamed
+            .entry(labels.metric_name().to_owned())
+            .or_default();
+        if known.len() < MAX_BLAMED {
+            known.push((labels, cause));
+        }
+    }
+
+    async fn series(&mut self, area: Area, metric: &str) -> anyhow::Result<[Tracks; 2]> {
+        let [theirs, own] = self.servers.tracks(&api::selector(metric)).await;
+        let context = |side: usize| move || format!("cannot get {metric} from {}", SIDES[side]);
+        let both = [
+            theirs.with_context(context(0))?,
+            own.with_context(context(1))?,
+        ];
+        self.report.count(area, both[0].len().max(both[1].len()));
+        Ok(both)
+    }
+
+    /// Compares `up`, which shows what lasts. `listed` are the targets in the APIs.
+    pub(super) async fn targets(&mut self, listed: [&[Value]; 2]) -> anyhow::Result<()> {
+        let both = self.series(Area::Targets, "up").await?;
+        anyhow::ensure!(
+            listed.iter().all(|targets| targets.is_empty()) || self.ages != [Some(Millis::ZERO); 2],
+            "nothing is scraped yet; compare again later"
+        );
+        let mut found = Vec::new();
+        for Unmatched {
+            labels,
+            side,
+            counterpart,
+        } in unmatched(&both)
+        {
+            self.targets.extend(
+                counterpart
+                    .iter()
+                    .map(|(cause, other)| (instance(other), cause.clone())),
+            );
+            found.push((
+                labels,
+                counterpart.map_or_else(
+                    || format!("targets{} exist only in {}", of_job(labels), SIDES[side]),
+                    |(cause, _)| cause,
+                ),
+                "",
+            ));
+        }
+        for (labels, [_, own]) in differing(&both, 0.0) {
+            let (side, target) = (usize::from(own == 0.0), labels.without_metric_name());
+            let error = listed[side]
+                .iter()
+                .find(|listed| api::labels(&listed["labels"]) == target)
+                .map_or("", |listed| text(&listed["lastError"]));
+            found.push((
+                labels,
+                format!("targets{} are down only in {}", of_job(labels), SIDES[side]),
+                error,
+            ));
+        }
+        for (labels, cause, error) in found {
+            self.report.add(
+                Area::Targets,
+                &cause,
+                format!("{} {error}", labels.without_metric_name())
+                    .trim_end()
+                    .to_owned(),
+            );
+            self.targets.insert(instance(labels), cause.clone());
+            self.blame(labels.clone(), cause);
+        }
+        Ok(())
+    }
+
+    /// Compares which series of a metric exist.
+    pub(super) async fn metric(&mut self, area: Area, name: &str) -> anyhow::Result<()> {
+        let both = self.series(area, name).await?;
+        let jobs = both.each_ref().map(|all| {
+            BTreeSet::from_iter(
+                all.iter()
+                    .filter(|(_, track)| track.lasts())
+                    .map(|(labels, _)| labels.value(JOB_LABEL)),
+            )
+        });
+        for Unmatched {
+            labels,
+            side,
+            counterpart,
+        } in unmatched(&both)
+        {
+            let of_rule = self
+                .blamed
+                .get(name)
+                .into_iter()
+                .flatten()
+                .find(|(common, _)| {
+                    common
+                        .iter()
+                        .all(|(name, value)| labels.value(name) == value)
+                });
+            let earlier = of_rule
+                .map(|(_, cause)| cause)
+                .or(self.targets.get(&instance(labels)))
+                .cloned();
+            let cause = earlier
+                .or(counterpart.map(|(cause, _)| cause))
+                .unwrap_or_else(|| match labels.get("alertname") {
+                    Some(alert) if area == Area::Alerts => {
+                        format!("the alert `{alert}` is active only in {}", SIDES[side])
+                    }
+                    _ if jobs[1 - side].contains(labels.value(JOB_LABEL)) => format!(
+                        "some series{} exist only in {}",
+                        of_job(labels),
+                        SIDES[side]
+                    ),
+                    _ => format!("metrics{} exist only in {}", of_job(labels), SIDES[side]),
+                });
+            self.report.add(area, &cause, labels.to_string());
+            self.blame(labels.clone(), cause);
+        }
+        Ok(())
+    }
+
+    /// Compares the results of a query, and returns the cause if they differ.
+    pub(super) async fn query(
+        &mut self,
+        area: Area,
+        place: &str,
+        query: &str,
+    ) -> anyhow::Result<Option<String>> {
+        let expr = promql::parse_with(query, promql::Options::ALL).ok();
+        // Near ties choose other series, but hardly change the sum.
+        let is_choice = expr.as_ref().is_some_and(|expr| matches!(&expr.unparenthesized().node, Node::Aggregate(call) if matches!(call.op, AggregateOp::Topk | AggregateOp::Bottomk)));
+        let difference = match self
+            .servers
+            .tracks(&if is_choice {
+                format!("sum({query}\n)")
+            } else {
+                query.to_owned()
+            })
+            .await
+        {
+            [Err(error), _] | [_, Err(error)] if error.is::<fetch::FetchError>() => {
+                return Err(error);
+            }
+            [Err(error), Err(_)] => {
+                self.report.skipped.push(format!("{place}: {error:#}"));
+                None
+            }
+            [Err(error), _] => Some((
+                format!("queries fail only in {}", SIDES[0]),
+                format!("{error:#}"),
+            )),
+            [_, Err(error)] => Some((
+                format!("queries fail only in {}", SIDES[1]),
+                format!("{error:#}"),
+            )),
+            [Ok(theirs), Ok(own)] => self.results(expr.as_ref(), &[theirs, own]).await?,
+        };
+        Ok(difference.map(|(cause, example)| {
+            self.report.add(area, &cause, format!("{place}: {example}"));
+            cause
+        }))
+    }
+
+    /// Returns the cause and an example if the results of `expr` differ.
+    async fn results(
+        &mut self,
+        expr: Option<&Expr>,
+        both: &[Tracks; 2],
+    ) -> anyhow::Result<Option<(String, String)>> {
+        self.report.n_empty += usize::from(both.iter().all(Tracks::is_empty));
+        let first_step = self.servers.before(N_LASTING as i64);
+        let options = promql::QueryOptions {
+            lookback_delta: Millis::new(1),
+            ..promql::QueryOptions::default()
+        };
+        let plan =
+            expr.and_then(|expr| promql::plan(expr, Steps::Instant(first_step), &options).ok());
+        let selections = plan.map(|plan| plan.selections).unwrap_or_default();
+        let oldest = selections
+            .iter()
+            .map(|selection| selection.range.start())
+            .min()
+            .unwrap_or(first_step);
+        let names = |matchers: &[Matcher], metric: &str| {
+            matchers
+                .iter()
+                .filter(|matcher| matcher.name() == METRIC_NAME)
+                .all(|matcher| matcher.matches(metric))
+        };
+        let has_own_values = selections.iter().any(|selection| {
+            OWN_METRICS.iter().any(|metric| {
+                selection
+                    .matchers
+                    .contains(&Matcher::equal(METRIC_NAME, metric))
+            })
+        });
+        let (reach, step) = (self.servers.end - oldest, self.servers.step);
+        let example = if let Some(one) = unmatched(both).first() {
+            format!("{} is only in {}", one.labels, SIDES[one.side])
+        } else if let Some((labels, [a, b])) = differing(both, self.tolerance)
+            .next()
+            .filter(|_| !has_own_values)
+        {
+            format!("{labels} is {a} in {}, {b} in {}", SIDES[0], SIDES[1])
+        } else {
+            return Ok(None);
+        };
+        let inherited = selections.iter().find_map(|selection| {
+            let mut blamed = self
+                .blamed
+                .iter()
+                .filter(|(metric, _)| names(&selection.matchers, metric))
+                .flat_map(|(_, all)| all);
+            blamed.find(|(labels, _)| {
+                selection.matchers.iter().all(|matcher| {
+                    labels
+                        .get(matcher.name())
+                        .is_none_or(|value| matcher.matches(value))
+                })
+            })
+        });
+        let cause = match (inherited, self.ages) {
+            (Some((_, cause)), _) => cause.clone(),
+            // Servers that were started together still differ by their first scrapes.
+            (_, [Some(a), Some(b)])
+                if reach + step > a.min(b)
+                    && a.max(b) - a.min(b) <= step + Millis::from_seconds(10) =>
+            {
+                self.report.skipped.push(format!(
+                    "{}: it reaches back before both servers began",
+                    expr.map(Expr::to_string).unwrap_or_default()
+                ));
+                return Ok(None);
+            }
+            _ if self.servers.apis[1]
+                .label_sets("count(up)", oldest)
+                .await?
+                .is_empty() =>
+            {
+                "queries reach back before the samples of Pleiades: import the history".to_owned()
+            }
+            _ => "the same series give other results".to_owned(),
+        };
+        Ok(Some((cause, example)))
+    }
+}

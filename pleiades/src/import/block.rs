@@ -1,0 +1,175 @@
+//! Reads the selected series of one block.
+use anyhow::Context as _;
+use blocks::{Chunks, Index, IndexedSeries, Tombstones};
+use model::{GroupKey, Labels, Series, TimeRange};
+
+use super::{
+    Location, Progress, Selection,
+    catalog::{Block, title},
+};
+
+/// The external labels that tell the replicas of an HA pair apart.
+const REPLICA_LABELS: [&str; 7] = [
+    "__replica__",
+    "prometheus_replica",
+    "receive_replica",
+    "replica",
+    "rule_replica",
+    "ruler_replica",
+    "thanos_ruler_replica",
+];
+
+/// Orders series by their group, and gives those with the same labels in all blocks the same place.
+pub(super) type SeriesKey = (GroupKey, [u64; 2]);
+
+/// The index of a block, with the labels that its series will have.
+pub(super) struct BlockIndex<'a> {
+    block: &'a Block,
+    selection: &'a Selection,
+    index: Index,
+}
+
+impl<'a> BlockIndex<'a> {
+    pub(super) fn open(
+        location: &Location,
+        block: &'a Block,
+        selection: &'a Selection,
+    ) -> anyhow::Result<Self> {
+        let index =
+            Index::open(Box::new(location.open(&block.folder, "index")?)).context("index")?;
+        Ok(Self {
+            block,
+            selection,
+            index,
+        })
+    }
+
+    /// Calls `each` with the new labels and the entry of each selected series.
+    pub(super) fn scan(
+        &mut self,
+        mut each: impl FnMut(Labels, &IndexedSeries),
+    ) -> anyhow::Result<()> {
+        let mut offset = 0;
+        while let Some(entry) = self
+            .index
+            .series_from(offset)
+            .with_context(|| format!("index, after byte {offset}"))?
+        {
+            if self.selection.is_selected(&self.original(&entry)) {
+                each(self.renamed(&entry), &entry);
+            }
+            offset = entry.place.end;
+        }
+        Ok(())
+    }
+
+    fn original(&self, entry: &IndexedSeries) -> Labels {
+        entry.labels.edited(|_| true, self.block.external.iter())
+    }
+
+    fn renamed(&self, entry: &IndexedSeries) -> Labels {
+        let external = self
+            .block
+            .external
+            .iter()
+            .filter(|(name, _)| !REPLICA_LABELS.contains(name));
+        self.selection
+            .renamed(&entry.labels.edited(|_| true, external))
+    }
+}
+
+/// A block whose files are open.
+pub(super) struct OpenBlock<'a> {
+    index: BlockIndex<'a>,
+    chunks: Vec<(String, Chunks)>,
+    tombstones: Tombstones,
+    /// The selected series with their offsets in the index, sorted.
+    pub(super) series: Vec<(SeriesKey, u64)>,
+}
+
+impl<'a> OpenBlock<'a> {
+    pub(super) fn open(
+        location: &Location,
+        block: &'a Block,
+        selection: &'a Selection,
+    ) -> anyhow::Result<Self> {
+        let mut open = Self {
+            index: BlockIndex::open(location, block, selection)?,
+            chunks: Vec::new(),
+            tombstones: Tombstones::default(),
+            series: Vec::new(),
+        };
+        open.index.scan(|labels, entry| {
+            // The series of a metric stay together, so that a request has few names.
+            let (metric, [high, low]) = (
+                model::Fingerprint::of(labels.metric_name().as_bytes()).0[0],
+                labels.fingerprint().0,
+            );
+            open.series.push((
+                (
+                    GroupKey::for_pushed(&labels),
+                    [metric << 32 | high >> 32, low],
+                ),
+                entry.place.start,
+            ));
+        })?;
+        open.series.sort_unstable();
+        if block.has_tombstones {
+            open.tombstones =
+                Tombstones::read(Box::new(location.open(&block.folder, "tombstones")?))
+                    .context("tombstones")?;
+        }
+        let names = location.list(format!("{}/chunks", block.folder).trim_start_matches('/'))?;
+        let numbers = Vec::from_iter(
+            names
+                .iter()
+                .filter_map(|name| name.parse::<usize>().ok())
+                .filter(|_| !open.series.is_empty()),
+        );
+        // After a missing file, references would lead into the wrong ones.
+        for number in 1..=numbers.len() {
+            let name = format!("chunks/{number:06}");
+            let chunks = Chunks::open(Box::new(location.open(&block.folder, &name)?))
+                .with_context(|| name.clone())?;
+            open.chunks.push((name, chunks));
+        }
+        Ok(open)
+    }
+
+    /// Returns the labels that the series at `offset` has in the source, and its samples in `range`. Damaged chunks are reported and skipped.
+    pub(super) fn read(
+        &mut self,
+        offset: u64,
+        range: TimeRange,
+        progress: &Progress,
+    ) -> Option<(Labels, Series)> {
+        let block = self.index.block;
+        let report = |error: anyhow::Error| progress.damage(&title(&block.folder), &error);
+        let entry = self
+            .index
+            .index
+            .series_at(offset)
+            .context("index")
+            .map_err(report)
+            .ok()?;
+        let mut series = Series::from_samples(self.index.renamed(&entry), Vec::new());
+        for chunk in entry
+            .chunks
+            .iter()
+            .filter(|chunk| chunk.range.overlaps(range))
+        {
+            let file = self
+                .chunks
+                .get_mut(chunk.file)
+                .with_context(|| format!("chunks/{:06} is missing", chunk.file + 1));
+            let read = file.and_then(|(name, file)| {
+                file.read(*chunk, &mut series)
+                    .with_context(|| format!("{name}, in {}", entry.labels))
+            });
+            read.unwrap_or_else(report);
+        }
+        series.crop(range);
+        self.tombstones.apply(entry.id, &mut series);
+        Some((self.index.original(&entry), series))
+    }
+}

@@ -1,0 +1,183 @@
+//! Sends series to the querier, a few requests at a time.
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+
+use anyhow::{Context as _, anyhow, bail};
+use bytes::Bytes;
+use http::StatusCode;
+use indicatif::HumanCount;
+use model::{Series, TimeRange};
+use remote::{Encoder, Version};
+use serde::Deserialize;
+use tokio::{
+    task::JoinHandle,
+    time::{Instant, sleep},
+};
+
+use super::{Progress, date, wait};
+use crate::api::{self, Api};
+
+/// A request ends at this size before compression, or at this many series.
+const MAX_BYTES: usize = 8 << 20;
+const MAX_SERIES: usize = 2000;
+/// More requests at once would only wait for each other in the ingesters.
+const CONCURRENCY: usize = 2;
+/// How long a request may take, and for how long one that fails is repeated.
+const PATIENCE: Duration = Duration::from_secs(180);
+
+/// What the querier did with the samples of a request.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Outcome {
+    samples: u64,
+    overlapping: u64,
+    invalid: u64,
+    reason: String,
+    beyond_retention: bool,
+}
+
+/// The requests of an import.
+pub(super) struct Upload<'p> {
+    api: Arc<Api>,
+    progress: &'p Progress,
+    encoder: Encoder,
+    n_series: usize,
+    running: VecDeque<JoinHandle<anyhow::Result<Outcome>>>,
+    total: Outcome,
+    range: Option<TimeRange>,
+    begun: Instant,
+}
+
+impl<'p> Upload<'p> {
+    /// Fails unless the server takes imports.
+    pub(super) fn open(api: Arc<Api>, progress: &'p Progress) -> anyhow::Result<Self> {
+        let accepted = wait(send(
+            Arc::clone(&api),
+            remote::compress(&[]).into(),
+            Duration::ZERO,
+        ));
+        accepted.context("--url must be a querier of this release or `pleiades all`, with --web.enable-admin-api")?;
+        Ok(Self {
+            api,
+            progress,
+            encoder: Encoder::new(Version::V2),
+            n_series: 0,
+            running: VecDeque::new(),
+            total: Outcome::default(),
+            range: None,
+            begun: Instant::now(),
+        })
+    }
+
+    pub(super) fn add(&mut self, series: &Series) -> anyhow::Result<()> {
+        let Some(range) = series.range() else {
+            return Ok(());
+        };
+        self.range = Some(self.range.unwrap_or(range).union(range));
+        self.encoder.add_series(series);
+        self.n_series += 1;
+        if self.encoder.n_bytes() >= MAX_BYTES || self.n_series >= MAX_SERIES {
+            self.start()?;
+        }
+        Ok(())
+    }
+
+    /// Returns when all series are stored.
+    pub(super) fn flush(&mut self) -> anyhow::Result<()> {
+        if self.n_series > 0 {
+            self.start()?;
+        }
+        self.wait_until(0)
+    }
+
+    pub(super) const fn is_beyond_retention(&self) -> bool {
+        self.total.beyond_retention
+    }
+
+    fn start(&mut self) -> anyhow::Result<()> {
+        let body = self.encoder.take();
+        self.n_series = 0;
+        self.wait_until(CONCURRENCY - 1)?;
+        self.progress.set_begun();
+        self.running.push_back(tokio::spawn(send(
+            Arc::clone(&self.api),
+            body.into(),
+            PATIENCE,
+        )));
+        Ok(())
+    }
+
+    fn wait_until(&mut self, n_running: usize) -> anyhow::Result<()> {
+        while self.running.len() > n_running
+            && let Some(oldest) = self.running.pop_front()
+        {
+            let outcome = wait(oldest)??;
+            self.total.samples += outcome.samples;
+            self.total.overlapping += outcome.overlapping;
+            self.total.invalid += outcome.invalid;
+            self.total.beyond_retention |= outcome.beyond_retention;
+            if outcome.invalid > 0 {
+                self.progress
+                    .damage("invalid samples", &anyhow!(outcome.reason));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn report(&self) -> String {
+        let Some(range) = self.range else {
+            return "The source has no selected samples.".to_owned();
+        };
+        let (total, seconds) = (&self.total, self.begun.elapsed().as_secs_f64());
+        let verb = if total.beyond_retention {
+            "Sent"
+        } else {
+            "Imported"
+        };
+        let mut report = format!(
+            "{verb} {} samples from {} to {} in {seconds:.1} s.",
+            HumanCount(total.samples),
+            date(range.start()),
+            date(range.end())
+        );
+        for (n, why) in [
+            (total.overlapping, "Pleiades has its own for these times"),
+            (total.invalid, "they are invalid"),
+        ] {
+            report.extend((n > 0).then(|| format!("\nLeft out {}: {why}.", HumanCount(n))));
+        }
+        report.extend(total.beyond_retention.then_some("\nWhat is older than the retention was not stored. To keep it, raise --storage.tsdb.retention.time and import again."));
+        report
+    }
+}
+
+/// Sends `body`, and repeats that for up to `patience` while the cluster is unavailable.
+async fn send(api: Arc<Api>, body: Bytes, patience: Duration) -> anyhow::Result<Outcome> {
+    let (mut request, deadline) = (api.request("admin/tsdb/import"), Instant::now() + patience);
+    request.timeout = PATIENCE;
+    loop {
+        let error = match api
+            .client
+            .submit(&request, Version::V2.content_type(), body.clone())
+            .await
+        {
+            Ok(response) if response.status.is_success() => {
+                return Ok(Outcome::deserialize(
+                    &api::success(&response.body)?["data"],
+                )?);
+            }
+            Ok(response)
+                if response.status.is_server_error()
+                    || response.status == StatusCode::TOO_MANY_REQUESTS =>
+            {
+                response.error()
+            }
+            Ok(response) => bail!(response.error()),
+            Err(error) => error.to_string(),
+        };
+        if Instant::now() >= deadline {
+            bail!(error);
+        }
+        tracing::warn!(error, "request failed and is repeated");
+        sleep(Duration::from_secs(2)).await;
+    }
+}

@@ -1,0 +1,131 @@
+//! `pleiades compare` and the shadow mode, beside Debian's Prometheus.
+use std::{fs, time::Duration};
+
+use serde_json::{Value, json};
+
+use crate::support::{
+    Api, Pages, equal, free_address, printed, prometheus, start_all, turn, until,
+};
+
+const RULES: &str = "groups: [{name: g, rules: [{record: 'job:level', expr: sum by (job) (level)}, {alert: High, expr: 'level{job=\"same\"} > 2'}]}]";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_causes() {
+    if !testdata::has_program("prometheus") {
+        return;
+    }
+    let _turn = turn().await;
+    let (dir, pages, address) = (
+        tempfile::tempdir().unwrap(),
+        Pages::start().await,
+        free_address(),
+    );
+    let write = |name: &str, text: &str| {
+        fs::write(dir.path().join(name), text).unwrap();
+        dir.path().join(name)
+    };
+    let targets = format!("static_configs: [{{targets: ['{}']}}]", pages.address());
+    let jobs = ["same", "labeled", "missing", "down", "dropped"]
+        .map(|job| format!("- {{job_name: {job}, metrics_path: /t/3, {targets}}}\n"));
+    let config = format!(
+        "global: {{scrape_interval: 1s, evaluation_interval: 1s}}\nrule_files: [{}]\nscrape_configs:\n{}",
+        write("same.rules", RULES).display(),
+        jobs.concat()
+    );
+    write("other.rules", &RULES.replace("> 2", "> 4"));
+    let planted = config
+        .replace("same.rules", "other.rules")
+        .replace("labeled,", "labeled, relabel_configs: [{target_label: replica, replacement: a}],")
+        .replace(&jobs[2], "")
+        .replace("down,", "down, sample_limit: 1,")
+        .replace("dropped,", "dropped, metric_relabel_configs: [{source_labels: [__name__], regex: pages_total, action: drop}],");
+    let queries = [
+        "sum(rate(pages_total{job='$job'}[$__rate_interval]))",
+        "pages_total",
+        "topk(2, level)",
+    ]
+    .map(|expr| json!({"expr": expr}));
+    let variable = json!({"name": "job", "type": "query", "query": "label_values(up, job)"});
+    write("dashboard.json", &json!({"title": "d", "templating": {"list": [variable]}, "panels": [{"title": "p", "targets": queries}]}).to_string());
+
+    let (_peer, peer) = (
+        prometheus(&dir.path().join("peer"), &config, &address),
+        Api::new(&address),
+    );
+    let alerting = format!("{config}alerting: {{alertmanagers: [{{{targets}}}]}}");
+    let (_shadow, shadow) = start_all(
+        &write("shadow.yml", &alerting),
+        &dir.path().join("shadow"),
+        &["--shadow"],
+    )
+    .await;
+    let (_other, other) = start_all(
+        &write("other.yml", &planted),
+        &dir.path().join("other"),
+        &[],
+    )
+    .await;
+    for api in [&peer, &shadow, &other] {
+        until(
+            "all have run for a while",
+            Duration::from_secs(90),
+            async || {
+                equal(
+                    api.value("min(count_over_time(job:level[5m]))").await? > 10.0,
+                    true,
+                )
+            },
+        )
+        .await;
+    }
+    let compare = async |api: &Api| {
+        let (code, output) = printed(&[
+            "compare",
+            "--json",
+            "--url",
+            api.url(),
+            "--against",
+            peer.url(),
+            "--dashboards",
+            dir.path().join("dashboard.json").to_str().unwrap(),
+        ])
+        .await;
+        (code, serde_json::from_str::<Value>(&output).expect(&output))
+    };
+
+    let compared = json!({"targets": 5, "series": 40, "rules": 2, "alerts": 1, "panels": 3});
+    assert_eq!(
+        compare(&shadow).await,
+        (
+            0,
+            json!({"equal": true, "compared": compared, "empty": 0, "skipped": [], "differences": []})
+        )
+    );
+    assert_eq!(pages.alerts(), [] as [Value; 0]);
+    assert!(
+        shadow
+            .data("/api/v1/status/cluster")
+            .await
+            .unwrap()
+            .to_string()
+            .contains(r#""shadow":true"#)
+    );
+
+    let (code, report) = compare(&other).await;
+    let mut causes = Vec::from_iter(
+        report["differences"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|one| one["cause"].as_str().unwrap()),
+    );
+    causes.sort_unstable();
+    let wanted = [
+        "metrics of the job `dropped` exist only in Prometheus",
+        "targets of the job `down` are down only in Pleiades",
+        "targets of the job `missing` exist only in Prometheus",
+        "the label `replica` exists only in Pleiades",
+        "the rule `High` has another expression",
+    ];
+    assert_eq!((code, causes), (1, wanted.into()), "{report:#}");
+}

@@ -1,0 +1,332 @@
+//! History moves in from blocks that Debian's Prometheus has written, and from text.
+use std::{fs, path::Path, time::Duration};
+
+use http::Method;
+use serde_json::{Value, json};
+use tokio::process::Command;
+
+use crate::support::{
+    Api, Cluster, Pages, Process, equal, free_address, now, printed, prometheus, start_all, turn,
+    until,
+};
+
+const SOON: Duration = Duration::from_secs(90);
+
+/// Returns a file in which 20 instances have `metric` at `times`.
+fn text(metric: &str, times: impl Iterator<Item = i64> + Clone) -> String {
+    let lines = (0..20).flat_map(|i| {
+        times.clone().map(move |at| {
+            format!(
+                "{metric}{{job=\"j\",instance=\"i{i}\"}} {} {at}\n",
+                at % 50_000 * i
+            )
+        })
+    });
+    String::from_iter(lines) + "# EOF\n"
+}
+
+async fn write_blocks(text: &str, to: &Path) {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, text).unwrap();
+    let mut command = Command::new("promtool");
+    command
+        .args([
+            "tsdb",
+            "create-blocks-from",
+            "openmetrics",
+            "--max-block-duration=24h",
+        ])
+        .arg(file.path())
+        .arg(to);
+    assert!(command.output().await.unwrap().status.success());
+}
+
+async fn import(api: &Api, source: &Path, more: &[&str]) -> (i32, String) {
+    printed(
+        &[
+            &["import", "--url", api.url(), source.to_str().unwrap()],
+            more,
+        ]
+        .concat(),
+    )
+    .await
+}
+
+async fn server(dir: &Path, config: &str) -> (Process, Api) {
+    fs::write(dir.join("all.yml"), config).unwrap();
+    start_all(
+        &dir.join("all.yml"),
+        &dir.join("all"),
+        &["--web.enable-admin-api"],
+    )
+    .await
+}
+
+#[track_caller]
+fn assert_prints((code, output): (i32, String), wanted: i32, part: &str) {
+    assert!(code == wanted && output.contains(part), "{code}: {output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn imported_history_outlasts_a_kill_a_lost_disk_and_scaling_in() {
+    if !testdata::has_program("prometheus") {
+        return;
+    }
+    let _turn = turn().await;
+    let (dir, end, address) = (
+        tempfile::tempdir().unwrap(),
+        now() as i64 - 4 * 3600,
+        free_address(),
+    );
+    let (source, file) = (dir.path().join("peer/data"), dir.path().join("offline.txt"));
+    write_blocks(&text("old", (end - 180_000..end).step_by(600)), &source).await;
+    write_blocks(&text("old", (end - 6000..end).step_by(300)), &source).await;
+    let (_peer, peer) = (
+        prometheus(&dir.path().join("peer"), "", &address),
+        Api::new(&address),
+    );
+    let delete = format!(
+        "/api/v1/admin/tsdb/delete_series?match[]=old&start={}&end={}",
+        end - 90_000,
+        end - 80_000
+    );
+    until("Prometheus writes tombstones", SOON, async || {
+        equal(peer.send(Method::POST, &delete).await?.0, 204)
+    })
+    .await;
+
+    fs::write(dir.path().join("prometheus.yml"), "").unwrap();
+    let cluster = Cluster::up(
+        dir.path(),
+        &["--discoverers=1", "--querier-arg=--web.enable-admin-api"],
+    )
+    .await;
+    let api = cluster.api();
+    let assert_same = async |when: &str| {
+        for query in [
+            "old[3d]",
+            "sum(count_over_time(old[3d]))",
+            "max(resets(old[3d]))",
+        ] {
+            let [wanted, got] =
+                [&peer, &api].map(|api| async move || api.query(query, Some(end as f64)).await);
+            // An answer may have a warning for a moment, but is never wrong without one.
+            let (wanted, got) = (wanted().await.unwrap(), until(when, SOON, got).await);
+            assert!(!wanted.is_empty() && got == wanted, "{query} {when}");
+        }
+    };
+    for _ in 0..2 {
+        assert_prints(
+            import(&api, &source, &[]).await,
+            0,
+            "Imported 5,860 samples",
+        );
+        assert_same("after the import").await;
+    }
+    for id in ["ingester-0", "ingester-1", "ingester-2"] {
+        cluster.local(&["kill", id]).await.unwrap();
+        assert_same(&format!("without {id}")).await;
+        match id {
+            "ingester-0" => fs::remove_dir_all(cluster.data(id)).unwrap(),
+            "ingester-1" => {}
+            _ => {
+                fs::write(&file, text("offline", end - 10..end)).unwrap();
+                let offline = printed(&[
+                    "tsdb",
+                    "create-blocks-from",
+                    "openmetrics",
+                    file.to_str().unwrap(),
+                    cluster.data(id).to_str().unwrap(),
+                ])
+                .await;
+                assert_prints(offline, 0, "200");
+            }
+        }
+        cluster.local(&["start", id]).await.unwrap();
+        until("all copies exist", SOON, async || {
+            cluster.is_repaired().await
+        })
+        .await;
+    }
+    cluster.local(&["scale", "--ingesters=2"]).await.unwrap();
+    until("all copies exist", SOON, async || {
+        cluster.is_repaired().await
+    })
+    .await;
+    cluster.local(&["kill", "ingester-1"]).await.unwrap();
+    assert_same("on the new disk alone").await;
+    let offline = api
+        .query("sum(count_over_time(offline[1h]))", Some(end as f64))
+        .await
+        .unwrap();
+    assert_eq!(offline[0].samples[0].1, "200");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn series_continue_across_the_cut_without_a_gap_or_a_double() {
+    if !testdata::has_program("prometheus") {
+        return;
+    }
+    let _turn = turn().await;
+    let (dir, pages, address) = (
+        tempfile::tempdir().unwrap(),
+        Pages::start().await,
+        free_address(),
+    );
+    let config = pages.config(3, "1s");
+    let (_peer, peer) = (
+        prometheus(&dir.path().join("peer"), &config, &address),
+        Api::new(&address),
+    );
+    let scraped = async |api: &Api| {
+        until("all targets are scraped", SOON, async || {
+            equal(api.value("count(count_over_time(up[5m]) > 3)").await?, 3.0)
+        })
+        .await
+    };
+    scraped(&peer).await;
+    let (_own, api) = server(dir.path(), &config).await;
+    scraped(&api).await;
+    let at = Some(now() - 1.0);
+    let snapshot: Value = serde_json::from_str(
+        &peer
+            .send(Method::POST, "/api/v1/admin/tsdb/snapshot")
+            .await
+            .unwrap()
+            .1,
+    )
+    .unwrap();
+    let source = dir
+        .path()
+        .join("peer/data/snapshots")
+        .join(snapshot["data"]["name"].as_str().unwrap());
+
+    assert_prints(
+        import(&api, &source, &["--dry-run"]).await,
+        0,
+        "continue    100.0 %",
+    );
+    assert_prints(
+        import(&api, &source, &["--dry-run", "--label=zone=a"]).await,
+        0,
+        "the label `zone` exists only in the source",
+    );
+    assert_prints(
+        import(&api, &source, &[]).await,
+        0,
+        "Pleiades has its own for these times",
+    );
+    let (theirs, own) = (
+        peer.query("level[5m]", at).await.unwrap(),
+        api.query("level[5m]", at).await.unwrap(),
+    );
+    assert_eq!((theirs.len(), own.len()), (6, 6));
+    for (theirs, own) in theirs.iter().zip(&own) {
+        assert_eq!(own.samples[..3], theirs.samples[..3]);
+        assert!(
+            own.samples.len().abs_diff(theirs.samples.len()) <= 1,
+            "{own:?} {theirs:?}"
+        );
+    }
+    let counts = api.query("count(level)[5s:100ms]", at).await.unwrap();
+    assert!(
+        counts[0].samples.len() == 50 && counts[0].samples.iter().all(|(_, n)| n == "6"),
+        "{counts:?}"
+    );
+    let flags = [
+        ("config.file", "all.yml"),
+        ("storage.tsdb.path", "peer/data"),
+    ]
+    .map(|(flag, name)| format!("--{flag}={}", dir.path().join(name).display()));
+    assert_prints(
+        printed(&[
+            "all",
+            &flags[0],
+            &flags[1],
+            "--web.listen-address=127.0.0.1:0",
+        ])
+        .await,
+        1,
+        "pleiades import --url",
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bucket_gives_one_replica_with_its_gaps_filled_and_names_damaged_blocks() {
+    if !testdata::has_program("promtool") {
+        return;
+    }
+    let _turn = turn().await;
+    let (dir, start) = (
+        tempfile::tempdir().unwrap(),
+        (now() as i64 / 7200 - 3) * 7200,
+    );
+    let (_own, api) = server(dir.path(), "").await;
+    let (bucket, mut last) = (dir.path().join("bucket"), Default::default());
+    fs::create_dir(&bucket).unwrap();
+    for (replica, metric, phase, gap) in [
+        ("a", "m", 0, 20..30),
+        ("b", "m", 20, 40..45),
+        ("c", "damaged", 0, 0..0),
+    ] {
+        let times = (0..60)
+            .filter(|i| !gap.contains(i))
+            .map(|i| start + phase + 60 * i);
+        write_blocks(&text(metric, times), &dir.path().join(replica)).await;
+        let block = fs::read_dir(dir.path().join(replica))
+            .unwrap()
+            .flatten()
+            .find(|entry| entry.file_name().len() == 26)
+            .unwrap();
+        last = block.file_name();
+        let path = block.path().join("meta.json");
+        let mut meta: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+        meta["thanos"] = json!({"labels": {"cluster": "eu", "prometheus_replica": replica}});
+        fs::write(path, meta.to_string()).unwrap();
+        fs::rename(block.path(), bucket.join(&last)).unwrap();
+    }
+    fs::write(bucket.join(&last).join("index"), "no index at all").unwrap();
+    let flags = [
+        "--match={instance=~'i1.',cluster='eu'}",
+        "--drop-label=job",
+        &format!("--start={}", start + 600),
+    ];
+    assert_prints(
+        import(&api, &bucket, &flags).await,
+        1,
+        &format!("block {}: index: invalid magic number", last.display()),
+    );
+    assert_eq!(
+        api.value("count(count_over_time(m{cluster='eu',job='',prometheus_replica=''}[1d]) == 50)")
+            .await,
+        Ok(10.0)
+    );
+    assert_eq!(
+        api.value("sum(count_over_time({instance!=''}[1d]))").await,
+        Ok(500.0)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_error_in_text_names_its_line_and_what_is_stored() {
+    let _turn = turn().await;
+    let (dir, end) = (tempfile::tempdir().unwrap(), now() as i64 - 600);
+    let ((_own, api), file) = (server(dir.path(), "").await, dir.path().join("text"));
+    let whole = text(&"m".repeat(200), end - 1000..end);
+    fs::write(&file, whole.replace("# EOF", "m{ 1 1\n# EOF")).unwrap();
+    let (failed, count) = (import(&api, &file, &[]).await, async || {
+        api.value("sum(count_over_time({job='j'}[1d]))")
+            .await
+            .unwrap()
+    });
+    assert_prints(failed.clone(), 1, "line 20001:");
+    assert_prints(
+        failed,
+        1,
+        &format!("the samples up to line {} are stored", count().await),
+    );
+    let mut gzip = flate2::read::GzEncoder::new(whole.as_bytes(), flate2::Compression::fast());
+    std::io::copy(&mut gzip, &mut fs::File::create(&file).unwrap()).unwrap();
+    assert_prints(import(&api, &file, &[]).await, 0, "Imported 20,000 samples");
+    assert_eq!(count().await, 20_000.0);
+}
