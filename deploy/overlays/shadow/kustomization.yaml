@@ -7,6 +7,6 @@ patches:
   - target: {kind: StatefulSet, name: ruler}
     patch: |
       - {op: add, path: /spec/template/spec/containers/0/args/-, value: --shadow}
-  - target: {kind: StatefulSet, name: querier}
+  - target: {kind: Deployment, name: querier}
     patch: |
       - {op: add, path: /spec/template/spec/containers/0/args/-, value: --web.enable-admin-api}

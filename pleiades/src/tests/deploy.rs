@@ -20,7 +20,13 @@ fn deploy_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy")
 }
 
-const OVERLAYS: [&str; 4] = ["default", "complete", "operator", "kube-prometheus"];
+const OVERLAYS: [&str; 5] = [
+    "default",
+    "complete",
+    "operator",
+    "shadow",
+    "kube-prometheus",
+];
 
 /// Returns false if the calling test must be skipped.
 fn has_kubectl() -> bool {
