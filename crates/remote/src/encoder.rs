@@ -42,6 +42,8 @@ pub struct Encoder {
     version: Version,
     series: Vec<u8>,
     symbols: Symbols,
+    /// Sorted by name.
+    defaults: Vec<(String, String)>,
     /// Room for compressing, which would be cleared for each request if it were new.
     scratch: Vec<u8>,
 }
@@ -71,14 +73,35 @@ impl Symbols {
         number.into()
     }
 
-    fn put_labels(&mut self, dst: &mut Vec<u8>, labels: &Labels) {
+    fn put_labels(&mut self, dst: &mut Vec<u8>, labels: &Labels, defaults: &[(String, String)]) {
         dst.nested(1, |list| {
-            for (name, value) in labels.iter() {
+            for_each_pair(labels, defaults, |name, value| {
                 put_uvarint(list, self.number(name));
                 put_uvarint(list, self.number(value));
-            }
+            });
         });
     }
+}
+
+/// Passes `labels`, and the `defaults` with other names, to `put` in the order of their names.
+#[inline]
+fn for_each_pair(
+    labels: &Labels,
+    mut defaults: &[(String, String)],
+    mut put: impl FnMut(&str, &str),
+) {
+    for (name, value) in labels.iter() {
+        while let [(other, default), rest @ ..] = defaults
+            && other.bytes().le(name.bytes())
+        {
+            if other != name {
+                put(other, default);
+            }
+            defaults = rest;
+        }
+        put(name, value);
+    }
+    defaults.iter().for_each(|(name, value)| put(name, value));
 }
 
 impl Encoder {
@@ -91,7 +114,18 @@ impl Encoder {
             series: Vec::new(),
             symbols,
             scratch: Vec::new(),
+            defaults: Vec::new(),
         }
+    }
+
+    /// Gives each [entry](Self::add) those of `labels` whose names it lacks.
+    #[must_use]
+    pub fn with_defaults(mut self, labels: &Labels) -> Self {
+        self.defaults = labels
+            .iter()
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect();
+        self
     }
 
     /// Returns the size so far.
@@ -105,18 +139,20 @@ impl Encoder {
         let [series, histograms, exemplars] = if is_v1 { [1, 4, 3] } else { [5, 3, 4] };
         let start = entry.start.filter(|_| !is_v1);
         self.series.nested(series, |dst| {
-            let mut put_labels = |dst: &mut Vec<u8>, labels| {
+            let mut put_labels = |dst: &mut Vec<u8>, labels, defaults: &[_]| {
                 if is_v1 {
-                    dst.labels(labels)
+                    for_each_pair(labels, defaults, |name, value| {
+                        crate::put_label(dst, name.as_bytes(), value.as_bytes())
+                    });
                 } else {
-                    symbols.put_labels(dst, labels)
+                    symbols.put_labels(dst, labels, defaults);
                 }
             };
-            put_labels(dst, entry.labels);
+            put_labels(dst, entry.labels, &self.defaults);
             put_value(dst, histograms, entry.sample, entry.histogram, start);
             for exemplar in entry.exemplars {
                 dst.nested(exemplars, |dst| {
-                    put_labels(dst, &exemplar.labels);
+                    put_labels(dst, &exemplar.labels, &[]);
                     dst.double(2, exemplar.value);
                     dst.time(3, exemplar.at);
                 });
@@ -141,7 +177,7 @@ impl Encoder {
             Some(series.starts[series.starts.binary_search_by_key(&at, |one| one.at).ok()?].start)
         };
         self.series.nested(5, |dst| {
-            self.symbols.put_labels(dst, &series.labels);
+            self.symbols.put_labels(dst, &series.labels, &[]);
             for sample in &series.samples {
                 put_value(dst, 3, *sample, None, start(sample.at));
             }
@@ -239,4 +275,33 @@ fn compress_in(message: &[u8], scratch: &mut Vec<u8>) -> Vec<u8> {
         .compress(message, scratch)
         .expect("callers limit the size");
     scratch[..n_bytes].to_vec()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn defaults_are_sent_as_if_the_series_had_them() {
+        let (own, defaults) = (
+            Labels::from_pairs([("b", "own"), ("d", "own")]),
+            Labels::from_pairs(["a", "b", "c", "cc", "e"].map(|name| (name, "x"))),
+        );
+        let encode = |mut encoder: Encoder, labels: &Labels| {
+            encoder.add(&Entry::new(
+                labels,
+                Sample {
+                    at: Timestamp::default(),
+                    value: 1.0,
+                },
+            ));
+            encoder.finish()
+        };
+        for version in [Version::V1, Version::V2] {
+            assert_eq!(
+                encode(Encoder::new(version).with_defaults(&defaults), &own),
+                encode(Encoder::new(version), &own.with_defaults(&defaults))
+            );
+        }
+    }
 }

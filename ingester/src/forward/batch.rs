@@ -3,7 +3,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use model::Timestamp;
-use remote::{Encoder, Entry, Version};
+use remote::{Encoder, Entry};
 
 /// A request ends at this size, whatever the number of its samples.
 const MAX_BYTES: usize = 8 << 20;
@@ -31,9 +31,9 @@ pub(super) struct Batch {
 }
 
 impl BatchBuilder {
-    pub(super) fn new(version: Version) -> Self {
+    pub(super) fn new(encoder: Encoder) -> Self {
         Self {
-            encoder: Encoder::new(version),
+            encoder,
             n_entries: 0,
             batch: Batch::default(),
         }

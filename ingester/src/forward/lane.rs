@@ -144,7 +144,7 @@ pub(super) async fn run(round: &Arc<Round>) -> LaneStats {
         round: Arc::clone(round),
         unread: None,
         part: None,
-        builder: BatchBuilder::new(round.endpoint.settings.remote.message),
+        builder: BatchBuilder::new(round.endpoint.settings.encoder()),
         ready: Vec::new(),
         last_group: None,
         previous: None,

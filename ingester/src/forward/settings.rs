@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 
 use config::{Config, RemoteWrite};
 use model::{Labels, Millis, Timestamp, relabel};
-use remote::Version;
+use remote::{Encoder, Version};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// All that a sender takes from the configuration.
@@ -33,15 +33,21 @@ impl QueueSettings {
         queues
     }
 
-    /// Returns the labels under which a series is sent, or `None` if it is dropped.
+    /// Returns the encoder of requests. It adds the external labels unless relabeling must see them, which saves building each set again.
+    pub(super) fn encoder(&self) -> Encoder {
+        Encoder::new(self.remote.message).with_defaults(
+            &self
+                .external_labels
+                .filtered(|_| self.remote.relabel.is_empty()),
+        )
+    }
+
+    /// Returns the labels under which a series goes to the [encoder](Self::encoder), or `None` if it is dropped.
     pub(super) fn labels(&self, own: &Labels) -> Option<Labels> {
-        let rules = &self.remote.relabel;
-        let labels = if self.external_labels.is_empty() {
-            relabel(own, rules)
-        } else if rules.is_empty() {
-            Some(own.with_defaults(&self.external_labels))
-        } else {
-            relabel(&own.with_defaults(&self.external_labels), rules)
+        let labels = match &self.remote.relabel[..] {
+            [] => Some(own.clone()),
+            rules if self.external_labels.is_empty() => relabel(own, rules),
+            rules => relabel(&own.with_defaults(&self.external_labels), rules),
         };
         labels.filter(|labels| !labels.is_empty())
     }
