@@ -26,6 +26,17 @@ pub(super) struct ExtrapolatedRate {
     resets: EventCounts,
     /// The intervals of the window at each step, which are reused for series with the same timestamps.
     intervals: StepVec<Option<Intervals>>,
+    /// Those that were computed last. With regular scrapes, the next window has the same shape.
+    last: Option<(Shape, Intervals)>,
+}
+
+/// The milliseconds of a window before, between and after its samples, and the number of these.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Shape {
+    before: i64,
+    sampled: i64,
+    after: i64,
+    n_samples: usize,
 }
 
 /// The part of the extrapolation that depends on timestamps only. All durations are in seconds.
@@ -49,18 +60,10 @@ impl Intervals {
     /// Returns the intervals of a window with two samples or more.
     // Cold, and without a `Window` as argument: otherwise the hot path would have to write the window to memory.
     #[cold]
-    fn new(
-        kind: Extrapolation,
-        samples: &[Sample],
-        first: usize,
-        n_omitted: usize,
-        (start, end): (i64, i64),
-    ) -> Self {
-        let seconds = |from: i64, to: i64| to.saturating_sub(from) as f64 / 1000.0;
-        let first_at = samples[0].at.as_millis();
-        let last_at = samples[samples.len() - 1].at.as_millis();
-        let sampled = seconds(first_at, last_at);
-        let average_interval = sampled / (samples.len() + n_omitted - 1) as f64;
+    fn new(kind: Extrapolation, shape: Shape, width: i64) -> Self {
+        let seconds = |millis: i64| millis as f64 / 1000.0;
+        let sampled = seconds(shape.sampled);
+        let average_interval = sampled / (shape.n_samples - 1) as f64;
         // If a sample is missing before the edge, the series is assumed to start or end half an interval away.
         let threshold = average_interval * 1.1;
         let extrapolated = |distance: f64| {
@@ -71,11 +74,11 @@ impl Intervals {
             }
         };
         let intervals = Self {
-            indexes: [first, first + samples.len() - 1],
+            indexes: [0; 2],
             sampled,
-            to_start: extrapolated(seconds(start, first_at)),
-            to_end: extrapolated(seconds(last_at, end)),
-            range: seconds(start, end),
+            to_start: extrapolated(seconds(shape.before)),
+            to_end: extrapolated(seconds(shape.after)),
+            range: seconds(width),
             factor: 0.0,
         };
         Self {
@@ -119,6 +122,7 @@ impl ExtrapolatedRate {
             kind,
             resets: EventCounts::resets(),
             intervals: StepVec::default(),
+            last: None,
         }
     }
 
@@ -163,13 +167,31 @@ impl WindowFunction for ExtrapolatedRate {
             return Ok(None);
         }
         let (change, first) = (self.change(&window), window.first().value);
-        let range = (window.start, window.end);
-        let (index, n_omitted) = (window.first_index, window.n_omitted);
-        let new_intervals = || Intervals::new(self.kind, window.floats, index, n_omitted, range);
-        let intervals = self
-            .intervals
-            .entry(window.step)
-            .get_or_insert_with(new_intervals);
+        let slot = self.intervals.entry(window.step);
+        if let Some(intervals) = slot {
+            return Ok(Some(intervals.extrapolate(self.kind, first, change)));
+        }
+        let (first_at, last_at) = (window.first().at.as_millis(), window.last().at.as_millis());
+        let shape = Shape {
+            before: first_at.saturating_sub(window.start),
+            sampled: last_at.saturating_sub(first_at),
+            after: window.end.saturating_sub(last_at),
+            n_samples: window.floats.len() + window.n_omitted,
+        };
+        let (_, intervals) = match &mut self.last {
+            Some(last) if last.0 == shape => last,
+            last => last.insert((
+                shape,
+                Intervals::new(self.kind, shape, window.end.saturating_sub(window.start)),
+            )),
+        };
+        *slot = Some(Intervals {
+            indexes: [
+                window.first_index,
+                window.first_index + window.floats.len() - 1,
+            ],
+            ..*intervals
+        });
         Ok(Some(intervals.extrapolate(self.kind, first, change)))
     }
 
