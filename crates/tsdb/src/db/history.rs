@@ -1,13 +1,13 @@
 //! History from another system. It becomes blocks at once, and passes neither the head nor the index of active series.
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use foldhash::HashMap;
 use model::{
-    GroupKey, GroupSlice, Labels, Matcher, Presence, RowHeader, Series, SeriesSlice, SparseColumn,
-    Stamp, TimeRange, Timestamp,
+    GroupKey, GroupSlice, Labels, Matcher, Presence, RowHeader, Sample, Series, SeriesSlice,
+    SparseColumn, Stamp, TimeRange, Timestamp,
 };
 use store::Batch;
 
@@ -145,13 +145,16 @@ impl Tsdb {
 /// Returns sorted series as a slice with a row for each of their times.
 fn slice_of(group: GroupKey, all: &[Series]) -> GroupSlice {
     let values = Vec::from_iter(all.iter().map(Series::values));
-    let mut rows: HashMap<Timestamp, u32> = HashMap::default();
-    for sample in values.iter().flat_map(|values| values.iter()) {
-        rows.insert(sample.at, 0);
-    }
-    let mut times = Vec::from_iter(rows.keys().copied());
-    times.sort_unstable();
-    rows.extend(times.iter().copied().zip(0..));
+    let have_same_times = |a: &Cow<'_, [Sample]>, b: &Cow<'_, [Sample]>| {
+        a.iter().map(|one| one.at).eq(b.iter().map(|one| one.at))
+    };
+    let mut times = Vec::from_iter(
+        values
+            .chunk_by(have_same_times)
+            .flat_map(|same| same[0].iter().map(|sample| sample.at)),
+    );
+    times.sort();
+    times.dedup();
     let columns = all.iter().zip(&values).map(|(series, values)| {
         let index = |at| {
             values
@@ -170,9 +173,17 @@ fn slice_of(group: GroupKey, all: &[Series]) -> GroupSlice {
                 .into_iter()
                 .for_each(|index| starts.push(index, one.start));
         }
+        let mut rows = Presence::default();
+        if values.len() == times.len() {
+            rows.push_run(0..times.len() as u32);
+        } else {
+            values
+                .iter()
+                .for_each(|sample| rows.push(times.partition_point(|at| *at < sample.at) as u32));
+        }
         SeriesSlice {
             labels: series.labels.clone(),
-            rows: Presence::from_iter(values.iter().map(|sample| rows[&sample.at])),
+            rows,
             values: values.iter().map(|sample| sample.value).collect(),
             times: Vec::new(),
             histograms,
