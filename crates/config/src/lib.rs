@@ -28,6 +28,7 @@ mod protocol;
 mod relabel;
 mod remote;
 mod resolve;
+pub mod rule_tests;
 mod rules;
 mod scrape;
 mod secret;
@@ -71,7 +72,9 @@ pub use resolve::{
     AlertmanagerUrls, DescribedTarget, DroppedTarget, ResolvedTargets, TargetError,
     alertmanager_urls, describe_targets, targets,
 };
-pub use rules::{PartialResponse, Rule, RuleError, RuleGroup, RuleKind, parse_rules};
+pub use rules::{
+    PartialResponse, Rule, RuleError, RuleGroup, RuleKind, parse_rule_fragment, parse_rules,
+};
 pub use scrape::ScrapeJob;
 pub use secret::Secret;
 pub use selector::{is_dns_subdomain, is_kubernetes_name};

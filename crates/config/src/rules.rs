@@ -1,6 +1,7 @@
 //! Rule files: groups of recording and alerting rules.
 //!
 //! Source: `model/rulefmt/rulefmt.go` in Prometheus.
+mod fragment;
 #[cfg(test)]
 mod tests;
 
@@ -8,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::{METRIC_NAME, Millis, NameValidation, quote::quote};
 
+pub use self::fragment::parse_rule_fragment;
 use crate::{
     Error, ParseContext,
     decode::{Decode, Fields, StringMap},
@@ -124,6 +126,15 @@ pub(crate) fn parse(
             .chain(hint)
             .collect::<Vec<_>>()
     })?;
+    checked(file, groups, names, context)
+}
+
+fn checked(
+    file: &str,
+    groups: Vec<GroupFields>,
+    names: NameValidation,
+    context: &ParseContext<'_>,
+) -> Result<Vec<RuleGroup>, Vec<RuleError>> {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
     for group in &groups {
@@ -158,7 +169,10 @@ pub(crate) fn parse(
 }
 
 fn decode(text: &str, unknown: UnknownFields) -> Result<Vec<GroupFields>, Error> {
-    let mut root = yaml::parse_as(text, yaml::Dialect::V3)?.root;
+    decode_root(yaml::parse_as(text, yaml::Dialect::V3)?.root, unknown)
+}
+
+fn decode_root(mut root: Node, unknown: UnknownFields) -> Result<Vec<GroupFields>, Error> {
     if unknown == UnknownFields::Ignore {
         remove_unknown_fields(&mut root, &[&["groups"], GROUP, RULE]);
     }

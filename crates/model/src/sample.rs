@@ -140,6 +140,26 @@ impl Series {
         self.retain(|at| range.contains(at));
     }
 
+    /// Appends a sample, whatever its time.
+    pub fn push(&mut self, at: Timestamp, value: Value) {
+        match value {
+            Value::Float(value) => self.samples.push(Sample { at, value }),
+            Value::Histogram(histogram) => self.histograms.push(HistogramSample { at, histogram }),
+        }
+    }
+
+    /// Returns the floats, and then the histograms.
+    pub fn points(&self) -> impl Iterator<Item = (Timestamp, Value)> {
+        let natives = self
+            .histograms
+            .iter()
+            .map(|one| (one.at, Value::Histogram(Arc::clone(&one.histogram))));
+        self.samples
+            .iter()
+            .map(|one| (one.at, Value::Float(one.value)))
+            .chain(natives)
+    }
+
     /// Appends the samples of `other`, whatever their times.
     pub fn append(&mut self, other: Self) {
         self.samples.extend(other.samples);

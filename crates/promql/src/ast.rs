@@ -69,13 +69,21 @@ impl Expr {
 
     /// Returns the matchers of each selector in the expression.
     pub fn selectors(&self) -> Vec<&[model::Matcher]> {
+        self.vector_selectors()
+            .into_iter()
+            .map(|selector| &selector.matchers[..])
+            .collect()
+    }
+
+    /// Returns all selectors, also those with a range.
+    pub fn vector_selectors(&self) -> Vec<&VectorSelector> {
         match &self.node {
-            Node::VectorSelector(selector) => vec![&selector.matchers],
-            Node::MatrixSelector(matrix) => vec![&matrix.selector.matchers],
+            Node::VectorSelector(selector) => vec![selector],
+            Node::MatrixSelector(matrix) => vec![&matrix.selector],
             _ => self
                 .children()
                 .into_iter()
-                .flat_map(Self::selectors)
+                .flat_map(Self::vector_selectors)
                 .collect(),
         }
     }

@@ -33,6 +33,21 @@ pub enum QueryValue {
 }
 
 impl QueryValue {
+    /// Returns the series of the result. A scalar is one without labels, and a string has none.
+    pub fn into_series(self) -> Vec<Series> {
+        let single = |VectorSample { labels, at, value }| {
+            let mut series = Series::from_samples(labels, Vec::new());
+            series.push(at, value);
+            series
+        };
+        match self {
+            Self::Scalar(sample) => vec![Series::from_samples(Labels::empty(), vec![sample])],
+            Self::String { .. } => Vec::new(),
+            Self::Vector(samples) => samples.into_iter().map(single).collect(),
+            Self::Matrix(all) => all,
+        }
+    }
+
     /// Returns the type of the result.
     pub const fn value_type(&self) -> ValueType {
         match self {

@@ -168,11 +168,12 @@ impl Encoder {
     }
 
     /// Appends a series with all its samples.
-    ///
-    /// # Panics
-    /// If the request has version 1.
     pub fn add_series(&mut self, series: &Series) {
-        assert_eq!(self.version, Version::V2);
+        if self.version == Version::V1 {
+            return self
+                .series
+                .extend(crate::query::samples(&series.labels, series));
+        }
         let start = |at| {
             Some(series.starts[series.starts.binary_search_by_key(&at, |one| one.at).ok()?].start)
         };

@@ -97,7 +97,25 @@ pub(crate) fn key_of(group: &config::RuleGroup) -> GroupKey {
 /// # Errors
 /// [`DefinitionError`]
 pub fn groups(config: &Config, timing: AlertTiming) -> Result<Vec<Group>, DefinitionError> {
-    let (global, recordings) = (&config.global, Recordings::of(config));
+    convert(
+        &config.rule_groups,
+        config.global.evaluation_interval,
+        config.global.rule_query_offset,
+        timing,
+    )
+}
+
+/// Returns `all` with `interval` and `query_offset` where they name none.
+///
+/// # Errors
+/// [`DefinitionError`]
+pub fn convert(
+    all: &[config::RuleGroup],
+    interval: Millis,
+    query_offset: Millis,
+    timing: AlertTiming,
+) -> Result<Vec<Group>, DefinitionError> {
+    let recordings = Recordings::among(all, interval);
     let convert = |group: &config::RuleGroup| {
         let mut n_namesakes = BTreeMap::new();
         let rules = group.rules.iter();
@@ -107,15 +125,15 @@ pub fn groups(config: &Config, timing: AlertTiming) -> Result<Vec<Group>, Defini
         mark_dependents(&mut rules, &queries, &group.rules);
         Ok(Group {
             key: key_of(group),
-            interval: group.interval.unwrap_or(global.evaluation_interval),
-            query_offset: group.query_offset.unwrap_or(global.rule_query_offset),
+            interval: group.interval.unwrap_or(interval),
+            query_offset: group.query_offset.unwrap_or(query_offset),
             limit: usize::try_from(group.limit).unwrap_or(0),
             rules,
             config: group.clone(),
             timing,
         })
     };
-    config.rule_groups.iter().map(convert).collect()
+    all.iter().map(convert).collect()
 }
 
 /// Converts a rule, and returns its parsed query with it. `n_namesakes` counts the earlier rules of the group by a hash of their kind, name and labels.

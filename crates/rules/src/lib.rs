@@ -6,16 +6,20 @@
 //!                                                            ──> Sink: samples, notifications, the new state
 //! ```
 //!
-//! The crate performs no IO and reads no clock. `docs/rules.md` describes the behavior, and where it differs from Prometheus on purpose.
+//! [`replay`] and [`backtest`] do the same for past times, and [`Memory`] for unit tests. The crate performs no IO and reads no clock. `docs/rules.md` describes the behavior, and where it differs from Prometheus on purpose.
 //!
 //! Source: `rules/` in Prometheus.
 mod alert;
+pub mod backtest;
+pub mod check;
 mod dependence;
 mod edit;
 mod evaluate;
 mod expand;
 mod group;
+mod memory;
 mod recordings;
+pub mod replay;
 mod restore;
 mod results;
 mod rule;
@@ -27,7 +31,8 @@ mod waiting;
 pub use alert::{ALERT_NAME, Alert, AlertState, Alerts, Notification};
 pub use edit::{GroupState, Removal, RuleSet};
 pub use evaluate::{Environment, Evaluation, EvaluationError, Sink, evaluate};
-pub use group::{AlertTiming, DefinitionError, Group, groups};
+pub use group::{AlertTiming, DefinitionError, Group, convert, groups};
+pub use memory::Memory;
 pub use recordings::{Recording, Recordings};
 pub use rule::{Alerting, Rule};
 pub use source::{Answer, Completeness, Incomplete, QueryError, RuleSample, Source};

@@ -26,8 +26,12 @@ pub struct Recording {
 impl Recordings {
     /// Indexes the rules of `config`.
     pub fn of(config: &Config) -> Self {
+        Self::among(&config.rule_groups, config.global.evaluation_interval)
+    }
+
+    pub(crate) fn among(all: &[config::RuleGroup], interval: Millis) -> Self {
         let mut by_name = BTreeMap::<_, Vec<_>>::new();
-        let groups = config.rule_groups.iter();
+        let groups = all.iter();
         for group in groups.filter(|g| g.partial_response_strategy != Some(PartialResponse::Warn)) {
             for rule in &group.rules {
                 if let RuleKind::Record(name) = &rule.kind
@@ -36,7 +40,7 @@ impl Recordings {
                     by_name.entry(name.clone()).or_default().push(Recording {
                         expr,
                         group: key_of(group),
-                        interval: group.interval.unwrap_or(config.global.evaluation_interval),
+                        interval: group.interval.unwrap_or(interval),
                     });
                 }
             }

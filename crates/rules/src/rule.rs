@@ -66,6 +66,17 @@ impl Rule {
         self.has_name_of(other) && !self.constant_labels().any(contradicts)
     }
 
+    /// Returns true if this is a recording rule whose metric `selector` names.
+    pub fn is_named_by(&self, selector: &[Matcher]) -> bool {
+        let mut names = selector
+            .iter()
+            .filter(|matcher| matcher.name() == METRIC_NAME)
+            .peekable();
+        self.alerting.is_none()
+            && names.peek().is_some()
+            && names.all(|matcher| matcher.matches(&self.name))
+    }
+
     /// Returns the selector of the series with the name `metric` that the rule may have written.
     pub(crate) fn selector(&self, metric: &str) -> Vec<Matcher> {
         let alert = self.alerting.as_ref().map(|_| (ALERT_NAME, &*self.name));

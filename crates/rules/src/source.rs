@@ -1,7 +1,7 @@
 //! The queries that an evaluation needs.
 use std::collections::BTreeSet;
 
-use model::{Fingerprint, Labels, Matcher, Sample, TimeRange, Timestamp, Value};
+use model::{Fingerprint, Labels, Matcher, Sample, Series, TimeRange, Timestamp, Value};
 
 /// A sample that a rule writes.
 pub type RuleSample = (Labels, Timestamp, Value);
@@ -51,6 +51,19 @@ pub struct Answer {
     pub series: Vec<(Labels, Value)>,
     /// Set with [`Completeness::Described`] if data is missing.
     pub incomplete: Option<Incomplete>,
+}
+
+impl From<Vec<Series>> for Answer {
+    fn from(all: Vec<Series>) -> Self {
+        let series = all
+            .iter()
+            .filter_map(|one| Some((one.labels.clone(), one.points().next()?.1)))
+            .collect();
+        Self {
+            series,
+            ..Self::default()
+        }
+    }
 }
 
 /// The description of an answer that lacks data.

@@ -80,3 +80,15 @@ pub struct Subquery {
     /// The `offset` and `@` modifiers.
     pub time: TimeModifiers,
 }
+
+impl VectorSelector {
+    /// Returns the selector without its modifiers.
+    #[must_use]
+    pub fn plain(&self) -> Self {
+        Self {
+            time: TimeModifiers::default(),
+            edges: Edges::Plain,
+            ..self.clone()
+        }
+    }
+}

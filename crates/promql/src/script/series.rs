@@ -13,7 +13,10 @@ use crate::{
 type ParseResult<T> = Result<T, String>;
 
 /// Parses the labels and values of `line`.
-pub(super) fn read(line: &str) -> ParseResult<(Labels, Vec<SeriesValue>)> {
+///
+/// # Errors
+/// What is wrong with it.
+pub fn read(line: &str) -> ParseResult<(Labels, Vec<SeriesValue>)> {
     let (labels, rest) = labels(line)?;
     Ok((labels, values(rest)?))
 }

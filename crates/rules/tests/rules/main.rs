@@ -1,5 +1,6 @@
 //! Rules over series in memory. `docs/rules.md` maps the tests of Prometheus to these.
 mod alerts;
+mod backtests;
 mod edits;
 mod missing_data;
 mod records;
