@@ -2,6 +2,8 @@
 //!
 //! Source: Prometheus, `web/api/v1/api.go`.
 mod admin;
+mod backfill;
+mod backtest;
 mod body;
 mod cardinality;
 mod cluster;
@@ -23,10 +25,12 @@ mod push;
 mod query;
 mod relabelling;
 mod remote_read;
+mod replay;
 mod reply;
 mod result;
 mod routes;
 mod routing;
+mod rule_check;
 mod rulers;
 mod rules;
 mod search;
@@ -56,6 +60,7 @@ pub(crate) use error::ApiError;
 pub(crate) use notifications::Notifications;
 pub(crate) use params::Params;
 pub(crate) use push::Receiver;
+pub(crate) use replay::Replays;
 pub(crate) use reply::{Answered, Reply};
 
 use crate::{Settings, query::Engine};
@@ -74,6 +79,7 @@ pub(crate) struct Api {
     pub(crate) started: Timestamp,
     /// One for each remote read that may run.
     pub(crate) remote_reads: Arc<Semaphore>,
+    pub(crate) replays: Replays,
     pub(crate) notifications: Notifications,
     /// Stops the process.
     pub(crate) shutdown: CancellationToken,

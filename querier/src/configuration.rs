@@ -32,8 +32,10 @@ pub(crate) struct Configuration {
     pub(crate) external_labels: Labels,
     /// The servers of `remote_read`.
     pub(crate) sources: Arc<[Source]>,
-    /// Whether there are rules.
-    pub(crate) has_rules: bool,
+    /// The rules.
+    pub(crate) rule_groups: Vec<config::RuleGroup>,
+    /// Their default `query_offset`.
+    pub(crate) rule_query_offset: Millis,
     /// Whether this process could parse it.
     pub(crate) is_valid: bool,
 }
@@ -51,7 +53,8 @@ impl Default for Configuration {
             query_log_file: String::new(),
             external_labels: Labels::empty(),
             sources: Arc::default(),
-            has_rules: false,
+            rule_groups: Vec::new(),
+            rule_query_offset: Millis::ZERO,
             is_valid: true,
         }
     }
@@ -74,7 +77,8 @@ impl Configuration {
                 sources: Source::all(&config, components),
                 job_texts: config.redacted_jobs(&bundle),
                 query_log_file: config.global.query_log_file.clone(),
-                has_rules: !config.rule_groups.is_empty(),
+                rule_groups: config.rule_groups,
+                rule_query_offset: config.global.rule_query_offset,
                 evaluation_interval: config.global.evaluation_interval,
                 relabeling: config
                     .jobs

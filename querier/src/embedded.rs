@@ -80,6 +80,7 @@ impl Embedded {
             per_step_stats: false,
             is_explained: false,
             strategy: crate::Strategy::default(),
+            overlay: None,
             may_use_cache: false,
             is_ordered: true,
             completeness: Completeness::Required,

@@ -25,6 +25,7 @@ impl Querier for Service {
             per_step_stats: false,
             is_explained: false,
             strategy: crate::Strategy::default(),
+            overlay: None,
             may_use_cache: false,
             is_ordered: false,
             completeness: match (request.complete, request.describe_incomplete) {

@@ -120,6 +120,7 @@ pub fn run(
             .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
         let api = Arc::new(Api {
             notifications: Notifications::start(&mut tasks, &engine, settings.limits.subscribers),
+            replays: api::Replays::default(),
             remote_reads: Arc::new(Semaphore::new(match settings.limits.concurrent_reads {
                 0 => Semaphore::MAX_PERMITS,
                 n => n,

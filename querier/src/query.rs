@@ -7,6 +7,7 @@
 mod cached;
 pub(crate) mod evaluate;
 mod execution;
+pub(crate) mod history;
 pub(crate) mod log;
 mod select;
 
@@ -56,6 +57,8 @@ pub(crate) struct Query {
     pub(crate) may_use_cache: bool,
     /// Whether the order of the result matters.
     pub(crate) is_ordered: bool,
+    /// The series that a replay of rules has recorded.
+    pub(crate) overlay: Option<rules::replay::Overlay>,
     /// Whether missing data is an error.
     pub(crate) completeness: Completeness,
 }

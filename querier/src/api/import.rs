@@ -8,7 +8,7 @@ use merge::{
     Slices,
     gaps::{REACH, keep_in_gaps},
 };
-use model::{Labels, Matcher, Series, Stamp, TimeRange, Timestamp};
+use model::{Labels, Matcher, RowHeader, Series, Stamp, TimeRange, Timestamp};
 
 use super::{
     Api, ApiError, Reply, admin, body,
@@ -78,7 +78,7 @@ pub(super) async fn import(State(api): State<Arc<Api>>, body: Body) -> Result<Re
 }
 
 /// Returns the selection of the stored samples that decide about those of `all`.
-fn surroundings(all: &[Series]) -> Option<(Vec<Vec<Matcher>>, TimeRange)> {
+pub(super) fn surroundings(all: &[Series]) -> Option<(Vec<Vec<Matcher>>, TimeRange)> {
     let range = all
         .iter()
         .filter_map(Series::range)
@@ -92,6 +92,19 @@ fn surroundings(all: &[Series]) -> Option<(Vec<Vec<Matcher>>, TimeRange)> {
 
 /// Removes the samples of times for which the cluster has recorded the series itself. Earlier imports do not count, so that a repeat gives the same.
 fn without_own(mut all: Vec<Series>, stored: &[Slices]) -> Vec<Series> {
+    let own = stored_times(&all, stored, |row| row.stamp != Stamp::HISTORY);
+    for series in &mut all {
+        keep_in_gaps(series, &own[&series.labels]);
+    }
+    all
+}
+
+/// Returns the ascending times that each of `all` has in the `stored` rows that count.
+pub(super) fn stored_times(
+    all: &[Series],
+    stored: &[Slices],
+    counts: impl Fn(&RowHeader) -> bool,
+) -> HashMap<Labels, Vec<Timestamp>> {
     let mut own: HashMap<Labels, Vec<Timestamp>> = all
         .iter()
         .map(|series| (series.labels.clone(), Vec::new()))
@@ -103,7 +116,7 @@ fn without_own(mut all: Vec<Series>, stored: &[Slices]) -> Vec<Series> {
                 .iter()
                 .map(|row| &slice.rows[row as usize])
                 .enumerate();
-            let rows = rows.filter(|(_, row)| row.stamp != Stamp::HISTORY);
+            let rows = rows.filter(|(_, row)| counts(row));
             if let Some(times) = own.get_mut(&column.labels) {
                 times.extend(
                     rows.map(|(index, row)| column.times.get(index).copied().unwrap_or(row.at)),
@@ -115,8 +128,5 @@ fn without_own(mut all: Vec<Series>, stored: &[Slices]) -> Vec<Series> {
         times.sort_unstable();
         times.dedup();
     }
-    for series in &mut all {
-        keep_in_gaps(series, &own[&series.labels]);
-    }
-    all
+    own
 }

@@ -66,6 +66,7 @@ async fn answer(api: &Api, params: &Params, steps: Steps, limit: Option<usize>) 
     let query = Query {
         strategy,
         // These parameters are about the evaluation, so there must be one.
+        overlay: None,
         may_use_cache: ["stats", "explain", "strategy"]
             .iter()
             .all(|name| params.get(name).is_empty()),

@@ -7,9 +7,10 @@ use axum::{
 };
 
 use super::{
-    Api, admin, cardinality, cluster, exemplars, features, federate, import, labels, lifecycle,
-    metadata, notifications, openapi, otlp, query, relabelling, remote_read, routing, rules,
-    search, self_metrics, status, storage, targets, trace, tree, tsdb, write,
+    Api, admin, backfill, backtest, cardinality, cluster, exemplars, features, federate, import,
+    labels, lifecycle, metadata, notifications, openapi, otlp, query, relabelling, remote_read,
+    routing, rule_check, rules, search, self_metrics, status, storage, targets, trace, tree, tsdb,
+    write,
 };
 
 type Methods = (MethodFilter, &'static [&'static str]);
@@ -106,6 +107,9 @@ pub(super) fn all() -> Vec<Route> {
             .takes("metric limit limit_per_metric"),
         route(GET, "/api/v1/rules", rules::rules, "Lists rules and their states.")
             .takes("type rule_name[] rule_group[] file[] match[] exclude_alerts group_limit group_next_token"),
+        route(FORM, "/api/v1/rules/backtest", backtest::backtest, "Says when alerting rules would have fired.")
+            .takes("rules[] file[] group start! end index threshold[] for[] limit progress"),
+        route(FORM, "/api/v1/rules/check", rule_check::check, "Lists the selectors and joins of rules that match nothing.").takes("rules[] file[] ignore_unknown_fields progress"),
         route(GET, "/api/v1/alerts", rules::alerts, "Lists the active alerts."),
         route(GET, "/api/v1/alerts/routing", routing::routing, "Lists the receivers and silences of alerts."),
         route(GET, "/api/v1/alertmanagers", rules::alertmanagers, "Lists the Alertmanagers."),
@@ -115,6 +119,7 @@ pub(super) fn all() -> Vec<Route> {
         route(ACTION, "/api/v1/admin/tsdb/delete_series", admin::delete_series, "Deletes samples.")
             .takes("match[]! start end").returns(""),
         route(ACTION, "/api/v1/admin/tsdb/clean_tombstones", admin::clean_tombstones, "Frees the space of deleted samples.").returns(""),
+        route(POST, "/api/v1/admin/tsdb/backfill", backfill::backfill, "Stores what recording rules would have recorded.").takes("rules[] file[] start! end progress"),
         route(POST, "/api/v1/admin/tsdb/import", import::import, "Stores a request of remote write 2.0 as history, where the series have no samples of their own."),
         route(ACTION, "/api/v1/admin/tsdb/snapshot", admin::snapshot, "Takes a snapshot on each ingester."),
         route(GET, "/api/v1/status/buildinfo", status::build_info, "Returns the version."),

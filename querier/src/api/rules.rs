@@ -45,7 +45,7 @@ async fn groups(api: &Api) -> Result<Groups, ApiError> {
     match latest {
         // That ruler has all groups, and takes over those of a ruler that it cannot reach.
         Some(1..) => warnings.clear(),
-        None if warnings.is_empty() && api.engine.configuration().has_rules => {
+        None if warnings.is_empty() && !api.engine.configuration().rule_groups.is_empty() => {
             warnings.push("no rules are evaluated, since the cluster has no ruler".to_owned());
         }
         _ => {}

@@ -7,6 +7,7 @@ use promql::{
     partial::Partial,
     source::{SelectionSize, SeriesVisitor, Source},
 };
+use rules::replay::{Overlaid, Overlay};
 use runtime::{AllocationCounter, Canceled, RequestMemory};
 use tokio::time::Instant;
 
@@ -46,6 +47,7 @@ pub(super) fn is_small(text: &str, plan: &Plan, data: &Data) -> bool {
 pub(crate) fn evaluate(
     plan: &Plan,
     Data { slices, partials }: Data,
+    overlay: Option<&Overlay>,
     canceled: &Canceled,
     memory: &RequestMemory,
 ) -> Result<Evaluation, EvalError> {
@@ -72,7 +74,12 @@ pub(crate) fn evaluate(
     let begun = Instant::now();
     let clock = || begun.elapsed();
     let clock: Option<&promql::Clock<'_>> = (!plan.parts.is_empty()).then_some(&clock);
-    promql::evaluate_with(plan, &fetched, &check, clock)
+    match overlay {
+        Some(overlay) => {
+            promql::evaluate_with(plan, &Overlaid::new(&fetched, overlay, plan), &check, clock)
+        }
+        None => promql::evaluate_with(plan, &fetched, &check, clock),
+    }
 }
 
 /// The merged data, which is expanded series by series during the evaluation.

@@ -3,6 +3,7 @@ use std::{sync::Arc, time::Duration};
 
 use cluster::Aggregation;
 use promql::{EvalError, Evaluation, Plan, source::Selection};
+use rules::replay::Overlay;
 use runtime::{Canceled, RequestMemory};
 use tokio::{
     sync::OwnedSemaphorePermit,
@@ -56,6 +57,13 @@ impl Execution<'_> {
         }
     }
 
+    fn overlay(&self, plan: &Plan) -> Option<&Overlay> {
+        self.query
+            .overlay
+            .as_ref()
+            .filter(|overlay| overlay.affects(plan))
+    }
+
     async fn attempt(
         &self,
         plan: &Arc<Plan>,
@@ -65,7 +73,7 @@ impl Execution<'_> {
         let query = self.query;
         let request = Request {
             selections: &plan.selections,
-            aggregation: Some(Aggregation {
+            aggregation: self.overlay(plan).is_none().then(|| Aggregation {
                 text: query.text.as_str().into(),
                 plan: Arc::clone(plan),
             }),
@@ -155,7 +163,8 @@ impl Execution<'_> {
     ) -> Result<Evaluation, QueryError> {
         let canceled = Canceled::default();
         let _guard = canceled.on_drop();
-        let is_small = is_small(&self.query.text, plan, &data);
+        let overlay = self.overlay(plan).cloned();
+        let is_small = overlay.is_none() && is_small(&self.query.text, plan, &data);
         let (plan, memory, permit) = (
             Arc::clone(plan),
             Arc::clone(memory),
@@ -168,7 +177,7 @@ impl Execution<'_> {
             .unless(is_small)
             .run(move || {
                 let _permit = permit;
-                evaluate(&plan, data, &canceled, &memory)
+                evaluate(&plan, data, overlay.as_ref(), &canceled, &memory)
             });
         let evaluation = timeout_at(self.deadline, work).await;
         Ok(evaluation.map_err(|_| QueryError::Timeout(EVALUATION))??)

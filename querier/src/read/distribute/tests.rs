@@ -80,6 +80,7 @@ fn result(plan: &Plan, data: Data) -> Result<Evaluation, EvalError> {
     evaluate(
         plan,
         data,
+        None,
         &Canceled::default(),
         &MemoryLimits::new(None, 1 << 40).new_request(),
     )

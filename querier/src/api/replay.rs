@@ -1,0 +1,188 @@
+//! What the calls share that take rules through history: their parameters, their thread, and the response with progress.
+use std::{path::Path, sync::Arc, time::Duration};
+
+use axum::{
+    body::Body,
+    http::header,
+    response::{IntoResponse as _, Response},
+};
+use config::RuleGroup;
+use futures::{StreamExt as _, stream};
+use model::TimeRange;
+use rules::{
+    AlertTiming, Group,
+    replay::{Member, Note},
+};
+use tokio::{
+    sync::{Semaphore, watch},
+    time::timeout,
+};
+
+use super::{Answered, Api, ApiError, Params, rule_check::LastCheck};
+use crate::{
+    json::Fields,
+    query::{QueryError, history::StoredHistory},
+};
+
+/// Further calls wait.
+const CONCURRENCY: usize = 4;
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The state of these calls.
+pub(crate) struct Replays {
+    places: Arc<Semaphore>,
+    pub(super) last_check: LastCheck,
+}
+
+impl Default for Replays {
+    fn default() -> Self {
+        Self {
+            places: Arc::new(Semaphore::new(CONCURRENCY)),
+            last_check: LastCheck::default(),
+        }
+    }
+}
+
+/// Runs `work` on a thread until its client is gone. With `progress=true`, lines such as `{"progress":0.25}` precede the answer.
+pub(super) async fn respond(
+    api: Arc<Api>,
+    params: Params,
+    work: fn(&Api, &Params, StoredHistory) -> Answered,
+) -> Response {
+    let (has_progress, (sender, progress)) =
+        (params.get("progress") == "true", watch::channel(0.0));
+    let answer = Box::pin(async move {
+        let Ok(place) = timeout(
+            api.engine.timeout(),
+            Arc::clone(&api.replays.places).acquire_owned(),
+        )
+        .await
+        else {
+            return ApiError::from(QueryError::Timeout("query queue")).into_response();
+        };
+        let offload = api.engine.components.offload;
+        let answer = offload.run(move || {
+            let _place = place;
+            work(
+                &api,
+                &params,
+                StoredHistory::new(api.engine.clone(), sender),
+            )
+        });
+        answer.await.into_response()
+    });
+    if !has_progress {
+        return answer.await;
+    }
+    let parts = stream::unfold(Some((answer, progress)), async |state| {
+        let (mut answer, progress) = state?;
+        Some(match timeout(PROGRESS_INTERVAL, &mut answer).await {
+            Ok(response) => (response.into_body(), None),
+            Err(_) => {
+                let line = format!("{{\"progress\":{:.3}}}\n", *progress.borrow());
+                (Body::from(line), Some((answer, progress)))
+            }
+        })
+    });
+    (
+        // Compression would hold the lines back.
+        [
+            (header::CONTENT_TYPE, "application/x-ndjson"),
+            (header::CONTENT_ENCODING, "identity"),
+        ],
+        Body::from_stream(parts.flat_map(Body::into_data_stream).fuse()),
+    )
+        .into_response()
+}
+
+/// Returns the groups of `rules[]`, or else the loaded ones. A group with the name of a loaded one is evaluated at its times.
+pub(super) fn groups(api: &Api, params: &Params) -> Result<Vec<Group>, ApiError> {
+    let (configuration, context) = (
+        api.engine.configuration(),
+        cluster::parse_context(api.settings.query.language),
+    );
+    let (mut files, mut all) = (params.all("file[]"), Vec::new());
+    let name = Some(params.get("group")).filter(|name| !name.is_empty());
+    for text in params.all("rules[]") {
+        let file = files.next().unwrap_or_default();
+        let parsed = config::parse_rule_fragment(
+            file,
+            name.unwrap_or("rules"),
+            text,
+            params.get("ignore_unknown_fields") == "true",
+            &context,
+        );
+        let describe = |error| {
+            format!("{file}: {error}")
+                .trim_start_matches(": ")
+                .to_owned()
+        };
+        all.extend(parsed.map_err(|errors| {
+            ApiError::bad_data(Vec::from_iter(errors.into_iter().take(10).map(describe)).join("\n"))
+        })?);
+    }
+    if params.all("rules[]").next().is_none() {
+        all.clone_from(&configuration.rule_groups);
+    }
+    let as_loaded = |group: &RuleGroup| {
+        let namesakes = configuration
+            .rule_groups
+            .iter()
+            .filter(|loaded| loaded.name == group.name);
+        let loaded = namesakes.max_by_key(|loaded| {
+            (
+                loaded.file == group.file,
+                Path::new(&loaded.file).file_name() == Path::new(&group.file).file_name(),
+            )
+        });
+        let settings = loaded
+            .filter(|loaded| name == Some(&loaded.name))
+            .unwrap_or(group);
+        RuleGroup {
+            file: loaded.map(|loaded| loaded.file.clone()).unwrap_or_default(),
+            rules: group.rules.clone(),
+            ..settings.clone()
+        }
+    };
+    let converted = rules::convert(
+        &Vec::from_iter(all.iter().map(as_loaded)),
+        configuration.evaluation_interval,
+        configuration.rule_query_offset,
+        AlertTiming::default(),
+    );
+    let converted = converted.map_err(|error| ApiError::bad_data(error.to_string()))?;
+    Ok(converted
+        .into_iter()
+        .zip(all)
+        .map(|(group, config)| Group { config, ..group })
+        .collect())
+}
+
+/// Returns the time from `start` to `end`, and at most until now.
+pub(super) fn range(api: &Api, params: &Params) -> Result<TimeRange, ApiError> {
+    let now = api.engine.components.clock.now();
+    let (start, end) = (params.time("start")?, params.time_or("end", now)?);
+    let range = TimeRange::new(start.min(now), end.min(now))
+        .ok()
+        .filter(|_| start <= end && start.as_millis() >= 0);
+    range.ok_or_else(|| ApiError::bad_parameter("start", "it must lie between 1970 and the end"))
+}
+
+pub(super) fn write_rule(fields: &mut Fields<'_>, Member { group, rule, .. }: Member<'_>) {
+    fields
+        .string("name", &rule.name)
+        .string("group", &group.config.name)
+        .string("file", &group.config.file)
+        .string("query", &rule.expr);
+}
+
+pub(super) fn write_range(fields: &mut Fields<'_>, range: TimeRange) {
+    fields.key("start").time(range.start());
+    fields.key("end").time(range.end());
+}
+
+pub(super) fn write_notes(fields: &mut Fields<'_>, notes: &[Note]) {
+    fields.objects("missing", notes, |fields, note| {
+        write_range(fields.string("reason", &note.reason), note.range)
+    });
+}

@@ -1,0 +1,103 @@
+//! `/rules/check`: the selectors and joins that keep rules from having results.
+use std::sync::Arc;
+
+use axum::{extract::State, response::Response};
+use cluster::IngesterClient;
+use model::{Matcher, Millis, SeriesQuery, TimeRange, Timestamp};
+use parking_lot::Mutex;
+use rules::{
+    check::Checker,
+    replay::{History as _, Member, ReplayError},
+};
+
+use super::{Answered, Api, ApiError, Params, Reply, labels, query::TRUNCATED, replay};
+use crate::{
+    json::Json,
+    query::{Completeness, history::StoredHistory},
+    union::Union,
+};
+
+const WEEK: Millis = Millis::from_seconds(7 * 86_400);
+/// The result for the loaded rules is kept for this time, and for a tenth of their age while they are new.
+const MAX_AGE: Millis = Millis::from_seconds(600);
+
+/// The last result for the loaded rules, with its time.
+pub(super) type LastCheck = Mutex<Option<(Timestamp, String)>>;
+
+pub(super) async fn check(State(api): State<Arc<Api>>, params: Params) -> Response {
+    replay::respond(api, params, run).await
+}
+
+fn run(api: &Api, params: &Params, mut history: StoredHistory) -> Answered {
+    history.completeness = Completeness::Required;
+    let mut last = params
+        .all("rules[]")
+        .next()
+        .is_none()
+        .then(|| api.replays.last_check.lock());
+    let (now, loaded) = (history.now(), api.engine.configuration().applied_at);
+    let is_fresh =
+        |at: Timestamp| now - at < Millis::new((at - loaded).as_millis() / 10).min(MAX_AGE);
+    let (at, text) = match last
+        .as_mut()
+        .and_then(|last| last.take())
+        .filter(|(at, _)| is_fresh(*at))
+    {
+        Some(known) => known,
+        None => (now, problems(api, params, &history)?),
+    };
+    let reply = Reply::of(|json| json.raw(&text));
+    if let Some(last) = &mut last {
+        **last = Some((at, text));
+    }
+    Ok(reply)
+}
+
+fn problems(api: &Api, params: &Params, history: &StoredHistory) -> Result<String, ApiError> {
+    let (groups, range) = (
+        replay::groups(api, params)?,
+        TimeRange::at(history.now()).union(TimeRange::at(history.now() - WEEK)),
+    );
+    let labels = |name: Option<&str>, selector: &[Matcher], limit: usize| {
+        let query = SeriesQuery {
+            selectors: Vec::from_iter((!selector.is_empty()).then(|| selector.to_vec())),
+            range,
+            limit: Some(limit),
+        };
+        let read = |ingester: IngesterClient, query, union: Arc<Union<String>>| {
+            ingester.labels(name.map(str::to_owned), query, move |batch| {
+                union.add(batch)
+            })
+        };
+        let found = history.wait(labels::collect(api, query, read, &api.engine.new_request()))?;
+        let (all, warnings) = found.map_err(|error| ReplayError::Stopped(error.message))?;
+        match warnings.into_iter().find(|warning| warning != TRUNCATED) {
+            Some(missing) if all.is_empty() => Err(ReplayError::Stopped(missing)),
+            _ => Ok(all),
+        }
+    };
+    let members = Member::all(&groups);
+    let mut checker = Checker::new(history, &labels, &members);
+    let checked = history
+        .each(members.clone())
+        .map(|member| Ok((member, checker.problems(member.rule)?)));
+    let checked = checked
+        .collect::<Result<Vec<_>, ReplayError>>()
+        .and_then(|all| history.check(0).map(|()| all));
+    let found = checked
+        .map_err(|error| ApiError::unavailable(error.to_string()))?
+        .into_iter()
+        .filter(|(_, problems)| !problems.is_empty());
+    Ok(Json::of(|json| {
+        json.object(|fields| {
+            fields.integer("checked", members.len() as i64).objects(
+                "rules",
+                found,
+                |fields, (member, problems)| {
+                    replay::write_rule(fields, member);
+                    fields.key("problems").strings(problems);
+                },
+            );
+        })
+    }))
+}

@@ -1,0 +1,130 @@
+//! The stored series as replays of rules see them. Each of their queries waits in the queue, and has the limits of any other.
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering::Relaxed},
+};
+
+use model::{Millis, Series, Steps, Timestamp};
+use parking_lot::Mutex;
+use rules::replay::{History, Overlay, ReplayError};
+use runtime::RequestMemory;
+use tokio::{runtime::Handle, sync::watch};
+
+use super::{Completeness, Engine, Query, QueryError};
+use crate::Strategy;
+
+/// An engine for a thread that may block.
+pub(crate) struct StoredHistory {
+    engine: Engine,
+    /// The share of the work that is done. The work ends when nobody receives it.
+    progress: watch::Sender<f64>,
+    /// The index of the current rule, and the number of all.
+    rule: [AtomicUsize; 2],
+    /// Counts what a replay builds, and its last page.
+    built: Arc<RequestMemory>,
+    page: Mutex<Option<Arc<RequestMemory>>>,
+    pub(crate) completeness: Completeness,
+}
+
+impl StoredHistory {
+    pub(crate) fn new(engine: Engine, progress: watch::Sender<f64>) -> Self {
+        Self {
+            built: engine.new_request(),
+            engine,
+            progress,
+            rule: Default::default(),
+            page: Mutex::default(),
+            completeness: Completeness::Described,
+        }
+    }
+
+    /// Returns `rules` while they are wanted. Progress refers to the last one.
+    pub(crate) fn each<T>(&self, rules: Vec<T>) -> impl Iterator<Item = T> {
+        self.rule[1].store(rules.len(), Relaxed);
+        rules.into_iter().enumerate().map_while(|(index, rule)| {
+            self.rule[0].store(index, Relaxed);
+            self.report(0.0);
+            (!self.progress.is_closed()).then_some(rule)
+        })
+    }
+
+    /// Waits for `work`, or until the client is gone.
+    pub(crate) fn wait<T>(&self, work: impl Future<Output = T>) -> Result<T, ReplayError> {
+        Handle::current().block_on(async {
+            tokio::select! {
+                result = work => Ok(result),
+                () = self.progress.closed() => Err(canceled()),
+            }
+        })
+    }
+}
+
+fn canceled() -> ReplayError {
+    ReplayError::Stopped(promql::EvalError::Canceled.to_string())
+}
+
+impl History for StoredHistory {
+    fn query(
+        &self,
+        expr: &str,
+        steps: Steps,
+        overlay: &Overlay,
+    ) -> Result<(Vec<Series>, Option<String>), ReplayError> {
+        let query = Query {
+            text: expr.to_owned(),
+            steps,
+            timeout: None,
+            lookback_delta: None,
+            per_step_stats: false,
+            is_explained: false,
+            strategy: Strategy::default(),
+            may_use_cache: false,
+            is_ordered: false,
+            overlay: Some(overlay.clone()),
+            completeness: self.completeness,
+        };
+        *self.page.lock() = None;
+        let mut answer = self
+            .wait(self.engine.answer(query))?
+            .map_err(|error| match error {
+                QueryError::Parse(_) | QueryError::Eval(_) => {
+                    ReplayError::Failed(error.to_string())
+                }
+                QueryError::Timeout(_) | QueryError::Unavailable(_) => {
+                    ReplayError::Stopped(error.to_string())
+                }
+            })?;
+        *self.page.lock() = Some(answer.memory);
+        Ok((
+            answer.value.into_series(),
+            answer.warnings.pop().filter(|_| !answer.is_complete),
+        ))
+    }
+
+    fn lookback(&self) -> Millis {
+        self.engine.settings.lookback_delta
+    }
+
+    fn now(&self) -> Timestamp {
+        self.engine.components.clock.now()
+    }
+
+    fn report(&self, share: f64) {
+        let [index, n_rules] = self
+            .rule
+            .each_ref()
+            .map(|number| number.load(Relaxed) as f64);
+        self.progress.send_replace((index + share) / n_rules);
+    }
+
+    fn check(&self, n_bytes: usize) -> Result<(), ReplayError> {
+        if self.progress.is_closed() {
+            return Err(canceled());
+        }
+        // Lists have room to grow, and the largest of a few is not alone.
+        let more = (3 * n_bytes).saturating_sub(self.built.n_bytes() as usize);
+        self.built
+            .reserve(more)
+            .map_err(|_| ReplayError::Stopped(promql::EvalError::TooMuchMemory.to_string()))
+    }
+}
