@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use fetch::{Client, Request};
-use model::{Labels, Timestamp};
+use model::{Labels, Millis, Timestamp};
 use serde_json::Value;
 use url::form_urlencoded::Serializer;
 
@@ -111,4 +111,13 @@ pub(crate) fn labels(object: &Value) -> Labels {
 /// Returns the selector of all series of a metric.
 pub(crate) fn selector(metric: &str) -> String {
     format!("{{__name__={}}}", model::quote::quote(metric))
+}
+
+/// Returns a number of seconds as a duration, and zero for anything else.
+pub(crate) fn millis(seconds: &Value) -> Millis {
+    Millis::new((seconds.as_f64().unwrap_or_default() * 1e3).round() as i64)
+}
+
+pub(crate) fn time(seconds: &Value) -> Timestamp {
+    Timestamp::from_millis(millis(seconds).as_millis())
 }

@@ -1,13 +1,10 @@
 //! `pleiades check`: promtool's checks, with its output and exit codes.
 mod discovery;
 mod metrics;
+mod rules;
 mod server;
 
-use std::{
-    io::{self, Read as _},
-    path::PathBuf,
-    process::ExitCode,
-};
+use std::{io, path::PathBuf, process::ExitCode};
 
 use clap::{ArgAction, Subcommand};
 use config::{CheckDepth, CheckOptions, Line, Report};
@@ -23,18 +20,7 @@ pub(crate) enum Command {
     /// Fail unless a server answers /-/ready with 200.
     Ready(server::Server),
     /// Read rule files as a server would.
-    Rules {
-        /// Rule files. Without any, the rules come from standard input.
-        files: Vec<PathBuf>,
-        /// What to warn of, separated by commas: duplicate-rules, all or none.
-        #[arg(long, default_value = "duplicate-rules")]
-        lint: String,
-        #[command(flatten)]
-        lint_args: LintArgs,
-        /// Feature flags of PromQL.
-        #[command(flatten)]
-        features: cluster::FeatureArgs,
-    },
+    Rules(rules::RuleFiles),
     /// Read files for --web.config.file as a server would, with their certificates.
     WebConfig {
         /// Files with the settings of TLS and users.
@@ -102,28 +88,7 @@ impl LintArgs {
 pub(crate) async fn run(command: Command) -> ExitCode {
     match command {
         Command::Config(args) => ExitCode::from(config_files(&args)),
-        Command::Rules {
-            files,
-            lint,
-            lint_args,
-            features,
-        } => {
-            let context = cluster::parse_context(features.language());
-            let (options, unknown) = lint_args.options().with_rule_lint(&lint);
-            print_unknown_lints(&unknown);
-            let report = match files.as_slice() {
-                [] => match rules_from_input() {
-                    Ok(text) => config::check_rules_text(&text, &options, &context),
-                    Err(error) => {
-                        crate::print("Checking standard input");
-                        crate::print_error(&format!("  FAILED: {error}"));
-                        return ExitCode::FAILURE;
-                    }
-                },
-                files => config::check_rules(files, &options, &context),
-            };
-            ExitCode::from(print_report(&report))
-        }
+        Command::Rules(args) => ExitCode::from(args.check().await),
         Command::Healthy(server) => status(server.ask("/-/healthy").await),
         Command::Ready(server) => status(server.ask("/-/ready").await),
         Command::WebConfig { files } => web_config_files(&files),
@@ -188,12 +153,6 @@ fn web_config_files(files: &[PathBuf]) -> ExitCode {
         }
     }
     exit_code
-}
-
-fn rules_from_input() -> io::Result<String> {
-    let mut bytes = Vec::new();
-    io::stdin().lock().read_to_end(&mut bytes)?;
-    config::decode_text(bytes)
 }
 
 fn print_unknown_lints(options: &[String]) {

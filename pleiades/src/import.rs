@@ -13,7 +13,7 @@ mod days;
 mod location;
 mod pages;
 mod preview;
-mod progress;
+pub(crate) mod progress;
 mod selection;
 pub(crate) mod text;
 mod upload;
@@ -26,9 +26,8 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, ensure};
-use chrono::{DateTime, SecondsFormat};
 use merge::gaps::REACH;
-use model::{Series, Timestamp};
+use model::Series;
 use tokio::runtime::Handle;
 
 pub(crate) use self::location::is_of_prometheus;
@@ -36,7 +35,7 @@ use self::{
     catalog::Catalog, location::Location, preview::Preview, progress::Progress,
     selection::Selection, upload::Upload,
 };
-use crate::{api::Api, client::ClientArgs};
+use crate::{api::Api, client::ClientArgs, query::time::date};
 
 /// The arguments of `import`.
 #[derive(Debug, clap::Args)]
@@ -72,10 +71,9 @@ pub(crate) async fn run(args: Import) -> anyhow::Result<()> {
         std::process::exit(130);
     };
     outcome?.map_err(|error| anyhow!("{error:#}; {}", progress.abandon()))?;
-    let n_damaged = progress.n_damaged();
     ensure!(
-        n_damaged == 0,
-        "the source was not read completely: see the {n_damaged} errors above"
+        progress.n_damaged() == 0,
+        "the source was not read completely: see the errors above"
     );
     Ok(())
 }
@@ -162,12 +160,4 @@ impl Import {
 /// Waits for `work` on the blocking thread of the import.
 fn wait<T>(work: impl Future<Output = T>) -> T {
     Handle::current().block_on(work)
-}
-
-/// Formats a time as --start and --end take it.
-fn date(at: Timestamp) -> String {
-    DateTime::from_timestamp_millis(at.as_millis()).map_or_else(
-        || at.to_string(),
-        |date| date.to_rfc3339_opts(SecondsFormat::Secs, true),
-    )
 }

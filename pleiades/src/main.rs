@@ -5,6 +5,8 @@
 
 mod all;
 mod api;
+mod backfill;
+mod backtest;
 mod certificates;
 mod check;
 mod client;
@@ -23,6 +25,8 @@ mod push;
 mod query;
 mod ring;
 mod roles;
+mod rule_files;
+mod rule_tests;
 mod scale;
 mod shutdown;
 mod size;
@@ -80,6 +84,12 @@ enum Command {
     /// Add or remove ingesters of a cluster in Kubernetes, or change its replication factor. Run it in a discoverer's pod.
     Scale(scale::Scale),
     Size(size::Size),
+    /// Run promtool's unit tests for rules.
+    Test(rule_tests::Test),
+    /// Say when alerting rules would have fired.
+    Backtest(backtest::Backtest),
+    /// Store what recording rules would have recorded before the ruler began with them. Needs --web.enable-admin-api.
+    Backfill(backfill::Backfill),
     TestAlert(test_alert::TestAlert),
     /// Run scripts in Prometheus' test language for PromQL.
     #[command(name = "promqltest")]
@@ -169,13 +179,16 @@ async fn main() -> ExitCode {
             size::run(&args);
             Ok(())
         }
+        Command::Test(args) => return rule_tests::run(&args),
+        Command::Backtest(args) => backtest::run(args).await,
+        Command::Backfill(args) => backfill::run(args).await,
         Command::TestAlert(args) => test_alert::run(args).await,
         Command::PromqlTest(args) => return promqltest::run(args).await,
         Command::Query { command, client } => query::run(command, &client).await,
         Command::Push { command, client } => push::run(command, &client).await,
         Command::Promql(command) => expression::run(command),
         Command::Debug(args) => debug::run(args).await,
-        Command::Tsdb(command) => tsdb::run(command),
+        Command::Tsdb(command) => tsdb::run(command).await,
         Command::Completion(args) => {
             version::completion(&args);
             Ok(())

@@ -8,6 +8,7 @@ mod compact;
 mod days;
 mod dump;
 mod open;
+mod rules;
 mod verify;
 
 use std::path::PathBuf;
@@ -43,6 +44,9 @@ pub(crate) struct CreateBlocksFrom {
     /// Print no table of the stored days afterwards.
     #[arg(short, long, global = true)]
     quiet: bool,
+    /// Has no effect, since each block is a day.
+    #[arg(long = "max-block-duration", global = true, hide = true)]
+    _max_block_duration: Option<String>,
     #[command(subcommand)]
     source: Source,
 }
@@ -51,6 +55,8 @@ pub(crate) struct CreateBlocksFrom {
 enum Source {
     /// Read a file in the OpenMetrics format.
     Openmetrics(backfill::OpenMetrics),
+    /// Evaluate recording rules on any server with Prometheus' API. Rules do not see the results of each other.
+    Rules(rules::Rules),
 }
 
 /// The data directory argument.
@@ -62,18 +68,21 @@ pub(crate) struct Directory {
 }
 
 /// Runs a command.
-pub(crate) fn run(command: Command) -> anyhow::Result<()> {
+pub(crate) async fn run(command: Command) -> anyhow::Result<()> {
     match command {
-        Command::CreateBlocksFrom(args) => match args.source {
-            Source::Openmetrics(source) => {
-                let db = source.run()?;
-                if args.quiet {
-                    Ok(())
-                } else {
-                    days::print(&db, args.human_readable)
+        Command::CreateBlocksFrom(args) => {
+            let db = match args.source {
+                Source::Openmetrics(source) => source.run()?,
+                Source::Rules(source) => {
+                    tokio::task::spawn_blocking(move || source.run()).await??
                 }
+            };
+            if args.quiet {
+                Ok(())
+            } else {
+                days::print(&db, args.human_readable)
             }
-        },
+        }
         Command::List(args) => args.run(),
         Command::Dump(args) => args.run(),
         Command::DumpOpenmetrics(args) => args.dump_open_metrics(),

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The state of an import.
-pub(super) struct Progress {
+pub(crate) struct Progress {
     bar: ProgressBar,
     last_line: Mutex<Duration>,
     /// What is stored if the import ends now.
@@ -31,7 +31,7 @@ impl Default for Progress {
 
 impl Progress {
     /// Shows the bar for a `total` amount of work.
-    pub(super) fn begin(&self, total: u64) {
+    pub(crate) fn begin(&self, total: u64) {
         self.bar.set_length(total);
         self.bar
             .set_draw_target(ProgressDrawTarget::stderr_with_hz(4));
@@ -42,7 +42,7 @@ impl Progress {
         self.bar.wrap_read(input)
     }
 
-    pub(super) fn advance(&self, amount: u64) {
+    pub(crate) fn advance(&self, amount: u64) {
         self.bar.inc(amount);
         let (mut last_line, now) = (self.last_line.lock(), self.bar.elapsed());
         if now >= *last_line + LINE_INTERVAL
@@ -84,7 +84,7 @@ impl Progress {
         *self.stored.lock() = Some(description);
     }
 
-    pub(super) fn finish(&self) {
+    pub(crate) fn finish(&self) {
         self.bar.finish_and_clear();
     }
 

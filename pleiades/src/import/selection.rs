@@ -5,7 +5,7 @@ use model::{
     number::open_metrics,
 };
 
-use crate::{client::pair, query::time::seconds};
+use crate::{client::pair, query::time::timestamp};
 
 /// The matchers of one argument.
 type Selector = Vec<Matcher>;
@@ -17,10 +17,10 @@ pub(super) struct Selection {
     #[arg(long = "match", value_name = "SELECTOR", value_parser = promql::parse_selector)]
     selectors: Vec<Selector>,
     /// Skip the samples before this time: 2026-11-23, 2026-11-23T10:00:00Z, or seconds since 1970.
-    #[arg(long, value_parser = time)]
+    #[arg(long, value_parser = timestamp)]
     start: Option<Timestamp>,
     /// Skip the samples after this time.
-    #[arg(long, value_parser = time)]
+    #[arg(long, value_parser = timestamp)]
     end: Option<Timestamp>,
     /// Give all series this label. May be repeated.
     #[arg(long = "label", value_name = "NAME=VALUE", value_parser = pair)]
@@ -31,11 +31,6 @@ pub(super) struct Selection {
     /// Leave le="1" and quantile="1" as they are. Scrapes store them as "1.0", as in Prometheus 3.
     #[arg(long)]
     keep_bounds: bool,
-}
-
-fn time(text: &str) -> anyhow::Result<Timestamp> {
-    let seconds = seconds(&format!("{text}T00:00:00Z")).or_else(|_| seconds(text))?;
-    Ok(Timestamp::from_millis((seconds * 1000.0).round() as i64))
 }
 
 impl Selection {

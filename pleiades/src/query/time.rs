@@ -1,6 +1,7 @@
 //! Parses the time arguments of range queries.
 use anyhow::Context as _;
 use chrono::{DateTime, Utc};
+use model::Timestamp;
 use model::quote::quote;
 
 /// Returns start and end in Unix seconds. The end defaults to now, the start to five minutes before the end.
@@ -21,8 +22,22 @@ pub(super) fn default_step(start: f64, end: f64) -> f64 {
     ((end - start) / 250.0).floor().max(1.0)
 }
 
+/// Parses a date, an RFC 3339 time or a Unix timestamp.
+pub(crate) fn timestamp(text: &str) -> anyhow::Result<Timestamp> {
+    let seconds = seconds(&format!("{text}T00:00:00Z")).or_else(|_| seconds(text))?;
+    Ok(Timestamp::from_millis((seconds * 1000.0).round() as i64))
+}
+
+/// Formats a time as [`timestamp`] reads it.
+pub(crate) fn date(at: Timestamp) -> String {
+    DateTime::from_timestamp_millis(at.as_millis()).map_or_else(
+        || at.to_string(),
+        |date| date.to_rfc3339_opts(chrono::SecondsFormat::Secs, true),
+    )
+}
+
 /// Parses an RFC 3339 time or a Unix timestamp into Unix seconds.
-pub(crate) fn seconds(text: &str) -> anyhow::Result<f64> {
+fn seconds(text: &str) -> anyhow::Result<f64> {
     if let Ok(seconds) = text.parse() {
         return Ok(seconds);
     }

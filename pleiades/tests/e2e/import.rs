@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 use crate::support::{
-    Api, Cluster, Pages, Process, equal, free_address, now, printed, prometheus, start_all, turn,
-    until,
+    Api, Cluster, Pages, Process, assert_prints, equal, free_address, now, printed, prometheus,
+    start_all, turn, until,
 };
 
 const SOON: Duration = Duration::from_secs(90);
@@ -60,11 +60,6 @@ async fn server(dir: &Path, config: &str) -> (Process, Api) {
         &["--web.enable-admin-api"],
     )
     .await
-}
-
-#[track_caller]
-fn assert_prints((code, output): (i32, String), wanted: i32, part: &str) {
-    assert!(code == wanted && output.contains(part), "{code}: {output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -123,6 +118,10 @@ async fn imported_history_outlasts_a_kill_a_lost_disk_and_scaling_in() {
         );
         assert_same("after the import").await;
     }
+    until("all copies exist", SOON, async || {
+        cluster.is_repaired().await
+    })
+    .await;
     for id in ["ingester-0", "ingester-1", "ingester-2"] {
         cluster.local(&["kill", id]).await.unwrap();
         assert_same(&format!("without {id}")).await;

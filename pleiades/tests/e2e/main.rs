@@ -20,6 +20,8 @@ mod refusals;
 mod release;
 mod remote_write;
 mod repair;
+mod replays;
+mod rule_tests;
 mod scale;
 mod scripts;
 mod secrets;

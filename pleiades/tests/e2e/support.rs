@@ -84,6 +84,11 @@ pub(crate) async fn printed(args: &[&str]) -> (i32, String) {
     )
 }
 
+#[track_caller]
+pub(crate) fn assert_prints((code, output): (i32, String), wanted: i32, part: &str) {
+    assert!(code == wanted && output.contains(part), "{code}: {output}");
+}
+
 /// Returns `Ok` if both are equal, otherwise a description of the difference.
 pub(crate) fn equal<T: PartialEq + Debug>(have: T, wanted: T) -> Result<(), String> {
     if have == wanted {

@@ -1,0 +1,165 @@
+//! `pleiades tsdb create-blocks-from rules`: stores the results of recording rules in a data directory.
+use std::{ops::ControlFlow, path::PathBuf};
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use model::{Millis, NameValidation, Sample, Series, Steps, TimeRange, Timestamp, parse_duration};
+use rules::{
+    AlertTiming, Group,
+    replay::{self, History, Member, Overlay, ReplayError},
+};
+use runtime::{Clock as _, SystemClock};
+use serde_json::Value;
+use tokio::runtime::Handle;
+use tsdb::Tsdb;
+
+use super::open;
+use crate::{
+    api::{self, Api, items, text},
+    client::ClientArgs,
+    query::time::{date, timestamp},
+};
+
+/// The arguments, which are those of promtool.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Rules {
+    /// The server that evaluates the queries.
+    #[arg(long, default_value = "http://localhost:9090")]
+    url: String,
+    /// The first time: 2026-11-23, 2026-11-23T10:00:00Z, or seconds since 1970.
+    #[arg(long, value_parser = timestamp)]
+    start: Timestamp,
+    /// The last time. The default is three hours ago.
+    #[arg(long, value_parser = timestamp)]
+    end: Option<Timestamp>,
+    /// Data directory of an ingester, created if it does not exist.
+    #[arg(long, default_value = "data/")]
+    output_dir: PathBuf,
+    /// The interval of groups that name none.
+    #[arg(long, default_value = "60s", value_parser = parse_duration)]
+    eval_interval: Millis,
+    /// Rule files. Their alerting rules are skipped.
+    #[arg(required = true)]
+    files: Vec<String>,
+    #[command(flatten)]
+    client: ClientArgs,
+}
+
+impl Rules {
+    /// Evaluates the rules and returns the database. Blocks.
+    pub(super) fn run(&self) -> anyhow::Result<Tsdb> {
+        let end = self
+            .end
+            .unwrap_or(open::now() - Millis::from_seconds(3 * 3600));
+        let range = TimeRange::new(self.start, end.min(open::now()))
+            .ok()
+            .context("start time is not before end time")?;
+        let (api, groups) = (Api::new(&self.client, &self.url)?, self.groups()?);
+        let db = open::or_new(&self.output_dir)?;
+        db.record_unreplicated(range.end())?;
+        for member in Member::all(&groups)
+            .into_iter()
+            .filter(|member| member.rule.alerting.is_none())
+        {
+            let store = |all| {
+                db.store_history(all)
+                    .map(|_| ControlFlow::Continue(()))
+                    .map_err(|error| error.to_string())
+            };
+            let notes = replay::record(&api, member, &[], range, store)
+                .with_context(|| format!("the rule {}", member.rule.name))?;
+            for note in notes {
+                crate::print_error(&format!(
+                    "warning: {} to {}: {}",
+                    date(note.range.start()),
+                    date(note.range.end()),
+                    note.reason
+                ));
+            }
+        }
+        Ok(db)
+    }
+
+    fn groups(&self) -> anyhow::Result<Vec<Group>> {
+        ensure!(
+            self.eval_interval > Millis::ZERO,
+            "--eval-interval must be above zero"
+        );
+        let (mut all, context) = (Vec::new(), cluster::parse_context(promql::Options::ALL));
+        for file in &self.files {
+            let text =
+                config::read_text(file.as_ref()).with_context(|| format!("cannot read {file}"))?;
+            all.extend(
+                config::parse_rules(file, &text, NameValidation::default(), &context)
+                    .map_err(|errors| anyhow!("{file}: {}", errors[0]))?,
+            );
+        }
+        Ok(rules::convert(
+            &all,
+            self.eval_interval,
+            Millis::ZERO,
+            AlertTiming::default(),
+        )?)
+    }
+}
+
+impl History for Api {
+    fn query(
+        &self,
+        expr: &str,
+        steps: Steps,
+        _: &Overlay,
+    ) -> Result<(Vec<Series>, Option<String>), ReplayError> {
+        let [start, end] = [steps.start(), steps.last()].map(|at| at.as_seconds().to_string());
+        let step = match steps {
+            Steps::Range { step, .. } => format!("{step}ms"),
+            Steps::Instant(_) => "1s".to_owned(),
+        };
+        let form = api::form(&[
+            ("query", expr),
+            ("start", &start),
+            ("end", &end),
+            ("step", &step),
+        ]);
+        let answer = Handle::current()
+            .block_on(self.call("query_range", Some(form)))
+            .and_then(|answer| {
+                let all = items(&answer["data"]["result"])
+                    .iter()
+                    .map(|one| series(one, steps))
+                    .collect::<anyhow::Result<_>>()?;
+                Ok((all, answer["warnings"][0].as_str().map(str::to_owned)))
+            });
+        answer.map_err(|error| match format!("{error:#}") {
+            text if text.starts_with("execution: ") => ReplayError::Failed(text),
+            text => ReplayError::Stopped(text),
+        })
+    }
+
+    fn now(&self) -> Timestamp {
+        SystemClock.now()
+    }
+}
+
+fn series(json: &Value, steps: Steps) -> anyhow::Result<Series> {
+    if json.get("histograms").is_some() {
+        bail!("JSON does not have the whole of a native histogram: use `pleiades backfill`");
+    }
+    let sample = |point: &Value| {
+        Ok(Sample {
+            at: api::time(&point[0]),
+            value: text(&point[1]).parse()?,
+        })
+    };
+    let (samples, mut times) = (
+        items(&json["values"])
+            .iter()
+            .map(sample)
+            .collect::<anyhow::Result<Vec<_>>>()?,
+        steps.iter(),
+    );
+    ensure!(
+        samples.iter().all(|sample| times.any(|at| at == sample.at)),
+        "the server moves the times of queries: name one without a cache before it"
+    );
+    Ok(Series::from_samples(api::labels(&json["metric"]), samples))
+}
