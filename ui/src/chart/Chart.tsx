@@ -37,6 +37,8 @@ export function Chart(props: {
   holes?: Range[];
   marks?: PlotInput["marks"];
   limit?: PlotInput["limit"];
+  /** The chart does not follow the range in view, and its axis has a fixed width so that rows below can line up with it. */
+  hasOwnRange?: boolean;
   /** The key of the line that stands out. */
   focus?: string | null;
 }) {
@@ -57,7 +59,12 @@ export function Chart(props: {
     const last = plot.current?.cursor;
     plot.current?.destroy();
     const onHover = (self: uPlot) => setHover(hoverOf(self));
-    const next = new uPlot(optionsOf(input, { width, height }, onHover), dataOf(input), element);
+    const options = optionsOf(input, { width, height }, onHover);
+    if (props.hasOwnRange) {
+      options.cursor = { y: false, points: { show: false }, drag: { x: false, y: false } };
+      Object.assign(options.axes?.[1] ?? {}, { size: 72 });
+    }
+    const next = new uPlot(options, dataOf(input), element);
     plot.current = next;
     // The pointer stays where it is when new data arrives.
     if (last?.left !== undefined && last.left >= 0) next.setCursor({ left: last.left, top: last.top ?? 0 });

@@ -15,7 +15,7 @@ export interface Answer<T> {
   infos: string[];
 }
 
-export type Params = Record<string, string | number | boolean | undefined>;
+export type Params = Record<string, string | number | boolean | undefined | (string | number)[]>;
 
 /** An error in the words of the server. */
 export class ApiError extends Error {
@@ -37,19 +37,34 @@ export function post<T>(path: string, params: Params, signal?: AbortSignal): Pro
   return ask(`api/v1/${path}`, { method: "POST", body: encode(params), signal });
 }
 
-function encode(params: Params): URLSearchParams {
-  const given = Object.entries(params).filter(([, value]) => value !== undefined && value !== "");
-  return new URLSearchParams(given.map(([name, value]) => [name, String(value)]));
+/** Like `post`, for calls that report the share that is done before their answer. */
+export function postWithProgress<T>(path: string, params: Params, signal: AbortSignal, onProgress: (share: number) => void): Promise<Answer<T>> {
+  return ask(`api/v1/${path}?progress=true`, { method: "POST", body: encode(params), signal }, async (response) => {
+    const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+    let text = "";
+    for (let part = await reader?.read(); part && !part.done; part = await reader?.read()) {
+      text = (text + part.value).replace(/^(?:\{"progress":([\d.]+)\}\n)+/, (_, share: string) => {
+        onProgress(Number(share));
+        return "";
+      });
+    }
+    return text;
+  });
 }
 
-async function ask<T>(url: string, request: RequestInit & { signal?: AbortSignal | undefined }): Promise<Answer<T>> {
+function encode(params: Params): URLSearchParams {
+  const given = Object.entries(params).filter(([, value]) => value !== undefined && value !== "");
+  return new URLSearchParams(given.flatMap(([name, value]) => [value].flat().map((one) => [name, String(one)])));
+}
+
+async function ask<T>(url: string, request: RequestInit & { signal?: AbortSignal | undefined }, read = (response: Response) => response.text()): Promise<Answer<T>> {
   const response = await fetch(url, request as RequestInit).catch((error: Error) => {
     if (error.name === "AbortError") throw error;
     isOffline.value = true;
     throw new ApiError("unreachable", "Pleiades does not answer.");
   });
   isOffline.value = response.status === 502;
-  const text = await response.text();
+  const text = await read(response);
   let body;
   try {
     body = JSON.parse(text);

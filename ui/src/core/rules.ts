@@ -25,6 +25,7 @@ export interface Rule {
   state?: "firing" | "pending" | "inactive" | "unknown";
   /** Seconds. */
   duration?: number;
+  keepFiringFor?: number;
   annotations?: Labels;
   alerts?: Alert[] | null;
 }

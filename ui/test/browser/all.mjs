@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { startShop, withCluster } from "../shop/cluster.mjs";
+import { backtests } from "./backtests.mjs";
 import { essentials } from "./essentials.mjs";
 import { pages } from "./pages.mjs";
 import { queries } from "./queries.mjs";
@@ -36,7 +37,7 @@ const failures = {
 test("a shop with history", (parent) =>
   withCluster(async (cluster) => {
     await startShop(cluster);
-    await runChecks(parent, cluster, { ...essentials, ...pages, ...queries, ...failures });
+    await runChecks(parent, cluster, { ...essentials, ...backtests, ...pages, ...queries, ...failures });
   }));
 
 test("the cluster of make run", (parent) =>

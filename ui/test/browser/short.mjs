@@ -1,11 +1,12 @@
 // The browser test of `make test`.
 import test from "node:test";
 import { startShop, withCluster } from "../shop/cluster.mjs";
+import { backtests } from "./backtests.mjs";
 import { essentials } from "./essentials.mjs";
 import { runChecks } from "./session.mjs";
 
 test("a small shop", (parent) =>
   withCluster(async (cluster) => {
     await startShop(cluster, { isSmall: true });
-    await runChecks(parent, cluster, essentials);
+    await runChecks(parent, cluster, { ...essentials, ...backtests });
   }));

@@ -3,6 +3,7 @@ import { queryPath } from "./session.mjs";
 
 const ERRORS = `100 * sum by (job, version) (rate(http_requests_total{namespace="checkout", code=~"5.."}[5m]))
     / sum by (job, version) (rate(http_requests_total{namespace="checkout"}[5m]))`;
+const ERROR_RULE = JSON.stringify({ alert: "CheckoutErrors", expr: `${ERRORS} > 1.4`, for: "5m" });
 const DURATIONS = 'sum by (le) (rate(http_request_duration_seconds_bucket{job="checkout-api"}[5m]))';
 
 export const VIEWS = {
@@ -12,6 +13,8 @@ export const VIEWS = {
   explore: ["/explore?namespace=checkout&job=checkout-api&split=version", "differ from yesterday"],
   targets: ["/targets?missing=search-indexer", "comes closest"],
   alerts: ["/alerts", "fired 6 times this week"],
+  backtest: [`/alerts?${new URLSearchParams({ rule: ERROR_RULE, days: 1, threshold: 2.2, for: "15m" })}`, "Changed"],
+  unmatched: ["/alerts?show=unmatched", "the closest is"],
   rules: ["/rules", "job:http_requests:rate5m"],
   cardinality: ["/tsdb-status", "The job checkout-api added"],
   cluster: ["/cluster", "Every shard"],

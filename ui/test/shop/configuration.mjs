@@ -53,6 +53,7 @@ groups:
         expr: 100 * (1 - avg by (namespace, job) (up{namespace!=""})) > 10
         labels: {severity: critical}
         annotations: {summary: "Some pods of {{ $labels.job }} cannot be scraped"}
+      - {alert: CacheUnused, expr: "rate(cache_hit_total[5m]) == 0"}
       - alert: NodeNotReady
         expr: max by (node) (kube_node_status_condition{condition="Ready", status="true"}) == 0
         labels: {severity: warning}

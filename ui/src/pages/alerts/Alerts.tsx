@@ -7,15 +7,18 @@ import { now } from "../../core/range";
 import { routing } from "../../core/routing";
 import { Answer, Filter, Note, Segments, Skeleton } from "../../parts/basics";
 import { ActiveAlerts } from "./ActiveAlerts";
+import { Backtest } from "./backtest/Backtest";
 import { loadHistory, type History } from "./history";
 import { RuleList } from "./RuleList";
 import { Silences } from "./Silences";
+import { loadUnmatched, Unmatched } from "./Unmatched";
 
-type Show = "active" | "rules" | "silences" | "failing";
+type Show = "active" | "rules" | "silences" | "failing" | "unmatched";
 
 export function Alerts() {
   const { data: rules, error } = useLoad(String(now.value), loadRules);
   const history = useLoad(String(Math.floor(now.value / 300)), (signal) => loadHistory(now.peek(), signal)).data;
+  const unmatched = useLoad(String(Math.floor(now.value / 300)), loadUnmatched);
   const [filter, setFilter] = param("search", "");
   const [show, setShow] = param<Show>("show", place.value.name === "rules" ? "rules" : "active");
   if (!rules) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
@@ -45,6 +48,7 @@ export function Alerts() {
               ["rules", `All rules ${all.length}`],
               ["silences", `Silences ${routing.value.silences.length}`],
               ["failing", `Failing rules ${failing.length}`],
+              ["unmatched", `Cannot fire ${unmatched.data?.length ?? ""}`],
             ]}
             onChange={setShow}
           />
@@ -55,10 +59,13 @@ export function Alerts() {
           <ActiveAlerts all={active} history={history} filter={filter} />
         ) : show === "silences" ? (
           <Silences active={active} filter={filter} />
+        ) : show === "unmatched" ? (
+          <Unmatched loaded={unmatched} filter={filter} />
         ) : (
           <RuleList groups={rules.groups} filter={filter} isFailing={show === "failing"} />
         )}
       </section>
+      <Backtest groups={rules.groups} />
     </>
   );
 }

@@ -2,8 +2,10 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { post } from "../../core/api";
 import { useLoad } from "../../core/load";
+import { link } from "../../core/place";
 import { instant, overTime, type Result } from "../../core/promql";
 import { now, refresh, refreshes } from "../../core/range";
+import { alertOn } from "../../core/ruleText";
 import { stored } from "../../core/settings";
 import { Editor } from "../../editor/Editor";
 import { markOf, type Mark } from "../../editor/marks";
@@ -94,6 +96,11 @@ export function QueryPanel(props: {
             <Copy text={sharedUrl} class="plain">
               Share
             </Copy>
+          )}
+          {expression && (
+            <a class="button plain wide-only" href={link("alerts", { rule: alertOn(expression) })}>
+              Make an alert
+            </a>
           )}
           {props.onRemove && (
             <button type="button" class="button plain" aria-label={`Remove ${name}`} onClick={props.onRemove}>
