@@ -8,6 +8,7 @@
 //!
 //! The systems run with their default settings. Only the ratios within one run are meaningful, as machines differ.
 mod agreement;
+mod backtest;
 mod compliance;
 mod dataset;
 mod disk;
@@ -57,6 +58,8 @@ pub enum Command {
     Send(send::Args),
     /// Measure the CPU time of receiving OTLP.
     Otlp(otlp::Args),
+    /// Measure the backtest of an alerting rule.
+    Backtest(backtest::Args),
 }
 
 /// The systems to measure.
@@ -140,6 +143,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Push(args) => push::run(args).await,
         Command::Query(args) => query::run(args).await,
         Command::Send(args) => send::run(args).await,
+        Command::Backtest(args) => backtest::run(args).await,
         Command::Otlp(args) => otlp::run(args).await,
         Command::Restart(args) => restart::run(args).await,
     }

@@ -6,6 +6,7 @@
 //! ```
 //!
 //! `docs/rules.md` and `docs/scraping.md` list the intended differences. Prometheus is spared the events behind them, so that it shows an undisturbed course.
+mod backtest;
 mod dice;
 mod exporters;
 mod installation;
@@ -120,7 +121,8 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
             "DIFFERENT"
         };
         print_line(&format!(
-            "seed {seed} ({deployment}): {outcome}, {n_events} events, {n_changes} changes"
+            "seed {seed} ({deployment}): {outcome}, {n_events} events, {n_changes} changes, {} firings in the backtest",
+            verdict.n_firings
         ));
         if !verdict.differences.is_empty() {
             print_differences(&script, &verdict);

@@ -8,7 +8,7 @@
 mod panels;
 mod pod;
 mod report;
-mod server;
+pub(super) mod server;
 mod trial;
 mod workload;
 

@@ -139,6 +139,11 @@ async fn receive(
         .get_mut(system)
         .ok_or(StatusCode::NOT_FOUND)?;
     let now = crate::now().as_seconds();
-    received.extend(alerts.into_iter().map(|alert| (now, alert)));
+    received.extend(
+        alerts
+            .into_iter()
+            .filter(|alert| alert["labels"]["alertname"] != super::backtest::NAME)
+            .map(|alert| (now, alert)),
+    );
     Ok(())
 }

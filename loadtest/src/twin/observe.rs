@@ -78,7 +78,9 @@ pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
 
 /// Returns the rules of all groups in an answer of `/api/v1/rules`.
 pub(super) fn all_rules(answer: &Value) -> impl Iterator<Item = &Value> {
-    items(&answer["groups"]).flat_map(|group| items(&group["rules"]))
+    items(&answer["groups"])
+        .filter(|group| group["name"] != super::backtest::NAME)
+        .flat_map(|group| items(&group["rules"]))
 }
 
 /// Prints labels without the name of the metric and the external label.

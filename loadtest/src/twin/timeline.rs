@@ -36,9 +36,9 @@ pub(super) struct Tolerance<'a> {
 #[derive(Debug)]
 pub(super) struct Difference {
     pub(super) at: f64,
-    name: String,
-    /// The changes in Prometheus and in Pleiades.
-    courses: [Vec<(f64, State)>; 2],
+    pub(super) name: String,
+    /// The changes in Prometheus and in Pleiades, if it lies between them.
+    pub(super) courses: Vec<Vec<(f64, State)>>,
 }
 
 impl Timelines {
@@ -150,7 +150,7 @@ pub(super) fn differences(
         Some(Difference {
             at,
             name: name.clone(),
-            courses: systems.map(|system| system.changes(name).to_vec()),
+            courses: systems.map(|system| system.changes(name).to_vec()).into(),
         })
     });
     differences.collect()

@@ -5,6 +5,7 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::{
+    backtest,
     installation::{Event, Installation, N_LANES},
     mocks::Mocks,
     observe::{self, Selection, Start},
@@ -42,6 +43,8 @@ pub(super) struct Verdict {
     pub(super) differences: Vec<Difference>,
     /// The number of changes that were observed in Prometheus.
     pub(super) n_changes: usize,
+    /// The number of firings with which a backtest was compared.
+    pub(super) n_firings: usize,
 }
 
 /// Starts both systems, plays `script`, and compares them.
@@ -121,6 +124,7 @@ async fn compare(
     };
     let mut verdict = Verdict {
         differences: differences([&courses[0], &courses[1]], end, &tolerance),
+        n_firings: 0,
         n_changes: courses[0].n_changes(),
     };
     let stations = (0..N_STATIONS).map(|number| number.to_string());
@@ -152,6 +156,14 @@ async fn compare(
             .extend(differences([&left, &right], end, &tolerance));
         verdict.n_changes += left.n_changes();
     }
+    // A backtest does not know which evaluations a ruler has missed.
+    let kills = script.events.iter().filter(|(_, event)| matches!(event, Event::Kill { members, .. } if members.iter().any(|id| id.starts_with("ruler"))));
+    let undisturbed = kills
+        .map(|(step, _)| *step as f64 * STEP)
+        .fold(end, f64::min);
+    let (n_firings, different) = backtest::compare(&systems[1], start, undisturbed).await?;
+    verdict.n_firings = n_firings;
+    verdict.differences.extend(different);
     verdict.differences.sort_by(|a, b| a.at.total_cmp(&b.at));
     Ok(verdict)
 }

@@ -11,7 +11,7 @@ use crate::bench::{
 pub(super) const RETENTION_DAYS: u16 = 3650;
 
 /// Starts the server on its data in `work`, and waits until it is ready.
-pub(super) async fn start(server: &Server, work: &Path) -> anyhow::Result<Receiver> {
+pub(in crate::bench) async fn start(server: &Server, work: &Path) -> anyhow::Result<Receiver> {
     let retention = match server.system() {
         System::Pleiades | System::Prometheus => "--storage.tsdb.retention.time",
         System::VictoriaMetrics => "-retentionPeriod",

@@ -1,0 +1,107 @@
+//! A group that only Pleiades has, and that is never edited. After a trial, its backtest must have the firings that the ruler has recorded.
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::{
+    observe::{Start, items},
+    system::System,
+    timeline::Difference,
+};
+
+/// The name of the group and of its alerts.
+pub(super) const NAME: &str = "Steady";
+/// The evaluation interval in milliseconds.
+const INTERVAL: i64 = 1000;
+
+/// The start and the end in milliseconds, and the labels.
+type Firing = (i64, i64, String);
+
+pub(super) fn group() -> Value {
+    // Without `lane`, the series are not compared with those of Prometheus.
+    let alert = |expr: &str, hold: &str, kept: &str, note: &str| json!({"alert": NAME, "expr": expr, "for": hold, "keep_firing_for": kept, "labels": {"lane": "", "note": note}});
+    json!({"name": NAME, "interval": format!("{INTERVAL}ms"), "rules": [
+        {"record": "steady:sum", "expr": "sum(load{lane!=''}) + time() % 9"},
+        alert("load{lane!=''} > 0", "2s", "0s", "{{ $labels.lane }} has {{ $value }}"),
+        alert("up{lane!=''} == 0", "0s", "3s", "{{ $labels.lane }} is down"),
+        alert("steady:sum > avg_over_time(steady:sum[3s])", "3s", "1s", "it rises"),
+    ]})
+}
+
+fn millis(seconds: &Value) -> i64 {
+    (seconds.as_f64().unwrap_or_default() * 1e3).round() as i64
+}
+
+/// Returns the number of firings up to the second `end`, and those that differ.
+pub(super) async fn compare(
+    system: &System,
+    start: Start,
+    end: f64,
+) -> anyhow::Result<(usize, Vec<Difference>)> {
+    let [first, last] = [start.0, start.0 + end].map(|seconds| seconds as i64 * 1000);
+    let firing = |labels: &Value, from: i64, to: i64| -> Firing {
+        (
+            from.max(first),
+            to.min(last),
+            format!("{} {}", labels["note"], labels["series"]),
+        )
+    };
+    let ask = async |path: &str, name: &str, value: String| {
+        let value = String::from_iter(form_urlencoded::byte_serialize(value.as_bytes()));
+        system
+            .get(&format!(
+                "/api/v1/{path}?start={}&end={}&{name}={value}",
+                first / 1000,
+                last / 1000
+            ))
+            .await
+    };
+    let (mut recorded, mut replayed) = (BTreeSet::new(), BTreeSet::new());
+    for series in items(
+        &ask(
+            "query",
+            "query",
+            format!("ALERTS{{alertname='{NAME}', alertstate='firing'}}[1h]"),
+        )
+        .await?["result"],
+    ) {
+        let times = Vec::from_iter(items(&series["values"]).map(|point| millis(&point[0])));
+        recorded.extend(
+            times
+                .chunk_by(|a, b| a + INTERVAL == *b)
+                .map(|run| firing(&series["metric"], run[0], run[run.len() - 1] + INTERVAL)),
+        );
+    }
+    for one in items(&ask("rules/backtest", "rules%5B%5D", group().to_string()).await?["rules"])
+        .flat_map(|rule| items(&rule["firings"]))
+    {
+        replayed.insert(firing(
+            &one["labels"],
+            millis(&one["start"]),
+            millis(&one["start"]) + millis(&one["seconds"]),
+        ));
+    }
+    for all in [&mut recorded, &mut replayed] {
+        all.retain(|(from, to, _)| from < to);
+    }
+    let describe = |one @ (from, to, labels): &Firing| Difference {
+        at: *from as f64 / 1e3 - start.0,
+        courses: Vec::new(),
+        name: format!(
+            "{labels} fires for {} ms only in the {}",
+            to - from,
+            if recorded.contains(one) {
+                "ruler"
+            } else {
+                "backtest"
+            }
+        ),
+    };
+    Ok((
+        recorded.len(),
+        recorded
+            .symmetric_difference(&replayed)
+            .map(describe)
+            .collect(),
+    ))
+}
