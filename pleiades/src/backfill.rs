@@ -3,8 +3,7 @@ use indicatif::HumanCount;
 use serde_json::Value;
 
 use crate::{
-    api::{self, items, text},
-    query::time::date,
+    api::{items, text},
     rule_files::{self, HistoryArgs},
 };
 
@@ -39,8 +38,10 @@ fn describe(rule: &Value) -> impl Iterator<Item = String> {
         HumanCount(rule["samples"].as_u64().unwrap_or_default())
     );
     line.extend(
-        rule.get("recordedSince")
-            .map(|since| format!(", up to those of the ruler at {}", date(api::time(since)))),
+        rule["overlapping"]
+            .as_u64()
+            .filter(|n| *n > 0)
+            .map(|n| format!(", and {} that are recorded already", HumanCount(n))),
     );
     line.extend(
         (rule["beyondRetention"] == true).then_some("; those before the retention were not stored"),

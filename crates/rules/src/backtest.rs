@@ -11,8 +11,6 @@ mod spans;
 mod tally;
 mod threshold;
 
-use std::ops::ControlFlow;
-
 use model::{Millis, TimeRange, Timestamp};
 
 use self::{courses::Courses, spans::Reader};
@@ -201,7 +199,7 @@ pub fn run(
                 "the alerts exceed the limit of the group",
             );
         }
-        Ok(ControlFlow::Continue(()))
+        Ok(())
     })?;
     courses.end_all(None);
     Ok(Backtest {

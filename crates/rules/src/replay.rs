@@ -10,8 +10,6 @@ mod cursor;
 mod overlay;
 mod recorder;
 
-use std::ops::ControlFlow;
-
 use model::{Millis, Series, Steps, TimeRange, Timestamp};
 use promql::{QueryOptions, ast::Expr};
 
@@ -224,7 +222,7 @@ impl<'a> Replay<'a> {
     pub(crate) fn run(
         mut self,
         notes: &mut Vec<Note>,
-        mut accept: impl FnMut(Page, &Overlay) -> Result<ControlFlow<()>, ReplayError>,
+        mut accept: impl FnMut(Page, &Overlay) -> Result<(), ReplayError>,
     ) -> Result<(), ReplayError> {
         let (history, start, end) = (self.history, self.range.start(), self.range.end());
         let reach = self
@@ -253,14 +251,11 @@ impl<'a> Replay<'a> {
                 },
             );
             self.advance_inputs(until, notes)?;
-            let outcome =
-                self.target
-                    .advance(history, &self.overlay, (begun, until), notes, |page| {
-                        accept(page, &self.overlay)
-                    })?;
-            if outcome.is_some_and(|flow| flow.is_break()) {
-                break;
-            }
+
+            self.target
+                .advance(history, &self.overlay, (begun, until), notes, |page| {
+                    accept(page, &self.overlay)
+                })?;
             self.overlay.drop_before(
                 self.target.next
                     - reach.max(own_reach).unwrap_or_default()
@@ -318,7 +313,7 @@ pub fn record(
     member: Member<'_>,
     others: &[Member<'_>],
     range: TimeRange,
-    mut store: impl FnMut(Vec<Series>) -> Result<ControlFlow<()>, String>,
+    mut store: impl FnMut(Vec<Series>) -> Result<(), String>,
 ) -> Result<Vec<Note>, ReplayError> {
     let (mut recorder, mut notes) = (Recorder::default(), Vec::new());
     let replay = Replay::new(history, member, &member.rule.expr, others, range)?;

@@ -1,5 +1,5 @@
 //! `pleiades tsdb create-blocks-from rules`: stores the results of recording rules in a data directory.
-use std::{ops::ControlFlow, path::PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use model::{Millis, NameValidation, Sample, Series, Steps, TimeRange, Timestamp, parse_duration};
@@ -62,7 +62,7 @@ impl Rules {
         {
             let store = |all| {
                 db.store_history(all)
-                    .map(|_| ControlFlow::Continue(()))
+                    .map(drop)
                     .map_err(|error| error.to_string())
             };
             let notes = replay::record(&api, member, &[], range, store)

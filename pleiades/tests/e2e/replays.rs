@@ -3,7 +3,9 @@ use std::{fs, time::Duration};
 
 use serde_json::{Value, json};
 
-use crate::support::{Api, Cluster, assert_prints, now, printed, stored_samples, turn, until};
+use crate::support::{
+    Api, Cluster, assert_prints, now, printed, stored_samples, turn, until, write_request,
+};
 
 const SOON: Duration = Duration::from_secs(60);
 const RECORDED: &str = "groups: [{name: loaded, interval: 1s, rules: [{record: 'all:load', expr: sum(load)}, {record: 'all:double', expr: 'all:load * 2'}]}]";
@@ -29,6 +31,7 @@ async fn rules_are_tested_checked_and_recorded_over_history() {
             "--discoverers=1",
             "--ingesters=2",
             "--querier-arg=--web.enable-admin-api",
+            "--querier-arg=--web.enable-remote-write-receiver",
         ],
     )
     .await;
@@ -152,11 +155,33 @@ async fn rules_are_tested_checked_and_recorded_over_history() {
     .await
     .samples[0]
         .0;
+    // An older rule of the group has rows at the same times, and a first backfill ends early.
+    let older = Vec::from_iter(
+        (-1000..0).map(|second| ((first * 1e3).round() as i64 + 1000 * second, 1.0)),
+    );
+    assert_eq!(
+        api.write(write_request(&[("__name__", "older")], &older))
+            .await
+            .unwrap()
+            .0,
+        204
+    );
+    assert_prints(
+        run(&[
+            "backfill",
+            "--since=5m",
+            &format!("--end={}", first - 400.5),
+            &recorded,
+        ])
+        .await,
+        0,
+        "all:double: 300 samples\n",
+    );
     for _ in 0..2 {
         assert_prints(
             run(&["backfill", "--since=20m", &recorded]).await,
             0,
-            "up to those of the ruler",
+            "that are recorded already",
         );
     }
     until("all copies exist", SOON, async || {

@@ -1,10 +1,10 @@
 //! `/admin/tsdb/backfill`: stores what recording rules would have recorded before the ruler began with them.
-use std::{ops::ControlFlow, sync::Arc};
+use std::sync::Arc;
 
 use axum::{extract::State, response::Response};
 use cluster::Push;
 use merge::gaps::keep_in_gaps;
-use model::{Millis, RowHeader, Series, Stamp, Timestamp};
+use model::{RowHeader, Series, Stamp};
 use rules::{
     Group,
     replay::{Member, record},
@@ -25,8 +25,8 @@ const N_SERIES: usize = 500;
 struct Stored {
     n_samples: usize,
     is_beyond_retention: bool,
-    /// The first sample that a ruler has written.
-    recorded_since: Option<Timestamp>,
+    /// The number of samples that were left out, because they are recorded.
+    n_overlapping: usize,
 }
 
 pub(super) async fn backfill(State(api): State<Arc<Api>>, params: Params) -> Response {
@@ -51,10 +51,8 @@ fn run(api: &Api, params: &Params, mut history: StoredHistory) -> Answered {
             replay::write_rule(fields, member);
             fields
                 .integer("samples", stored.n_samples as i64)
+                .integer("overlapping", stored.n_overlapping as i64)
                 .boolean("beyondRetention", stored.is_beyond_retention);
-            if let Some(since) = stored.recorded_since {
-                fields.key("recordedSince").time(since);
-            }
             match outcome {
                 Ok(notes) => replay::write_notes(fields, &notes),
                 Err(error) => fields.key("error").string(&error.to_string()),
@@ -64,43 +62,33 @@ fn run(api: &Api, params: &Params, mut history: StoredHistory) -> Answered {
 }
 
 impl Stored {
-    /// Stores a page up to where the ruler began.
-    async fn add(
-        &mut self,
-        engine: &Engine,
-        group: &Group,
-        page: &[Series],
-    ) -> Result<ControlFlow<()>, String> {
-        let mut parts = Vec::from_iter(page.chunks(N_SERIES).map(<[Series]>::to_vec));
-        // Samples at other times come from an import, or from a backfill before the group was loaded.
+    /// Stores the samples of a page that are not recorded.
+    ///
+    /// A recorded one does not end the backfill: an earlier backfill looks the same where it shares rows with older rules of its group.
+    async fn add(&mut self, engine: &Engine, group: &Group, page: &[Series]) -> Result<(), String> {
+        // Samples at other times come from an import, or from a group with another name.
         let is_foreign = |row: &RowHeader| {
             group.slot_at_or_before(row.at + group.query_offset) != row.at + group.query_offset
         };
-        for part in &mut parts {
-            let Some((selectors, range)) = surroundings(part) else {
+        for mut part in page.chunks(N_SERIES).map(<[Series]>::to_vec) {
+            let Some((selectors, range)) = surroundings(&part) else {
                 continue;
             };
             let (read, _) = engine
                 .read_whole(selectors, range)
                 .await
                 .map_err(|error| error.to_string())?;
-            let recorded = stored_times(part, &read.data.slices, |row| row.stamp != Stamp::HISTORY);
-            self.recorded_since = recorded
-                .into_values()
-                .flatten()
-                .chain(self.recorded_since)
-                .min();
-            let foreign = stored_times(part, &read.data.slices, is_foreign);
-            part.iter_mut()
-                .for_each(|series| keep_in_gaps(series, &foreign[&series.labels]));
-        }
-        let end = self.recorded_since.map_or(Timestamp::MAX, |since| {
-            since - Millis::new(group.interval.as_millis() / 2)
-        });
-        for mut part in parts {
-            part.iter_mut()
-                .for_each(|series| series.retain(|at| at <= end));
-            let n_samples: usize = part.iter().map(Series::n_samples).sum();
+            let recorded =
+                stored_times(&part, &read.data.slices, |row| row.stamp != Stamp::HISTORY);
+            let foreign = stored_times(&part, &read.data.slices, is_foreign);
+            let count = |all: &[Series]| all.iter().map(Series::n_samples).sum::<usize>();
+            let n_all = count(&part);
+            for series in &mut part {
+                let (recorded, foreign) = (&recorded[&series.labels], &foreign[&series.labels]);
+                keep_in_gaps(series, foreign);
+                series.retain(|at| recorded.binary_search(&at).is_err());
+            }
+            let n_new = count(&part);
             let written = cluster::write(
                 &Push::history(part),
                 &engine.view.cluster,
@@ -108,17 +96,10 @@ impl Stored {
             )
             .await
             .map_err(|error| error.to_string())?;
-            self.n_samples += n_samples;
+            self.n_samples += n_new;
+            self.n_overlapping += n_all - n_new;
             self.is_beyond_retention |= written.n_refused > 0;
         }
-        let is_done = page
-            .iter()
-            .filter_map(Series::range)
-            .any(|range| range.end() > end);
-        Ok(if is_done {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        })
+        Ok(())
     }
 }

@@ -1,5 +1,5 @@
 //! Replays give what evaluating step by step gives.
-use std::{collections::BTreeMap, ops::ControlFlow};
+use std::collections::BTreeMap;
 
 use model::{Labels, Millis, STALE_NAN, Series, Steps, TimeRange, Timestamp, Value};
 use promql::QueryOptions;
@@ -227,7 +227,7 @@ proptest! {
         for member in &members[..2] {
             let store = |all: Vec<Series>| {
                 written.write(all.iter().flat_map(|series| series.points().map(|(at, value)| (series.labels.clone(), at, value))));
-                Ok(ControlFlow::Continue(()))
+                Ok(())
             };
             replay::record(&stored(&courses), *member, &members, range(), store).unwrap();
         }
