@@ -27,7 +27,7 @@ use std::{
 
 use anyhow::{Context as _, anyhow, ensure};
 use merge::gaps::REACH;
-use model::Series;
+use model::{Millis, Series};
 use tokio::runtime::Handle;
 
 pub(crate) use self::location::is_of_prometheus;
@@ -35,7 +35,11 @@ use self::{
     catalog::Catalog, location::Location, preview::Preview, progress::Progress,
     selection::Selection, upload::Upload,
 };
-use crate::{api::Api, client::ClientArgs, query::time::date};
+use crate::{
+    api::{Api, items},
+    client::ClientArgs,
+    query::time::date,
+};
 
 /// The arguments of `import`.
 #[derive(Debug, clap::Args)]
@@ -160,4 +164,13 @@ impl Import {
 /// Waits for `work` on the blocking thread of the import.
 fn wait<T>(work: impl Future<Output = T>) -> T {
     Handle::current().block_on(work)
+}
+
+/// Returns the shortest retention in an answer of `status/cluster`.
+fn retention(cluster: &serde_json::Value) -> Option<Millis> {
+    items(&cluster["members"])
+        .iter()
+        .filter_map(|member| member["retentionSeconds"].as_i64())
+        .min()
+        .map(Millis::from_seconds)
 }

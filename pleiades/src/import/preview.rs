@@ -33,13 +33,9 @@ pub(super) struct Preview {
 impl Preview {
     pub(super) fn new(api: &Api) -> anyhow::Result<Self> {
         let cluster = wait(api.get("status/cluster"))?;
-        let retention = api::items(&cluster["members"])
-            .iter()
-            .filter_map(|member| member["retentionSeconds"].as_i64())
-            .min();
         Ok(Self {
             now: SystemClock.now(),
-            retention: retention.map(Millis::from_seconds),
+            retention: super::retention(&cluster),
             n_copies: cluster["replicationFactor"].as_u64().unwrap_or(1),
             range: None,
             n_samples: [0.0; 2],

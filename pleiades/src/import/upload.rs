@@ -5,8 +5,9 @@ use anyhow::{Context as _, anyhow, bail};
 use bytes::Bytes;
 use http::StatusCode;
 use indicatif::HumanCount;
-use model::{Series, TimeRange};
+use model::{Series, TimeRange, Timestamp};
 use remote::{Encoder, Version};
+use runtime::{Clock as _, SystemClock};
 use serde::Deserialize;
 use tokio::{
     task::JoinHandle,
@@ -44,6 +45,8 @@ pub(super) struct Upload<'p> {
     running: VecDeque<JoinHandle<anyhow::Result<Outcome>>>,
     total: Outcome,
     range: Option<TimeRange>,
+    /// The start of the retention, by the clock.
+    oldest: Option<Timestamp>,
     begun: Instant,
 }
 
@@ -56,7 +59,11 @@ impl<'p> Upload<'p> {
             Duration::ZERO,
         ));
         accepted.context("--url must be a querier of this release or `pleiades all`, with --web.enable-admin-api")?;
+        let retention = wait(api.get("status/cluster"))
+            .ok()
+            .and_then(|cluster| super::retention(&cluster));
         Ok(Self {
+            oldest: retention.map(|retention| SystemClock.now() - retention),
             api,
             progress,
             encoder: Encoder::new(Version::V2),
@@ -145,7 +152,15 @@ impl<'p> Upload<'p> {
         ] {
             report.extend((n > 0).then(|| format!("\nLeft out {}: {why}.", HumanCount(n))));
         }
-        report.extend(total.beyond_retention.then_some("\nWhat is older than the retention was not stored. To keep it, raise --storage.tsdb.retention.time and import again."));
+        if total.beyond_retention {
+            report += "\nWhat is older than the retention was not stored. To keep it, raise --storage.tsdb.retention.time and import again.";
+        } else if let Some(oldest) = self.oldest.filter(|oldest| range.start() < *oldest) {
+            // Retention counts from the newest sample.
+            report += &format!(
+                "\nAll before {} is dropped as soon as there are current samples. To keep it, raise --storage.tsdb.retention.time first.",
+                date(oldest)
+            );
+        }
         report
     }
 }

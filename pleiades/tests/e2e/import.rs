@@ -329,3 +329,32 @@ async fn an_error_in_text_names_its_line_and_what_is_stored() {
     assert_prints(import(&api, &file, &[]).await, 0, "Imported 20,000 samples");
     assert_eq!(count().await, 20_000.0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_retention_drops_is_said() {
+    let _turn = turn().await;
+    let (dir, old) = (tempfile::tempdir().unwrap(), testdata::own("blocks"));
+    let ((_own, api), file) = (server(dir.path(), "").await, dir.path().join("text"));
+    until("the ingester reports its retention", SOON, async || {
+        equal(
+            import(&api, &old, &["--dry-run"])
+                .await
+                .1
+                .contains("15d drops 100 %"),
+            true,
+        )
+    })
+    .await;
+    assert_prints(
+        import(&api, &old, &[]).await,
+        0,
+        "is dropped as soon as there are current samples",
+    );
+    fs::write(&file, text("current", [now() as i64 - 60].into_iter())).unwrap();
+    assert_prints(import(&api, &file, &[]).await, 0, "Imported 20 samples");
+    assert_prints(
+        import(&api, &old, &[]).await,
+        0,
+        "older than the retention was not stored",
+    );
+}
