@@ -10,5 +10,8 @@ test("pages are small", () => {
   const html = readFileSync("dist/index.html").toString();
   const page = size(all.filter((name) => html.includes(name.replace(".gz", ""))));
   ok(page < 90_000, `a page has ${page} bytes`);
-  ok(size(all) < 250_000, `a page with the editor has ${size(all)} bytes`);
+  // The editor and the backtest are on different pages.
+  const without = (parts: RegExp) => size(all.filter((name) => !parts.test(name)));
+  ok(without(/^(code|Query)-/) < 90_000, `a page with the backtest has ${without(/^(code|Query)-/)} bytes`);
+  ok(without(/^Backtest-/) < 250_000, `a page with the editor has ${without(/^Backtest-/)} bytes`);
 });

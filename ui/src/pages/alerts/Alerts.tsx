@@ -7,7 +7,6 @@ import { now } from "../../core/range";
 import { routing } from "../../core/routing";
 import { Answer, Filter, Note, Segments, Skeleton } from "../../parts/basics";
 import { ActiveAlerts } from "./ActiveAlerts";
-import { Backtest } from "./backtest/Backtest";
 import { loadHistory, type History } from "./history";
 import { RuleList } from "./RuleList";
 import { Silences } from "./Silences";
@@ -19,6 +18,7 @@ export function Alerts() {
   const { data: rules, error } = useLoad(String(now.value), loadRules);
   const history = useLoad(String(Math.floor(now.value / 300)), (signal) => loadHistory(now.peek(), signal)).data;
   const unmatched = useLoad(String(Math.floor(now.value / 300)), loadUnmatched);
+  const Backtest = useLoad("code", () => import("./backtest/Backtest")).data?.Backtest;
   const [filter, setFilter] = param("search", "");
   const [show, setShow] = param<Show>("show", place.value.name === "rules" ? "rules" : "active");
   if (!rules) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
@@ -65,7 +65,7 @@ export function Alerts() {
           <RuleList groups={rules.groups} filter={filter} isFailing={show === "failing"} />
         )}
       </section>
-      <Backtest groups={rules.groups} />
+      {Backtest && <Backtest groups={rules.groups} />}
     </>
   );
 }
