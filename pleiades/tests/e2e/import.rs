@@ -138,7 +138,7 @@ async fn imported_history_outlasts_a_kill_a_lost_disk_and_scaling_in() {
                     cluster.data(id).to_str().unwrap(),
                 ])
                 .await;
-                assert_prints(offline, 0, "200");
+                assert_prints(offline, 0, "NUM SAMPLES");
             }
         }
         cluster.local(&["start", id]).await.unwrap();

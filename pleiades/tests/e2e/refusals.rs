@@ -80,7 +80,7 @@ async fn a_file_and_a_foreign_directory_are_rejected() {
     fs::write(&file, "").unwrap();
     let foreign = dir.path().join("foreign");
     fs::create_dir(&foreign).unwrap();
-    for name in ["chunks_head", "wal"] {
+    for name in ["notes", "photos"] {
         fs::create_dir(foreign.join(name)).unwrap();
     }
     for (args, flag) in roles(dir.path(), &file) {
@@ -95,9 +95,8 @@ async fn a_file_and_a_foreign_directory_are_rejected() {
         let line = error(&args).await;
         assert!(
             line.starts_with(&format!("pleiades: use {flag} {}: ", foreign.display()))
-                && line.ends_with(
-                    "it contains other files (chunks_head, wal): name an empty directory"
-                ),
+                && line
+                    .ends_with("it contains other files (notes, photos): name an empty directory"),
             "{line}"
         );
     }

@@ -1,5 +1,5 @@
 //! Ingesters import the samples that they missed, so that queries stay complete when others stop.
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path, sync::Arc, time::Duration};
 
 use crate::support::{Api, Cluster, Pages, equal, now, pleiades, turn, until};
 
@@ -142,6 +142,16 @@ async fn scrubbing_copies_samples_that_coverage_does_not_know_of() {
     let command = ["tsdb", "create-blocks-from", "openmetrics"];
     let output = pleiades(&[&command[..], &paths].concat()).await;
     assert!(output.status.success(), "{output:?}");
+    // Otherwise the ingester would push these samples itself.
+    let store = Arc::new(kv::Db::open(&data, kv::Tuning::default()).unwrap());
+    let db = tsdb::Tsdb::open(
+        store,
+        tsdb::Options::default(),
+        model::Timestamp::from_millis((now() * 1e3) as i64),
+    )
+    .unwrap();
+    db.record_history_copied().and_then(|()| db.sync()).unwrap();
+    drop(db);
     cluster.local(&["start", "ingester-0"]).await.unwrap();
 
     let other = Api::new(&cluster.member("ingester-1").http);

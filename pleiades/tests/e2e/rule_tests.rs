@@ -57,7 +57,7 @@ async fn failures_are_printed_as_in_promtool() {
     let (code, output) = run(&path, &["--junit", report.path().to_str().unwrap()]).await;
     assert_eq!(code, 1);
     expect![[r#"
-          FAILED:
+        FAILED:
             name: wrong,
             alertname: Long, time: 3m30s,
                 exp:[
@@ -74,13 +74,7 @@ async fn failures_are_printed_as_in_promtool() {
                 exp: {__name__="queue:length"} 2.5E-02
                 got: nil
             expr: "length[1m]", time: 0s, err: rule result is not a vector or scalar
-            rule: queue:length, time: 2m0s, err: vector contains metrics with the same labelset after applying rule labels
-
-
-
-
-
-    "#]].assert_eq(&output.replace(" \n", "\n"));
+            rule: queue:length, time: 2m0s, err: vector contains metrics with the same labelset after applying rule labels"#]].assert_eq(output.replace(" \n", "\n").trim());
     let xml = fs::read_to_string(report).unwrap();
     assert!(
         xml.contains(r#"tests="3" failures="4" errors="0""#)

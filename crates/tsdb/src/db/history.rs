@@ -7,7 +7,7 @@ use std::{
 
 use model::{
     GroupKey, GroupSlice, Labels, Matcher, Presence, RowHeader, Sample, Series, SeriesSlice,
-    SparseColumn, Stamp, TimeRange, Timestamp,
+    SparseColumn, Stamp, TimeRange,
 };
 use store::Batch;
 
