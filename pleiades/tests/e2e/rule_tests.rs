@@ -96,15 +96,15 @@ async fn the_unit_tests_of_promtool_have_its_outcomes() {
         "bad-promql",
         "bad-rules-error-test",
         "failing",
+        "rules_run_fuzzy",
         "rules_run_no_fuzzy",
     ];
     let passing = [
         "negative-offset-test",
         "no-test-group-interval",
-        "rules_run_fuzzy",
         "start-time-test",
     ];
-    for (names, code, text) in [(failing, 1, "FAILED:\n    "), (passing, 0, "SUCCESS")] {
+    for (names, code, text) in [(&failing[..], 1, "FAILED:\n    "), (&passing, 0, "SUCCESS")] {
         for name in names {
             assert_prints(
                 run(
