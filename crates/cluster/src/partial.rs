@@ -143,8 +143,8 @@ fn series_message(series: PartialSeries, format: LabelFormat) -> v1::partial::Se
     v1::partial::Series {
         labels: (format == LabelFormat::Pairs).then(|| (&series.labels).into()),
         drop_name: series.drop_name,
-        steps: series.steps,
-        numbers: series.numbers,
+        steps: series.steps.into_vec(),
+        numbers: series.numbers.into_vec(),
         histograms: series.histograms.into_iter().map(histogram).collect(),
     }
 }
@@ -213,8 +213,8 @@ fn series(message: v1::partial::Series, no_labels: &Labels) -> Result<PartialSer
             .as_ref()
             .map_or_else(|| no_labels.clone(), Into::into),
         drop_name: message.drop_name,
-        steps: message.steps,
-        numbers: message.numbers,
+        steps: message.steps.into(),
+        numbers: message.numbers.into(),
         histograms: message
             .histograms
             .into_iter()

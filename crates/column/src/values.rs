@@ -1,6 +1,9 @@
 //! The values of a series, which stay encoded until they are needed as floats.
 use std::{borrow::Cow, ops::Range};
 
+use smallvec::SmallVec;
+use thin_vec::ThinVec;
+
 use crate::{
     DecodeError, Reader,
     floats::{self, Validity},
@@ -14,11 +17,11 @@ const MIN_PACKED: usize = 32;
 /// Encoded values take about an eighth of the memory on their way from the disk to the evaluation of a query.
 #[derive(Clone, Debug, Default)]
 pub struct Values {
-    runs: Vec<EncodedRun>,
+    runs: ThinVec<EncodedRun>,
     /// The number of values in all runs.
     n_encoded_values: usize,
-    /// The floats after the runs.
-    numbers: Vec<f64>,
+    /// The floats after the runs. Those of an instant selector need no allocation.
+    numbers: SmallVec<[f64; 2]>,
 }
 
 /// Encoded values, as [`floats::encode`] writes them. They were checked, so decoding cannot fail.
@@ -130,8 +133,12 @@ impl EncodedRun {
 
 impl Values {
     /// Returns no values, with room for `n` floats.
+    #[inline]
     pub fn with_capacity(n: usize) -> Self {
-        Self::from(Vec::with_capacity(n))
+        Self {
+            numbers: SmallVec::with_capacity(n),
+            ..Self::default()
+        }
     }
 
     /// Returns `numbers`, encoded if they are so many that their memory matters.
@@ -184,12 +191,14 @@ impl Values {
     }
 
     /// Returns the number of values.
-    pub const fn len(&self) -> usize {
+    #[inline]
+    pub fn len(&self) -> usize {
         self.n_encoded_values + self.numbers.len()
     }
 
     /// Returns true if there are no values.
-    pub const fn is_empty(&self) -> bool {
+    #[inline]
+    pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
@@ -252,7 +261,9 @@ impl Values {
                 self.runs.push(run);
             } else {
                 // A run cannot follow floats.
-                run.decode(&mut Vec::new(), &mut self.numbers);
+                let mut numbers = std::mem::take(&mut self.numbers).into_vec();
+                run.decode(&mut Vec::new(), &mut numbers);
+                self.numbers = numbers.into();
             }
         }
         let index = |i: usize| i.max(first) - first;
@@ -286,7 +297,7 @@ impl Values {
     }
 
     /// Decodes all values in place and returns them.
-    pub fn numbers_mut(&mut self) -> &mut Vec<f64> {
+    pub fn numbers_mut(&mut self) -> &mut [f64] {
         if let Cow::Owned(numbers) = self.to_numbers() {
             *self = Self::from(numbers);
         }
@@ -304,26 +315,28 @@ impl Values {
 impl From<Vec<f64>> for Values {
     fn from(numbers: Vec<f64>) -> Self {
         Self {
-            runs: Vec::new(),
-            n_encoded_values: 0,
-            numbers,
+            numbers: numbers.into(),
+            ..Self::default()
         }
     }
 }
 
 impl FromIterator<f64> for Values {
     fn from_iter<I: IntoIterator<Item = f64>>(numbers: I) -> Self {
-        Self::from(Vec::from_iter(numbers))
+        Self {
+            numbers: SmallVec::from_iter(numbers),
+            ..Self::default()
+        }
     }
 }
 
 impl FromIterator<EncodedRun> for Values {
     fn from_iter<I: IntoIterator<Item = EncodedRun>>(runs: I) -> Self {
-        let runs = Vec::from_iter(runs);
+        let runs = ThinVec::from_iter(runs);
         Self {
             n_encoded_values: runs.iter().map(|run| run.part().len()).sum(),
             runs,
-            numbers: Vec::new(),
+            numbers: SmallVec::new(),
         }
     }
 }

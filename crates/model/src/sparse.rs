@@ -1,8 +1,10 @@
 //! Columns in which few entries have a value.
 
-/// The values of a column that is mostly empty, each with its index, ascending.
+use thin_vec::ThinVec;
+
+/// The values of a column that is mostly empty, each with its index, ascending. An empty one takes a word.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SparseColumn<T>(Vec<(u32, T)>);
+pub struct SparseColumn<T>(ThinVec<(u32, T)>);
 
 impl<T> Default for SparseColumn<T> {
     fn default() -> Self {
@@ -12,13 +14,13 @@ impl<T> Default for SparseColumn<T> {
 
 impl<T> SparseColumn<T> {
     /// Creates an empty column.
-    pub const fn new() -> Self {
-        Self(Vec::new())
+    pub fn new() -> Self {
+        Self(ThinVec::new())
     }
 
     /// Creates an empty column with room for `n` values.
     pub fn with_capacity(n: usize) -> Self {
-        Self(Vec::with_capacity(n))
+        Self(ThinVec::with_capacity(n))
     }
 
     /// Combines `indexes` with their `values`. Returns `None` unless there are equally many of both and the indexes
@@ -27,18 +29,18 @@ impl<T> SparseColumn<T> {
         if indexes.len() != values.len() {
             return None;
         }
-        let all: Vec<(u32, T)> = indexes.zip(values).collect();
+        let all: ThinVec<(u32, T)> = indexes.zip(values).collect();
         all.is_sorted_by(|(a, _), (b, _)| a < b)
             .then_some(Self(all))
     }
 
     /// Returns true if the column has no value.
-    pub const fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Returns the number of values.
-    pub const fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.0.len()
     }
 
@@ -94,7 +96,7 @@ impl<T> SparseColumn<T> {
 
 impl<T> IntoIterator for SparseColumn<T> {
     type Item = (u32, T);
-    type IntoIter = std::vec::IntoIter<(u32, T)>;
+    type IntoIter = thin_vec::IntoIter<(u32, T)>;
 
     fn into_iter(self) -> Self::IntoIter {
         self.0.into_iter()

@@ -11,6 +11,7 @@
 use std::ops::Range;
 
 use model::{Histogram, Labels};
+use smallvec::SmallVec;
 
 use crate::{PartCost, SampleCounts, annotations::Annotation};
 
@@ -30,6 +31,9 @@ pub struct Partial {
     pub costs: Vec<PartCost>,
 }
 
+/// The states of floats. Those of most instant queries need no allocation.
+pub type Numbers = SmallVec<[f64; 2]>;
+
 /// The state of one group or candidate.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PartialSeries {
@@ -38,9 +42,9 @@ pub struct PartialSeries {
     /// With delayed name removal, whether the result drops the metric name.
     pub drop_name: bool,
     /// The indexes of the steps that have a state of floats. For `quantile`, each value is a state.
-    pub steps: Vec<u32>,
+    pub steps: SmallVec<[u32; 4]>,
     /// Their states, one after the other. The aggregation defines how many numbers a state has.
-    pub numbers: Vec<f64>,
+    pub numbers: Numbers,
     /// The sums of native histograms.
     pub histograms: Vec<HistogramSum>,
 }
@@ -63,6 +67,17 @@ pub struct HistogramSum {
 }
 
 impl PartialSeries {
+    /// Returns a series without states.
+    pub fn new(labels: Labels, drop_name: bool) -> Self {
+        Self {
+            labels,
+            drop_name,
+            steps: SmallVec::new(),
+            numbers: Numbers::new(),
+            histograms: Vec::new(),
+        }
+    }
+
     /// Returns the approximate size in bytes.
     pub fn n_bytes(&self) -> usize {
         let histograms: usize = self.histograms.iter().map(|h| 2 * h.sum.n_bytes()).sum();

@@ -99,7 +99,7 @@ impl Column {
     }
 
     /// Returns true if all samples are floats without start timestamps.
-    pub(crate) const fn is_plain(&self) -> bool {
+    pub(crate) fn is_plain(&self) -> bool {
         self.histograms.is_empty() && self.starts.is_empty()
     }
 

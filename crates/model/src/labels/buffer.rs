@@ -27,7 +27,7 @@ impl LabelsBuffer {
         limit: usize,
         mut keep: impl FnMut(&str) -> bool,
     ) -> BufferedLabels<'_> {
-        self.begin();
+        self.begin(limit);
         let (mut pairs, mut n_kept) = (labels.iter(), 0);
         // The encoding from the first kept label that is not copied yet.
         let mut run = pairs.rest;
@@ -54,7 +54,7 @@ impl LabelsBuffer {
         mut keep: impl FnMut(&str) -> bool,
         new: impl Iterator<Item = (&'n str, &'n str)>,
     ) -> BufferedLabels<'_> {
-        self.begin();
+        self.begin(labels.len());
         let (mut pairs, mut new, mut n_pairs) = (labels.iter(), new.peekable(), 0);
         let mut run = pairs.rest;
         while let (rest, Some((name, _))) = (pairs.rest, pairs.next()) {
@@ -77,7 +77,7 @@ impl LabelsBuffer {
 
     /// Returns the set of `n_pairs` labels with the encoding `pairs`.
     pub(super) fn set(&mut self, n_pairs: usize, pairs: &str) -> BufferedLabels<'_> {
-        self.begin();
+        self.begin(n_pairs);
         self.0.push_str(pairs);
         self.finish(n_pairs)
     }
@@ -93,11 +93,11 @@ impl LabelsBuffer {
         labels
     }
 
-    /// Leaves one byte for the number of labels.
+    /// Leaves one byte for the number of labels, which is likely to be `n_expected`.
     #[inline]
-    fn begin(&mut self) {
+    fn begin(&mut self, n_expected: usize) {
         self.0.clear();
-        self.0.push('\0');
+        self.0.push(char::from(n_expected as u8 & 63));
     }
 
     /// Appends `run` without its last `n_left` bytes.
@@ -122,6 +122,9 @@ impl LabelsBuffer {
 
     #[inline]
     fn finish(&mut self, n_pairs: usize) -> BufferedLabels<'_> {
+        if usize::from(self.0.as_bytes()[0]) == n_pairs {
+            return BufferedLabels(&self.0);
+        }
         if n_pairs < 64 {
             self.0
                 .replace_range(..1, char::from(n_pairs as u8).encode_utf8(&mut [0]));

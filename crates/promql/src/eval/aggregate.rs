@@ -27,7 +27,7 @@ use crate::{
 };
 use accumulator::{Accumulator, HistogramPolicy};
 use group_accumulator::GroupAccumulator;
-use groups::{Groups, group_labels, ignores_metadata};
+use groups::{Group, Groups, group_labels, ignores_metadata};
 use mergeable::Mergeable;
 pub use partial::evaluate_cut;
 
@@ -69,6 +69,18 @@ impl Evaluator<'_> {
     ) -> EvalResult {
         let baseline = self.current_samples.get();
         let mut groups = self.accumulators::<A>(call, grid, !self.partials(call.cut).is_empty())?;
+        if let Some(states) = self.final_states(call, grid, A::WIDTH, &groups)? {
+            self.set_samples(baseline)?;
+            return states.iter().try_for_each(|series| {
+                let mut group = Group {
+                    labels: series.labels.clone(),
+                    drop_name: series.drop_name,
+                    state: GroupAccumulator::<A>::new(),
+                };
+                group.state.merge(series)?;
+                self.send_group(call, group, GroupAccumulator::into_column, sink)
+            });
+        }
         self.merge_accumulators(call, grid, &mut groups)?;
         self.send_groups(call, groups, baseline, GroupAccumulator::into_column, sink)
     }
@@ -85,7 +97,8 @@ impl Evaluator<'_> {
         let add = |group: &mut GroupAccumulator<A>, series: &EvalSeries, notes: &mut Notes| {
             // With `NameRemoval::Optional`, a series may still have a name that annotations must not mention.
             let has_name = self.plan.options.delayed_name_removal || !series.drop_name;
-            let name = has_name.then(|| series.labels.metric_name());
+            let name =
+                (has_name && series.column.has_histograms()).then(|| series.labels.metric_name());
             may_overflow |= is_divided && is_sum && series.column.has_finite_above(MAX_SUMMAND);
             group.add(&series.column, name.unwrap_or_default(), notes)
         };
@@ -135,19 +148,30 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         self.set_samples(baseline)?;
-        for group in groups.into_ordered(self.plan.order) {
-            let mut notes = Notes::default();
-            let column = into_column(group.state, &mut notes);
-            self.annotate_all(notes, &call.arg_span);
-            if !column.is_empty() {
-                self.add_samples(column.size())?;
-                sink(EvalSeries {
-                    labels: group.labels,
-                    drop_name: group.drop_name,
-                    column,
-                })?;
-            }
+        groups
+            .into_ordered(self.plan.order)
+            .try_for_each(|group| self.send_group(call, group, &into_column, sink))
+    }
+
+    #[inline]
+    fn send_group<G>(
+        &self,
+        call: &AggregateCall,
+        group: Group<G>,
+        into_column: impl Fn(G, &mut Notes) -> Column,
+        sink: &mut Sink<'_>,
+    ) -> EvalResult {
+        let mut notes = Notes::default();
+        let column = into_column(group.state, &mut notes);
+        self.annotate_all(notes, &call.arg_span);
+        if column.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        self.add_samples(column.size())?;
+        sink(EvalSeries {
+            labels: group.labels,
+            drop_name: group.drop_name,
+            column,
+        })
     }
 }

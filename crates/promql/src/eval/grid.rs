@@ -114,9 +114,16 @@ impl Grid {
 }
 
 /// Returns the times of the first and the last sample in milliseconds, if there is any.
+#[inline]
 pub(super) fn lifetime(floats: &[Sample], histograms: &[HistogramSample]) -> Option<(i64, i64)> {
-    let floats = [floats.first(), floats.last()].map(|s| Some(s?.at));
-    let histograms = [histograms.first(), histograms.last()].map(|s| Some(s?.at));
-    let times = floats.into_iter().chain(histograms).flatten();
-    Some((times.clone().min()?.as_millis(), times.max()?.as_millis()))
+    let floats = floats.first().zip(floats.last()).map(|(a, b)| (a.at, b.at));
+    let histograms = histograms
+        .first()
+        .zip(histograms.last())
+        .map(|(a, b)| (a.at, b.at));
+    let (first, last) = match (floats, histograms) {
+        (Some(a), Some(b)) => (a.0.min(b.0), a.1.max(b.1)),
+        (a, b) => a.or(b)?,
+    };
+    Some((first.as_millis(), last.as_millis()))
 }

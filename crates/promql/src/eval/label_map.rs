@@ -2,17 +2,20 @@
 use std::hash::BuildHasher as _;
 
 use foldhash::quality::FixedState;
-use hashbrown::{HashTable, hash_table};
+use hashbrown::HashTable;
 use model::{BufferedLabels, Labels, LabelsBuffer, METRIC_NAME};
 
 use crate::ast::Grouping;
+
+/// Entries are in chunks of this many. None is copied when the map grows, and the next operator reuses the memory of those it has consumed.
+const CHUNK_LEN: usize = 64;
 
 /// Values by label set, in the order of their insertion. Each set is hashed once.
 #[derive(Debug)]
 pub(super) struct LabelMap<T> {
     /// The hash and the index of each entry.
-    table: HashTable<(u64, usize)>,
-    entries: Vec<(Labels, T)>,
+    table: HashTable<(u32, u32)>,
+    chunks: Vec<Vec<(Labels, T)>>,
 }
 
 /// A label set that becomes a [`Labels`] only if it is inserted.
@@ -43,55 +46,76 @@ impl<T> Default for LabelMap<T> {
     fn default() -> Self {
         Self {
             table: HashTable::new(),
-            entries: Vec::new(),
+            chunks: Vec::new(),
         }
     }
 }
 
 impl<T> LabelMap<T> {
-    pub(super) const fn len(&self) -> usize {
-        self.entries.len()
+    pub(super) fn len(&self) -> usize {
+        self.table.len()
     }
 
     pub(super) fn get(&mut self, key: &impl Key) -> Option<&mut T> {
-        let is_same = |(_, i): &(u64, usize)| self.entries[*i].0.as_encoded() == key.encoded();
-        let (_, index) = *self.table.find(hash(key), is_same)?;
-        Some(&mut self.entries[index].1)
+        let index = self.find(hash(key), key)?;
+        Some(self.value(index))
     }
 
     #[inline]
     pub(super) fn get_or_insert_with(&mut self, key: impl Key, new: impl FnOnce() -> T) -> &mut T {
         let hash = hash(&key);
-        let is_same = |(other, i): &(u64, usize)| {
-            *other == hash && self.entries[*i].0.as_encoded() == key.encoded()
-        };
-        let index = match self.table.entry(hash, is_same, |(hash, _)| *hash) {
-            hash_table::Entry::Occupied(found) => found.get().1,
-            hash_table::Entry::Vacant(place) => {
-                place.insert((hash, self.entries.len()));
-                self.entries.push((key.into_labels(), new()));
-                self.entries.len() - 1
+        let index = self.find(hash, &key).unwrap_or_else(|| {
+            let index = self.len();
+            self.table
+                .insert_unique(widen(hash), (hash, index as u32), |(hash, _)| widen(*hash));
+            if index.is_multiple_of(CHUNK_LEN) {
+                self.chunks.push(Vec::with_capacity(CHUNK_LEN));
             }
-        };
-        &mut self.entries[index].1
+            self.chunks[index / CHUNK_LEN].push((key.into_labels(), new()));
+            index
+        });
+        self.value(index)
     }
 
     pub(super) fn values(&self) -> impl Iterator<Item = &T> {
-        self.entries.iter().map(|(_, value)| value)
+        self.chunks.iter().flatten().map(|(_, value)| value)
     }
 
     pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.entries.iter_mut().map(|(_, value)| value)
+        self.chunks.iter_mut().flatten().map(|(_, value)| value)
     }
 
-    /// Returns the entries in the order of their insertion.
-    pub(super) fn into_entries(self) -> Vec<(Labels, T)> {
-        self.entries
+    /// Returns the entries sorted by labels if `is_sorted`, and otherwise in the order of their insertion.
+    pub(super) fn into_entries(self, is_sorted: bool) -> impl Iterator<Item = (Labels, T)> {
+        let mut chunks = self.chunks;
+        if is_sorted {
+            chunks = vec![Vec::from_iter(chunks.into_iter().flatten())];
+            chunks[0].sort_by(|(a, _), (b, _)| a.cmp(b));
+        }
+        chunks.into_iter().flatten()
+    }
+
+    #[inline]
+    fn find(&self, hash: u32, key: &impl Key) -> Option<usize> {
+        let labels = |index: usize| &self.chunks[index / CHUNK_LEN][index % CHUNK_LEN].0;
+        let is_same = |(other, index): &(u32, u32)| {
+            *other == hash && labels(*index as usize).as_encoded() == key.encoded()
+        };
+        Some(self.table.find(widen(hash), is_same)?.1 as usize)
+    }
+
+    fn value(&mut self, index: usize) -> &mut T {
+        &mut self.chunks[index / CHUNK_LEN][index % CHUNK_LEN].1
     }
 }
 
-fn hash(key: &impl Key) -> u64 {
-    FixedState::default().hash_one(key.encoded())
+fn hash(key: &impl Key) -> u32 {
+    FixedState::default().hash_one(key.encoded()) as u32
+}
+
+/// The table uses the lowest and the highest bits of a hash.
+fn widen(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
 }
 
 /// Returns the labels of the group that a series with `labels` belongs to.

@@ -84,7 +84,7 @@ impl SeriesMerger {
 
     /// Returns the merged series, in the order in which their labels were first added.
     pub(crate) fn into_series(self) -> impl Iterator<Item = EvalSeries> {
-        let entries = self.series.into_entries().into_iter();
+        let entries = self.series.into_entries(false);
         entries.map(|(labels, (drop_name, column))| EvalSeries {
             labels,
             drop_name,

@@ -51,7 +51,7 @@ impl Evaluator<'_> {
         }
         let map_part = |state: &mut S, part: usize| -> PartResult<T> {
             check(0)?;
-            let mut results = Vec::new();
+            let mut results = Vec::with_capacity(size.n_series.div_ceil(size.n_parts));
             source.visit_part(selection, part, &mut |series| {
                 results.push((series.labels.clone(), map(state, series)));
                 Ok(())

@@ -16,7 +16,10 @@ impl Clone for StepSet {
     fn clone(&self) -> Self {
         Self {
             first_word: self.first_word,
-            words: SmallVec::from_slice(&self.words),
+            words: match self.words[..] {
+                [word] => SmallVec::from_buf_and_len([word, 0], 1),
+                ref words => SmallVec::from_slice(words),
+            },
         }
     }
 }
@@ -37,10 +40,20 @@ fn mask(steps: &Range<usize>, index: usize) -> u64 {
 
 impl StepSet {
     /// Returns an empty set with room for `steps`.
+    #[inline]
     pub(crate) fn with_room(steps: &Range<usize>) -> Self {
-        let mut set = Self::default();
-        set.cover(words_of(steps));
-        set
+        Self::with_words(words_of(steps))
+    }
+
+    #[inline]
+    fn with_words(indexes: Range<usize>) -> Self {
+        Self {
+            first_word: indexes.start,
+            words: match indexes.len() {
+                n @ ..=2 => SmallVec::from_buf_and_len([0; 2], n),
+                n => vec![0; n].into(),
+            },
+        }
     }
 
     /// Returns a set that contains all of `n_steps` steps.
@@ -172,14 +185,18 @@ impl StepSet {
     }
 
     /// Makes room for the words with `indexes`.
+    #[inline]
     fn cover(&mut self, indexes: Range<usize>) {
-        if indexes.is_empty() {
-            return;
-        }
         if self.words.is_empty() {
-            (self.first_word, self.words) = (indexes.start, SmallVec::from_elem(0, indexes.len()));
-            return;
+            *self = Self::with_words(indexes);
+        } else if !indexes.is_empty()
+            && (indexes.start < self.first_word || indexes.end > self.first_word + self.words.len())
+        {
+            self.grow(indexes);
         }
+    }
+
+    fn grow(&mut self, indexes: Range<usize>) {
         if indexes.start < self.first_word {
             let before = std::iter::repeat_n(0, self.first_word - indexes.start);
             self.words.insert_many(0, before);

@@ -86,7 +86,10 @@ impl<T: Clone> StepVec<T> {
     pub(crate) fn filled(steps: Range<usize>, item: T) -> Self {
         Self {
             first: steps.start,
-            items: SmallVec::from_elem(item, steps.len()),
+            items: match steps.len() {
+                1 => SmallVec::from_buf([item]),
+                n => SmallVec::from_elem(item, n),
+            },
         }
     }
 
@@ -95,9 +98,12 @@ impl<T: Clone> StepVec<T> {
         if steps.is_empty() {
             return;
         }
+        if self.items.is_empty() && !self.items.spilled() {
+            *self = Self::filled(steps, filler);
+            return;
+        }
         if self.items.is_empty() {
             self.first = steps.start;
-            self.items.reserve_exact(steps.len());
         } else if steps.start < self.first {
             let before = std::iter::repeat_n(filler.clone(), self.first - steps.start);
             self.items.insert_many(0, before);

@@ -17,6 +17,8 @@ pub(crate) struct LabelSets {
     sets: Vec<u32>,
     /// For each pair, 1 if its name is `job`, 2 if it is `instance`, and otherwise 0.
     roles: Vec<u8>,
+    /// Whether two label sets differ in `job` or `instance`, which those of most targets do not.
+    has_several_instances: bool,
 }
 
 impl LabelSets {
@@ -31,7 +33,7 @@ impl LabelSets {
             let number = self.number(name, value);
             self.pairs.push(number);
         }
-        self.sets.push(self.pairs.len() as u32);
+        self.end_set();
     }
 
     /// Appends label sets whose names and values are indexes into `texts`, ascending by name within a set.
@@ -50,8 +52,25 @@ impl LabelSets {
                     .or_insert_with(|| self.number(text(*name), text(*value)));
                 self.pairs.push(number);
             }
-            self.sets.push(self.pairs.len() as u32);
+            self.end_set();
         }
+    }
+
+    /// Makes a label set of the pairs after the last one.
+    fn end_set(&mut self) {
+        self.sets.push(self.pairs.len() as u32);
+        self.has_several_instances =
+            self.has_several_instances || self.instance(self.len() - 1) != self.instance(0);
+    }
+
+    /// Returns the pairs `job` and `instance` of the label set at `index`.
+    fn instance(&self, index: usize) -> [Option<u32>; 2] {
+        let mut by_role = [None; 3];
+        for pair in self.numbers_of(index) {
+            by_role[usize::from(self.roles[*pair as usize])] = Some(*pair);
+        }
+        let [_, pairs @ ..] = by_role;
+        pairs
     }
 
     /// Returns the label set at `index`. `buffer` is scratch space.
@@ -73,15 +92,15 @@ impl LabelSets {
         instances: &mut Vec<InstanceHash>,
     ) {
         let mut last = None;
-        for index in indexes
+        let indexes = indexes
             .map(|index| index as usize)
-            .filter(|index| *index < self.len())
-        {
-            let mut by_role = [None; 3];
-            for pair in self.numbers_of(index) {
-                by_role[usize::from(self.roles[*pair as usize])] = Some(*pair);
-            }
-            let [_, pairs @ ..] = by_role;
+            .filter(|index| *index < self.len());
+        for index in indexes.take(if self.has_several_instances {
+            usize::MAX
+        } else {
+            1
+        }) {
+            let pairs = self.instance(index);
             // Most series have the instance of the one before, which shows without reading texts.
             if last.replace(pairs) != Some(pairs) {
                 instances.push(InstanceHash::new(

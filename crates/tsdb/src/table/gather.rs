@@ -2,7 +2,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use foldhash::{HashMap, HashMapExt as _};
-use model::Labels;
+use model::{Labels, Presence};
 
 use super::{Column, MergedRows, Table};
 use crate::row::{DictionaryId, OWN_TIME, Ordinal};
@@ -136,16 +136,13 @@ pub(super) fn gather<'a>(
         });
     for (table, mapping) in parts {
         for column in table.columns {
+            let (next, mut own) = (merged.len(), None);
             let mut find = || {
-                let labels = labels(table.dictionary, column.ordinal)?;
-                let mut add = || {
-                    merged.push((labels, Column::new(column.ordinal)));
-                    merged.len() - 1
-                };
+                let labels = *own.insert(labels(table.dictionary, column.ordinal)?);
                 Some(if has_several_dictionaries {
-                    *by_labels.entry(labels).or_insert_with(add)
+                    *by_labels.entry(labels).or_insert(next)
                 } else {
-                    add()
+                    next
                 })
             };
             let index = if has_repeated_dictionary {
@@ -155,8 +152,10 @@ pub(super) fn gather<'a>(
             } else {
                 find()
             };
-            if let Some(index) = index {
-                append(&mut merged[index].1, column, mapping);
+            match (index, own) {
+                (Some(index), _) if index < next => append(&mut merged[index].1, column, mapping),
+                (_, Some(labels)) => merged.push((labels, mapped(column, mapping))),
+                (_, None) => {}
             }
         }
     }
@@ -180,6 +179,22 @@ pub(super) fn concat_columns(
         }
     }
     merged.into_values()
+}
+
+/// Returns the samples of `column` that are among the merged rows. Mostly all are, and only the numbers of their rows change.
+#[inline]
+fn mapped(mut column: Column, mapping: &RowMapping) -> Column {
+    if let (RowMapping::Run(run), Some(rows)) = (mapping, column.rows.as_range())
+        && let merged = run.merged_of(rows.clone())
+        && merged.len() == rows.len()
+        && column.is_plain()
+    {
+        column.rows = Presence::from_range(merged.start as u32..merged.end as u32);
+        return column;
+    }
+    let mut target = Column::new(column.ordinal);
+    append(&mut target, column, mapping);
+    target
 }
 
 /// Appends `part` to `target`.

@@ -1,6 +1,7 @@
 //! Turns the rows of the head into columns.
 use std::{ops::Range, sync::Arc};
 
+use column::Values;
 use model::{Presence, RowHeader, Timestamp};
 
 use super::{Column, Table};
@@ -47,8 +48,10 @@ impl Table {
         let has_extras = rows.iter().any(|(_, row)| row.extras().is_some());
         self.columns.reserve(ordinals.size_hint().0);
         for ordinal in ordinals {
-            let (index, mut values) = (ordinal as usize, Vec::with_capacity(rows.len()));
-            values.extend(cursors.iter_mut().filter_map(|cursor| cursor.get(index)));
+            let (index, mut values) = (ordinal as usize, Values::with_capacity(rows.len()));
+            for value in cursors.iter_mut().filter_map(|cursor| cursor.get(index)) {
+                values.push(value);
+            }
             if values.is_empty() {
                 continue;
             }
@@ -64,7 +67,7 @@ impl Table {
                 } else {
                     present().map(|(row, _)| row).collect()
                 },
-                values: values.into(),
+                values,
                 ..Column::new(Ordinal(ordinal))
             };
             let times = || present().map(|(_, (_, row))| row.explicit_time(index));

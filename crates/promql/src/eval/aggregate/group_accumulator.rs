@@ -141,6 +141,9 @@ impl<A: Accumulator> GroupAccumulator<A> {
     /// Returns the aggregated values. Steps that mix floats and histograms have none.
     pub(super) fn into_column(self, notes: &mut Notes) -> Column {
         let floats = self.floats.map(A::get);
+        if self.histograms.is_empty() {
+            return Column::new(floats, self.float_steps);
+        }
         let mut column = Column::new(floats, self.float_steps.clone());
         let mut invalid = StepSet::default();
         for (i, state) in self.histograms {

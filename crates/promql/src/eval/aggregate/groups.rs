@@ -46,6 +46,10 @@ impl<G> Groups<G> {
         }
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.states.len()
+    }
+
     /// Returns the state of the group that has exactly `labels`, created by `new` if needed.
     pub(super) fn of_labels(
         &mut self,
@@ -76,16 +80,14 @@ impl<G> Groups<G> {
 
     /// Returns the groups in the order of their first series.
     pub(super) fn into_list(self) -> impl Iterator<Item = Group<G>> {
-        self.states.into_entries().into_iter().map(Group::of)
+        self.states.into_entries(false).map(Group::of)
     }
 
     /// Returns the groups. They are sorted by labels if a result with `order` may show where their series are stored.
     pub(super) fn into_ordered(self, order: ResultOrder) -> impl Iterator<Item = Group<G>> {
-        let mut entries = self.states.into_entries();
-        if order == ResultOrder::ByOperators {
-            entries.sort_by(|(a, _), (b, _)| a.cmp(b));
-        }
-        entries.into_iter().map(Group::of)
+        self.states
+            .into_entries(order == ResultOrder::ByOperators)
+            .map(Group::of)
     }
 }
 

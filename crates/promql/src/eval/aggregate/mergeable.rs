@@ -2,7 +2,7 @@
 use model::KahanSum;
 
 use super::accumulator::{Accumulator, Avg, Count, Group, Max, Min, Sum};
-use crate::eval::mean::Mean;
+use crate::{eval::mean::Mean, partial::Numbers};
 
 /// An accumulator whose values can be added in several places.
 ///
@@ -12,7 +12,7 @@ pub(super) trait Mergeable: Accumulator {
     const WIDTH: usize = 1;
 
     /// Appends the state to `numbers`.
-    fn write(&self, numbers: &mut Vec<f64>) {
+    fn write(&self, numbers: &mut Numbers) {
         numbers.push(self.get());
     }
 
@@ -42,7 +42,7 @@ impl Mergeable for Count {
 
 impl Mergeable for Sum {
     const WIDTH: usize = 2;
-    fn write(&self, numbers: &mut Vec<f64>) {
+    fn write(&self, numbers: &mut Numbers) {
         numbers.extend([self.0.sum, self.0.compensation]);
     }
     fn read(state: &[f64]) -> Self {
@@ -58,7 +58,7 @@ impl Mergeable for Sum {
 
 impl Mergeable for Avg {
     const WIDTH: usize = 3;
-    fn write(&self, numbers: &mut Vec<f64>) {
+    fn write(&self, numbers: &mut Numbers) {
         let (sum, count) = self.0.sum_and_count();
         Sum(sum).write(numbers);
         numbers.push(count);

@@ -17,7 +17,7 @@ use crate::{
     },
     partial::{Partial, PartialSeries},
     plan::{
-        Cut, CutOp, Plan,
+        Cut, CutOp, Plan, ResultOrder,
         tree::{AggregateCall, AggregateKind, Fold, RangeCall},
     },
     source::Source,
@@ -111,17 +111,14 @@ impl Evaluator<'_> {
     }
 
     fn write_accumulators<A: Mergeable>(&self, groups: Groups<GroupAccumulator<A>>) -> States {
-        let states = groups.into_list().map(|group| {
+        let mut states = Vec::with_capacity(groups.len());
+        for group in groups.into_list() {
             self.check()?;
-            let mut series = PartialSeries {
-                labels: group.labels,
-                drop_name: group.drop_name,
-                ..PartialSeries::default()
-            };
+            let mut series = PartialSeries::new(group.labels, group.drop_name);
             group.state.write(&mut series)?;
-            Ok(series)
-        });
-        states.collect()
+            states.push(series);
+        }
+        Ok(states)
     }
 
     fn quantile_states(&self, call: &AggregateCall, grid: Grid) -> States {
@@ -153,18 +150,12 @@ impl Evaluator<'_> {
             if series.column.has_histograms() {
                 return Err(EvalError::Indivisible("the result has histograms"));
             }
-            let (steps, numbers) = series
-                .column
-                .floats()
-                .map(|(i, value)| (i as u32, value))
-                .unzip();
-            states.push(PartialSeries {
-                labels: series.labels,
-                drop_name: series.drop_name,
-                steps,
-                numbers,
-                histograms: Vec::new(),
-            });
+            let mut state = PartialSeries::new(series.labels, series.drop_name);
+            for (i, value) in series.column.floats() {
+                state.steps.push(i as u32);
+                state.numbers.push(value);
+            }
+            states.push(state);
             Ok(())
         })?;
         Ok(states)
@@ -196,6 +187,23 @@ impl Evaluator<'_> {
         // The order must not show where a series was evaluated.
         all.sort_by(|a, b| a.labels.cmp(&b.labels));
         all.into_iter().try_for_each(sink)
+    }
+
+    /// Returns the states of `call` if they need no merge: the source has given it no `groups`, and all other series were in one place.
+    pub(super) fn final_states<G>(
+        &self,
+        call: &AggregateCall,
+        grid: Grid,
+        width: usize,
+        groups: &Groups<G>,
+    ) -> Result<Option<&[PartialSeries]>, EvalError> {
+        match self.partials(call.cut) {
+            [only] if groups.len() == 0 && self.plan.order != ResultOrder::ByOperators => {
+                self.visit_partials(call.cut, grid, width, |_| Ok(()))?;
+                Ok(Some(&only.series))
+            }
+            _ => Ok(None),
+        }
     }
 
     /// Merges the states of `call` into `groups`.

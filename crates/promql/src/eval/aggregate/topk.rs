@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 use model::{Labels, Value};
 use smallvec::SmallVec;
 
-use super::{Groups, groups::Group};
+use super::Groups;
 use crate::{
     annotations::Note,
     eval::{
@@ -25,7 +25,30 @@ struct Candidate {
     labels: Labels,
     drop_name: bool,
     /// The values of the series if it has histograms. Floats are in [`RankedValue::value`].
-    with_histograms: Option<Column>,
+    with_histograms: Option<Box<Column>>,
+    /// Its index among the results of its group, once it is one.
+    place: Option<u32>,
+}
+
+impl Candidate {
+    /// Adds its `value` at the step `i` to the `results` of its group.
+    fn add_to(&mut self, results: &mut Vec<EvalSeries>, i: usize, value: f64) {
+        let place = *self.place.get_or_insert_with(|| {
+            results.push(EvalSeries {
+                labels: self.labels.clone(),
+                drop_name: self.drop_name,
+                column: Column::over(i..i + 1),
+            });
+            results.len() as u32 - 1
+        });
+        let original = self
+            .with_histograms
+            .as_ref()
+            .and_then(|column| column.value(i));
+        results[place as usize]
+            .column
+            .set_value(i, original.unwrap_or(Value::Float(value)));
+    }
 }
 
 /// The value of a candidate at one step.
@@ -94,9 +117,9 @@ impl Evaluator<'_> {
         };
         let baseline = self.current_samples.get();
         let mut candidates: Vec<Candidate> = Vec::new();
-        let mut groups: Groups<StepVec<BestValues>> = Groups::new();
+        let mut groups = Groups::new();
         let mut values: Vec<(usize, f64)> = Vec::new();
-        let mut add = |series: EvalSeries| {
+        let mut add = |groups: &mut Groups<StepVec<BestValues>>, series: EvalSeries| {
             let group = groups.of_series(&call.grouping, &series.labels, false, StepVec::default);
             group.cover(series.column.span(), BestValues::default());
             let (mut n_released, mut n_new) = (series.column.size(), 0);
@@ -110,7 +133,7 @@ impl Evaluator<'_> {
                         // `limitk` does not compare values, so any float can stand for a histogram.
                         values = series.column.steps().iter().map(|i| (i, 0.0)).collect();
                         n_new += n_released;
-                        with_histograms = Some(series.column);
+                        with_histograms = Some(Box::new(series.column));
                     }
                 }
             }
@@ -119,6 +142,7 @@ impl Evaluator<'_> {
                 labels: series.labels,
                 drop_name: series.drop_name,
                 with_histograms,
+                place: None,
             });
             let compare = |a: &RankedValue, b: &RankedValue| ranking.compare(&candidates, a, b);
             let mut is_among_best = false;
@@ -144,56 +168,34 @@ impl Evaluator<'_> {
             }
             self.replace_samples(n_released, n_new)
         };
-        self.vector(&call.arg, grid, &mut add)?;
+        self.vector(&call.arg, grid, &mut |series| add(&mut groups, series))?;
+        let mut send = |series: EvalSeries| {
+            self.add_samples(series.column.size())?;
+            sink(series)
+        };
+        if let Some(states) = self.final_states(call, grid, 1, &groups)? {
+            self.set_samples(baseline)?;
+            return states.iter().map(EvalSeries::of_state).try_for_each(send);
+        }
         self.visit_partials(call.cut, grid, 1, |series| {
             let series = EvalSeries::of_state(series);
             self.add_samples(series.column.size())?;
-            add(series)
+            add(&mut groups, series)
         })?;
-        let mut groups = Vec::from_iter(groups.into_ordered(self.plan.order));
-        let compare = |a: &RankedValue, b: &RankedValue| ranking.compare(&candidates, a, b);
-        for group in &mut groups {
+
+        self.set_samples(baseline)?;
+        let mut results = Vec::new();
+        for mut group in groups.into_ordered(self.plan.order) {
+            // Within a group, the best series comes first at the first step at which each is in the result.
             for (i, best_values) in group.state.iter_mut() {
+                let compare = |a: &RankedValue, b: &RankedValue| ranking.compare(&candidates, a, b);
                 best_values.truncate(limits[i].max(1), compare);
                 best_values.list.sort_unstable_by(compare);
-            }
-        }
-        self.set_samples(baseline)?;
-        self.send_best(&candidates, &groups, sink)
-    }
-
-    /// Sends the series of the result by group, best first at the first step at which each is in the result.
-    fn send_best(
-        &self,
-        candidates: &[Candidate],
-        groups: &[Group<StepVec<BestValues>>],
-        sink: &mut Sink<'_>,
-    ) -> EvalResult {
-        let mut columns: Vec<Option<Column>> = vec![None; candidates.len()];
-        let mut order = Vec::new();
-        for group in groups {
-            for (i, best_values) in group.state.iter() {
                 for RankedValue { value, candidate } in &best_values.list {
-                    let column = columns[*candidate].get_or_insert_with(|| {
-                        order.push(*candidate);
-                        Column::default()
-                    });
-                    let with_histograms = candidates[*candidate].with_histograms.as_ref();
-                    let original = with_histograms.and_then(|column| column.value(i));
-                    column.set_value(i, original.unwrap_or(Value::Float(*value)));
+                    candidates[*candidate].add_to(&mut results, i, *value);
                 }
             }
-        }
-        for candidate in order {
-            let Some(column) = columns[candidate].take() else {
-                continue;
-            };
-            self.add_samples(column.size())?;
-            sink(EvalSeries {
-                labels: candidates[candidate].labels.clone(),
-                drop_name: candidates[candidate].drop_name,
-                column,
-            })?;
+            results.drain(..).try_for_each(&mut send)?;
         }
         Ok(())
     }

@@ -8,6 +8,7 @@ use super::{
     accumulator::{Accumulator, HistogramPolicy},
     mergeable::Mergeable,
 };
+use crate::partial::Numbers;
 
 /// The population variance, or its root.
 #[derive(Clone)]
@@ -72,7 +73,7 @@ impl<const IS_ROOT: bool> Variance<IS_ROOT> {
 
 impl<const IS_ROOT: bool> Mergeable for Variance<IS_ROOT> {
     const WIDTH: usize = 6;
-    fn write(&self, numbers: &mut Vec<f64>) {
+    fn write(&self, numbers: &mut Numbers) {
         let (distances, squares) = (self.distances, self.squares);
         numbers.extend([
             self.count,

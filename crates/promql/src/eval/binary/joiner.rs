@@ -97,10 +97,10 @@ impl<'c> Joiner<'c> {
 
     /// Returns the size of the result in samples, its series, some of which may be empty, and the annotations.
     pub(super) fn finish(self) -> (usize, impl Iterator<Item = EvalSeries>, Notes) {
-        let (results, drop_name) = (self.results.into_entries(), self.call.return_bool);
-        let n_samples = results.iter().map(|(_, joined)| joined.column.size()).sum();
+        let (results, drop_name) = (self.results, self.call.return_bool);
+        let n_samples = results.values().map(|joined| joined.column.size()).sum();
         let series = results
-            .into_iter()
+            .into_entries(false)
             .map(move |(labels, Joined { column, .. })| EvalSeries {
                 labels,
                 drop_name,
