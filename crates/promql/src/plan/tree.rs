@@ -112,9 +112,13 @@ impl VectorOp {
             | Self::AbsentOverTime(..)
             | Self::FromScalar(_)
             | Self::Discard(_) => true,
-            Self::Aggregate(call) => match &call.grouping {
-                Grouping::By(labels) => !labels.iter().any(|label| label == METRIC_NAME),
-                Grouping::Without(_) => true,
+            Self::Aggregate(call) => match (&call.kind, &call.grouping) {
+                (AggregateKind::Limit(..) | AggregateKind::LimitRatio(_), _) => {
+                    call.arg.has_one_name()
+                }
+                (AggregateKind::CountValues(label), _) if label == METRIC_NAME => false,
+                (_, Grouping::By(labels)) => !labels.iter().any(|label| label == METRIC_NAME),
+                (_, Grouping::Without(_)) => true,
             },
             Self::Info(call) => call.arg.has_one_name(),
             Self::Relabel(..) | Self::Buckets { .. } | Self::VectorVector(_) => false,
