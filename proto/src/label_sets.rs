@@ -11,7 +11,7 @@ const WORD: usize = 8;
 pub enum LabelFormat {
     /// Names and values, for earlier releases.
     Pairs,
-    /// [`v1::EncodedLabelSets`].
+    /// [`v1::EncodedLabelSets`], and series without messages of their own.
     Encoded,
 }
 

@@ -6,6 +6,7 @@ mod by_id;
 mod convert;
 mod coverage;
 mod extras;
+mod flat;
 mod joiner;
 mod label_sets;
 mod packed;

@@ -7,13 +7,15 @@ use crate::{LabelFormat, WireError, slice::without_labels, v1};
 impl v1::PackedSlice {
     /// Returns the message of `slice` with labels in `format`. Only [`LabelFormat::Encoded`] can be continued.
     pub fn new(slice: &GroupSlice, is_continued: bool, format: LabelFormat) -> Self {
+        let mut flat = v1::FlatSeries::default();
         match format {
             LabelFormat::Pairs => slice.into(),
             LabelFormat::Encoded => Self {
                 slice: Some(v1::GroupSlice {
                     is_continued,
-                    ..without_labels(slice)
+                    ..without_labels(slice, |series| !flat.push(series))
                 }),
+                flat: Some(flat),
                 encoded: Some(slice.series.iter().map(|series| &series.labels).collect()),
                 ..Self::default()
             },
@@ -38,10 +40,11 @@ impl From<&GroupSlice> for v1::PackedSlice {
             }));
         }
         Self {
-            slice: Some(without_labels(slice)),
+            slice: Some(without_labels(slice, |_| true)),
             labels,
             label_sets,
             encoded: None,
+            flat: None,
         }
     }
 }
@@ -56,6 +59,10 @@ impl TryFrom<&v1::PackedSlice> for GroupSlice {
                 .as_ref()
                 .ok_or(WireError::Missing("a slice"))?,
         )?;
+        if let Some(flat) = &message.flat {
+            flat.add_to(&mut slice)
+                .ok_or(WireError::Missing("a valid series"))?;
+        }
         if let Some(encoded) = &message.encoded {
             encoded.decode_into(slice.series.iter_mut().map(|series| &mut series.labels))?;
             return Ok(slice);

@@ -11,7 +11,7 @@ use crate::{SampleExtras, WireError, sample_extras, sample_extras_message, thinn
 
 impl From<&GroupSlice> for v1::GroupSlice {
     fn from(slice: &GroupSlice) -> Self {
-        let mut message = without_labels(slice);
+        let mut message = without_labels(slice, |_| true);
         for (message, series) in message.series.iter_mut().zip(&slice.series) {
             message.labels = Some((&series.labels).into());
         }
@@ -19,9 +19,12 @@ impl From<&GroupSlice> for v1::GroupSlice {
     }
 }
 
-/// Returns the message of `slice` without the labels of its series.
-pub(crate) fn without_labels(slice: &GroupSlice) -> v1::GroupSlice {
-    let series = slice.series.iter();
+/// Returns the message of `slice` with the series that `is_included` accepts, without their labels.
+pub(crate) fn without_labels(
+    slice: &GroupSlice,
+    mut is_included: impl FnMut(&SeriesSlice) -> bool,
+) -> v1::GroupSlice {
+    let series = slice.series.iter().filter(|series| is_included(series));
     let stamps = slice.rows.chunk_by(|a, b| a.stamp == b.stamp);
     v1::GroupSlice {
         is_continued: false,

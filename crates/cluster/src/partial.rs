@@ -120,11 +120,23 @@ pub fn messages(
             .iter()
             .map(|series| &series.labels);
         message.encoded = (format == LabelFormat::Encoded).then(|| labels.collect());
-        message.series.extend(
-            rest.by_ref()
-                .take(n_series)
-                .map(|series| series_message(series, format)),
-        );
+        let is_flat = format == LabelFormat::Encoded
+            && rest.as_slice()[..n_series]
+                .iter()
+                .all(|series| series.histograms.is_empty());
+        for series in rest.by_ref().take(n_series) {
+            if is_flat {
+                message.shapes.extend([
+                    series.drop_name.into(),
+                    series.steps.len() as u32,
+                    series.numbers.len() as u32,
+                ]);
+                message.steps.extend_from_slice(&series.steps);
+                message.numbers.extend_from_slice(&series.numbers);
+            } else {
+                message.series.push(series_message(series, format));
+            }
+        }
         Some(message)
     })
 }
@@ -152,7 +164,7 @@ fn series_message(series: PartialSeries, format: LabelFormat) -> v1::partial::Se
 /// Returns the index of a cut and its state.
 ///
 /// # Errors
-/// If a histogram or a label set is invalid.
+/// If a series is invalid.
 pub fn from_message(message: v1::Partial) -> Result<(usize, Partial), Box<dyn std::error::Error>> {
     let annotation = |v1::partial::Annotation {
                           text,
@@ -187,6 +199,23 @@ pub fn from_message(message: v1::Partial) -> Result<(usize, Partial), Box<dyn st
         },
         costs: message.costs.into_iter().map(cost).collect(),
     };
+    let (shapes, mut steps, mut numbers) = (
+        message.shapes.as_chunks().0,
+        &message.steps[..],
+        &message.numbers[..],
+    );
+    partial.series.reserve_exact(shapes.len());
+    for &[drop_name, n_steps, n_numbers] in shapes {
+        let own = steps
+            .split_off(..n_steps as usize)
+            .zip(numbers.split_off(..n_numbers as usize));
+        let (steps, numbers) = own.ok_or("the states of a series are missing")?;
+        partial.series.push(PartialSeries {
+            steps: steps.into(),
+            numbers: numbers.into(),
+            ..PartialSeries::new(no_labels.clone(), drop_name != 0)
+        });
+    }
     if let Some(encoded) = message.encoded {
         encoded.decode_into(partial.series.iter_mut().map(|series| &mut series.labels))?;
     }
