@@ -442,7 +442,14 @@ fn run(steps: Vec<Step>) {
                 // Values after the first may be lost in a crash; the first that remains is returned.
                 stored = after
                     .into_iter()
-                    .map(|(key, bits)| (key, vec![bits]))
+                    .map(|(key, bits)| {
+                        let known = stored[&key]
+                            .iter()
+                            .copied()
+                            .skip_while(|other| *other != bits)
+                            .collect();
+                        (key, known)
+                    })
                     .collect();
                 synced = stored.clone();
                 store.sync().unwrap();
