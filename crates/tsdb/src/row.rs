@@ -1,5 +1,6 @@
 //! The values of a row, indexed by the ordinals of its group's dictionary.
 mod packed;
+mod times;
 
 use std::sync::Arc;
 

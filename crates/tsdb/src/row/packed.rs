@@ -3,7 +3,7 @@ use std::{ops::Range, sync::Arc};
 
 use model::{Histogram, TimeRange, Timestamp};
 
-use super::{DictionaryId, OWN_TIME, Ordinal, RowValues, SampleExtras};
+use super::{DictionaryId, Ordinal, RowValues, SampleExtras, times::PackedTimes};
 use crate::codec::{
     DecodeError, Reader,
     trimmed::{self, ABSENT, Cursor, length_in},
@@ -18,10 +18,7 @@ pub(crate) struct PackedRow {
     bytes: Box<[u8]>,
     /// See [`trimmed::offsets`].
     offsets: Box<[u32]>,
-    /// Empty, or one entry per ordinal: an explicit timestamp or [`OWN_TIME`].
-    times: Box<[i64]>,
-    /// From the oldest to the newest explicit timestamp.
-    time_bounds: Option<TimeRange>,
+    times: PackedTimes,
     extras: Option<Box<SampleExtras>>,
 }
 
@@ -44,8 +41,7 @@ impl PackedRow {
             n_present: row.n_present as u32,
             bytes: bytes[..].into(),
             offsets: trimmed::offsets(&bytes, n),
-            time_bounds: bounds(&row.times),
-            times: row.times.as_slice().into(),
+            times: PackedTimes::new(&row.times),
             extras: row.extras.clone(),
         }
     }
@@ -66,7 +62,7 @@ impl PackedRow {
             row.present[index / 64] |= u64::from(value.is_some()) << (index % 64);
             row.values.push(value.unwrap_or_default());
         }
-        row.times.extend_from_slice(&self.times);
+        row.times.extend(self.times.iter());
         row.extras.clone_from(&self.extras);
         row
     }
@@ -103,8 +99,7 @@ impl PackedRow {
     /// Returns the row with explicit timestamps and extras.
     pub(crate) fn with_extras(mut self, times: Vec<i64>, extras: SampleExtras) -> Self {
         debug_assert!(times.is_empty() || times.len() == self.n_ordinals());
-        self.time_bounds = bounds(&times);
-        self.times = times.into();
+        self.times = PackedTimes::new(&times);
         let is_plain = extras.histograms.is_empty() && extras.starts.is_empty();
         self.extras = (!is_plain).then(|| Box::new(extras));
         self
@@ -117,10 +112,7 @@ impl PackedRow {
 
     /// Returns the approximate size in memory. Histograms are shared with other copies of the row.
     pub(crate) fn n_bytes(&self) -> usize {
-        size_of::<Self>()
-            + self.bytes.len()
-            + size_of_val(&*self.offsets)
-            + size_of_val(&*self.times)
+        size_of::<Self>() + self.bytes.len() + size_of_val(&*self.offsets) + self.times.n_bytes()
     }
 
     pub(crate) fn dictionary(&self) -> DictionaryId {
@@ -156,24 +148,21 @@ impl PackedRow {
 
     /// Returns the range from the oldest to the newest explicit timestamp.
     pub(crate) fn time_bounds(&self) -> Option<TimeRange> {
-        self.time_bounds
+        self.times.bounds
     }
 
     pub(crate) fn has_times(&self) -> bool {
-        !self.times.is_empty()
+        self.times.len() > 0
     }
 
     /// Returns the oldest explicit timestamp.
     pub(crate) fn oldest_time(&self) -> Option<Timestamp> {
-        self.time_bounds.map(TimeRange::start)
+        self.times.bounds.map(TimeRange::start)
     }
 
     /// Returns the explicit timestamp at `index`, if there is one.
     pub(crate) fn explicit_time(&self, index: usize) -> Option<Timestamp> {
-        match self.times.get(index) {
-            None | Some(&OWN_TIME) => None,
-            Some(millis) => Some(Timestamp::from_millis(*millis)),
-        }
+        self.times.get(index).map(Timestamp::from_millis)
     }
 
     /// Returns the histogram of `series`, or `None` if its value is a float.
@@ -191,14 +180,6 @@ impl PackedRow {
         let extras = self.extras.as_deref_mut().into_iter();
         extras.flat_map(|extras| extras.histograms.iter_mut())
     }
-}
-
-/// Returns the range of the explicit ones among `times`.
-fn bounds(times: &[i64]) -> Option<TimeRange> {
-    let explicit = times.iter().filter(|time| **time != OWN_TIME);
-    explicit
-        .map(|time| TimeRange::at(Timestamp::from_millis(*time)))
-        .reduce(TimeRange::union)
 }
 
 #[cfg(test)]
