@@ -6,10 +6,13 @@
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Unused memory returns to the system after half a second. This frees the memory of large queries, while scrapes reuse theirs.
+///
+/// A query passes through several threads. With one arena for two cores and small caches in threads, each reuses the pages that another has
+/// freed, where it would otherwise ask the kernel for new ones.
 const SETTINGS: &[u8] = if cfg!(target_os = "linux") {
-    b"background_thread:true,dirty_decay_ms:500,muzzy_decay_ms:0\0"
+    b"background_thread:true,dirty_decay_ms:500,muzzy_decay_ms:0,narenas_ratio:0.5,tcache_max:4096,tcache_nslots_small_max:64\0"
 } else {
-    b"dirty_decay_ms:500,muzzy_decay_ms:0\0"
+    b"dirty_decay_ms:500,muzzy_decay_ms:0,narenas_ratio:0.5,tcache_max:4096,tcache_nslots_small_max:64\0"
 };
 
 /// The `const char *` that jemalloc reads before its first allocation.
