@@ -138,8 +138,8 @@ pub fn run(
             targets: targets.clone(),
             limiter,
             shipping: Arc::clone(&shipping),
+            resources: serve::QueryResources::new(&node, &serve_metrics),
             metrics: serve_metrics,
-            resources: serve::QueryResources::new(&node),
             declined: Default::default(),
         });
         let (readiness, previous) = (

@@ -7,6 +7,7 @@ mod local;
 mod metadata;
 mod pinned;
 mod pushdown;
+mod remembered;
 mod sample_messages;
 mod scrapes;
 mod senders;
@@ -82,6 +83,7 @@ pub(crate) struct ServeMetrics {
     calls: Family<Method, Counter>,
     rejected_samples: ByReason,
     open_selects: Gauge,
+    remembered: Counter,
     sent_bytes: Counter,
 }
 
@@ -94,6 +96,7 @@ impl ServeMetrics {
                 "Pushed samples that were rejected, by reason",
             ),
             open_selects: r.add("open_streams", "Selections that queries have open"),
+remembered: r.add("remembered_aggregations", "Aggregations of rules that were not computed again, since their series had the same values"),
             sent_bytes: r.bytes(
                 "sent",
                 "Size of the samples, summaries and aggregates sent to queriers",

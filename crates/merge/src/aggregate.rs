@@ -31,7 +31,7 @@ pub struct Groups<'g, R> {
 }
 
 /// The result of [`aggregate`].
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Aggregated {
     /// The index and the state of each cut of the selection.
     pub partials: Vec<(usize, Partial)>,

@@ -178,7 +178,17 @@ fn evaluate(
                 slices.extend(slice.map(Cow::into_owned));
             }
             Some(days) => {
-                for part in pinned.open(key, selection.windows, days)?.parts() {
+                for part in pinned
+                    .open(
+                        key,
+                        tsdb::Needs {
+                            windows: selection.windows,
+                            labels: None,
+                        },
+                        days,
+                    )?
+                    .parts()
+                {
                     slices.push(part?.into_owned());
                 }
             }
@@ -341,7 +351,7 @@ fn a_long_group_is_read_in_parts_that_ignore_later_rows() {
     store(&db, earlier);
     db.compact(at(now)).unwrap();
     let pinned = db.select(&[], TimeRange::ALL).unwrap().pin().unwrap();
-    let group = pinned.open(SCRAPED, None, 2).unwrap();
+    let group = pinned.open(SCRAPED, tsdb::Needs::default(), 2).unwrap();
     let shapes = || {
         let parts = group.parts().map(Result::unwrap);
         Vec::from_iter(parts.map(|part| (part.series.len(), part.rows.len())))

@@ -15,6 +15,7 @@ mod duration;
 mod edges;
 mod invariant;
 mod narrow;
+mod needs;
 mod planner;
 pub(crate) mod selections;
 mod selectors;

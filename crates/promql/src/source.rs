@@ -42,7 +42,7 @@ pub trait Source: Sync {
     ///
     /// Over all parts, each label set occurs once, with all samples in the range of the selection, staleness markers
     /// included. If the selection has [windows](Selection::windows), series may be thinned for them. The order of the series is the
-    /// same for each call.
+    /// same for each call. The source of a cut may omit [some labels](crate::Plan::grouping_labels).
     ///
     /// # Errors
     /// The first error of `visit`.

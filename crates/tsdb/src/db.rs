@@ -63,6 +63,7 @@ mod volumes;
 
 use std::sync::{Arc, atomic::Ordering};
 
+pub use self::group_read::Needs;
 pub use append::{AppendOutcome, SeriesOrdinals};
 pub use arrivals::Arrival;
 use arrivals::Arrivals;
@@ -82,7 +83,7 @@ use maintain::Maintenance;
 pub use maintain::MaintenanceStats;
 use model::{Millis, TimeRange, Timestamp};
 use parking_lot::Mutex;
-pub use pinned::{OpenGroup, PinnedSelection};
+pub use pinned::{LatestValues, OpenGroup, PinnedSelection};
 pub use pushed::{PushOutcome, PushedSamples, RejectReason, RejectedSample, SeriesName};
 pub use relay::RelayGroup;
 pub use repair::DamagedRange;

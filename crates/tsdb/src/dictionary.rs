@@ -79,10 +79,23 @@ impl Dictionary {
         self.label_sets.get(ordinal.0 as usize, &mut String::new())
     }
 
-    /// Returns those of `ordinals` that exist, with their label sets.
-    pub(crate) fn labels_of(&self, ordinals: &RoaringBitmap) -> Vec<(u32, Labels)> {
+    /// Returns those of `ordinals` that exist, with their label sets. These are [reduced](LabelSets::reducer) if there are `names`.
+    pub(crate) fn labels_of(
+        &self,
+        ordinals: &RoaringBitmap,
+        names: Option<&[&str]>,
+    ) -> Vec<(u32, Labels)> {
         let (mut buffer, mut found) = (String::new(), Vec::with_capacity(ordinals.len() as usize));
-        let labels = |ordinal| Some((ordinal, self.label_sets.get(ordinal as usize, &mut buffer)?));
+        let mut reducer = names.map(|names| self.label_sets.reducer(names));
+        let labels = |ordinal: u32| {
+            Some((
+                ordinal,
+                match &mut reducer {
+                    Some(reduced) => reduced(ordinal as usize)?,
+                    None => self.label_sets.get(ordinal as usize, &mut buffer)?,
+                },
+            ))
+        };
         found.extend(ordinals.iter().filter_map(labels));
         found
     }

@@ -1,22 +1,22 @@
 //! Reads or aggregates the groups that a query has pinned.
 use std::{borrow::Cow, num::NonZeroUsize, sync::Arc, time::Duration};
 
-use cluster::{Pin, ReadBatch, ReadBatches, ReadMode};
+use cluster::{Aggregation, Pin, ReadBatch, ReadBatches, ReadMode};
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use merge::{Groups, Parts, SliceVisitor};
 use model::{Damage, GroupKey, GroupSlice, Windows};
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
-use promql::{Check, Clock, EvalError, Plan};
+use promql::{Check, Clock, EvalError};
 use runtime::{AllocationCounter, Canceled, Chain, MemoryLimits, Offload, RequestMemory};
 use tokio::{
     sync::Semaphore,
     time::{Instant, timeout},
 };
 use tonic::Status;
-use tsdb::{ErrorKind, PinnedSelection, TsdbError};
+use tsdb::{ErrorKind, Needs, PinnedSelection, TsdbError};
 
-use super::batches::Messages;
+use super::{ServeMetrics, batches::Messages, remembered::Remembered};
 use crate::{error::status, node::Node};
 
 /// Queries may take one of this many parts of the memory.
@@ -43,16 +43,18 @@ pub(crate) struct QueryResources {
     pub(super) threads: NonZeroUsize,
     memory: Arc<MemoryLimits>,
     aggregations: Arc<Semaphore>,
+    remembered: Remembered,
 }
 
 impl QueryResources {
-    pub(crate) fn new(node: &Node) -> Arc<Self> {
+    pub(crate) fn new(node: &Node, metrics: &ServeMetrics) -> Arc<Self> {
         let process = &node.components.memory;
         Arc::new(Self {
             offload: node.offload(),
             threads: node.offload().n_threads(),
             memory: MemoryLimits::within(process, None, process.capacity() / MEMORY_PARTS),
             aggregations: Arc::new(Semaphore::new(MAX_AGGREGATIONS)),
+            remembered: Remembered::new(metrics.remembered.clone()),
         })
     }
 }
@@ -216,7 +218,7 @@ impl PinnedQuery {
         self: Arc<Self>,
         selection: usize,
         keys: Vec<GroupKey>,
-        plan: impl FnOnce() -> Result<Arc<Plan>, Status> + Send + 'static,
+        query: impl FnOnce() -> Result<Aggregation, Status> + Send + 'static,
         encode: Encode<M>,
     ) -> Messages<M> {
         let messages = async move {
@@ -229,7 +231,7 @@ impl PinnedQuery {
                 // Released when the work ends, even if the caller is gone.
                 let _permit = permit;
                 self.limit(&canceled, |check| {
-                    self.aggregate(selection, &keys, &*plan()?, check)
+                    self.aggregate(selection, &keys, &query()?, check)
                 })
             };
             let batches = offload.run(work).await?;
@@ -242,20 +244,26 @@ impl PinnedQuery {
         &self,
         selection: usize,
         keys: &[GroupKey],
-        plan: &Plan,
+        query: &Aggregation,
         check: &Check<'_>,
     ) -> Result<Vec<ReadBatch>, Status> {
+        let plan = &*query.plan;
         if plan.selections.len() != self.selections.len() || plan.cuts_of(selection).is_empty() {
             return Err(decline("its plan differs from that of the querier"));
         }
         let pinned = &self.selections[selection];
+        let labels = plan.grouping_labels(selection);
+        let needs = Needs {
+            windows: self.windows[selection],
+            labels: labels.as_deref(),
+        };
         let groups = Groups {
             selection,
             keys,
             n_series: keys.iter().map(|key| pinned.n_series(*key) as usize).sum(),
             read: |key| {
                 let unreadable = |_| EvalError::Indivisible("a group cannot be read");
-                let group = pinned.open(key, self.windows[selection], SERIES_DAYS_PER_PART);
+                let group = pinned.open(key, needs, SERIES_DAYS_PER_PART);
                 let group = group.map_err(unreadable)?;
                 let parts = move |visit: &mut SliceVisitor<'_>| {
                     let mut parts = group.parts();
@@ -267,7 +275,12 @@ impl PinnedQuery {
         let begun = Instant::now();
         let clock = || begun.elapsed();
         let clock: Option<&Clock<'_>> = plan.options.measure_parts.then_some(&clock);
-        let aggregated = merge::aggregate(plan, &groups, check, clock).map_err(decline)?;
+        let aggregated = self.resources.remembered.get_or(
+            query,
+            selection,
+            || pinned.latest_values(keys, needs.windows),
+            || merge::aggregate(plan, &groups, check, clock).map_err(decline),
+        )?;
         let last = ReadBatch {
             empty: aggregated.empty,
             n_series: aggregated.n_series,
@@ -291,7 +304,7 @@ impl Pin for PinnedQuery {
         mode: ReadMode,
     ) -> ReadBatches {
         if let ReadMode::Aggregated(query) = mode {
-            return self.aggregates(selection, groups, || Ok(query.plan), unencoded);
+            return self.aggregates(selection, groups, || Ok(query), unencoded);
         }
         let options = SampleOptions::of_read(matches!(mode, ReadMode::Thinned));
         self.samples(selection, groups, options, unencoded)

@@ -7,7 +7,7 @@ use std::{
     },
 };
 
-use cluster::partial;
+use cluster::{Aggregation, partial};
 use futures::{StreamExt as _, stream};
 use model::GroupKey;
 use parking_lot::Mutex;
@@ -107,12 +107,14 @@ impl Pushdown for PushdownService {
         let messages = match request.query {
             Some(query) => {
                 let threads = pinned.resources.threads;
-                let plan = move || {
-                    partial::plan(&query, threads)
-                        .map(Arc::new)
-                        .map_err(decline)
+                let query = move || {
+                    Ok(Aggregation {
+                        plan: Arc::new(partial::plan(&query, threads).map_err(decline)?),
+                        text: query.text.into(),
+                        is_rule: request.is_rule,
+                    })
                 };
-                pinned.aggregates(selection, keys, plan, encode)
+                pinned.aggregates(selection, keys, query, encode)
             }
             None => {
                 let options = SampleOptions::of_read(request.accepts_thinned);

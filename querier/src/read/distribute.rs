@@ -149,7 +149,7 @@ impl Distribution<'_> {
         self.request
             .aggregation
             .as_ref()
-            .filter(|Aggregation { text, plan }| {
+            .filter(|Aggregation { text, plan, .. }| {
                 self.request.strategy == Strategy::Pushdown
                     && text.len() <= MAX_TEXT_BYTES
                     && plan.n_pattern_bytes <= MAX_PATTERN_BYTES

@@ -37,37 +37,46 @@ pub(super) struct GroupRead<'r> {
     has_blocks: bool,
 }
 
+/// What suffices for the caller of a read. Unless that is the default, the result must not be merged with another replica.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Needs<'n> {
+    /// The windows for which series may be thinned.
+    pub windows: Option<Windows>,
+    /// The labels that series must have beside their name, if they may lose the others and so become equal. A series with a type or a
+    /// unit stays whole.
+    pub labels: Option<&'n [&'n str]>,
+}
+
 impl<'r> GroupRead<'r> {
-    /// Reads what is not sealed. With `windows`, the result must not be merged with another replica.
+    /// Reads what is not sealed.
     pub(super) fn begin(
         reader: &SeriesReader<'r>,
         group: GroupKey,
         selection: &'r GroupSelection,
         range: TimeRange,
-        windows: Option<&Windows>,
+        needs: Needs<'_>,
         view: &'r ReadView,
         errors: &mut Vec<TsdbError>,
     ) -> Result<Self, TsdbError> {
         let SeriesReader { head, blocks, .. } = *reader;
         let (mut tables, mut labels, mut last_row) = (Vec::new(), SeriesLabels::default(), None);
+        // Deletions, and the columns of a series in several dictionaries, are found by whole label sets.
+        let names = needs
+            .labels
+            .filter(|_| selection.len() == 1 && view.tombstones.is_empty());
+        let add_labels =
+            &mut |dictionary: &_, ordinals: &_| labels.insert(dictionary, ordinals, names);
         if group.is_pushed() {
-            head.read_pushed_head(group, selection, range, &mut tables, &mut labels);
+            head.read_pushed_head(group, selection, range, &mut tables, add_labels);
         } else {
-            let latest = windows.and_then(Windows::instant).filter(|_| {
-                view.tombstones.is_empty()
-                    && view
-                        .shelf
-                        .with_slots_in(slots_around(range))
-                        .next()
-                        .is_none()
-            });
+            let latest = view.latest(needs.windows, range);
             last_row = head.read_head(
                 group,
                 selection,
                 (range, latest),
                 view,
                 &mut tables,
-                &mut labels,
+                add_labels,
             );
         }
         if let Some(row) = &last_row
@@ -76,7 +85,18 @@ impl<'r> GroupRead<'r> {
                 TimeRange::at(row.since).union(TimeRange::at(range.end())),
             )?
         {
-            return Self::begin(reader, group, selection, range, None, view, errors);
+            return Self::begin(
+                reader,
+                group,
+                selection,
+                range,
+                Needs {
+                    windows: None,
+                    ..needs
+                },
+                view,
+                errors,
+            );
         }
         let on_damage = &mut reporter(blocks, group, errors);
         blocks.add_cached_labels(group, selection, &mut labels, on_damage)?;

@@ -1,5 +1,5 @@
 //! The head: the groups in memory, with their dictionaries, their unflushed rows and the index of their series.
-mod read;
+pub(super) mod read;
 
 use std::{
     collections::BTreeSet,

@@ -360,7 +360,7 @@ impl<'d> Importer<'d> {
         let damaged = self.damage.damaged_indexes();
         let dictionaries = &import.dictionaries;
         let mut labels = |_, id: DictionaryId, ordinals: &RoaringBitmap| {
-            Ok(dictionaries[&id].labels_of(ordinals))
+            Ok(dictionaries[&id].labels_of(ordinals, None))
         };
         for (day, series) in &import.series {
             // A damaged index will be rebuilt from all blocks, including the new ones.

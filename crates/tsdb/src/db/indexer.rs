@@ -175,7 +175,7 @@ impl<'d> Indexer<'d> {
         let mut found = None;
         self.reader.head.for_each_dictionary(group, |in_memory| {
             if in_memory.id == dictionary {
-                found = Some(in_memory.labels_of(ordinals));
+                found = Some(in_memory.labels_of(ordinals, None));
             }
         });
         let on_damage = &mut |error| {

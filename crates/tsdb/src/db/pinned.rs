@@ -1,5 +1,6 @@
 //! Selections whose groups are summarized first, and read later if the caller needs them.
 mod content;
+mod latest;
 mod open_group;
 
 use std::{
@@ -9,15 +10,15 @@ use std::{
 };
 
 use model::{
-    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, SummaryOptions, TimeRange,
-    Windows,
+    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, Outcome, SummaryOptions,
+    TimeRange, Windows,
 };
 use roaring::RoaringBitmap;
 
-pub use self::open_group::OpenGroup;
+pub use self::{latest::LatestValues, open_group::OpenGroup};
 use super::{
     Database, Selection,
-    group_read::GroupRead,
+    group_read::{GroupRead, Needs},
     select::{GroupSelection, ReadView, SeriesReader},
     series_labels::SeriesLabels,
     small_queries::MAX_RANGE,
@@ -180,8 +181,16 @@ impl PinnedSelection {
             return self.read(key);
         };
         let slice = intact(|errors| {
-            self.begin(key, series, Some(windows), errors)?
-                .into_slice(Some(windows), errors)
+            self.begin(
+                key,
+                series,
+                Needs {
+                    windows: Some(*windows),
+                    labels: None,
+                },
+                errors,
+            )?
+            .into_slice(Some(windows), errors)
         })?;
         match slice {
             Some(slice) if !is_exact(&slice) => self.read(key),
@@ -202,13 +211,11 @@ impl PinnedSelection {
         &'p self,
         key: GroupKey,
         series: &'p GroupSelection,
-        windows: Option<&Windows>,
+        needs: Needs<'_>,
         errors: &mut Vec<TsdbError>,
     ) -> Result<GroupRead<'p>, TsdbError> {
         let reader = SeriesReader::new(&self.inner);
-        GroupRead::begin(
-            &reader, key, series, self.range, windows, &self.view, errors,
-        )
+        GroupRead::begin(&reader, key, series, self.range, needs, &self.view, errors)
     }
 
     fn running_digest(&self, key: GroupKey) -> Option<u64> {
@@ -250,16 +257,24 @@ impl PinnedSelection {
 
 /// Returns false if a thinned series has samples elsewhere that may fall among its omitted ones, or need them one by one.
 fn is_exact(slice: &GroupSlice) -> bool {
-    let may_be_out_of_order =
-        || (slice.rows.iter()).any(|row| row.stamp.timestamps.allows_out_of_order);
-    let mut thinned = slice
+    let thinned = slice
         .series
         .iter()
         .filter(|series| !series.omitted.is_empty());
+    let mut thinned = thinned.peekable();
+    let allows_disorder = thinned.peek().is_some()
+        && (slice.rows.iter()).any(|row| row.stamp.timestamps.allows_out_of_order);
+    let scrapes = slice
+        .rows
+        .iter()
+        .filter(|row| row.stamp.outcome != Outcome::End);
+    if allows_disorder && !scrapes.is_sorted_by_key(|row| row.at) {
+        return false;
+    }
     thinned.all(|series| {
         series.histograms.is_empty()
             && series.starts.is_empty()
-            && (series.times.is_empty() || !may_be_out_of_order())
+            && (series.times.is_empty() || !allows_disorder)
     })
 }
 

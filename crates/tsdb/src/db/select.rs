@@ -1,7 +1,7 @@
 //! Selecting: finds the series of each group in the indexes.
 use std::{collections::BTreeMap, sync::Arc, vec};
 
-use model::{GroupKey, GroupSlice, Matcher, TimeRange};
+use model::{GroupKey, GroupSlice, Matcher, TimeRange, Timestamp, Windows};
 use roaring::RoaringBitmap;
 
 use super::{
@@ -11,8 +11,8 @@ use super::{
     day_lookups::Periods,
     delete::TombstoneSet,
     dictionary_ids::KnownDictionaries,
-    families::Families,
-    group_read::GroupRead,
+    families::{Families, slots_around},
+    group_read::{GroupRead, Needs},
     head::Head,
     time_bounds::TimeBounds,
     volumes::Shelf,
@@ -49,6 +49,19 @@ pub(super) struct ReadView {
 }
 
 impl ReadView {
+    /// Returns the time of an instant selector with `windows`, if no deletion and no volume keeps a row of the head from answering it.
+    pub(super) fn latest(&self, windows: Option<Windows>, range: TimeRange) -> Option<Timestamp> {
+        let is_sealed = || {
+            self.shelf
+                .with_slots_in(slots_around(range))
+                .next()
+                .is_some()
+        };
+        windows?
+            .instant()
+            .filter(|_| self.tombstones.is_empty() && !is_sealed())
+    }
+
     /// Returns false for a row with series that the selection cannot have found. They would seem to be absent from it.
     pub(super) fn includes(&self, dictionary: &Dictionary, row: &PackedRow) -> bool {
         let (version, n_before) = dictionary.last_growth;
@@ -245,7 +258,15 @@ impl<'d> SeriesReader<'d> {
         view: &ReadView,
         errors: &mut Vec<TsdbError>,
     ) -> Result<Option<GroupSlice>, TsdbError> {
-        GroupRead::begin(self, group, selection, range, None, view, errors)?
-            .into_slice(None, errors)
+        GroupRead::begin(
+            self,
+            group,
+            selection,
+            range,
+            Needs::default(),
+            view,
+            errors,
+        )?
+        .into_slice(None, errors)
     }
 }

@@ -26,10 +26,15 @@ pub(super) struct SeriesLabels {
 }
 
 impl SeriesLabels {
-    /// Adds the labels of `ordinals` from `dictionary`.
-    pub(super) fn insert(&mut self, dictionary: &Dictionary, ordinals: &RoaringBitmap) {
+    /// Adds the labels of `ordinals` from `dictionary`: all, or at least `names`.
+    pub(super) fn insert(
+        &mut self,
+        dictionary: &Dictionary,
+        ordinals: &RoaringBitmap,
+        names: Option<&[&str]>,
+    ) {
         self.by_dictionary
-            .insert(dictionary.id, dictionary.labels_of(ordinals));
+            .insert(dictionary.id, dictionary.labels_of(ordinals, names));
     }
 
     /// Returns true if `is_wanted` accepts any label set of `dictionary`.
@@ -89,7 +94,7 @@ impl SeriesReader<'_> {
         let mut labels = SeriesLabels::default();
         self.head.for_each_dictionary(group, |dictionary| {
             if let Some(ordinals) = selection.get(&dictionary.id) {
-                labels.insert(dictionary, ordinals);
+                labels.insert(dictionary, ordinals, None);
             }
         });
         self.blocks

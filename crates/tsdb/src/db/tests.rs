@@ -319,6 +319,7 @@ mod extras;
 mod history;
 mod import;
 mod model_based;
+mod needs;
 mod pushed;
 mod running_digests;
 mod sealed;

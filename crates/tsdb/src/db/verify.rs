@@ -202,6 +202,7 @@ impl<'d> Inspector<'d> {
             labels.insert(
                 &self.blocks.load_dictionary(group, id, range, on_damage)?,
                 ordinals,
+                None,
             );
         }
         Ok(labels)

@@ -78,6 +78,37 @@ impl LabelSets {
         (index < self.len()).then(|| self.texts.labels(self.numbers_of(index), buffer))
     }
 
+    /// Returns a function from an index to the metric name and the labels `names` of its set. A set with another label that begins with
+    /// `__` stays whole.
+    ///
+    /// Neighbors are compared by the numbers of their pairs, and share an equal result.
+    pub(crate) fn reducer(&self, names: &[&str]) -> impl FnMut(usize) -> Option<Labels> {
+        let (mut buffer, mut kept, mut last) =
+            (String::new(), Vec::new(), (Vec::new(), Labels::empty()));
+        // The last pair at each position of a set, and whether it is kept.
+        let mut decided: Vec<(u32, bool)> = Vec::new();
+        move |index| {
+            let numbers = (index < self.len()).then(|| self.numbers_of(index))?;
+            decided.resize(decided.len().max(numbers.len()), (u32::MAX, false));
+            kept.clear();
+            for (number, (known, is_kept)) in numbers.iter().zip(&mut decided) {
+                if known != number {
+                    (*known, *is_kept) = match self.pair(*number).0 {
+                        METRIC_NAME => (*number, true),
+                        name if name.starts_with("__") => return self.get(index, &mut buffer),
+                        name => (*number, names.contains(&name)),
+                    };
+                }
+                kept.extend(is_kept.then_some(*number));
+            }
+            if kept != last.0 {
+                last.1 = self.texts.labels(&kept, &mut buffer);
+                std::mem::swap(&mut last.0, &mut kept);
+            }
+            Some(last.1.clone())
+        }
+    }
+
     /// Returns the label sets from `index` on.
     pub(crate) fn from(&self, index: usize) -> impl Iterator<Item = Labels> {
         let mut buffer = String::new();

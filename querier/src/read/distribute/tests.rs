@@ -2,6 +2,7 @@
 mod grammar;
 mod history;
 mod ingesters;
+mod latest;
 
 use std::{
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},

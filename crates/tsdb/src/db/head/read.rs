@@ -6,10 +6,8 @@ use roaring::RoaringBitmap;
 
 use super::Head;
 use crate::{
-    db::{
-        select::{GroupSelection, ReadView},
-        series_labels::SeriesLabels,
-    },
+    db::select::{GroupSelection, ReadView},
+    dictionary::Dictionary,
     group::{Group, HeadRow},
     keys::FamilyKind,
     row::PackedRow,
@@ -25,7 +23,7 @@ pub(in crate::db) struct LastRow {
 }
 
 /// Returns the last row of `group` up to the time `at`, and the times up to `at` that follow all samples and markers of earlier rows.
-fn last_row(group: &Group, at: Timestamp) -> Option<(&HeadRow, TimeRange)> {
+pub(in crate::db) fn last_row(group: &Group, at: Timestamp) -> Option<(&HeadRow, TimeRange)> {
     let index = group.rows.iter().rposition(|row| row.header.at <= at)?;
     let earlier = group.rows[..index].iter().map(|row| times_of(row).end());
     let first = earlier
@@ -37,7 +35,7 @@ fn last_row(group: &Group, at: Timestamp) -> Option<(&HeadRow, TimeRange)> {
 }
 
 /// Returns the range of the slot, the time and the explicit timestamps of `row`.
-fn times_of(row: &HeadRow) -> TimeRange {
+pub(in crate::db) fn times_of(row: &HeadRow) -> TimeRange {
     let own = TimeRange::at(row.header.slot).union(TimeRange::at(row.header.at));
     row.values
         .time_bounds()
@@ -55,7 +53,7 @@ impl Head {
         (range, latest): (TimeRange, Option<Timestamp>),
         view: &ReadView,
         tables: &mut Vec<Table>,
-        labels: &mut SeriesLabels,
+        add_labels: &mut dyn FnMut(&Dictionary, &RoaringBitmap),
     ) -> Option<LastRow> {
         let group = self.group(group)?;
         let group = group.lock();
@@ -74,7 +72,7 @@ impl Head {
             // Rows outside the range keep their headers, since they may supersede a stored row of their slot.
             let mut table = Table::without_columns(dictionary.id, &rows);
             if let Some(ordinals) = selection.get(&dictionary.id) {
-                labels.insert(dictionary, ordinals);
+                add_labels(dictionary, ordinals);
                 let is_in = |(header, row): &(RowHeader, &PackedRow)| {
                     range.contains(header.at)
                         || row.time_bounds().is_some_and(|times| times.overlaps(range))
@@ -120,7 +118,7 @@ impl Head {
         selection: &GroupSelection,
         range: TimeRange,
         tables: &mut Vec<Table>,
-        labels: &mut SeriesLabels,
+        add_labels: &mut dyn FnMut(&Dictionary, &RoaringBitmap),
     ) {
         let Some(group) = self.pushed_group(group) else {
             return;
@@ -129,7 +127,7 @@ impl Head {
         for page in &group.pages {
             let id = page.dictionary.id;
             if let Some(ordinals) = selection.get(&id) {
-                labels.insert(&page.dictionary, ordinals);
+                add_labels(&page.dictionary, ordinals);
                 let ordinals = ordinals.iter().filter_map(|o| u16::try_from(o).ok());
                 tables.extend(page.head.tables(id, range, ordinals, |_| 0));
             }

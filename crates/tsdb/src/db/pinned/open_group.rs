@@ -5,7 +5,10 @@ use model::{GroupKey, GroupSlice, Windows};
 
 use super::{PinnedSelection, intact, is_exact};
 use crate::{
-    db::{group_read::GroupRead, select::GroupSelection},
+    db::{
+        group_read::{GroupRead, Needs},
+        select::GroupSelection,
+    },
     error::TsdbError,
 };
 
@@ -20,22 +23,21 @@ pub struct OpenGroup<'p> {
 }
 
 impl PinnedSelection {
-    /// Opens a group whose parts have about `max_days` sealed days of series each, and are [thinned](Self::read_thinned) for `windows`.
+    /// Opens a group whose parts have about `max_days` sealed days of series each.
     ///
     /// # Errors
     /// An error of the store, or damaged data.
     pub fn open(
         &self,
         key: GroupKey,
-        windows: Option<Windows>,
+        needs: Needs<'_>,
         max_days: u64,
     ) -> Result<OpenGroup<'_>, TsdbError> {
         let (mut whole, mut divided) = (None, None);
         match self.groups.get(&key).filter(|g| g.slice.get().is_none()) {
             None => whole = self.read(key)?,
             Some(group) => {
-                let read =
-                    intact(|errors| self.begin(key, &group.series, windows.as_ref(), errors))?;
+                let read = intact(|errors| self.begin(key, &group.series, needs, errors))?;
                 let parts = read.divide(max_days);
                 if parts.is_empty() {
                     whole = intact(|errors| read.into_slice(None, errors))?.map(Cow::Owned);
@@ -47,7 +49,7 @@ impl PinnedSelection {
         Ok(OpenGroup {
             whole,
             divided,
-            windows,
+            windows: needs.windows,
         })
     }
 }

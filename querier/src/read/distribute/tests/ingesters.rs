@@ -5,7 +5,7 @@ use cluster::{IngesterError, partial};
 use merge::{Groups, Parts, SliceVisitor, Slices};
 use model::{GroupKey, GroupSlice, NodeId, SummaryOptions};
 use promql::{Plan, partial::Partial};
-use tsdb::{PinnedSelection, Tsdb};
+use tsdb::{Needs, PinnedSelection, Tsdb};
 
 use crate::{
     read::Data,
@@ -133,14 +133,20 @@ impl Replicas for Selection<'_> {
             NonZeroUsize::MIN,
         )
         .unwrap();
+        let labels = plan.grouping_labels(self.index);
+        let needs = Needs {
+            windows: plan.selections[self.index].windows,
+            labels: labels.as_deref(),
+        };
         let groups = Groups {
             selection: self.index,
             keys: &keys,
             n_series: 0,
             read: |key| {
-                let slice = read(key, true);
-                let parts =
-                    move |visit: &mut SliceVisitor<'_>| slice.as_deref().map_or(Ok(()), visit);
+                let group = pin.open(key, needs, u64::MAX).unwrap();
+                let parts = move |visit: &mut SliceVisitor<'_>| {
+                    group.parts().try_for_each(|part| visit(&part.unwrap()))
+                };
                 Ok(Box::new(parts) as Parts<'_>)
             },
         };
