@@ -8,8 +8,10 @@ fuzz_target!(|input: &[u8]| {
     }
     read(input);
     // The same bytes as the only histogram of the only series.
-    if let Ok(length @ ..126) = u8::try_from(input.len()) {
+    if let Ok(length @ ..125) = u8::try_from(input.len()) {
         read(&[&[0x0a, length + 2, 0x22, length], input].concat());
+        // And as its columns in an import.
+        read(&[&[0x2a, length + 3, 0xa2, 0x06, length], input].concat());
     }
 });
 
@@ -34,6 +36,7 @@ fn read(request: &[u8]) {
     let _ = remote::read(request, &mut reserve, |series| {
         check(&request[series.labels.clone()], series)
     });
+    let _ = remote::read_history(request, &mut |n| n < 1 << 20 && reserve(n), &mut check);
     let _ = remote::read_v2(request, true, &mut reserve, check);
     assert!(used <= reserved);
 }

@@ -108,7 +108,7 @@ impl<'a> Validator<'a> {
         reserve: &mut Reserve<'_>,
     ) -> Result<ValidatedRequest, DecodeError> {
         let valid = &mut self.valid;
-        remote::read_v2(request, false, reserve, |labels, series| {
+        remote::read_history(request, reserve, |labels, series| {
             series.starts.retain(|_| self.settings.stores_starts);
             match remote::decode_labels(labels) {
                 Ok(labels) => {

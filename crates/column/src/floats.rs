@@ -23,11 +23,10 @@ mod scale;
 
 pub use self::{
     decode::decode,
-    encode::{compress, encode},
+    encode::{compress, encode, pack},
 };
 pub(crate) use self::{
     decode::{Validity, check, decode_part, is_compressed, repack},
-    encode::pack,
     scale::are_whole,
 };
 

@@ -3,7 +3,7 @@ use column::put_uvarint;
 use foldhash::HashMap;
 use model::{Exemplar, Histogram, Labels, Metadata, MetricType, Sample, Series, Timestamp};
 
-use crate::{Version, histogram, wire::Put as _};
+use crate::{Version, columns, histogram, wire::Put as _};
 
 /// A sample with all that travels beside it.
 #[derive(Clone, Copy, Debug)]
@@ -194,6 +194,18 @@ impl Encoder {
                     start(one.at),
                 );
             }
+        });
+    }
+
+    /// Like [`Self::add_series`], in a faster form of version 2 that only [`read_history`](crate::read_history) understands.
+    pub fn add_history(&mut self, series: &Series) {
+        let has_only_floats = series.histograms.is_empty() && series.starts.is_empty();
+        if self.version == Version::V1 || series.is_empty() || !has_only_floats {
+            return self.add_series(series);
+        }
+        self.series.nested(5, |dst| {
+            self.symbols.put_labels(dst, &series.labels, &[]);
+            dst.nested(columns::FIELD, |dst| columns::put(dst, &series.samples));
         });
     }
 

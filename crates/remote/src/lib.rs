@@ -6,6 +6,7 @@
 //!
 //! Two bytes of a request can take hundreds when they are decoded, so memory is reserved before it is allocated.
 mod chunks;
+mod columns;
 mod encoder;
 pub mod federate;
 mod histogram;
@@ -21,5 +22,5 @@ pub use encoder::{Encoder, Entry, compress};
 pub use histogram::DecodedHistogram;
 pub use labels::{LabelsError, decode_labels, put_label, put_labels_without};
 pub use request::{Budget, DecodeError, Reserve, TimeSeries, decompress, read};
-pub use request_v2::read_v2;
+pub use request_v2::{read_history, read_v2};
 pub use version::{Version, WRITTEN_HEADERS};

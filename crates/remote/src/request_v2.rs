@@ -5,7 +5,9 @@ use column::protobuf::{FieldError, Fields, Value};
 use model::{Exemplar, Labels, METRIC_NAME, Metadata, MetricType, StartTimestamp, Timestamp};
 
 use crate::{
-    Budget, DecodeError, Reserve, TimeSeries, histogram, put_label,
+    Budget, DecodeError, Reserve, TimeSeries,
+    columns::{self, ColumnReader},
+    histogram, put_label,
     request::{BYTES_PER_ITEM, BYTES_PER_PAIR, MAX_EXPANSION, sample},
 };
 
@@ -19,11 +21,34 @@ pub fn read_v2(
     request: &[u8],
     has_metadata_labels: bool,
     reserve: &mut Reserve<'_>,
+    each: impl FnMut(&[u8], &mut TimeSeries) -> Result<(), FieldError>,
+) -> Result<Vec<(String, Metadata)>, DecodeError> {
+    read(request, has_metadata_labels, None, reserve, each)
+}
+
+/// Like [`read_v2`], but also reads what [`Encoder::add_history`](crate::Encoder::add_history) writes.
+///
+/// # Errors
+/// [`DecodeError`]; `each` may have been called before.
+pub fn read_history(
+    request: &[u8],
+    reserve: &mut Reserve<'_>,
+    each: impl FnMut(&[u8], &mut TimeSeries) -> Result<(), FieldError>,
+) -> Result<(), DecodeError> {
+    read(request, false, Some(ColumnReader::default()), reserve, each).map(drop)
+}
+
+fn read(
+    request: &[u8],
+    has_metadata_labels: bool,
+    columns: Option<ColumnReader>,
+    reserve: &mut Reserve<'_>,
     mut each: impl FnMut(&[u8], &mut TimeSeries) -> Result<(), FieldError>,
 ) -> Result<Vec<(String, Metadata)>, DecodeError> {
     let mut reader = Reader {
         symbols: Vec::new(),
         budget: Budget::new(reserve),
+        columns,
     };
     for field in Fields::new(request) {
         if let (4, value) = field? {
@@ -98,6 +123,8 @@ fn family(name: &[u8], kind: MetricType) -> &[u8] {
 struct Reader<'a, 'b, 'r> {
     symbols: Vec<&'a [u8]>,
     budget: Budget<'b, 'r>,
+    /// Without it, columns are an unknown field.
+    columns: Option<ColumnReader>,
 }
 
 impl<'a> Reader<'a, '_, '_> {
@@ -153,9 +180,17 @@ impl<'a> Reader<'a, '_, '_> {
         series.clear();
         let mut metadata = Default::default();
         for field in Fields::new(message) {
-            let (number @ 2..=5, value) = field? else {
+            let (number, value) = field?;
+            if let (columns::FIELD, Some(columns)) = (number, &mut self.columns) {
+                columns.read(
+                    value.bytes("Columns")?,
+                    &mut self.budget,
+                    &mut series.samples,
+                )?;
+            }
+            if !(2..=5).contains(&number) {
                 continue;
-            };
+            }
             let item = value.bytes("TimeSeries")?;
             self.budget.take(if matches!(number, 3 | 4) {
                 BYTES_PER_ITEM + MAX_EXPANSION * item.len()

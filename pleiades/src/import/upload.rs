@@ -17,9 +17,10 @@ use tokio::{
 use super::{Progress, date, wait};
 use crate::api::{self, Api};
 
-/// A request ends at this size before compression, or at this many series.
+/// A request ends at this size before compression, or at this many series or samples.
 const MAX_BYTES: usize = 8 << 20;
 const MAX_SERIES: usize = 2000;
+const MAX_SAMPLES: usize = 450_000;
 /// More requests at once would only wait for each other in the ingesters.
 const CONCURRENCY: usize = 2;
 /// How long a request may take, and for how long one that fails is repeated.
@@ -42,6 +43,7 @@ pub(super) struct Upload<'p> {
     progress: &'p Progress,
     encoder: Encoder,
     n_series: usize,
+    n_samples: usize,
     running: VecDeque<JoinHandle<anyhow::Result<Outcome>>>,
     total: Outcome,
     range: Option<TimeRange>,
@@ -68,6 +70,7 @@ impl<'p> Upload<'p> {
             progress,
             encoder: Encoder::new(Version::V2),
             n_series: 0,
+            n_samples: 0,
             running: VecDeque::new(),
             total: Outcome::default(),
             range: None,
@@ -80,9 +83,13 @@ impl<'p> Upload<'p> {
             return Ok(());
         };
         self.range = Some(self.range.unwrap_or(range).union(range));
-        self.encoder.add_series(series);
+        self.encoder.add_history(series);
+        self.n_samples += series.n_samples();
         self.n_series += 1;
-        if self.encoder.n_bytes() >= MAX_BYTES || self.n_series >= MAX_SERIES {
+        if self.encoder.n_bytes() >= MAX_BYTES
+            || self.n_series >= MAX_SERIES
+            || self.n_samples >= MAX_SAMPLES
+        {
             self.start()?;
         }
         Ok(())
@@ -102,7 +109,7 @@ impl<'p> Upload<'p> {
 
     fn start(&mut self) -> anyhow::Result<()> {
         let body = self.encoder.take();
-        self.n_series = 0;
+        (self.n_series, self.n_samples) = (0, 0);
         self.wait_until(CONCURRENCY - 1)?;
         self.progress.set_begun();
         self.running.push_back(tokio::spawn(send(

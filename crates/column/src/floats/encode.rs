@@ -148,7 +148,7 @@ pub fn compress(dst: &mut Vec<u8>, values: &[f64]) {
 }
 
 /// Appends `values`, which must not be empty, as packed differences, without comparing encodings.
-pub(crate) fn pack(dst: &mut Vec<u8>, values: &[f64]) {
+pub fn pack(dst: &mut Vec<u8>, values: &[f64]) {
     let all = values.iter().copied();
     let (first, integers): (_, Vec<i64>) = if scale::are_whole(values) {
         (0, all.map(scale::to_integer).collect())

@@ -24,6 +24,7 @@ use super::{
     head::Head,
     maintain::Maintenance,
     retention::store_time_range,
+    seal::has_ended,
     select::SeriesReader,
     time_bounds::TimeBounds,
 };
@@ -335,7 +336,7 @@ impl<'d> Importer<'d> {
             let slots = TimeRange::at(rows[new[0]].slot);
             let slots = slots.union(TimeRange::at(rows[new[new.len() - 1]].slot));
             import.slots = Some(import.slots.map_or(slots, |all| all.union(slots)));
-            let (builder, n_samples) = build_block(rows, new, &columns);
+            let (builder, n_samples) = build_block(rows, new, &columns, self.compression(day));
             let (end, block) = builder.finish();
             let id = BlockId {
                 group: *group,
@@ -353,6 +354,15 @@ impl<'d> Importer<'d> {
         }
         import.dictionaries.insert(dictionary.id, dictionary);
         Ok(())
+    }
+
+    /// Sealing will encode a day that has ended again. Until then, its size matters only to a size limit.
+    fn compression(&self, day: i64) -> Compression {
+        if has_ended(day, self.times.now()) && self.times.retention.read().bytes.is_none() {
+            Compression::Fast
+        } else {
+            Compression::Small
+        }
     }
 
     /// Adds the new series to the indexes of their days.
@@ -406,12 +416,10 @@ fn build_block(
     rows: &[RowHeader],
     new: &[usize],
     columns: &[(Ordinal, &Column)],
+    compression: Compression,
 ) -> (BlockBuilder, u64) {
     let (first, last) = (new[0] as u32, new[new.len() - 1] as u32);
-    let mut builder = BlockBuilder::new(
-        new.iter().map(|row| rows[*row]).collect(),
-        Compression::Small,
-    );
+    let mut builder = BlockBuilder::new(new.iter().map(|row| rows[*row]).collect(), compression);
     let mut n_samples = 0;
     for (ordinal, column) in columns {
         let samples = column.samples();

@@ -19,6 +19,7 @@ use model::{Millis, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use store::Batch;
 
+pub(super) use self::plan::has_ended;
 use self::{job::Job, plan::Writes};
 use super::{
     Database,
@@ -90,7 +91,7 @@ pub(super) enum Urgency {
 impl Sealing {
     /// Returns true if `day` is old enough to be sealed, and not known to be damaged.
     pub(super) fn will_take(&self, day: i64, now: Timestamp) -> bool {
-        plan::has_ended(day, now) && !self.damaged.contains_key(&day)
+        has_ended(day, now) && !self.damaged.contains_key(&day)
     }
 
     /// Returns true while a volume is being trimmed or waits for that.
@@ -412,7 +413,7 @@ impl<'d> Sealer<'d> {
     /// Returns the days that have ended, and have rows that no volume has.
     fn unsealed_days(&self, state: &Sealing) -> BTreeSet<i64> {
         let (mut days, now) = (self.days_with_rows(), self.reader.times.now());
-        days.retain(|day| plan::has_ended(*day, now) && !state.absorbed.contains(day));
+        days.retain(|day| has_ended(*day, now) && !state.absorbed.contains(day));
         days
     }
 }

@@ -12,16 +12,16 @@ use crate::db::{
 /// The latest values of some series.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LatestValues {
-    /// Equal in one process only if the same series have the same values, and the same groups have no sample in the range.
+    /// A hash of the series, their values, and which groups have other samples in the range. It is valid only in this process.
     pub digest: u128,
-    /// The rows with the values. If these are the same before and after a read, then so are the values that it has seen.
+    /// The rows that hold the values. A read has seen these values if the rows are the same before and after it.
     rows: Vec<RowHeader>,
 }
 
 impl PinnedSelection {
     /// Identifies what an instant selector with `windows` finds in the groups `keys`.
     ///
-    /// Returns `None` unless one scraped row of each decides that, with floats at its own time.
+    /// Returns `None` unless the answer for each group lies in one scraped row, without histograms and explicit timestamps.
     pub fn latest_values(
         &self,
         keys: &[GroupKey],

@@ -34,7 +34,7 @@ impl Writes {
 }
 
 /// Returns true if `day` is old enough to be sealed.
-pub(super) fn has_ended(day: i64, now: Timestamp) -> bool {
+pub(crate) fn has_ended(day: i64, now: Timestamp) -> bool {
     FamilyKind::Blocks.start(day.saturating_add(1)) + DELAY <= now
 }
 
