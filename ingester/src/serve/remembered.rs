@@ -75,33 +75,50 @@ impl Remembered {
         let last = self.entries.lock().get(&key).cloned();
         let was_repeated = last.as_ref().is_some_and(|last| last.is_repeated);
         let last = last.filter(|last| last.digest == values.digest);
-        let mut entry = Entry {
-            digest: values.digest,
-            is_repeated: last.is_some(),
-            states: last.and_then(|last| last.states),
-        };
-        let aggregated = if let Some(states) = &entry.states {
+        let is_repeated = last.is_some();
+        if let Some(states) = last.and_then(|last| last.states) {
             self.n_hits.inc();
-            let mut states = Aggregated::clone(states);
-            states
-                .partials
-                .iter_mut()
-                .zip(cuts)
-                .for_each(|((index, _), cut)| *index = cut);
-            states
-        } else {
-            let states = evaluate()?;
-            // Annotations have positions in their query.
-            let is_kept = (entry.is_repeated || was_repeated)
-                && states
-                    .partials
-                    .iter()
-                    .all(|(_, state)| state.annotations.is_empty())
-                && latest() == Some(values);
-            entry.states = is_kept.then(|| Arc::new(states.clone()));
-            states
-        };
-        self.entries.lock().insert(key, entry);
-        Ok(aggregated)
+            // Later hits skip the insertion, which weighs all series under the lock.
+            if !was_repeated {
+                self.insert(key, values.digest, true, Some(Arc::clone(&states)));
+            }
+            let mut states = Aggregated::clone(&states);
+            for ((index, _), cut) in states.partials.iter_mut().zip(cuts) {
+                *index = cut;
+            }
+            return Ok(states);
+        }
+        let states = evaluate()?;
+        // An annotation has a position in its query, so another rule cannot use it.
+        let has_annotations = states
+            .partials
+            .iter()
+            .any(|(_, state)| !state.annotations.is_empty());
+        let is_kept =
+            (is_repeated || was_repeated) && !has_annotations && latest().as_ref() == Some(&values);
+        self.insert(
+            key,
+            values.digest,
+            is_repeated,
+            is_kept.then(|| Arc::new(states.clone())),
+        );
+        Ok(states)
+    }
+
+    fn insert(
+        &self,
+        key: String,
+        digest: u128,
+        is_repeated: bool,
+        states: Option<Arc<Aggregated>>,
+    ) {
+        self.entries.lock().insert(
+            key,
+            Entry {
+                digest,
+                is_repeated,
+                states,
+            },
+        );
     }
 }

@@ -6,10 +6,10 @@ use super::{
 use crate::ast::Grouping;
 
 impl Plan {
-    /// Returns the labels by which the cuts of `selection` group its series, if they look at no others but those that begin with `__`.
+    /// Returns the labels by which the cuts of `selection` group its series, or `None` if a cut depends on other labels.
     ///
-    /// Their source may then leave out all other labels but the name, although label sets become equal. A series with a type or a unit
-    /// must stay whole.
+    /// The storage may reduce a series to these labels and its name, even if several series become equal. A series with a type or a unit
+    /// must keep all labels.
     pub fn grouping_labels(&self, selection: usize) -> Option<Vec<&str>> {
         let mut all = Vec::new();
         for call in self.aggregations(selection) {
@@ -22,8 +22,8 @@ impl Plan {
             else {
                 return None;
             };
-            let is_blind = match unmeasured(arg) {
-                // Otherwise names are removed, and the remaining labels must be unique.
+            let ignores_labels = match unmeasured(arg) {
+                // A range function removes the name. With several names, it needs all labels to detect duplicate series.
                 VectorOp::Range(call) => {
                     matches!(
                         call.matrix.samples,
@@ -32,7 +32,7 @@ impl Plan {
                 }
                 arg => is_filtered_selector(arg),
             };
-            all.extend(is_blind.then_some(names)?.iter().map(String::as_str));
+            all.extend(ignores_labels.then_some(names)?.iter().map(String::as_str));
         }
         Some(all)
     }
@@ -84,6 +84,7 @@ fn is_filtered_selector(op: &VectorOp) -> bool {
     }
 }
 
+/// Returns true if the result of `op` depends on the latest values of its series, but not on their timestamps or the time of evaluation.
 fn is_timeless(op: &VectorOp) -> bool {
     match op {
         VectorOp::Select(select) => !select.smoothed,

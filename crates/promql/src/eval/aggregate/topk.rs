@@ -26,12 +26,12 @@ struct Candidate {
     drop_name: bool,
     /// The values of the series if it has histograms. Floats are in [`RankedValue::value`].
     with_histograms: Option<Box<Column>>,
-    /// Its index among the results of its group, once it is one.
+    /// The index of the series among the results of its group, or `None` until it wins a step.
     place: Option<u32>,
 }
 
 impl Candidate {
-    /// Adds its `value` at the step `i` to the `results` of its group.
+    /// Adds the `value` of this series at the step `i` to the `results` of its group.
     fn add_to(&mut self, results: &mut Vec<EvalSeries>, i: usize, value: f64) {
         let place = *self.place.get_or_insert_with(|| {
             results.push(EvalSeries {
