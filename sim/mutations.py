@@ -95,6 +95,18 @@ MUTATIONS = {
     "forget-the-lost": ("two-lost-disks", instead(MEMBERSHIP, "member.role == Role::Ingester", "!is_lost")),
     "leave-unchecked": ("unnoticed-stay", instead(MEMBERSHIP, "self.has_left(node)", "return self.end(node, at, false)")),
     "leave-early": ("leave-during-partition", instead("crates/coverage/src/leave.rs", "self.n_copies", "1")),
+    "leave-with-history": (
+        "leave-after-import",
+        (
+            "ingester/src/replication/leave.rs",
+            "copied.then(|_| leaver.run())",
+            "async { if MUTATED { tokio::join!(copied, leaver.run()).1 } else { copied.then(|_| leaver.run()).await } }",
+        ),
+    ),
+    "history-stays": (
+        "leave-after-import",
+        instead("crates/tsdb/src/db/history.rs", "db.store.get(META, COPIED)?.is_some()", "true"),
+    ),
     "ready-at-once": ("rolling-restart", instead("ingester/src/replication/repair.rs", "self.started.elapsed() > MAX_UNREADY", "true")),
     "no-margin": ("slow-targets", instead("ingester/src/scrape/slot.rs", "CLOCK_MARGIN", "Millis::ZERO", "interval - {}")),
     "never-wait": ("late-crash", instead("ingester/src/scrape/turn.rs", "ahead.is_empty()", "true")),

@@ -11,7 +11,7 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
     P1  an answer lacks no durable row and no acknowledged sample, or it carries a warning for that shard and time; a
         deleted sample does not come back; a counter does not fall from one slot to the next
     P2  after healing, the answers without any one member have the same slots, and no more warnings
-    P3  when a member leaves, others have all that it had
+    P3  when a member leaves, others have all that it had, also of imported history
     P4  when all is well, there are no warnings and no imports; with one failure, there are no warnings, even if the leader changes
         and targets come and go meanwhile
     P5  when all is well, a target that answers gets one request for each slot; with one failure, every slot has a request that
@@ -55,6 +55,8 @@ MUTATIONS = {
     "forget-the-lost": "nobody remembers that a disk was lost",
     "leave-unchecked": "a member leaves by an old state",
     "leave-early": "a member leaves when one other has what it had",
+    "leave-with-history": "a member leaves before it has pushed the history that was imported into its stopped disk",
+    "history-stays": "history that was imported into a stopped disk is left to repair",
     "ready-at-once": "a restarted member is ready before it has imported what it missed",
     "no-margin": "scrapes may last until the next slot",
     "never-wait": "every replica scrapes every slot",
@@ -190,6 +192,7 @@ class Disk:
     included: int = 0  # the tick until which writers may have skipped its full disk
     dropped: int = 0  # a size limit has removed earlier samples, here or at the source of an import
     deletions: tuple = ()
+    uncopied: frozenset = frozenset()  # the samples of `pushed` that were imported without a cluster, until a push of them is acknowledged
 
     def copy(self):
         sets = {name: list(getattr(self, name)) for name in ("has", "lost", "missed_slots", "late_targets")}
@@ -305,6 +308,7 @@ class Cluster:
         self.writers = {w: [self.state, 0, {}] for w in (-1, -2)}  # -> state, cut until, pushes -> the current attempt
         # Rows; pushed samples -> when they were acknowledged; what was deleted -> by which deletion.
         self.durable, self.acked, self.gone = set(), {}, {}
+        self.history = {}  # sample that was imported into a stopped disk -> whether a push of it was acknowledged
         self.requests = {}  # (target, slot) -> for each request, whether the target answered in time
         self.started = {}  # the same -> whether the member reached targets and its disk, and its delay
         self.short_at = 0  # when a push was last acknowledged with too few copies
@@ -412,18 +416,22 @@ class Cluster:
             moved = {t for t in member.targets if shard_of(t) not in shards}
             member.moved |= moved
             ended = member.targets.keys() - moved if MUTATION == "forget-moved" else {*member.targets, *member.moved}
-            self.ends |= {t: max(clock, self.ends.get(t, 0)) for t in ended if t not in targets}
+            for target in ended - targets.keys():  # A shipped row may be ahead of its clock.
+                self.ends[target] = max(clock, self.ends.get(target, 0), *(slot for t, slot in disk.rows if t == target))
             member.moved &= targets.keys()
         member.is_assigned = True
         member.targets = {t: first for t, first in member.targets.items() if shard_of(t) in shards and t in targets}
         member.relayed = {t for t in targets if shard_of(t) not in shards and member.number in state.scrapers(t)}
         for shard in member.shards.keys() - shards if MUTATION != "end-late" else ():
             disk.remove(shard, ~until(disk.confirmed + 1))  # Its new owner may have received pushes since.
+        for shard in member.shards.keys() - shards:
+            self.check_former_replica(member, shard)
         if MUTATION == "gain-at-once":
             kept = {**kept, **dict.fromkeys(shards - member.shards.keys(), clock)}
         member.shards = {s: kept.get(s, NEVER) for s in shards}
         member.handovers = {s: member.handovers[s] if s in kept else clock for s in shards if member.shards[s] == NEVER}
-        member.idle_since = None if shards else member.idle_since or clock + SKEW  # Shipped rows may be ahead of its clock.
+        is_busy = shards or member.disk.uncopied and MUTATION != "leave-with-history"
+        member.idle_since = None if is_busy else member.idle_since or clock + SKEW  # Shipped rows may be ahead of its clock.
         disk.confirmed = max(disk.confirmed, then if has_heartbeat else 0)
 
     # Ingesters.
@@ -577,6 +585,17 @@ class Cluster:
             member.heard.setdefault(number, [0] * N_SHARDS)[shard] |= settled & asked
         self.sync(member)
 
+    def copy_history(self, member):
+        """Pushes the samples that no coverage accounts for, unless they are deleted or dropped."""
+        pushes = self.writers[-1][2]
+        for key in sorted(member.disk.uncopied):
+            if not self.is_running(member):
+                pushes.pop(key, None)
+            elif self.history[key] or key not in member.disk.pushed or MUTATION == "history-stays":
+                member.disk.uncopied -= {key}
+            else:
+                pushes.setdefault(key)
+
     def leave(self, member):
         """Ends a member once enough others have what it had."""
         state = member.state
@@ -595,9 +614,12 @@ class Cluster:
         if any(member.number in owners for owners in self.state.owners):
             raise Violation(f"P3: {member.number} left, though it owns shards")
         others = [m.synced for m in self.members.values() if m is not member]
-        for key in {*member.synced.rows, *member.synced.pushed} & (self.durable | self.acked.keys()):
+        imported = {key for key in self.history if key[2][0] == member.number}
+        for key in {*member.synced.rows, *member.synced.pushed} & (self.durable | self.acked.keys() | imported):
             n_copies = sum(key in disk.rows or key in disk.pushed for disk in others)
-            if n_copies < min(state.rf, len(state.active())) and key[1] > self.state.lost_at and key[1] >= self.dropped:
+            # A failed attempt may have left a sample here that was acknowledged later, while a replica was away. Repair adds its copies.
+            is_leftover = key not in imported and self.acked.get(key, 0) > member.idle_since
+            if n_copies < (1 if is_leftover else min(state.rf, len(state.active()))) and key[1] > self.state.lost_at and key[1] >= self.dropped:
                 raise Violation(f"P3: {member.number} left, and too few others have {key}")
         self.commit(members=self.with_member(member.number, status="left"))
         self.old_disks.append(member.synced.copy())
@@ -642,6 +664,8 @@ class Cluster:
                     pushes[key] = None
                 elif not receivers:
                     del pushes[key]
+                    if key in self.history:
+                        self.history[key] = True
                     # Whether a deletion covers what arrives at the same time depends on clocks.
                     deletions = [(s, last) for s, last, at in self.state.deletions if stored[0] <= at + SKEW]
                     for member in [m for n, m in self.members.items() if not known.members.get(n, Member()).is_healthy]:
@@ -680,6 +704,10 @@ class Cluster:
                 raise Violation(f"P1: no warning, but there was a row of target {target}, slot {slot}, {where}")
         for key in self.acked.keys() - found if not is_cut_off else ():
             ticks = span(key[1] - SKEW, key[1] + 1 if MUTATION == "range-only" else END)
+            # A known limit: for a lease, a member that is cut off does not notice that a shard has moved away.
+            unaware = [m for m in answering if m.state.epoch < self.state.epoch and self.now < min(m.cut_until, m.disk.confirmed + LEASE)]
+            if any(key[0] in m.shards and m.disk.confirmed < self.acked[key] for m in unaware):
+                continue
             if key[1] >= dropped and self.acked[key] < self.now - 2 * SKEW and not missing_pushes[key[0]] & ticks:
                 raise Violation(f"P1: no warning, but {key} was acknowledged at {self.acked[key]}, {where}")
         if back := {k for k in found if self.gone.get(k, END) <= len(state.deletions)}:
@@ -703,6 +731,12 @@ class Cluster:
             member.down_until = end
         elif what == "stop" and self.is_running(member):
             self.stop(member, end)
+        elif what == "history":  # An old sample is imported into the stopped disk.
+            key = who // len(alive) % N_SHARDS, 1, (number, self.now)
+            member.synced.pushed[key], self.history[key] = 0, False
+            member.synced.uncopied |= {key}
+            member.idle_since = None
+            member.down_until = max(end, member.down_until)
         elif what == "rivals":
             for at in range(self.now + 1, end):
                 self.later.setdefault(at, []).append(self.push_rival)
@@ -860,6 +894,7 @@ class Cluster:
             for member in list(self.members.values()):
                 if member.down_until == self.now:
                     member.start(self.now)
+                self.copy_history(member)
                 if self.is_running(member):
                     self.watch(member)
                     self.step(member)
@@ -886,6 +921,14 @@ class Cluster:
         self.check_healed()
         if is_alone and len(events) == 1 or not events:
             self.check_requests()
+
+    def check_former_replica(self, member, shard):
+        """A member that has learned of the loss of a shard does not cover the pushes that went to others meanwhile."""
+        disk = member.disk
+        for key in sorted(self.acked.keys() - disk.pushed.keys()):
+            is_covered = not span(key[2][1] - SKEW, self.acked[key] + SKEW + 1) & ~disk.has[shard]
+            if key[0] == shard and key[1] >= self.dropped and self.acked[key] > disk.confirmed and is_covered:
+                raise Violation(f"P1: {member.number} has lost its shard and lacks {key}, but covers that time")
 
     def check_requests(self):
         what = [event[1] for event in self.schedule["events"]]
@@ -930,7 +973,7 @@ class Cluster:
             raise Violation(f"P4: all is well, and yet there are imports: {self.n_imports}")
         for member in everyone if self.state.rf > 1 else ():
             less, more = self.query([m for m in everyone if m is not member])
-            lost = {k for k in found - less if k in self.acked or (k in self.durable and k[1] < self.now - RECENT)}
+            lost = {k for k in found - less if k in self.acked or k in self.history or (k in self.durable and k[1] < self.now - RECENT)}
             if lost := {k for k in lost if k[1] >= self.dropped and not missing[k[0] % N_SHARDS] >> max(k[1], 0) & 1}:
                 raise Violation(f"P2: without {member.number}, {min(lost)} is missing")
             # The first rows of a late target need no warning, but the others cannot tell that from what a lost disk had.
@@ -945,7 +988,7 @@ THEMES = (
     *("lonely blind", "blind join scale_in", "cut lonely", "lonely leaderless target", "kill cut join delete", "roll"),
     *("scale_in join kill", "scale_in join lonely lose", "full", "kill restore lose", "blocked", "stale lonely kill join"),
     *("stop stop cut", "rivals join kill", "amnesia delete kill"),
-    *("shrink join scale_in", "move kill", "broken cut"),
+    *("shrink join scale_in", "move kill", "broken cut", "history scale_in cut"),
 )
 # Schedules that random ones rarely hit. Every tenth seed runs one of them with three members and two replicas.
 SCENARIOS = (

@@ -46,6 +46,8 @@ pub(crate) enum Kind {
     ZoneChange,
     /// The process is told to stop, and starts again with a `retention.size` that leaves only the newest day.
     SizeLimit,
+    /// The process is killed, and starts again with history that was imported into its disk.
+    OfflineImport,
     /// All discoverers lose their disks, and return with empty ones.
     LostDiscoverers,
     /// Other values are pushed for samples that were acknowledged.
@@ -98,7 +100,8 @@ impl Kind {
         self.is_graceful()
             || matches!(
                 self,
-                Kill | PowerFailure
+                Kill | Self::OfflineImport
+                    | PowerFailure
                     | LostDisk
                     | FullDisk
                     | FailingDisk

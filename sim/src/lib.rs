@@ -31,6 +31,7 @@ mod client;
 mod cluster;
 mod exporter;
 mod faults;
+mod history;
 mod host;
 mod network;
 mod notification;

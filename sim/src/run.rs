@@ -8,8 +8,9 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
     check::{Disturbance, Evidence},
-    cluster::{Cluster, Flags, N_DISCOVERERS, REPLICATION_FACTOR},
+    cluster::{Cluster, EPOCH, Flags, N_DISCOVERERS, REPLICATION_FACTOR},
     faults::{Fault, Kind, Signal, Victim, faults, single},
+    history,
     host::Host,
     network::Partition,
     scenarios::Scenario,
@@ -239,6 +240,12 @@ impl Run {
         let cluster = &mut self.cluster;
         match kind {
             Kind::Kill => cluster.kill(host),
+            Kind::OfflineImport => {
+                cluster.kill(host);
+                let disk = cluster.disk(host).expect("the victim has a disk");
+                history::import(disk, EPOCH + from.into()).expect("the disk works");
+                self.user.with(|seen| seen.orders.expects_import = true);
+            }
             Kind::Stop => cluster.stop(host),
             Kind::ZoneChange => {
                 cluster.stop(host);
@@ -307,6 +314,7 @@ impl Run {
     fn end(&mut self, kind: Kind, host: Host) {
         match kind {
             Kind::Kill
+            | Kind::OfflineImport
             | Kind::Stop
             | Kind::ZoneChange
             | Kind::SizeLimit

@@ -87,6 +87,8 @@ pub(crate) struct Orders {
     pub(crate) push_old: bool,
     /// Whether samples of old days were pushed, so that queries and audits must look at them.
     pub(crate) has_history: bool,
+    /// Whether the samples of [`crate::history`] must exist in the end.
+    pub(crate) expects_import: bool,
     pub(crate) push_rivals: bool,
     pub(crate) delete: bool,
     /// Whether the series of the discovered targets must end.

@@ -2,7 +2,7 @@
 use proto::v1::Role;
 
 use super::{Observations, Session, millis};
-use crate::host::Host;
+use crate::{history, host::Host};
 
 /// The targets of service discovery.
 const DISCOVERED: &str = r#"up{job=~"2|6"}"#;
@@ -10,6 +10,9 @@ const DISCOVERED: &str = r#"up{job=~"2|6"}"#;
 /// Returns the first thing that is not yet as it should be.
 pub(super) async fn check(session: &Session) -> Result<(), String> {
     session.user.with(|seen| check_members(seen))?;
+    if session.user.with(|seen| seen.orders.expects_import) {
+        history::check(session.client(Host::Querier(0))).await?;
+    }
     if session.user.with(|seen| seen.orders.expects_ends) {
         let now = millis(session.now());
         let querier = session.client(Host::Querier(0));
