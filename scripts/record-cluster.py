@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes the fixture of a whole cluster with the binary of a release, in about three minutes.
 
-Usage: record-cluster.py BINARY testdata/release/COMMIT/cluster.tar.xz
+Usage: record-cluster.py BINARY testdata/release/VERSION/cluster.tar.xz
 
 testdata/release/README.md describes the contents.
 """
@@ -29,6 +29,7 @@ from typing import Any
 # Raft stores the addresses, so they cannot be drawn anew. Nothing else listens on this part of loopback.
 HOST = "127.31.0.1"
 EXPORTER_PORT = 19000
+RECEIVER_PORT = 19001
 ROLES = {"discoverer": 3, "ingester": 3, "querier": 1, "ruler": 1}
 IDS = [f"{role}-{number}" for role, count in ROLES.items() for number in range(count)]
 HTTP = {member: f"{HOST}:{19010 + index}" for index, member in enumerate(IDS)}
@@ -51,6 +52,12 @@ scrape_configs:
 """ + "".join(
     f"  - {{targets: ['{HOST}:{EXPORTER_PORT}'], labels: {{__metrics_path__: /{till}, till: '{till}'}}}}\n" for till in range(6)
 )
+REMOTE_WRITE = f"""\
+remote_write:
+- url: http://{HOST}:{RECEIVER_PORT}/write
+  queue_config: {{batch_send_deadline: 1s}}
+  write_relabel_configs: [{{action: keep, source_labels: [__name__], regex: sales_total}}]
+"""
 RECORDING_RULES = "groups:\n- name: shop\n  rules:\n  - {record: shop:sales:sum, expr: sum(sales_total)}\n"
 PENDING_ALERT = "  - {alert: Pending, expr: 'last_over_time(pushed{kind=\"kept\"}[1h])', for: 1d}\n"
 # The first run takes place this many seconds ago, so that its two hours have ended and can be compacted.
@@ -101,6 +108,22 @@ class Exporter(http.server.BaseHTTPRequestHandler):
         self.send_header("Content-Type", "application/openmetrics-text; version=1.0.0")
         self.end_headers()
         self.wfile.write("\n".join(lines).encode())
+
+    def log_message(self, format: str, *args: object) -> None:
+        """Logs nothing."""
+
+
+class Receiver(http.server.BaseHTTPRequestHandler):
+    """Accepts remote write until it is told to fail, so that the queue has both a position and a backlog."""
+
+    n_accepted = 0
+    is_failing = False
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        Receiver.n_accepted += not self.is_failing
+        self.send_response(503 if self.is_failing else 204)
+        self.end_headers()
 
     def log_message(self, format: str, *args: object) -> None:
         """Logs nothing."""
@@ -189,10 +212,15 @@ def cluster(age: int, stop: signal.Signals) -> Iterator[None]:
                     os.kill(member["pid"], stop)
 
 
-def import_history(start: int) -> None:
-    lines = [f'imported{{kind="{kind}"}} {n * n % 97 + n * 50} {start + n * 60}\n' for kind in "ab" for n in range(300)]
+def history(metric: str, start: int) -> str:
+    """Writes five hours of `metric` as OpenMetrics, and returns the name of the file."""
+    lines = [f'{metric}{{kind="{kind}"}} {n * n % 97 + n * 50} {start + n * 60}\n' for kind in "ab" for n in range(300)]
     Path("history.om").write_text("".join(lines) + "# EOF\n")
-    pleiades("tsdb", "create-blocks-from", "openmetrics", "history.om", "data/ingester-0")
+    return "history.om"
+
+
+def import_history(metric: str, start: int) -> None:
+    print(pleiades("import", f"--url=http://{HTTP['querier-0']}", history(metric, start)), end="")
 
 
 def answers(end: int) -> list[dict[str, Any]]:
@@ -234,6 +262,7 @@ def record() -> None:
 
     with cluster(SEALED_RUN_AGE, signal.SIGTERM):
         push_for(40)
+        import_history("moved_in_and_sealed", int(now()) - 86_400)
 
     # The samples of the first run go into blocks. More than 64 commits make the discoverers write a snapshot.
     with cluster(FIRST_RUN_AGE, signal.SIGTERM):
@@ -244,14 +273,20 @@ def record() -> None:
             call("querier-0", "/-/reload", b"")
     for member in ingesters:
         print(member, pleiades("tsdb", "compact", f"data/{member}"), end="")
-    import_history(int(now()) - 2 * 86_400)
+    pleiades("tsdb", "create-blocks-from", "openmetrics", history("imported", int(now()) - 2 * 86_400), "data/ingester-0")
 
     # Those of the second run stay in segments and in the log.
     Path("rules.yml").write_text(RECORDING_RULES + PENDING_ALERT)
+    config = REMOTE_WRITE + CONFIG
+    Path("prometheus.yml").write_text(config)
     with cluster(0, signal.SIGKILL):
         push_for(40)
+        if not Receiver.n_accepted:
+            sys.exit("the queue has sent nothing")
+        Receiver.is_failing, failing_since = True, math.ceil(now())
+        import_history("moved_in", int(now()) - 6 * 3600)
         delete("second")
-        Path("prometheus.yml").write_text("".join(CONFIG.splitlines(keepends=True)[:-1]))
+        Path("prometheus.yml").write_text("".join(config.splitlines(keepends=True)[:-1]))
         call("querier-0", "/-/reload", b"")
         push_for(35)
         time.sleep(3)
@@ -264,7 +299,8 @@ def record() -> None:
     for member in ingesters:
         shutil.copytree(f"data/{member}", f"copy/{member}")
         samples[member] = sorted(pleiades("tsdb", "dump", f"copy/{member}").splitlines())
-    expected = {"flags": FLAGS, "stopped": math.ceil(now()), "answers": recorded, "samples": samples}
+    queue = {"receiver": f"{HOST}:{RECEIVER_PORT}", "failing_since": failing_since}
+    expected = {"flags": FLAGS, "stopped": math.ceil(now()), "answers": recorded, "samples": samples, "queue": queue}
     Path("expected.json").write_text(json.dumps(expected, indent=1))
 
 
@@ -276,8 +312,8 @@ if __name__ == "__main__":
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     BINARY, ARCHIVE = (os.path.abspath(path) for path in sys.argv[1:])
-    exporter = http.server.ThreadingHTTPServer((HOST, EXPORTER_PORT), Exporter)
-    threading.Thread(target=exporter.serve_forever, daemon=True).start()
+    for port, handler in [(EXPORTER_PORT, Exporter), (RECEIVER_PORT, Receiver)]:
+        threading.Thread(target=http.server.ThreadingHTTPServer((HOST, port), handler).serve_forever, daemon=True).start()
     with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
         record()
         stores = [f"data/{member}" for member in IDS if member.startswith(("discoverer", "ingester"))]
