@@ -10,8 +10,6 @@ use crate::{
 
 /// How long the ingester waits before it asks the others again, if there was nothing to import and its coverage stays the same.
 const IDLE_PERIOD: Millis = Millis::from_seconds(10);
-/// The time in which the ingesters of a new cluster join. What they scrape meanwhile keeps none of them from being ready.
-const JOIN_TIME: Millis = Millis::from_seconds(10);
 /// An empty time.
 const NOTHING: Range<Timestamp> = Timestamp::MAX..Timestamp::MAX;
 
@@ -28,6 +26,8 @@ pub struct Holdings<'a> {
     pub version: u64,
     /// The shards that the shard map assigns to it.
     pub owned: &'a ShardSet,
+    /// Whether it was told to leave, and so gets no shards.
+    pub is_leaving: bool,
     /// Its unfinished handovers.
     pub handovers: &'a ShardTimes,
     /// The earliest time that is kept.
@@ -67,7 +67,7 @@ pub enum Check {
 pub struct CatchUp {
     /// The time during which the ingester was down before it started, and the handover after that.
     missed: Range<Timestamp>,
-    /// Whether new rows of an owned shard were not covered at the last check.
+    /// Whether new rows of an owned shard were not covered at the last check, or there was no check yet.
     is_growing: bool,
     /// The version of the coverage when the others were last asked, and that time. An import that adds something changes the version.
     idle: Option<(u64, Timestamp)>,
@@ -96,14 +96,11 @@ impl Holdings<'_> {
 impl CatchUp {
     /// Begins at `now`. The previous process stored rows up to `last_seen`, which is 0 for an empty disk.
     pub fn new(last_seen: Timestamp, now: Timestamp) -> Self {
-        let missed = if last_seen == Timestamp::default() {
-            Timestamp::MIN..now - JOIN_TIME
-        } else {
-            last_seen..now + START_DELAY
-        };
+        let is_empty = last_seen == Timestamp::default();
+        let first = if is_empty { Timestamp::MIN } else { last_seen };
         Self {
-            missed,
-            is_growing: false,
+            missed: first..now + START_DELAY,
+            is_growing: true,
             idle: None,
             sizes: ImportSizes::default(),
         }
@@ -141,17 +138,20 @@ impl CatchUp {
             1 => START_DELAY,
             _ => Millis::ZERO,
         };
-        if !self.missed.is_empty() && watermark + ignored < self.missed.end {
+        let awaits_shards = holdings.owned.is_empty() && !holdings.is_leaving;
+        if !self.missed.is_empty() && (awaits_shards || watermark + ignored < self.missed.end) {
             return Check::Wait;
         }
         if self.is_growing && !self.missed.is_empty() {
             self.missed.end = self.missed.end.max(watermark);
         }
         let (lacking, importable) = (holdings.lacking(), holdings.importable());
-        if lacking.within(self.missed()).is_empty() {
+        self.is_growing = !lacking.shards().is_subset(&importable);
+        // Until its handovers have ended, the ingester cannot answer for a replica that fails.
+        let awaits_handover = self.is_growing && holdings.n_copies > 1;
+        if !awaits_handover && lacking.within(self.missed()).is_empty() {
             self.missed = NOTHING;
         }
-        self.is_growing = !lacking.shards().is_subset(&importable);
         let is_recent = |(version, at): (u64, Timestamp)| {
             version == holdings.version && (at..at + IDLE_PERIOD).contains(&now)
         };
@@ -210,6 +210,51 @@ mod tests {
         Timestamp::from_millis(seconds * 1000)
     }
 
+    /// Checks an ingester that has everything but `hole` at the second `now`. Returns true if it has caught up.
+    fn has_caught_up(
+        catch_up: &mut CatchUp,
+        owned: &ShardSet,
+        hole: Range<Timestamp>,
+        now: i64,
+    ) -> bool {
+        let mut own = Coverage {
+            rows: ShardTimes::of(ShardSet::ALL, Timestamp::MIN..Timestamp::MAX),
+            watermark: at(now),
+            ..Coverage::default()
+        };
+        own.remove(&ShardSet::ALL, hole);
+        let holdings = Holdings {
+            me: NodeId(1),
+            zone: "",
+            own: &own,
+            version: now.unsigned_abs(),
+            owned,
+            is_leaving: false,
+            handovers: &ShardTimes::new(),
+            since: at(0),
+            n_copies: 2,
+            lifetimes: &[],
+        };
+        catch_up.check(&holdings, at(now));
+        catch_up.missed().is_empty()
+    }
+
+    #[test]
+    fn an_empty_disk_waits_for_shards_their_handover_and_the_rows_until_then() {
+        // The ingesters of a new cluster start at 20 s and join at 25 s, so that nobody has earlier rows.
+        let catch_up = &mut CatchUp::new(Timestamp::default(), at(20));
+        let unassigned = at(25)..Timestamp::MAX;
+        assert!(!has_caught_up(
+            catch_up,
+            &ShardSet::EMPTY,
+            unassigned.clone(),
+            24
+        ));
+        assert!(!has_caught_up(catch_up, &ShardSet::ALL, unassigned, 25));
+        assert!(!has_caught_up(catch_up, &ShardSet::ALL, at(25)..at(35), 36));
+        assert!(has_caught_up(catch_up, &ShardSet::ALL, NOTHING, 37));
+    }
+
     #[test]
     fn an_ingester_has_caught_up_when_it_has_imported_its_downtime() {
         let whole = Coverage {
@@ -225,6 +270,7 @@ mod tests {
             own: &own,
             version: 1,
             owned: &ShardSet::ALL,
+            is_leaving: false,
             handovers: &ShardTimes::new(),
             since: at(0),
             n_copies: 2,
@@ -250,7 +296,7 @@ mod tests {
         });
         let (import, _) = catch_up.choose(&holdings, &peers, at(40));
         assert_eq!(import.unwrap().range, at(10)..at(21));
-        assert_eq!(catch_up.missed(), at(10)..at(21));
+        assert_eq!(catch_up.missed(), at(10)..at(30));
 
         let holdings = Holdings {
             own: &whole,

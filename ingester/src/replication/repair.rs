@@ -8,6 +8,7 @@ use cluster::Cluster;
 use coverage::{CatchUp, Check, Holdings, Import, ShardSet, ShardTimes};
 use hashring::ShardMap;
 use model::{NodeId, Shard, Timestamp};
+use proto::v1;
 use runtime::{Chain, Readiness};
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -122,6 +123,7 @@ impl Repairer {
             own: &own,
             version,
             owned: &owned,
+            is_leaving: cluster.member(me).map(v1::Member::state) == Some(v1::MemberState::Leaving),
             handovers: &handovers,
             since,
             n_copies: cluster.replication_factor,

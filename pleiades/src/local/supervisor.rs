@@ -22,8 +22,8 @@ use super::{
 };
 use crate::{certificates, print, shutdown};
 
-/// How long `local start` waits until a member is ready.
-const START_WAIT: Duration = Duration::from_secs(10);
+/// How long `local start` waits until a member is ready. An ingester that has lost its lease needs about 12 s.
+const START_WAIT: Duration = Duration::from_secs(20);
 
 /// Start a cluster and stay in the foreground. SIGTERM or Ctrl-C stops it gracefully.
 #[derive(Clone, Debug, Args)]
@@ -228,8 +228,12 @@ impl Cluster {
         self.counts.ingesters = ingesters;
         let roster = layout::roster(self.counts, &self.web, &processes.roster)?;
         processes.set_roster(roster)?;
-        for id in processes.ids().iter().filter(|id| !existing.contains(*id)) {
+        let mut added = processes.ids();
+        added.retain(|id| !existing.contains(id));
+        for id in &added {
             processes.spawn(id)?;
+        }
+        for id in &added {
             processes.wait_until_running(id).await?;
         }
         let channels = super::tls(&processes.settings.data_dir, "querier")
