@@ -21,6 +21,7 @@ mod number;
 mod page;
 mod query;
 mod read;
+mod ready;
 mod settings;
 #[cfg(test)]
 mod testing;
@@ -36,7 +37,7 @@ pub use settings::{HaSettings, PushSettings, QuerySettings, Settings, Strategy};
 use std::{sync::Arc, time::Duration};
 
 use cluster::{Cluster, Load, Membership, Past};
-use futures::future::BoxFuture;
+use futures::{FutureExt as _, future::BoxFuture};
 use prometheus_client::registry::Registry;
 use proto::v1::querier_server::QuerierServer;
 use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
@@ -94,26 +95,25 @@ pub fn run(
         let probes = base_router(&components, readiness.clone());
         let started = components.clock.now();
         let view = view(&mut tasks, &components, membership.cluster());
+        let until_ready = if settings.waits_for_ingester {
+            ready::of_process(view.clone(), components.local.clone()).boxed()
+        } else {
+            ready::of_querier(view.clone()).boxed()
+        };
         let engine = Engine::new(components, view, settings.query, metrics);
         tasks.spawn_until_stopped(
             "catalogs",
             engine.reader.ingesters.clone().follow_catalogs(),
         );
 
-        let (ready, mut cluster) = (readiness.clone(), membership.cluster());
-        let is_ready = move |state: &Arc<Cluster>| {
-            let has_ingester = state.map().is_some();
-            state.version > 0 && (has_ingester || !settings.waits_for_ingester)
-        };
         tasks.spawn("readiness", move |stop| async move {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => {}
-                // Fails only when the cluster is no longer followed, which ends the process elsewhere.
-                _ = cluster.wait_for(is_ready) => ready.set(true),
+                () = until_ready => readiness.set(true),
             }
             stop.cancelled().await;
-            ready.set(false);
+            readiness.set(false);
             Ok::<_, TaskError>(())
         });
         let service = QuerierServer::new(grpc::Service(engine.clone()))

@@ -21,7 +21,7 @@ pub struct Settings {
     pub enable_search: bool,
     /// Whether the API can delete series and take snapshots.
     pub enable_admin_api: bool,
-    /// Whether the querier is ready only when an ingester has shards, because its readiness stands for that of the whole process.
+    /// Whether the querier is ready only when the ingester of its process serves, because its readiness stands for that of the whole process.
     pub waits_for_ingester: bool,
     /// The origins whose pages may read the API; `None` for all.
     pub cors_origin: Option<model::regex::Regex>,
