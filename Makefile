@@ -35,7 +35,9 @@ CASES ?= 2000
 FUZZ_SECONDS ?= 300
 BENCH ?= ingest
 PROMETHEUS ?= prometheus
-IMAGE ?= pleiades:0.1.0
+VERSION = $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
+COMMIT ?= $(shell git --git-dir=.git rev-parse --short=8 HEAD 2>/dev/null)
+IMAGE ?= pleiades:$(VERSION)
 # Packages that only tests need, to compare with Prometheus.
 TEST_PACKAGES = prometheus prometheus-node-exporter prometheus-pushgateway prometheus-blackbox-exporter
 # Packages for the tests of the web UI.
@@ -120,7 +122,8 @@ manifests:
 	@scripts/validate-manifests
 
 image:
-	docker build -f deploy/Dockerfile -t $(IMAGE) .
+	docker build -f deploy/Dockerfile -t $(IMAGE) --build-arg PLEIADES_COMMIT=$(COMMIT) \
+	    --label org.opencontainers.image.version=$(VERSION) --label org.opencontainers.image.revision=$(COMMIT) .
 
 test-image:
 	@scripts/test-image $(IMAGE)

@@ -1,4 +1,4 @@
-# Checks advisories and manifests, builds and tests the image on amd64 and arm64, and publishes it for tags such as v0.1.0.
+# Checks advisories and manifests, builds and tests the image on amd64 and arm64, and publishes it for tags such as v0.2.0.
 # The tag of the image has no "v", as in deploy/.
 # To publish, set the variable IMAGE of the repository to the image's name with its registry, and the secrets REGISTRY_USER
 # and REGISTRY_PASSWORD.

@@ -1,4 +1,4 @@
-# Builds the tarball and the Debian package on amd64 and arm64 for tags such as v0.1.0, and attaches them to a draft release.
+# Builds the tarball and the Debian package on amd64 and arm64 for tags such as v0.2.0, and attaches them to a draft release.
 name: packages
 on:
   push:
@@ -17,6 +17,7 @@ jobs:
     container: rust:1.95-bookworm
     steps:
       - uses: actions/checkout@v5
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make package
       - run: apt-get install --yes ./dist/*.deb && pleiades check config /etc/pleiades/prometheus.yml
       - uses: actions/upload-artifact@v4

@@ -1,5 +1,5 @@
 # Generated from the kustomize manifests by `make chart`.
-image: pleiades:0.1.0
+image: pleiades:0.2.0
 
 # Resources for 400,000 series. `pleiades size` prints those for other numbers.
 ingesters: 3

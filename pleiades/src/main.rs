@@ -45,7 +45,7 @@ use crate::memory::WithMemory;
 
 /// Prometheus-compatible monitoring that scales by adding ingesters.
 #[derive(Debug, Parser)]
-#[command(name = "pleiades", version, arg_required_else_help = true)]
+#[command(name = "pleiades", version = version::NAME.as_str(), arg_required_else_help = true)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -137,6 +137,7 @@ impl Command {
 #[tokio::main]
 async fn main() -> ExitCode {
     allocator::disable_huge_pages();
+    version::record_commit();
     // Data directories and snapshots contain the configuration with its secrets.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
     rustls::crypto::ring::default_provider()

@@ -1,8 +1,14 @@
 //! `pleiades version` and `pleiades completion`.
+use std::sync::LazyLock;
+
 use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
+use runtime::BuildInfo;
 
 use crate::Cli;
+
+/// The version with the commit, as `--version` prints it.
+pub(crate) static NAME: LazyLock<String> = LazyLock::new(|| BuildInfo::current().to_string());
 
 /// Print a script that completes commands and flags in a shell.
 ///
@@ -11,6 +17,13 @@ use crate::Cli;
 pub(crate) struct Completion {
     /// The shell.
     shell: Shell,
+}
+
+/// Tells all roles the commit that `build.rs` has found.
+pub(crate) fn record_commit() {
+    if let Some(commit) = option_env!("PLEIADES_COMMIT").filter(|commit| !commit.is_empty()) {
+        BuildInfo::set_commit(commit);
+    }
 }
 
 /// Prints the version.

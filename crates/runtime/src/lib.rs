@@ -6,6 +6,7 @@
 
 mod allocations;
 mod args;
+mod build_info;
 mod cancel;
 mod chain;
 mod channel;
@@ -31,6 +32,7 @@ mod trace;
 
 pub use allocations::AllocationCounter;
 pub use args::{Format, TelemetryArgs};
+pub use build_info::{BuildInfo, PROMETHEUS_VERSION};
 pub use cancel::{CancelOnDrop, Canceled};
 pub use chain::Chain;
 pub use channel::{Channels, TracedChannel};

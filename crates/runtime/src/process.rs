@@ -9,21 +9,27 @@ use prometheus_client::{
 };
 use rustix::param::{clock_ticks_per_second, page_size};
 
+use crate::{BuildInfo, PROMETHEUS_VERSION};
+
 /// Returns a registry with the metrics of every process: its version and its use of resources.
 pub(crate) fn registry() -> Registry {
     let mut registry = Registry::default();
     registry.register_collector(Box::new(Process));
-    let version = Info::new(vec![("version", env!("CARGO_PKG_VERSION"))]);
+    let build = BuildInfo::current();
+    let version = Info::new(vec![
+        ("version", build.version),
+        ("revision", build.commit.unwrap_or_default()),
+    ]);
     registry.register(
         "pleiades_build",
-        "A metric with a constant value of 1, labeled by the version of this process",
+        "A metric with a constant value of 1, labeled by the version and the commit of this process",
         version,
     );
     // Dashboards and alerts for Prometheus select their targets by this metric. The version is the one whose behaviour
     // Pleiades has.
     let version = Info::new(vec![
-        ("version", "3.14.0"),
-        ("revision", concat!("pleiades-", env!("CARGO_PKG_VERSION"))),
+        ("version", PROMETHEUS_VERSION.to_owned()),
+        ("revision", build.prometheus_revision()),
     ]);
     registry.register(
         "prometheus_build",

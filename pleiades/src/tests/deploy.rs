@@ -3,6 +3,7 @@ mod chart;
 mod discovery;
 mod queries;
 mod released;
+mod version;
 
 use std::{
     collections::BTreeSet,
@@ -15,6 +16,8 @@ use config::{Bundle, Config};
 use serde_json::{Value, json};
 
 use crate::Cli;
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 fn deploy_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy")
@@ -430,5 +433,5 @@ fn the_documented_overlay_renders() {
     assert_eq!(config["shop.rules.yml"], "own");
     assert!(config["pleiades.rules.yml"].is_string());
     let image = &container(named(&objects, "StatefulSet", "ingester"))["image"];
-    assert_eq!(image, "registry.example.com/pleiades:0.1.0");
+    assert_eq!(*image, format!("registry.example.com/pleiades:{VERSION}"));
 }

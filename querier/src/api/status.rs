@@ -2,15 +2,13 @@
 use std::sync::Arc;
 
 use axum::{extract::State, http::header, response::IntoResponse};
+use runtime::{BuildInfo, PROMETHEUS_VERSION};
 
 use super::{Answered, Api, ApiError, Params, Reply};
 use crate::{
     json::{Fields, Json},
     times::rfc3339,
 };
-
-/// The version of Prometheus whose API this is. Clients use it to decide which calls they can make.
-const PROMETHEUS_VERSION: &str = "3.14.0";
 
 /// `/api/v1/status/buildinfo`, without the field `features`, by which Grafana recognizes other products.
 pub(super) async fn build_info() -> Reply {
@@ -28,7 +26,7 @@ pub(super) async fn version() -> impl IntoResponse {
 fn write_version(fields: &mut Fields<'_>) {
     fields
         .string("version", PROMETHEUS_VERSION)
-        .string("revision", concat!("pleiades-", env!("CARGO_PKG_VERSION")))
+        .string("revision", &BuildInfo::current().prometheus_revision())
         .string("branch", "")
         .string("buildUser", "")
         .string("buildDate", "")

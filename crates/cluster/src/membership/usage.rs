@@ -2,7 +2,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use proto::v1;
-use runtime::ProcessUsage;
+use runtime::{BuildInfo, ProcessUsage};
 use tokio::time::Instant;
 
 /// The time over which the use of the CPU is averaged.
@@ -23,7 +23,7 @@ impl UsageMeter {
         disk_bytes: Option<u64>,
     ) -> v1::Usage {
         v1::Usage {
-            version: env!("CARGO_PKG_VERSION").to_owned(),
+            version: BuildInfo::current().to_string(),
             cpu_cores: process.and_then(|process| self.cores(process.cpu_seconds)),
             memory_bytes: process.map(|process| process.memory_bytes),
             disk_bytes,

@@ -5,7 +5,7 @@ use model::Timestamp;
 use serde_json::Value;
 use template::{Context, Template};
 
-use super::{deploy_dir, has_kubectl, render_text};
+use super::{VERSION, deploy_dir, has_kubectl, render_text};
 
 /// The first line of each generated file.
 const HEADER: &str = "# Generated from the kustomize manifests by `make chart`.\n";
@@ -24,7 +24,10 @@ const VARIABLES: [(&str, &str); 8] = [
         "querier.pleiades:9090",
         "querier.{{ .Release.Namespace }}:9090",
     ),
-    ("image: pleiades:0.1.0\n", "image: {{ .Values.image }}\n"),
+    (
+        concat!("image: pleiades:", env!("CARGO_PKG_VERSION"), "\n"),
+        "image: {{ .Values.image }}\n",
+    ),
     (
         "--replication-factor=2\n",
         "--replication-factor={{ .Values.replicationFactor }}\n",
@@ -197,7 +200,7 @@ fn values() -> String {
         lines.collect::<String>()
     };
     format!(
-        "{HEADER}image: pleiades:0.1.0
+        "{HEADER}image: pleiades:{VERSION}
 
 # Resources for 400,000 series. `pleiades size` prints those for other numbers.
 ingesters: 3
