@@ -64,7 +64,7 @@ PENDING_ALERT = "  - {alert: Pending, expr: 'last_over_time(pushed{kind=\"kept\"
 FIRST_RUN_AGE = 5 * 3600
 # An even earlier run takes place on a day that can be sealed.
 SEALED_RUN_AGE = 40 * 3600
-SHIFTED_CLOCK = Path(__file__).absolute().parent.parent / "pleiades/tests/e2e/support/shifted_clock.c"
+SHIFTED_CLOCK = Path(__file__).absolute().parent.parent / "crates/harness/src/clock.c"
 STALE = struct.pack("<Q", 0x7FF0000000000002)
 
 clock_offset = 0

@@ -4,7 +4,6 @@
 //! attacker (a thread of its own) - requests, pages, targets -> cluster <- health checks, dashboard queries - users
 //!                                                                 └─ scrapes -> fleet (its own process)
 //! ```
-mod cluster;
 mod connections;
 mod kind;
 mod machine;
@@ -12,27 +11,26 @@ mod report;
 mod requests;
 mod servers;
 mod users;
+mod victim;
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-    thread,
-    time::Duration,
-};
+use std::{path::PathBuf, sync::Arc, thread, time::Duration};
 
 use anyhow::Context as _;
 use clap::ValueEnum as _;
+use harness::{Cluster, Wait};
 use model::Millis;
 use tokio::{
     sync::oneshot,
     time::{Instant, sleep, timeout},
 };
 
-use self::{cluster::Cluster, kind::Attack, report::Report, users::Users};
-use crate::{duration, fleet_process::FleetProcess, print_line, shutdown_signal};
+use self::{kind::Attack, report::Report, users::Users, victim::Victim};
+use crate::{duration, fleet_process::FleetProcess, pleiades_binary, print_line, shutdown_signal};
 
 /// How long an attack may go on without an error, and how long the cluster may take to start.
 const TIMEOUT: Duration = Duration::from_secs(90);
+/// Waits for the effect of an attack, rarely enough not to add to its load.
+const POLL: Wait = Wait::at_most(TIMEOUT).every(Duration::from_millis(200));
 /// How long the load runs before it is measured. Queries are slower until the history has been flushed.
 const WARM_UP: Duration = Duration::from_secs(30);
 /// The time between the error of an attack and its repetition.
@@ -69,32 +67,27 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
     let temporary = tempfile::tempdir().context("create the working directory")?;
     let dir = std::path::absolute(args.work_dir.as_deref().unwrap_or(temporary.path()))?;
     std::fs::create_dir_all(&dir).with_context(|| format!("create {}", dir.display()))?;
-    let binary = match &args.pleiades {
-        Some(path) => path.clone(),
-        None => std::env::current_exe()?.with_file_name("pleiades"),
-    };
+    let binary = pleiades_binary(args.pleiades.as_deref())?;
     let flags = [
         format!("--targets={}", users::TARGETS),
         format!("--series={}", args.series / users::TARGETS),
     ];
     let fleet = FleetProcess::start(&flags, &dir).await?;
-    let (supervisor, cluster) = Cluster::start(&binary, &fleet.targets, &dir).await?;
+    let (cluster, victim) = Victim::start(&binary, &fleet.targets, &dir).await?;
     let result = tokio::select! {
-        result = attack_all(&args, &binary, cluster) => result,
+        result = attack_all(&args, &cluster, victim) => result,
         _ = interrupted => Ok(false),
     };
-    supervisor.stop().await.context("stop the cluster")?;
+    cluster.stop().await?;
     fleet.stop().await?;
     result
 }
 
-async fn attack_all(args: &Args, binary: &Path, mut cluster: Cluster) -> anyhow::Result<bool> {
-    let faulty = cluster.members.iter_mut().find(|m| m.id == machine::FAULTY);
-    let isolating = machine::isolate(binary, &cluster.dir, faulty.context("find the ingester")?);
-    let _faulty = isolating
+async fn attack_all(args: &Args, cluster: &Cluster, mut victim: Victim) -> anyhow::Result<bool> {
+    let _faulty = machine::isolate(cluster, &mut victim)
         .await
         .context("restart an ingester in a user namespace")?;
-    let cluster = Arc::new(cluster);
+    let cluster = Arc::new(victim);
     let users = Users::prepare(&cluster, args.series / 10).await?;
     let duration = args.duration.to_std();
     users.measure(sleep(WARM_UP)).await?;
@@ -117,7 +110,7 @@ async fn attack_all(args: &Args, binary: &Path, mut cluster: Cluster) -> anyhow:
 /// Repeats `attack` for `duration` on another thread, where its work delays no measurement. Returns its last rejection.
 async fn repeat(
     attack: Attack,
-    cluster: Arc<Cluster>,
+    cluster: Arc<Victim>,
     duration: Duration,
 ) -> anyhow::Result<String> {
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -139,14 +132,4 @@ async fn repeat(
         }))
     });
     result.await?
-}
-
-/// Calls `find` until it returns something.
-async fn poll<T>(find: impl AsyncFn() -> anyhow::Result<Option<T>>) -> anyhow::Result<T> {
-    loop {
-        if let Some(found) = find().await? {
-            return Ok(found);
-        }
-        sleep(Duration::from_millis(200)).await;
-    }
 }

@@ -5,7 +5,6 @@
 //! ```
 //!
 //! The checks ask the API only, and know how many samples each series must have: one per slot.
-mod cluster;
 mod expectation;
 mod fault;
 mod gaps;
@@ -17,6 +16,7 @@ mod repair;
 mod report;
 mod samples;
 mod sockets;
+mod testbed;
 mod trial;
 mod workload;
 
@@ -24,24 +24,20 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use clap::ValueEnum as _;
+use harness::{Query, Wait};
 use model::{Millis, Timestamp};
-use tokio::{
-    sync::watch,
-    time::{Instant, sleep},
-};
+use tokio::sync::watch;
 
 use self::{
-    cluster::LocalCluster,
     fault::{Fault, FaultArgs},
     receiver::Receiver,
     report::Report,
+    testbed::Testbed,
     trial::Trial,
     workload::{Expectations, Workload},
 };
-use crate::{compare::Query, duration, now, pleiades_binary, print_line, shutdown_signal};
+use crate::{duration, now, pleiades_binary, print_line, shutdown_signal};
 
-/// How long the cluster may take to scrape all targets for the first time.
-const TIMEOUT: Duration = Duration::from_secs(120);
 /// The interval at which a condition is checked.
 const POLL: Duration = Duration::from_millis(500);
 
@@ -117,14 +113,14 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
         None => Some(Receiver::start(&dir, &workload.config).await?),
         Some(_) => None,
     };
-    let cluster = LocalCluster::start(&binary, &workload.config, &dir).await?;
+    let testbed = Testbed::start(&binary, &dir).await?;
     let mut report = Report::default();
     let result = tokio::select! {
-        result = test_all(&faults, &args, &cluster, receiver.as_ref(), &workload, &mut report) => result,
+        result = test_all(&faults, &args, &testbed, receiver.as_ref(), &workload, &mut report) => result,
         _ = interrupted => Ok(()),
     };
     print_line(&format!("\n{report}"));
-    cluster.stop().await?;
+    testbed.cluster.stop().await?;
     if let Some(receiver) = receiver {
         receiver.stop().await?;
     }
@@ -136,7 +132,7 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
 async fn test_all(
     faults: &[Fault],
     args: &Args,
-    cluster: &LocalCluster,
+    testbed: &Testbed,
     receiver: Option<&Receiver>,
     workload: &Workload,
     report: &mut Report,
@@ -146,10 +142,10 @@ async fn test_all(
         longest: Duration::ZERO,
     });
     let testing = async {
-        let expectations = wait_for_targets(cluster, workload).await?;
+        let expectations = wait_for_targets(testbed, workload).await?;
         let trial = Trial {
             receiver,
-            cluster,
+            testbed,
             expectations: &expectations,
             pushed: &pushed,
             limit: args.repair_timeout.to_std(),
@@ -169,28 +165,20 @@ async fn test_all(
     };
     tokio::select! {
         result = testing => result,
-        never = pusher::push(cluster, &pushed) => match never {},
+        never = pusher::push(testbed, &pushed) => match never {},
     }
 }
 
 /// Waits until the cluster has scraped all targets.
-async fn wait_for_targets(
-    cluster: &LocalCluster,
-    workload: &Workload,
-) -> anyhow::Result<Expectations> {
-    let started = Instant::now();
+async fn wait_for_targets(testbed: &Testbed, workload: &Workload) -> anyhow::Result<Expectations> {
     let query = async |text: &str| {
-        cluster
+        testbed
             .query(&Query::instant(text, now().as_seconds()))
             .await
     };
-    loop {
-        match workload.expectations(query).await {
-            Ok(expectations) => return Ok(expectations),
-            Err(error) if started.elapsed() > TIMEOUT => return Err(error),
-            Err(_) => sleep(POLL).await,
-        }
-    }
+    let expectations = async || workload.expectations(query).await;
+    let wait = Wait::default().every(POLL);
+    wait.until("all targets are scraped", expectations).await
 }
 
 #[cfg(test)]

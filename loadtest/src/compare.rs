@@ -1,21 +1,18 @@
 //! Sends the same queries to two Prometheus APIs and compares the results. Values must be equal as strings.
-mod client;
+
 mod difference;
 mod queries;
 
 use std::path::PathBuf;
 
 use anyhow::Context as _;
+use harness::Api;
 use http::Uri;
 use model::Millis;
 
-pub use self::{
-    client::Client,
-    difference::differences,
-    queries::{BUILT_IN, Query},
-};
 use crate::{duration, print_line};
 
+pub use self::{difference::differences, queries::BUILT_IN};
 /// Arguments of `compare`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
@@ -56,10 +53,13 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
             .with_context(|| format!("read the queries in {}", file.display()))?,
         None => BUILT_IN.to_owned(),
     };
-    let (left, right) = (Client::new(args.left), Client::new(args.right));
+    let (left, right) = (
+        Api::from_url(&args.left.to_string()),
+        Api::from_url(&args.right.to_string()),
+    );
     let (mut n_queries, mut n_different) = (0, 0);
     for query in queries::parse(&texts, args.time, args.range, args.step) {
-        let (ours, theirs) = tokio::try_join!(left.query(&query), right.query(&query))?;
+        let (ours, theirs) = tokio::try_join!(left.answer(&query), right.answer(&query))?;
         let differences = differences(&query, &ours, &theirs, &args.without_labels);
         n_queries += 1;
         if differences.is_empty() {

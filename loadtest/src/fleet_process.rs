@@ -1,17 +1,19 @@
 //! Runs the fleet in its own process, so that its costs are not measured.
-use std::{collections::BTreeMap, net::SocketAddr, path::Path, path::PathBuf, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use anyhow::Context as _;
+use harness::{Api, Process};
 use tokio::process::Command;
-
-use super::{api, process::Process};
-use crate::compare::Client;
 
 /// A running `loadtest fleet`.
 #[derive(Debug)]
 pub(super) struct FleetProcess {
     process: Process,
-    client: Client,
+    client: Api,
     /// The file with its targets, for `file_sd_configs`.
     pub(super) targets: PathBuf,
 }
@@ -24,21 +26,12 @@ impl FleetProcess {
         command.args(["fleet", "--listen=127.0.0.1:0", "--ports"]);
         command.arg(format!("--write-file-sd={}", targets.display()));
         command.args(flags);
-        let mut process = Process::start(command, &log).context("start the fleet")?;
-        let address = loop {
-            process.check_running().context("start the fleet")?;
-            let output = std::fs::read_to_string(&log)?;
-            let address = output
-                .lines()
-                .find_map(|l| l.strip_prefix("listening on ")?.parse::<SocketAddr>().ok());
-            match address {
-                Some(address) => break address,
-                None => tokio::time::sleep(Duration::from_millis(20)).await,
-            }
-        };
+        let mut process = Process::start(&mut command, &log).context("start the fleet")?;
+        let address = process.wait_for_line("listening on ").await;
+        let address = address.context("start the fleet")?.parse()?;
         Ok(Self {
             process,
-            client: api::client(address)?,
+            client: Api::new(address),
             targets,
         })
     }

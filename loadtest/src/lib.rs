@@ -12,7 +12,6 @@
 //! bench    gives several systems the same work in turn and compares their costs
 //! ```
 
-mod api;
 pub mod attack;
 pub mod bench;
 pub mod chaos;
@@ -20,9 +19,7 @@ pub mod compare;
 pub mod fleet;
 mod fleet_process;
 pub mod hostile;
-mod local;
-mod process;
-mod remote_write;
+mod processes;
 pub mod simulate;
 pub mod soak;
 mod table;

@@ -2,14 +2,14 @@
 use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
-    process::Stdio,
     sync::Arc,
     time::Duration,
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
+use harness::{Process, ServerCommand};
 use model::Millis;
-use tokio::process::{Child, Command};
+use tokio::process::Command;
 
 use crate::{
     duration,
@@ -83,45 +83,30 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
         format_args!("{}ms", args.interval.as_millis())
     );
     std::fs::write(&config, text)?;
-    let mut server = start(&args, &config)?;
-    let pid = server.id().context("the server ended at once")?;
+    let data = args.data_dir.join("data");
+    let server = ServerCommand::pleiades(Command::new(&args.pleiades), &config, &data);
+    let (mut server, _) = server.listen_on(args.listen).start().await?;
     print_line(&format!(
         "{} series, {:.0} of them replaced each minute; minute, resident memory, disk usage",
         args.targets * args.series,
         args.churn * (args.targets * args.series) as f64
     ));
     let resident = tokio::select! {
-        resident = watch(&args, pid) => resident?,
-        status = server.wait() => bail!("the server ended: {}", status?),
+        resident = watch(&args, &mut server) => resident?,
         result = pages.run() => bail!("the fleet ended: {result:?}"),
     };
     server.kill().await?;
     Ok(is_flat(&resident, args.warm_up.to_std()))
 }
 
-fn start(args: &Args, config: &Path) -> anyhow::Result<Child> {
-    Command::new(&args.pleiades)
-        .arg("all")
-        .arg(format!("--config.file={}", config.display()))
-        .arg(format!(
-            "--storage.tsdb.path={}",
-            args.data_dir.join("data").display()
-        ))
-        .arg(format!("--web.listen-address={}", args.listen))
-        .arg("--log.level=warn")
-        .stdin(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .with_context(|| format!("start {}", args.pleiades.display()))
-}
-
 /// Returns the resident memory at the end of each minute, in bytes.
-async fn watch(args: &Args, pid: u32) -> anyhow::Result<Vec<u64>> {
+async fn watch(args: &Args, server: &mut Process) -> anyhow::Result<Vec<u64>> {
     let n_minutes = args.duration.to_std().as_secs() / MINUTE.as_secs();
     let mut resident = Vec::new();
     for minute in 1..=n_minutes {
         tokio::time::sleep(MINUTE).await;
-        let n_resident = Usage::of(pid)?.rss_bytes;
+        server.check_running()?;
+        let n_resident = Usage::of(server.pid())?.rss_bytes;
         let n_stored = disk_bytes(&args.data_dir.join("data"));
         let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
         print_line(&format!(

@@ -7,7 +7,7 @@
 //!
 //! `docs/rules.md` and `docs/scraping.md` list the intended differences. Prometheus is spared the events behind them, so that it shows an undisturbed course.
 mod backtest;
-mod dice;
+
 mod exporters;
 mod installation;
 mod mocks;

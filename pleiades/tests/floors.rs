@@ -17,13 +17,13 @@ const LAYERS: &[&[&str]] = &[
     ],
     &["proto", "config", "kv", "merge"],
     &["otlp", "runtime", "rules"],
-    &["web"],
+    &["harness", "web"],
     &["cluster", "fetch", "operator"],
     &["discoverer", "ingester", "querier", "ruler"],
     &["pleiades", "loadtest", "sim"],
 ];
 
-/// The crates that may depend on each heavy dependency.
+/// The crates that may depend on each heavy dependency, and on the harness, which must stay out of the release.
 const HEAVY: &[(&str, &[&str])] = &[
     ("rocksdb", &["kv"]),
     ("kube", &["discoverer"]),
@@ -35,6 +35,7 @@ const HEAVY: &[(&str, &[&str])] = &[
     ("rcgen", &["pki"]),
     ("reqsign-aws-v4", &["fetch"]),
     ("opentelemetry", &["runtime"]),
+    ("harness", &["loadtest"]),
 ];
 
 /// The dependencies that `rules` and the crates of the three lowest layers, which do no I/O, must not have.

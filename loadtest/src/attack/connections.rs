@@ -3,6 +3,7 @@ use std::{io, net::SocketAddr, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use futures::{StreamExt as _, stream::FuturesUnordered};
+use harness::Query;
 use model::Millis;
 use rustix::process::{Resource, getrlimit, setrlimit};
 use tokio::{
@@ -11,8 +12,8 @@ use tokio::{
     time::sleep,
 };
 
-use super::{cluster::Cluster, users::HISTORY};
-use crate::{compare::Query, now};
+use super::{users::HISTORY, victim::Victim};
+use crate::now;
 
 const N_CONNECTIONS: usize = 1024;
 /// The attacker has another address than the users.
@@ -67,7 +68,7 @@ pub(super) async fn idle(address: SocketAddr) -> anyhow::Result<String> {
 }
 
 /// Reads a large result at one byte per second, and then the rest of it, which must be incomplete.
-pub(super) async fn read_slowly(cluster: &Cluster) -> anyhow::Result<String> {
+pub(super) async fn read_slowly(cluster: &Victim) -> anyhow::Result<String> {
     let query = Query {
         text: HISTORY.to_owned(),
         end: now().as_seconds(),

@@ -1,16 +1,17 @@
 //! The list of attacks.
-use std::{fmt, iter};
+use std::fmt;
 
 use clap::ValueEnum;
-use model::Millis;
+use harness::write_request;
+use model::{Labels, Millis};
 
 use super::{
-    cluster::Cluster,
     connections, machine,
     requests::{self, query, write},
     servers,
+    victim::Victim,
 };
-use crate::{now, remote_write};
+use crate::now;
 
 /// An attack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -63,7 +64,7 @@ pub(super) enum Attack {
 
 impl Attack {
     /// Attacks `cluster` once. Returns how the attack was rejected, and fails if it was not.
-    pub(super) async fn run(self, cluster: &Cluster) -> anyhow::Result<String> {
+    pub(super) async fn run(self, cluster: &Victim) -> anyhow::Result<String> {
         const MEMORY: &str = "--query.max-memory";
         const SCRAPE_MEMORY: &str = "--scrape.max-total-memory";
         const HUGE_PAGE: &str = "metrics_path: /many-series, params: {series: ['18000000']}";
@@ -107,9 +108,8 @@ impl Attack {
             Self::EmptyLabels => write(cluster, &requests::EMPTY_LABELS, MEMORY).await,
             Self::FutureSample => {
                 let at = now() + Millis::from_seconds(40 * 24 * 3600);
-                let labels = [("__name__", "future".to_owned())];
-                let series = (&labels[..], iter::once((at.as_millis(), 1.0)));
-                let body = remote_write::request(iter::once(series));
+                let labels = Labels::from_pairs([("__name__", "future")]);
+                let body = write_request([(labels, [(at.as_millis(), 1.0)])]);
                 write(cluster, &body, "too far in the future").await
             }
             Self::SampleLimit => {

@@ -6,17 +6,13 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use rustix::{
-    fs::{FallocateFlags, fallocate},
-    process::{Pid, Signal, kill_process},
-};
-use tokio::{
-    process::Command,
-    time::{Instant, sleep},
-};
+use harness::{Cluster, Process, write_request};
+use model::Labels;
+use rustix::fs::{FallocateFlags, fallocate};
+use tokio::time::{Instant, sleep};
 
-use super::{cluster::Cluster, poll};
-use crate::{api, local::Member, now, process::Process, remote_write};
+use super::{POLL, victim::Victim};
+use crate::now;
 
 /// The ingester with the faults.
 pub(super) const FAULTY: &str = "ingester-2";
@@ -32,51 +28,26 @@ const SERIES: usize = 20;
 const ON_SMALL_DISK: &str =
     r#"cd "$0" && mount -t tmpfs -o size=512m tmpfs "$0" && cp -a ./* "$0" && cd / && exec "$@""#;
 
-/// Restarts `member` of the cluster in `dir` with a disk and a clock of its own.
-pub(super) async fn isolate(
-    binary: &Path,
-    dir: &Path,
-    member: &mut Member,
-) -> anyhow::Result<Process> {
-    fs::write(dir.join("clock.c"), include_str!("clock.c"))?;
-    run(Command::new("cc")
-        .args(["-shared", "-fPIC", "-oclock.so", "clock.c"])
-        .current_dir(dir))
-    .await?;
-    let (data, line) = (
-        dir.join("data"),
-        fs::read_to_string(format!("/proc/{}/cmdline", member.pid))?,
-    );
-    run(Command::new(binary)
-        .args(["local", "stop", &member.id, "--data-dir"])
-        .arg(&data))
-    .await?;
-    let mut command = Command::new("unshare");
+/// Restarts the ingester [`FAULTY`] with a disk and a clock of its own.
+pub(super) async fn isolate(cluster: &Cluster, victim: &mut Victim) -> anyhow::Result<Process> {
+    let member = victim.members.iter_mut().find(|member| member.id == FAULTY);
+    let member = member.context("find the ingester")?;
+    let line = fs::read_to_string(format!("/proc/{}/cmdline", member.pid))?;
+    cluster.local(&["stop", FAULTY]).await?;
+    let mut command = victim.clock.command("unshare");
     command.args(["--map-root-user", "--mount", "sh", "-c", ON_SMALL_DISK]);
     command
-        .arg(data.join(&member.id))
+        .arg(cluster.data(FAULTY))
         .args(line.split_terminator('\0'));
-    command.env("LD_PRELOAD", dir.join("clock.so"));
-    let mut process = Process::start(command, &data.join(format!("{}.log", member.id)))?;
+    let mut process = Process::start(&mut command, &cluster.log(FAULTY))?;
     member.pid = process.pid();
-    while api::client(member.http)?.body("/-/ready").await.is_err() {
-        process.check_running()?;
-        sleep(Duration::from_millis(100)).await;
-    }
+    let is_ready = async || member.api().body("/-/ready").await;
+    process.wait_until(POLL, "it is ready", is_ready).await?;
     Ok(process)
 }
 
-async fn run(command: &mut Command) -> anyhow::Result<()> {
-    let output = command.output().await;
-    let command = command.as_std();
-    let output = output.with_context(|| format!("run {command:?}"))?;
-    let error = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{command:?}: {error}");
-    Ok(())
-}
-
 /// Fills the disk of the ingester for a while.
-pub(super) async fn fill_disk(cluster: &Cluster) -> anyhow::Result<String> {
+pub(super) async fn fill_disk(cluster: &Victim) -> anyhow::Result<String> {
     let (pid, dir) = (cluster.member(FAULTY)?.pid, cluster.dir.display());
     let dir = PathBuf::from(format!("/proc/{pid}/root{dir}/data/{FAULTY}"));
     let filler = dir.join("filler");
@@ -107,22 +78,14 @@ fn free_preallocated(dir: &Path) -> io::Result<()> {
 }
 
 /// Sets the clock of the ingester 40 days ahead for a while.
-pub(super) async fn jump_clock(cluster: &Cluster) -> anyhow::Result<String> {
-    let pid = Pid::from_raw(cluster.member(FAULTY)?.pid.try_into()?);
-    let pid = pid.context("process IDs are positive")?;
-    let send = |signal| move || Ok(kill_process(pid, signal)?);
-    observe(
-        cluster,
-        send(Signal::USR1),
-        send(Signal::USR2),
-        "time has jumped ahead",
-    )
-    .await
+pub(super) async fn jump_clock(cluster: &Victim) -> anyhow::Result<String> {
+    let shift = |days: i64| move || cluster.clock.set_offset(days * 86_400);
+    observe(cluster, shift(40), shift(0), "time has jumped ahead").await
 }
 
 /// Begins and ends a fault, which must be logged as `expected`. Pushes and a rule must not notice it.
 async fn observe(
-    cluster: &Cluster,
+    cluster: &Victim,
     begin: impl FnOnce() -> io::Result<()>,
     end: impl FnOnce() -> io::Result<()>,
     expected: &str,
@@ -130,7 +93,8 @@ async fn observe(
     let rules = "groups: [{name: a, rules: [{record: evaluated_at, expr: up * 0 + time()}]}]";
     fs::write(cluster.dir.join("rules.yml"), rules)?;
     let observing = async {
-        poll(async || Ok(check_rule(cluster).await.ok())).await?;
+        POLL.until("the rule records", async || check_rule(cluster).await)
+            .await?;
         let before = cluster.count_in_logs(expected)?;
         begin()?;
         let during = async {
@@ -151,27 +115,25 @@ async fn observe(
 }
 
 /// Pushes samples and checks the rule for `duration`. No push is repeated.
-async fn write_for(cluster: &Cluster, duration: Duration) -> anyhow::Result<()> {
+async fn write_for(cluster: &Victim, duration: Duration) -> anyhow::Result<()> {
     let labels = |i: usize| {
-        [
+        Labels::from_pairs([
             ("__name__", "pushed_at".to_owned()),
             ("instance", i.to_string()),
-        ]
+        ])
     };
     let all: Vec<_> = (0..SERIES).map(labels).collect();
-    let (client, end) = (cluster.client()?, Instant::now() + duration);
+    let (client, end) = (cluster.client(), Instant::now() + duration);
     while Instant::now() < end {
         let (at, started) = (now(), Instant::now());
         let sample = iter::once((at.as_millis(), at.as_seconds()));
-        let request = remote_write::request(all.iter().map(|labels| (&labels[..], sample.clone())));
-        client
-            .write("/api/v1/write", request)
-            .await
-            .context("push")?;
+        let request = write_request(all.iter().map(|labels| (labels.clone(), sample.clone())));
+        client.write(request).await.context("push")?;
         let took = started.elapsed();
         ensure!(took <= MAX_DELAY, "a push took {took:?}");
         let count = format!("count(pushed_at == {})", at.as_seconds());
-        let n_stored = api::query_number(&client, &count, now().as_seconds())
+        let n_stored = client
+            .find_value(&count, now().as_seconds())
             .await?
             .unwrap_or(0.0) as usize;
         ensure!(
@@ -185,9 +147,9 @@ async fn write_for(cluster: &Cluster, duration: Duration) -> anyhow::Result<()> 
 }
 
 /// Checks that all series of the rule are up to date.
-async fn check_rule(cluster: &Cluster) -> anyhow::Result<()> {
-    let (client, query) = (cluster.client()?, "time() - min(evaluated_at)");
-    let age = api::query_number(&client, query, now().as_seconds()).await?;
+async fn check_rule(cluster: &Victim) -> anyhow::Result<()> {
+    let (client, query) = (cluster.client(), "time() - min(evaluated_at)");
+    let age = client.find_value(query, now().as_seconds()).await?;
     let age = age.context("the rule has no result")?;
     let max_age = (RULE_INTERVAL + MAX_DELAY).as_secs_f64();
     ensure!(age <= max_age, "the result of the rule is {age:.1} s old");

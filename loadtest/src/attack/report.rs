@@ -1,7 +1,7 @@
 //! The table of all attacks, and the goals that they missed.
 use std::{fmt, time::Duration};
 
-use super::{cluster::MEMORY_LIMIT, users::Measurement};
+use super::{users::Measurement, victim::MEMORY_LIMIT};
 use crate::table::{Table, format_number, with_ratio};
 
 /// How long a health check may take.

@@ -3,31 +3,30 @@ use std::{net::SocketAddr, sync::LazyLock};
 
 use anyhow::ensure;
 use futures::future::try_join_all;
+use prost::encoding;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::{cluster::Cluster, connections::connect};
-use crate::remote_write::put_bytes;
+use super::{connections::connect, victim::Victim};
 
 pub(super) static EMPTY_LABELS: LazyLock<Vec<u8>> = LazyLock::new(|| empty_fields(1));
 pub(super) static EMPTY_HISTOGRAMS: LazyLock<Vec<u8>> = LazyLock::new(|| empty_fields(4));
 
 /// Returns a remote write request whose only series has 60 million empty fields with this `number`.
-fn empty_fields(number: u8) -> Vec<u8> {
+fn empty_fields(number: u32) -> Vec<u8> {
     let (mut field, mut request) = (Vec::new(), Vec::new());
-    put_bytes(&mut field, number, &[]);
-    put_bytes(&mut request, 1, &field.repeat(60_000_000));
-    let compressed = snap::raw::Encoder::new().compress_vec(&request);
-    compressed.expect("the request is below 4 GB")
+    encoding::bytes::encode(number, &Vec::new(), &mut field);
+    encoding::bytes::encode(1, &field.repeat(60_000_000), &mut request);
+    remote::compress(&request)
 }
 
 /// Sends an instant query.
-pub(super) async fn query(cluster: &Cluster, text: &str, expected: &str) -> anyhow::Result<String> {
+pub(super) async fn query(cluster: &Victim, text: &str, expected: &str) -> anyhow::Result<String> {
     form(cluster, "query", &format!("query={text}"), expected).await
 }
 
 /// Sends `form` to an endpoint of the API.
 pub(super) async fn form(
-    cluster: &Cluster,
+    cluster: &Victim,
     endpoint: &str,
     form: &str,
     expected: &str,
@@ -39,11 +38,7 @@ pub(super) async fn form(
 }
 
 /// Sends a remote write request.
-pub(super) async fn write(
-    cluster: &Cluster,
-    body: &[u8],
-    expected: &str,
-) -> anyhow::Result<String> {
+pub(super) async fn write(cluster: &Victim, body: &[u8], expected: &str) -> anyhow::Result<String> {
     send(
         cluster.querier,
         "POST /api/v1/write HTTP/1.0",
@@ -54,7 +49,7 @@ pub(super) async fn write(
 }
 
 /// Logs in to a discoverer several times at once as `admin:admin`.
-pub(super) async fn guess_passwords(cluster: &Cluster) -> anyhow::Result<String> {
+pub(super) async fn guess_passwords(cluster: &Victim) -> anyhow::Result<String> {
     let address = cluster.member("discoverer-0")?.http;
     let head = "GET /status HTTP/1.0\r\nAuthorization: Basic YWRtaW46YWRtaW4=";
     let logins = (0..16).map(|_| send(address, head, &[], "Unauthorized"));

@@ -3,10 +3,11 @@ use std::{fs, net::SocketAddr};
 
 use anyhow::ensure;
 use axum::{Json, Router};
+use harness::equal;
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, sync::watch};
 
-use super::{cluster::Cluster, poll, users::TARGETS};
+use super::{POLL, users::TARGETS, victim::Victim};
 use crate::hostile;
 
 /// Serves `router` until the runtime of the attack ends.
@@ -19,7 +20,7 @@ async fn serve(router: Router) -> anyhow::Result<SocketAddr> {
 
 /// Adds hostile targets with the job `settings`, until all have been scraped. Their errors must contain `expected`.
 pub(super) async fn scrape(
-    cluster: &Cluster,
+    cluster: &Victim,
     n_targets: usize,
     settings: &str,
     expected: &str,
@@ -32,14 +33,14 @@ pub(super) async fn scrape(
         "- {{job_name: {name}, scrape_interval: 10s, scrape_timeout: 10s, {settings}, static_configs: {groups}}}"
     );
     let (client, path) = (
-        cluster.client()?,
+        cluster.client(),
         format!("/api/v1/targets?scrapePool={name}"),
     );
-    let scraped = poll(async || {
+    let scraped = POLL.until("all hostile targets are scraped", async || {
         let targets = client.get(&path).await?["data"]["activeTargets"].take();
         let mut targets: Vec<Value> = serde_json::from_value(targets)?;
         targets.retain(|target| target["health"] != "unknown");
-        Ok((targets.len() == n_targets).then_some(targets))
+        equal(targets.len(), n_targets).map(|()| targets)
     });
     for target in cluster.with_config(&job, scraped).await? {
         let error = target["lastError"].to_string();
@@ -49,19 +50,21 @@ pub(super) async fn scrape(
 }
 
 /// Discovers targets at `path` of the hostile server, until a discoverer has rejected them.
-pub(super) async fn discover(cluster: &Cluster, path: &str) -> anyhow::Result<String> {
+pub(super) async fn discover(cluster: &Victim, path: &str) -> anyhow::Result<String> {
     const EXPECTED: &str = "needs more than 256 MiB";
     let address = serve(hostile::router()).await?;
     let job =
         format!("- {{job_name: hostile, http_sd_configs: [{{url: 'http://{address}/{path}'}}]}}");
     let before = cluster.count_in_logs(EXPECTED)?;
-    let rejected = poll(async || Ok((cluster.count_in_logs(EXPECTED)? > before).then_some(())));
+    let rejected = POLL.until("the rejection is logged", async || {
+        equal(cluster.count_in_logs(EXPECTED)? > before, true)
+    });
     cluster.with_config(&job, rejected).await?;
     Ok(format!("ignored, `{EXPECTED}`"))
 }
 
 /// Sends several batches of alerts to two Alertmanagers. The healthy one must have all before the other one has timed out once.
-pub(super) async fn hang_alertmanager(cluster: &Cluster) -> anyhow::Result<String> {
+pub(super) async fn hang_alertmanager(cluster: &Victim) -> anyhow::Result<String> {
     const ALERTS_PER_TARGET: usize = 20;
     let (count, n_received) = watch::channel(0);
     let receive =
@@ -76,8 +79,10 @@ pub(super) async fn hang_alertmanager(cluster: &Cluster) -> anyhow::Result<Strin
     let section = json!({"timeout": "4s", "static_configs": [{"targets": [hanging, healthy]}]});
     let config = format!("rule_files: [rules.yml]\nalerting: {{alertmanagers: [{section}]}}");
     let failure = format!("{hanging}/api/v2/alerts");
-    let timed_out =
-        poll(async || Ok((cluster.count_in_logs(&failure)? > 0).then(|| *n_received.borrow())));
+    let timed_out = POLL.until("the timeout is logged", async || {
+        equal(cluster.count_in_logs(&failure)? > 0, true)?;
+        Ok(*n_received.borrow())
+    });
     let n_received = cluster.with_config(&config, timed_out).await?;
     ensure!(
         n_received >= ALERTS_PER_TARGET * TARGETS,

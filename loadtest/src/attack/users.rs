@@ -2,14 +2,13 @@
 use std::{cell::Cell, time::Duration};
 
 use anyhow::{Context as _, ensure};
-use model::{Millis, Timestamp};
+use harness::{Api, Query, write_request};
+use model::{Labels, Millis, Timestamp};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{TIMEOUT, cluster::Cluster, poll};
+use super::{POLL, TIMEOUT, victim::Victim};
 use crate::{
-    api,
-    compare::{Client, Query},
-    now, remote_write,
+    now,
     usage::{self, Usage},
 };
 
@@ -43,37 +42,37 @@ pub(super) struct Measurement {
 
 /// The users of a cluster.
 pub(super) struct Users<'c> {
-    cluster: &'c Cluster,
-    client: Client,
+    cluster: &'c Victim,
+    client: Api,
     /// The end of the history.
     end: Timestamp,
 }
 
 impl<'c> Users<'c> {
     /// Writes the history of `n_series` series, and waits until all targets are up.
-    pub(super) async fn prepare(cluster: &'c Cluster, n_series: usize) -> anyhow::Result<Self> {
+    pub(super) async fn prepare(cluster: &'c Victim, n_series: usize) -> anyhow::Result<Self> {
         let users = Self {
             cluster,
-            client: cluster.client()?,
+            client: cluster.client(),
             end: now(),
         };
         let labels = |i: usize| {
-            [
+            Labels::from_pairs([
                 ("__name__", HISTORY.to_owned()),
                 ("pod", i.to_string()),
                 ("service", (i % 10).to_string()),
-            ]
+            ])
         };
         let all: Vec<_> = (0..n_series).map(labels).collect();
         let (start, step) = ((users.end - HOUR).as_millis(), STEP.as_millis());
         for i in 0..HOUR.as_millis() / step {
             let sample = (start + i * step, (i * i) as f64);
-            let series = all.iter().map(|labels| (&labels[..], [sample].into_iter()));
-            let request = remote_write::request(series);
-            users.client.write("/api/v1/write", request).await?;
+            let series = all.iter().map(|labels| (labels.clone(), [sample]));
+            let request = write_request(series);
+            users.client.write(request).await?;
         }
-        let scraped = timeout(TIMEOUT, poll(async || Ok(users.check_targets().await.ok())));
-        scraped.await.context("wait until all targets are up")??;
+        let are_up = async || users.check_targets().await;
+        POLL.until("all targets are up", are_up).await?;
         Ok(users)
     }
 
@@ -114,7 +113,7 @@ impl<'c> Users<'c> {
     /// Checks the next member on a new connection, as kubelet does.
     async fn check_health(&self, i: usize) -> anyhow::Result<()> {
         let member = &self.cluster.members[i % self.cluster.members.len()];
-        let response = api::client(member.http)?.body("/-/healthy").await;
+        let response = member.api().body("/-/healthy").await;
         response
             .map(drop)
             .with_context(|| format!("check the health of {}", member.id))
@@ -127,7 +126,7 @@ impl<'c> Users<'c> {
             end: self.end.as_seconds(),
             range: Some((HOUR, STEP)),
         };
-        let answer = self.client.query(&query).await?;
+        let answer = self.client.answer(&query).await?;
         let (error, warnings) = (&answer["error"], &answer["warnings"]);
         let is_complete = answer["data"]["result"][0].is_object() && warnings.is_null();
         ensure!(is_complete, "{query}: error {error}, warnings {warnings}");
@@ -135,7 +134,7 @@ impl<'c> Users<'c> {
     }
 
     async fn check_targets(&self) -> anyhow::Result<()> {
-        let n_up = api::query_number(&self.client, N_UP, now().as_seconds()).await?;
+        let n_up = self.client.find_value(N_UP, now().as_seconds()).await?;
         let n_up = n_up.unwrap_or(0.0) as usize;
         ensure!(n_up == TARGETS, "{n_up} of {TARGETS} targets are up");
         Ok(())

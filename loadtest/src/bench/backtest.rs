@@ -2,6 +2,7 @@
 use std::path::Path;
 
 use anyhow::ensure;
+use harness::Api;
 use model::{Labels, Millis, Sample, Series, Timestamp};
 use remote::{Encoder, Version};
 use serde_json::Value;
@@ -18,7 +19,6 @@ use super::{
     system_table,
 };
 use crate::{
-    compare::Client,
     duration, now, print_line,
     table::{Costs, with_ratios},
 };
@@ -94,7 +94,7 @@ async fn push(receiver: &Receiver, n_series: u64, start: i64, end: i64) -> anyho
 }
 
 /// Returns the data at `path`, and the seconds that it took.
-async fn timed(client: &Client, path: &str) -> anyhow::Result<(Value, f64)> {
+async fn timed(client: &Api, path: &str) -> anyhow::Result<(Value, f64)> {
     let begun = Instant::now();
     let mut answer = client.get(path).await?;
     ensure!(answer["status"] == "success", "{answer}");
@@ -130,12 +130,11 @@ async fn measure(installed: &Installation, args: &Args, work: &Path) -> anyhow::
         );
         print_line(&format!("{} firings", answer["rules"][0]["count"]));
         if args.browser {
-            let page = client
-                .uri(&format!(
-                    "/alerts?days={}&until={end}&rule={rule}",
-                    args.days
-                ))?
-                .to_string();
+            let page = format!(
+                "{}/alerts?days={}&until={end}&rule={rule}",
+                client.url(),
+                args.days
+            );
             ensure!(
                 Command::new("node")
                     .args(["ui/tools/sliders.mjs", &page])

@@ -8,6 +8,7 @@ mod demo;
 use std::{collections::BTreeMap, path::PathBuf};
 
 use anyhow::{Context as _, ensure};
+use harness::{Query, write_request};
 use model::{Millis, Timestamp};
 use serde::Deserialize;
 use serde_json::Value;
@@ -17,7 +18,7 @@ use super::{
     receiver::Receiver,
     system::{Installation, System},
 };
-use crate::{compare::Query, duration, now, print_line, remote_write};
+use crate::{duration, now, print_line};
 
 /// The interval between samples, in milliseconds.
 const INTERVAL: i64 = 15_000;
@@ -83,8 +84,8 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
                 range,
             };
             let (ours, theirs) = tokio::try_join!(
-                systems[0].client.query(&query),
-                systems[1].client.query(&query)
+                systems[0].client.answer(&query),
+                systems[1].client.answer(&query)
             )?;
             let different = difference(&case, &ours, &theirs, args.rounding);
             match (different, changes::reason(&case.query)) {
@@ -139,9 +140,9 @@ async fn fill(span: Millis, systems: &[Receiver]) -> anyhow::Result<Timestamp> {
     times.reverse();
     let all_series = demo::series();
     for times in times.chunks(SAMPLES_PER_REQUEST) {
-        let request = remote_write::request(all_series.iter().map(|series| {
+        let request = write_request(all_series.iter().map(|series| {
             let sample = |at: &i64| Some((*at, series.value(*at as f64 / 1e3)?));
-            (&series.labels[..], times.iter().filter_map(sample))
+            (series.labels.clone(), times.iter().filter_map(sample))
         }));
         let sends = systems.iter().map(|system| system.send(request.clone()));
         futures::future::try_join_all(sends).await?;

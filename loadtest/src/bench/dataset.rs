@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use futures::future::try_join_all;
+use harness::write_request;
 use model::{Millis, Timestamp};
 
 use super::receiver::Receiver;
-use crate::{duration, now, print_line, remote_write};
+use crate::{duration, now, print_line};
 
 /// The number of concurrent requests to a system.
 const N_CONNECTIONS: usize = 4;
@@ -92,7 +93,7 @@ impl DatasetArgs {
                         )
                     };
                     (
-                        &series.labels[..],
+                        series.labels.clone(),
                         (first..=n_points).take(samples_per_series).map(sample),
                     )
                 })
@@ -100,9 +101,7 @@ impl DatasetArgs {
             let mut entries = entries.peekable();
             std::iter::from_fn(move || {
                 entries.peek()?;
-                Some(remote_write::request(
-                    entries.by_ref().take(SERIES_PER_REQUEST),
-                ))
+                Some(write_request(entries.by_ref().take(SERIES_PER_REQUEST)))
             })
         };
         let mut connections: Vec<_> = (0..N_CONNECTIONS).map(requests).collect();

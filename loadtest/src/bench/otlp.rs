@@ -1,14 +1,16 @@
 //! Measures the costs of receiving OTLP: services with counters and explicit histograms, in the batches of a collector.
-use std::{num::NonZeroUsize, path::Path, time::Duration};
+use std::{num::NonZeroUsize, path::Path};
 
 use anyhow::ensure;
 use futures::future::try_join_all;
+use http::Method;
 use opentelemetry_proto::tonic::{
     collector::metrics::v1::ExportMetricsServiceRequest,
     common::v1::{AnyValue, KeyValue, any_value},
     metrics::v1::{self, metric::Data},
     resource::v1::Resource,
 };
+use prost::Message as _;
 
 use super::{
     SystemArgs, measure_each,
@@ -16,8 +18,9 @@ use super::{
     system_table,
 };
 use crate::{
-    api, now, print_line,
+    now, print_line,
     table::{Costs, with_ratios},
+    usage::Usage,
 };
 
 const INTERVAL_SECONDS: u64 = 15;
@@ -57,25 +60,17 @@ pub(super) async fn run(mut args: Args) -> anyhow::Result<()> {
 }
 
 async fn measure(installed: &Installation, args: &Args, work: &Path) -> anyhow::Result<Costs> {
-    let (mut process, client) = installed.launch(
-        &installed.prepare(work, "")?,
-        &["--web.enable-otlp-receiver"],
-    )?;
+    let server = installed.command(&installed.prepare(work, "")?);
+    let (process, client) = server.flags(["--web.enable-otlp-receiver"]).start().await?;
     let send = async |resource_metrics| {
-        client
-            .send_message(
-                "/api/v1/otlp/v1/metrics",
-                &ExportMetricsServiceRequest { resource_metrics },
-            )
-            .await
+        let body = ExportMetricsServiceRequest { resource_metrics }.encode_to_vec();
+        let headers = [("content-type", "application/x-protobuf")];
+        let path = "/api/v1/otlp/v1/metrics";
+        client.call(Method::POST, path, &headers, body.into()).await
     };
-    while client.body("/-/ready").await.is_err() || send(Vec::new()).await.is_err() {
-        process.check_running()?;
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
     let (end, before, services) = (
         now().as_seconds() as u64,
-        process.usage()?,
+        Usage::of(process.pid())?,
         Vec::from_iter(0..args.services),
     );
     for round in 0..args.rounds {
@@ -92,10 +87,12 @@ async fn measure(installed: &Installation, args: &Args, work: &Path) -> anyhow::
         .await?;
     }
     let (after, n_series) = (
-        process.usage()?,
+        Usage::of(process.pid())?,
         (args.services * SERIES_PER_SERVICE) as f64,
     );
-    let found = api::query_number(&client, r#"count({job="shop"})"#, end as f64).await?;
+    let found = client
+        .find_value(r#"count({job="shop"})"#, end as f64)
+        .await?;
     ensure!(
         found == Some(n_series),
         "{found:?} of {n_series} series were stored"

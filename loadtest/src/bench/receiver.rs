@@ -1,22 +1,25 @@
 //! A system that receives samples by remote write.
 use std::{
-    collections::BTreeMap,
+    fs,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use anyhow::{Context as _, bail};
 use bytes::Bytes;
+use harness::{Api, Cluster, Wait, equal};
 use model::Timestamp;
 use serde_json::Value;
+use tokio::process::Command;
 
 use super::system::{Installation, System};
-use crate::{api, compare::Client, local, process::Process, usage::Usage};
+use crate::{
+    processes::Processes,
+    usage::{Usage, reset_peak},
+};
 
-/// How long a system may take to start, to accept samples or to return the expected result.
-const TIMEOUT: Duration = Duration::from_secs(120);
-/// The interval between two attempts.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How long a request may take. Some peers need many minutes for a query over a long history.
+const TIMEOUT: Duration = Duration::from_secs(3600);
 /// How long to wait until a system is idle, in seconds.
 const MAX_BUSY_SECONDS: usize = 60;
 /// A system that uses less CPU time per second than this is idle.
@@ -29,11 +32,9 @@ pub(super) const NO_TARGETS: &str = "scrape_configs: []\n";
 #[derive(Debug)]
 pub(super) struct Receiver {
     pub(super) name: String,
-    pub(super) client: Client,
+    pub(super) client: Api,
     pub(super) data: PathBuf,
-    process: Process,
-    /// The IDs of the processes that it has started, by name.
-    pub(super) members: BTreeMap<String, u32>,
+    pub(super) processes: Processes,
 }
 
 impl Receiver {
@@ -66,17 +67,16 @@ impl Receiver {
         text: &str,
         flags: &[&str],
     ) -> anyhow::Result<Self> {
-        let (config, data) = (work.join("cluster.yml"), work.join("cluster"));
-        std::fs::write(&config, text)?;
-        let listen = runtime::free_listener()?.local_addr()?;
-        let process = local::up(pleiades.binary(), &data, &config, listen, flags).await?;
-        let members = local::members(&data)?.into_iter();
+        let dir = work.join("cluster");
+        fs::create_dir_all(&dir)?;
+        fs::write(dir.join("prometheus.yml"), text)?;
+        let flags = [&["--querier-arg=--web.enable-remote-write-receiver"], flags].concat();
+        let cluster = Cluster::start(Command::new(pleiades.binary()), &dir, &flags).await?;
         Ok(Self {
             name: "cluster".to_owned(),
-            client: api::client(listen)?,
-            data,
-            process,
-            members: members.map(|member| (member.id, member.pid)).collect(),
+            client: cluster.api().with_timeout(TIMEOUT),
+            data: dir.join("data"),
+            processes: Processes::Cluster(Box::new(cluster)),
         })
     }
 
@@ -88,44 +88,29 @@ impl Receiver {
         flags: &[&str],
     ) -> anyhow::Result<Self> {
         let folder = installed.prepare(work, text)?;
-        let apis = [
-            "--web.enable-remote-write-receiver",
-            "--web.enable-admin-api",
-        ];
-        let (ready, apis) = match installed.system {
-            System::Pleiades | System::Prometheus => ("/-/ready", &apis[..]),
-            System::VictoriaMetrics => ("/health", &[][..]),
+        let apis: &[&str] = match installed.system {
+            System::Pleiades | System::Prometheus => &[
+                "--web.enable-remote-write-receiver",
+                "--web.enable-admin-api",
+            ],
+            System::VictoriaMetrics => &[],
         };
-        let (process, client) = installed.launch(&folder, &[apis, flags].concat())?;
-        let mut receiver = Self {
-            name: installed.system.to_string(),
-            client,
+        let name = installed.system.to_string();
+        let started = installed.command(&folder).flags(apis).flags(flags).start();
+        let (process, client) = started.await.with_context(|| format!("start {name}"))?;
+        Ok(Self {
+            name,
+            client: client.with_timeout(TIMEOUT),
             data: folder.join("data"),
-            process,
-            members: BTreeMap::new(),
-        };
-        let started = Instant::now();
-        while let Err(error) = receiver.client.body(ready).await {
-            let context = || format!("start {}", receiver.name);
-            receiver.process.check_running().with_context(context)?;
-            if started.elapsed() > TIMEOUT {
-                return Err(error).with_context(|| format!("wait for {}", receiver.name));
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-        Ok(receiver)
+            processes: Processes::Single(process),
+        })
     }
 
     /// Sends a remote write request, and retries it if the system is overloaded.
     pub(super) async fn send(&self, request: Bytes) -> anyhow::Result<()> {
-        let started = Instant::now();
-        while let Err(error) = self.client.write("/api/v1/write", request.clone()).await {
-            if started.elapsed() > TIMEOUT {
-                return Err(error).with_context(|| format!("send samples to {}", self.name));
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
+        let condition = format!("{} accepts the samples", self.name);
+        let write = async || self.client.write(request.clone()).await.map(drop);
+        Wait::default().until(&condition, write).await
     }
 
     /// Waits until the query `text` returns `expected` at `at`.
@@ -135,17 +120,12 @@ impl Receiver {
         at: Timestamp,
         expected: f64,
     ) -> anyhow::Result<()> {
-        let started = Instant::now();
-        loop {
-            let found = api::query_number(&self.client, text, at.as_seconds()).await?;
-            if found == Some(expected) {
-                return Ok(());
-            }
-            if started.elapsed() > TIMEOUT {
-                bail!("{text} returns {found:?} in {}, not {expected}", self.name);
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+        let condition = format!("{text} returns {expected} in {}", self.name);
+        let is_expected = async || {
+            let found = self.client.find_value(text, at.as_seconds()).await?;
+            equal(found, Some(expected))
+        };
+        Wait::default().until(&condition, is_expected).await
     }
 
     /// Waits until the system is idle, at most for [`MAX_BUSY_SECONDS`].
@@ -183,25 +163,30 @@ impl Receiver {
 
     /// Returns the sum of a `cost` over all its processes.
     pub(super) fn total(&self, cost: impl Fn(Usage) -> f64) -> anyhow::Result<f64> {
-        let members = self.members.values().map(|pid| Usage::of(*pid));
-        let usages = members.chain([self.process.usage()]);
+        let usages = self.processes.pids()?.into_iter().map(Usage::of);
         usages.map(|usage| Ok(cost(usage?))).sum()
     }
 
-    /// Returns the resource usage so far.
+    /// Returns the resource usage so far of a system with one process.
     pub(super) fn usage(&mut self) -> anyhow::Result<Usage> {
-        self.process.check_running()?;
-        self.process.usage()
+        let Processes::Single(process) = &mut self.processes else {
+            bail!("a cluster has several processes");
+        };
+        process.check_running()?;
+        Usage::of(process.pid())
     }
 
     /// Resets the peak of the resident memory.
     pub(super) fn reset_peak(&self) -> anyhow::Result<()> {
-        self.process.reset_peak()
+        self.processes.pids()?.into_iter().try_for_each(reset_peak)
     }
 
     /// Stops the system and returns its data directory.
     pub(super) async fn stop(self) -> anyhow::Result<PathBuf> {
-        self.process.stop().await?;
+        match self.processes {
+            Processes::Single(process) => process.stop().await?,
+            Processes::Cluster(cluster) => cluster.stop().await?,
+        }
         Ok(self.data)
     }
 }

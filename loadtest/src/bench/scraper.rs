@@ -4,23 +4,19 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
+use harness::{Api, Process, Wait, equal};
 use model::{Millis, format_duration};
 use tokio::time::Instant;
 
 use super::system::Installation;
 use crate::{
-    api,
-    compare::Client,
     now,
-    process::Process,
     usage::{Usage, disk_bytes},
 };
 
 /// How long a system may take to return the expected result.
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// The interval between two queries.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A running system.
 #[derive(Debug)]
@@ -28,7 +24,7 @@ pub(super) struct Scraper {
     installed: Installation,
     folder: PathBuf,
     process: Process,
-    client: Client,
+    client: Api,
 }
 
 impl Scraper {
@@ -44,12 +40,12 @@ impl Scraper {
     }
 
     pub(super) fn launch(installed: Installation, folder: PathBuf) -> anyhow::Result<Self> {
-        let (process, client) = installed.launch(&folder, &[])?;
+        let (process, client) = installed.command(&folder).spawn()?;
         Ok(Self {
             installed,
             folder,
             process,
-            client,
+            client: client.with_timeout(TIMEOUT),
         })
     }
 
@@ -62,29 +58,26 @@ impl Scraper {
         expected: f64,
     ) -> anyhow::Result<Duration> {
         let started = Instant::now();
-        let mut last = String::new();
-        while started.elapsed() < TIMEOUT {
-            self.process.check_running()?;
+        let is_expected = async || {
             let at = at.unwrap_or_else(|| now().as_seconds());
-            match self.query(text, at).await {
-                Ok(Some(found)) if found == expected => return Ok(started.elapsed()),
-                Ok(found) => last = format!("it returned {found:?}"),
-                Err(error) => last = format!("{error:#}"),
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-        bail!("{text} did not return {expected} within {TIMEOUT:?}: {last}")
+            equal(self.client.find_value(text, at).await?, Some(expected))
+        };
+        let condition = format!("{text} returns {expected}");
+        self.process
+            .wait_until(Wait::at_most(TIMEOUT), &condition, is_expected)
+            .await?;
+        Ok(started.elapsed())
     }
 
     /// Evaluates the query `text` at `at`, which returns at most one series.
     pub(super) async fn query(&self, text: &str, at: f64) -> anyhow::Result<Option<f64>> {
-        api::query_number(&self.client, text, at).await
+        self.client.find_value(text, at).await
     }
 
     /// Returns the resource usage since the last start.
     pub(super) fn usage(&mut self) -> anyhow::Result<Usage> {
         self.process.check_running()?;
-        self.process.usage()
+        Usage::of(self.process.pid())
     }
 
     /// Kills the system and starts it again with its data.

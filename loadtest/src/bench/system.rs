@@ -5,9 +5,8 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
+use harness::ServerCommand;
 use tokio::process::Command;
-
-use crate::{api, compare::Client, process::Process};
 
 /// A monitoring system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -102,34 +101,17 @@ impl Installation {
         Ok(folder)
     }
 
-    /// Starts the system in a `folder` from [`Self::prepare`] on a free port, with its default settings and `flags`.
-    pub(super) fn launch(
-        &self,
-        folder: &Path,
-        flags: &[&str],
-    ) -> anyhow::Result<(Process, Client)> {
-        let listen = runtime::free_listener()?.local_addr()?;
+    /// Returns the command that runs the system with its default settings in a `folder` from [`Self::prepare`].
+    pub(super) fn command(&self, folder: &Path) -> ServerCommand {
         let (config, data) = (folder.join("prometheus.yml"), folder.join("data"));
-        let (config, data) = (config.display(), data.display());
-        let mut command = Command::new(&self.binary);
-        command.args((self.system == System::Pleiades).then_some("all"));
+        let command = Command::new(&self.binary);
         match self.system {
-            System::Pleiades | System::Prometheus => command.args([
-                format!("--config.file={config}"),
-                format!("--storage.tsdb.path={data}"),
-                format!("--web.listen-address={listen}"),
-            ]),
-            System::VictoriaMetrics => command.args([
-                format!("-promscrape.config={config}"),
-                format!("-storageDataPath={data}"),
-                format!("-httpListenAddr={listen}"),
-                // The default limit rejects queries for all series of large runs.
-                "-search.maxUniqueTimeseries=10000000".to_owned(),
-            ]),
-        };
-        command.args(flags);
-        let process = Process::start(command, &folder.join("log"))?;
-        Ok((process, api::client(listen)?))
+            System::Pleiades => ServerCommand::pleiades(command, &config, &data),
+            System::Prometheus => ServerCommand::prometheus(command, &config, &data),
+            // The default limit rejects queries for all series of large runs.
+            System::VictoriaMetrics => ServerCommand::victoria_metrics(command, &config, &data)
+                .flags(["-search.maxUniqueTimeseries=10000000"]),
+        }
     }
 }
 

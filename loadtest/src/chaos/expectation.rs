@@ -1,10 +1,10 @@
 //! Series that must have exactly one sample in each slot, and the queries that count their samples.
 use anyhow::Context as _;
+use harness::Query;
 use model::{Millis, Timestamp};
 use serde_json::Value;
 
 use super::gaps::Gaps;
-use crate::compare::Query;
 
 /// The time that a check covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

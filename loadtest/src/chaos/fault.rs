@@ -3,12 +3,13 @@ use std::{fmt, fs, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use clap::ValueEnum as _;
+use harness::Cluster;
 use model::Millis;
 use tokio::time::sleep;
 
 use super::{
-    cluster::{INGESTERS, LocalCluster},
     receiver::Receiver,
+    testbed::{INGESTERS, Testbed},
 };
 use crate::duration;
 
@@ -65,27 +66,28 @@ impl Fault {
     /// Injects the fault. Returns when it is over and all members are ready again, which may take up to `limit` each.
     pub(super) async fn inject(
         self,
-        cluster: &LocalCluster,
+        testbed: &Testbed,
         receiver: Option<&Receiver>,
         args: &FaultArgs,
         limit: Duration,
     ) -> anyhow::Result<()> {
         let (duration, downtime) = (args.duration.to_std(), args.downtime.to_std());
-        let ingesters = cluster.ingesters()?;
+        let cluster = &testbed.cluster;
+        let ingesters = cluster.members_of("ingester")?;
         let first = &ingesters[0];
         match self {
             Self::None => sleep(downtime).await,
             Self::Kill => {
                 for member in &ingesters {
-                    cluster.control(&["kill", &member.id]).await?;
+                    cluster.local(&["kill", &member.id]).await?;
                     sleep(downtime).await;
                     cluster.start_member(&member.id, limit).await?;
                 }
             }
             Self::Pause => {
-                cluster.control(&["pause", &first.id]).await?;
+                cluster.local(&["pause", &first.id]).await?;
                 sleep(duration).await;
-                cluster.control(&["resume", &first.id]).await?;
+                cluster.local(&["resume", &first.id]).await?;
             }
             Self::Partition => {
                 // Older releases drop the addresses of the relays from cluster.json.
@@ -93,9 +95,9 @@ impl Fault {
                     first.advertise.is_some(),
                     "this release of `pleiades local` does not support relays"
                 );
-                cluster.relays.isolate(first);
+                testbed.relays.isolate(first);
                 sleep(duration).await;
-                cluster.relays.reconnect();
+                testbed.relays.reconnect();
             }
             Self::LostDisk => {
                 lose(cluster, &first.id).await?;
@@ -103,15 +105,14 @@ impl Fault {
                 cluster.start_member(&first.id, limit).await?;
             }
             Self::LostDiscoverers => {
-                let mut discoverers = cluster.members()?;
-                discoverers.retain(|member| member.role == "discoverer");
+                let discoverers = cluster.members_of("discoverer")?;
                 for member in &discoverers {
                     lose(cluster, &member.id).await?;
                 }
                 sleep(downtime).await;
                 // None is ready before a majority runs.
                 for member in &discoverers {
-                    cluster.control(&["start", &member.id]).await?;
+                    cluster.local(&["start", &member.id]).await?;
                 }
                 for member in &discoverers {
                     cluster.wait_until_ready(&member.id, limit).await?;
@@ -120,7 +121,7 @@ impl Fault {
             Self::Scale => {
                 let scale = async |ingesters: usize| {
                     let count = format!("--ingesters={ingesters}");
-                    cluster.control(&["scale", &count]).await
+                    cluster.local(&["scale", &count]).await
                 };
                 scale(INGESTERS + 2).await?;
                 sleep(downtime).await;
@@ -135,7 +136,7 @@ impl Fault {
             }
             Self::Upgrade => {
                 let binary = args.other.as_ref().context("--other is not set")?;
-                cluster.replace_program(binary)?;
+                testbed.replace_program(binary)?;
                 restart(cluster, limit).await?;
             }
         }
@@ -144,16 +145,16 @@ impl Fault {
 }
 
 /// Kills the member `id` and deletes its data directory.
-async fn lose(cluster: &LocalCluster, id: &str) -> anyhow::Result<()> {
-    cluster.control(&["kill", id]).await?;
-    let data = cluster.data_dir(id);
+async fn lose(cluster: &Cluster, id: &str) -> anyhow::Result<()> {
+    cluster.local(&["kill", id]).await?;
+    let data = cluster.data(id);
     fs::remove_dir_all(&data).with_context(|| format!("delete {}", data.display()))
 }
 
 /// Restarts all members one after the other.
-async fn restart(cluster: &LocalCluster, limit: Duration) -> anyhow::Result<()> {
+async fn restart(cluster: &Cluster, limit: Duration) -> anyhow::Result<()> {
     for member in cluster.members()? {
-        cluster.control(&["stop", &member.id]).await?;
+        cluster.local(&["stop", &member.id]).await?;
         cluster.start_member(&member.id, limit).await?;
     }
     Ok(())

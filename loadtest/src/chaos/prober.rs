@@ -5,9 +5,9 @@ use futures::{StreamExt as _, stream::FuturesUnordered};
 use model::{Millis, Timestamp, format_duration};
 
 use super::{
-    cluster::LocalCluster,
     expectation::{Expectation, Window, warning},
     gaps::Gaps,
+    testbed::Testbed,
 };
 use crate::now;
 
@@ -60,7 +60,7 @@ impl Answers {
 
 /// Asks for the samples of `expectations` since `start`, except those younger than `delay`, forever.
 pub(super) async fn ask_every_second(
-    cluster: &LocalCluster,
+    testbed: &Testbed,
     expectations: &[Expectation],
     start: Timestamp,
     delay: Millis,
@@ -72,7 +72,7 @@ pub(super) async fn ask_every_second(
         tokio::select! {
             _ = seconds.tick() => {
                 let window = Window { start, end: now() - delay };
-                pending.extend(expectations.iter().map(|e| ask(cluster, e, window)));
+                pending.extend(expectations.iter().map(|e| ask(testbed, e, window)));
             }
             Some(answer) = pending.next() => {
                 if let Some(answer) = answer.transpose() {
@@ -85,14 +85,14 @@ pub(super) async fn ask_every_second(
 
 /// Returns the gaps of an answer and whether it has a warning. `None` if `window` is too short to expect samples.
 async fn ask(
-    cluster: &LocalCluster,
+    testbed: &Testbed,
     expectation: &Expectation,
     window: Window,
 ) -> anyhow::Result<Option<(Gaps, bool)>> {
     let Some(query) = expectation.counts(window) else {
         return Ok(None);
     };
-    let answer = cluster.query(&query).await?;
+    let answer = testbed.query(&query).await?;
     let has_warning = warning(&answer).is_some();
     Ok(Some((expectation.gaps(window, &answer)?, has_warning)))
 }

@@ -1,11 +1,12 @@
 //! Pushes a sample of some series each second. A request is repeated until a querier confirms it, as Prometheus does.
 use std::{convert::Infallible, time::Duration};
 
-use model::{Millis, Timestamp};
+use harness::write_request;
+use model::{Labels, Millis, Timestamp};
 use tokio::{sync::watch, time::Instant};
 
-use super::{cluster::LocalCluster, expectation::Expectation};
-use crate::{now, remote_write};
+use super::{expectation::Expectation, testbed::Testbed};
+use crate::now;
 
 const NAME: &str = "chaos_pushed";
 /// The number of series.
@@ -37,12 +38,12 @@ pub(super) struct Progress {
 }
 
 /// Pushes samples forever.
-pub(super) async fn push(cluster: &LocalCluster, progress: &watch::Sender<Progress>) -> Infallible {
+pub(super) async fn push(testbed: &Testbed, progress: &watch::Sender<Progress>) -> Infallible {
     let labels = |series| {
-        [
+        Labels::from_pairs([
             ("__name__", NAME.to_owned()),
             ("series", format!("{series}")),
-        ]
+        ])
     };
     let all_series: Vec<_> = (0..SERIES).map(labels).collect();
     let interval = INTERVAL.as_millis();
@@ -51,10 +52,10 @@ pub(super) async fn push(cluster: &LocalCluster, progress: &watch::Sender<Progre
         slot = slot + INTERVAL;
         tokio::time::sleep((slot - now()).to_std()).await;
         let sample = (slot.as_millis(), slot.as_seconds());
-        let series = all_series.iter().map(|l| (&l[..], [sample].into_iter()));
-        let request = remote_write::request(series);
+        let series = all_series.iter().map(|l| (l.clone(), [sample]));
+        let request = write_request(series);
         let started = Instant::now();
-        while cluster.write(&request).await.is_err() {
+        while testbed.write(&request).await.is_err() {
             tokio::time::sleep(RETRY).await;
         }
         progress.send_modify(|progress| {

@@ -7,17 +7,13 @@ use std::{
 };
 
 use anyhow::Context as _;
-use tokio::{
-    process::Command,
-    sync::Mutex,
-    time::{Instant, sleep},
-};
+use harness::{Api, Process, ServerCommand, Wait, equal, free_address};
+use tokio::{process::Command, sync::Mutex};
 
 use super::{
     expectation::{Expectation, Window},
     samples::SampleErrors,
 };
-use crate::{api, process::Process};
 
 #[derive(Debug)]
 pub(super) struct Receiver {
@@ -29,10 +25,8 @@ pub(super) struct Receiver {
 impl Receiver {
     /// Starts it in `dir`, and adds it to the file `config`.
     pub(super) async fn start(dir: &Path, config: &Path) -> anyhow::Result<Self> {
-        let (dir, address) = (
-            dir.join("receiver"),
-            runtime::free_listener()?.local_addr()?,
-        );
+        let dir = dir.join("receiver");
+        let address = free_address();
         fs::create_dir_all(&dir)?;
         fs::write(dir.join("prometheus.yml"), "")?;
         fs::write(
@@ -51,19 +45,15 @@ impl Receiver {
     }
 
     pub(super) async fn resume(&self) -> anyhow::Result<()> {
-        let mut command = Command::new("prometheus");
-        command
-            .current_dir(&self.dir)
-            .arg(format!("--web.listen-address={}", self.address));
-        command.args([
-            "--config.file=prometheus.yml",
-            "--storage.tsdb.path=data",
-            "--web.enable-remote-write-receiver",
-        ]);
-        *self.process.lock().await = Some(
-            Process::start(command, &self.dir.join("log"))
-                .context("start prometheus as the receiver")?,
-        );
+        let config = self.dir.join("prometheus.yml");
+        let (process, _) =
+            ServerCommand::prometheus(Command::new("prometheus"), &config, &self.dir.join("data"))
+                .listen_on(self.address)
+                .flags(["--web.enable-remote-write-receiver"])
+                .start()
+                .await
+                .context("start prometheus as the receiver")?;
+        *self.process.lock().await = Some(process);
         Ok(())
     }
 
@@ -81,20 +71,18 @@ impl Receiver {
         window: Window,
         limit: Duration,
     ) -> anyhow::Result<SampleErrors> {
-        let (client, deadline) = (api::client(self.address)?, Instant::now() + limit);
-        loop {
-            let found = SampleErrors::find(
-                async |query| client.get(&query.path_and_query()).await,
-                expectations,
-                window,
-            )
-            .await;
-            if found.as_ref().is_ok_and(|errors| errors.total().is_none())
-                || Instant::now() > deadline
-            {
-                return found;
-            }
-            sleep(Duration::from_secs(5)).await;
+        let api = Api::new(self.address);
+        let find = async || {
+            SampleErrors::find(async |query| api.answer(query).await, expectations, window).await
+        };
+        let has_all = async || {
+            let errors = find().await?;
+            equal(errors.total().is_none(), true).map(|()| errors)
+        };
+        let wait = Wait::at_most(limit).every(Duration::from_secs(5));
+        match wait.until("all samples have arrived", has_all).await {
+            Ok(errors) => Ok(errors),
+            Err(_) => find().await,
         }
     }
 }

@@ -2,6 +2,7 @@
 use std::net::SocketAddr;
 
 use anyhow::Context as _;
+use harness::Member;
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
@@ -10,7 +11,6 @@ use tokio::{
 };
 
 use super::sockets;
-use crate::local::Member;
 
 /// The relays of all members. They end on drop.
 #[derive(Debug)]

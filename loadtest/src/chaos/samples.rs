@@ -2,13 +2,13 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
+use harness::Query;
 use serde_json::Value;
 
 use super::{
     expectation::{Expectation, Window, warning},
     gaps::Gaps,
 };
-use crate::compare::Query;
 
 /// What is wrong with the samples in a window.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -8,7 +8,6 @@ use tokio::{
 };
 
 use super::{
-    cluster::LocalCluster,
     expectation::Window,
     fault::{Fault, FaultArgs},
     prober::{Answers, ask_every_second},
@@ -17,6 +16,7 @@ use super::{
     repair::wait_until_repaired,
     report::Measurement,
     samples::SampleErrors,
+    testbed::Testbed,
     workload::Expectations,
 };
 use crate::now;
@@ -31,7 +31,7 @@ const PUSH_TIMEOUT: Duration = Duration::from_secs(60);
 /// What all trials have in common.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Trial<'t> {
-    pub(super) cluster: &'t LocalCluster,
+    pub(super) testbed: &'t Testbed,
     pub(super) receiver: Option<&'t Receiver>,
     pub(super) expectations: &'t Expectations,
     pub(super) pushed: &'t watch::Sender<Progress>,
@@ -49,7 +49,7 @@ impl Trial<'_> {
         let series = &self.expectations.one_per_target;
         let mut measurement = tokio::select! {
             measurement = self.measure(fault, args, start) => measurement?,
-            never = ask_every_second(self.cluster, series, start, self.delay, &mut answers) => match never {},
+            never = ask_every_second(self.testbed, series, start, self.delay, &mut answers) => match never {},
         };
         measurement.answers = answers;
         Ok(measurement)
@@ -67,11 +67,11 @@ impl Trial<'_> {
         self.pushed
             .send_modify(|progress| progress.longest = Duration::ZERO);
         let injected = fault
-            .inject(self.cluster, self.receiver, args, self.limit)
+            .inject(self.testbed, self.receiver, args, self.limit)
             .await;
-        let injected = injected.and(self.cluster.recover(self.limit).await);
+        let injected = injected.and(self.testbed.recover(self.limit).await);
         let took = started.elapsed();
-        let repaired = wait_until_repaired(self.cluster, self.limit).await;
+        let repaired = wait_until_repaired(self.testbed, self.limit).await;
         let window = self.stored_since(start).await;
         let longest_push = self.pushed.borrow().longest;
         let samples = self.count(window).await;
@@ -79,7 +79,7 @@ impl Trial<'_> {
         let mut without = Vec::new();
         // Without a repair, samples are known to be missing.
         if repaired.is_ok() {
-            for member in self.cluster.ingesters()? {
+            for member in self.testbed.cluster.members_of("ingester")? {
                 let samples = self.count_without(&member.id, window).await;
                 without.push((member.id, samples));
             }
@@ -113,7 +113,7 @@ impl Trial<'_> {
     /// Compares the samples in `window` with those that should be there.
     pub(super) async fn count(self, window: Window) -> anyhow::Result<SampleErrors> {
         SampleErrors::find(
-            async |query| self.cluster.query(query).await,
+            async |query| self.testbed.query(query).await,
             &self.expectations.all,
             window,
         )
@@ -122,11 +122,11 @@ impl Trial<'_> {
 
     /// Counts the samples while the ingester `id` is stopped. Returns when it has repaired what it missed.
     async fn count_without(self, id: &str, window: Window) -> anyhow::Result<SampleErrors> {
-        self.cluster.control(&["stop", id]).await?;
+        self.testbed.cluster.local(&["stop", id]).await?;
         sleep(STOPPED).await;
         let samples = self.count(window).await;
-        self.cluster.start_member(id, self.limit).await?;
-        wait_until_repaired(self.cluster, self.limit).await?;
+        self.testbed.cluster.start_member(id, self.limit).await?;
+        wait_until_repaired(self.testbed, self.limit).await?;
         samples
     }
 

@@ -1,9 +1,8 @@
 //! Compares two responses of the query API.
 use std::collections::{BTreeMap, BTreeSet};
 
+use harness::Query;
 use serde_json::Value;
-
-use super::Query;
 
 /// Returns a line for each difference. Warnings and infos are not compared.
 ///

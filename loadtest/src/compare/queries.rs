@@ -1,6 +1,5 @@
 //! The queries to compare. Each expression is evaluated as an instant query and as a range query.
-use std::fmt;
-
+use harness::Query;
 use model::Millis;
 
 /// Queries for the series of a fleet that use all kinds of operators.
@@ -30,55 +29,6 @@ count_values("value", app_db_limit)
 sort_desc(sum by (instance) (app_http_entries))
 resets(app_cache_busy_seconds_total[2m])
 "#;
-
-/// An instant or range query.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Query {
-    /// The PromQL expression.
-    pub text: String,
-    /// The evaluation time, or the end of the range, as a Unix timestamp in seconds.
-    pub end: f64,
-    /// The length and the step of the range. `None` is an instant query.
-    pub range: Option<(Millis, Millis)>,
-}
-
-impl Query {
-    /// Returns an instant query at the Unix time `end`.
-    pub fn instant(text: impl Into<String>, end: f64) -> Self {
-        let (text, range) = (text.into(), None);
-        Self { text, end, range }
-    }
-
-    /// Returns the path and the parameters of the API request.
-    pub fn path_and_query(&self) -> String {
-        let mut parameters = form_urlencoded::Serializer::new(String::new());
-        parameters.append_pair("query", &self.text);
-        let Some((span, step)) = self.range else {
-            parameters.append_pair("time", &self.end.to_string());
-            return format!("/api/v1/query?{}", parameters.finish());
-        };
-        parameters.append_pair("start", &(self.end - span.as_seconds()).to_string());
-        parameters.append_pair("end", &self.end.to_string());
-        parameters.append_pair("step", &step.as_seconds().to_string());
-        format!("/api/v1/query_range?{}", parameters.finish())
-    }
-
-    /// Returns true if the order of the series in the result is defined.
-    pub fn is_ordered(&self) -> bool {
-        self.range.is_none() && self.text.starts_with("sort")
-    }
-}
-
-impl fmt::Display for Query {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = if self.range.is_some() {
-            "range"
-        } else {
-            "instant"
-        };
-        write!(f, "{kind} {}", self.text)
-    }
-}
 
 /// Parses one expression per line into an instant and a range query each.
 pub(super) fn parse(

@@ -2,11 +2,9 @@
 use std::{fs, net::SocketAddr, path::Path};
 
 use anyhow::Context as _;
+use harness::{Api, Process, free_address};
 use serde_json::{Value, json};
 use tokio::process::Command;
-
-use super::system::next_host;
-use crate::{api, compare::Client, process::Process};
 
 /// The programs, which must be in `PATH`.
 pub const PROGRAMS: [&str; 3] = [
@@ -21,7 +19,7 @@ pub(super) const PUSH_GROUPS: [&str; 2] = ["job/batch", "job/batch/instance/work
 /// The running exporters, which end when this is dropped.
 pub(super) struct Exporters {
     addresses: [SocketAddr; 3],
-    gateway: Client,
+    gateway: Api,
     _processes: Vec<Process>,
 }
 
@@ -46,20 +44,20 @@ impl Exporters {
                 "--collector.uname",
             ],
         ];
-        let free = || runtime::free_listener_on(next_host())?.local_addr();
-        let (addresses, mut processes) = ([free()?, free()?, free()?], Vec::new());
+
+        let (addresses, mut processes) = (PROGRAMS.map(|_| free_address()), Vec::new());
         for ((program, flags), address) in PROGRAMS.into_iter().zip(flags).zip(addresses) {
             let mut command = Command::new(program);
             command
                 .args(flags)
                 .arg(format!("--web.listen-address={address}"));
-            let process = Process::start(command, &dir.join(program));
+            let process = Process::start(&mut command, &dir.join(program));
             processes.push(
                 process.with_context(|| format!("the twin needs Debian's package {program}"))?,
             );
         }
         Ok(Self {
-            gateway: api::client(addresses[0])?,
+            gateway: Api::new(addresses[0]),
             addresses,
             _processes: processes,
         })
@@ -93,8 +91,8 @@ impl Exporters {
             Some(value) => (http::Method::PUT, format!("pushed {value}\n")),
             None => (http::Method::DELETE, String::new()),
         };
-        self.gateway
-            .send_text(method, &format!("/metrics/{group}"), text)
-            .await
+        let path = format!("/metrics/{group}");
+        self.gateway.call(method, &path, &[], text.into()).await?;
+        Ok(())
     }
 }

@@ -1,8 +1,9 @@
 //! Draws the events of a trial from a seed, and makes shorter scripts of it.
 use std::fmt;
 
+use fastrand::Rng;
+
 use super::{
-    dice::Dice,
     exporters::PUSH_GROUPS,
     installation::{AlertRule, DURATIONS, Event, Installation, N_LANES},
     station::{N_STATIONS, Reply},
@@ -22,25 +23,25 @@ pub(super) struct Script {
 
 impl Script {
     pub(super) fn draw(seed: u64, n_steps: usize, is_cluster: bool) -> Self {
-        let (mut dice, mut installation) = (Dice::new(seed), Installation::default());
+        let (mut rng, mut installation) = (Rng::with_seed(seed), Installation::default());
         let (mut events, mut has_killed_ingester) = (Vec::new(), false);
         // The last step in which a rule with `keep_firing_for` got another expression.
         let mut rewritten_in = None;
         for step in 0..n_steps {
             let mut drawn: Vec<_> = (0..N_LANES)
-                .map(|lane| of_lane(&mut dice, &installation, lane, step))
+                .map(|lane| of_lane(&mut rng, &installation, lane, step))
                 .collect();
-            drawn.push(match dice.below(5) {
+            drawn.push(match rng.usize(..5) {
                 0 => Event::ExtraGroup {
-                    exists: dice.below(3) > 0,
+                    exists: rng.usize(..3) > 0,
                 },
                 1 | 2 => Event::Rename {
-                    group: dice.below(2),
+                    group: rng.usize(..2),
                     name: step as u32 + 2,
                 },
                 3 => Event::Move {
-                    lane: dice.below(N_LANES),
-                    group: dice.below(2),
+                    lane: rng.usize(..N_LANES),
+                    group: rng.usize(..2),
                 },
                 _ => Event::Reload,
             });
@@ -52,8 +53,8 @@ impl Script {
                 last.any(|(_, event)| matches!(event, Event::Job { station: own, .. } if *own == station))
             };
             let stations = (0..N_STATIONS).filter(|station| !is_edited(*station));
-            drawn.extend(stations.map(|station| of_station(&mut dice, &installation, station)));
-            drawn.extend(of_exporters(&mut dice));
+            drawn.extend(stations.map(|station| of_station(&mut rng, &installation, station)));
+            drawn.extend(of_exporters(&mut rng));
             if drawn
                 .iter()
                 .any(|event| rewrites_kept_rule(&installation, event))
@@ -67,7 +68,7 @@ impl Script {
                 } else {
                     2
                 };
-                drawn.extend(kill(&mut dice, n_rulers, &mut has_killed_ingester));
+                drawn.extend(kill(&mut rng, n_rulers, &mut has_killed_ingester));
             }
             for event in drawn {
                 installation.apply(&event);
@@ -140,13 +141,13 @@ fn lane_of(event: &Event) -> Option<usize> {
 }
 
 /// Draws what happens to a lane. Most lanes begin with a high value, so that the later events meet alerts.
-fn of_lane(dice: &mut Dice, installation: &Installation, lane: usize, step: usize) -> Event {
-    let (state, series) = (installation.lanes[lane], dice.below(2));
-    match dice.below(12) {
+fn of_lane(rng: &mut Rng, installation: &Installation, lane: usize, step: usize) -> Event {
+    let (state, series) = (installation.lanes[lane], rng.usize(..2));
+    match rng.usize(..12) {
         1.. if step == 0 => Event::Value {
             lane,
             series,
-            value: dice.pick(&[Some(10), Some(20)]),
+            value: pick(rng, &[Some(10), Some(20)]),
         },
         0..6 if state.is_down => Event::Target {
             lane,
@@ -155,7 +156,7 @@ fn of_lane(dice: &mut Dice, installation: &Installation, lane: usize, step: usiz
         0..4 => Event::Value {
             lane,
             series,
-            value: dice.pick(&[None, Some(1), Some(1), Some(10), Some(20)]),
+            value: pick(rng, &[None, Some(1), Some(1), Some(10), Some(20)]),
         },
         4 => Event::Target {
             lane,
@@ -163,24 +164,24 @@ fn of_lane(dice: &mut Dice, installation: &Installation, lane: usize, step: usiz
         },
         5 | 6 => Event::Record {
             lane,
-            team: dice.pick(&[None, Some(0), Some(1)]),
+            team: pick(rng, &[None, Some(0), Some(1)]),
         },
         _ => {
-            let index = dice.below(2);
-            let rule = edited(dice, state.alerts[index]);
+            let index = rng.usize(..2);
+            let rule = edited(rng, state.alerts[index]);
             Event::Alert { lane, index, rule }
         }
     }
 }
 
 /// Draws what becomes of an alerting rule: it is added, removed, or changed in one field.
-fn edited(dice: &mut Dice, rule: Option<AlertRule>) -> Option<AlertRule> {
-    let edit = dice.below(7);
+fn edited(rng: &mut Rng, rule: Option<AlertRule>) -> Option<AlertRule> {
+    let edit = rng.usize(..7);
     let Some(mut rule) = rule else {
         return Some(AlertRule {
             threshold: 5,
-            hold: dice.pick(&DURATIONS),
-            keep_firing_for: dice.pick(&DURATIONS[..3]),
+            hold: pick(rng, &DURATIONS),
+            keep_firing_for: pick(rng, &DURATIONS[..3]),
             team: 0,
             revision: 0,
         });
@@ -188,37 +189,44 @@ fn edited(dice: &mut Dice, rule: Option<AlertRule>) -> Option<AlertRule> {
     match edit {
         0 => return None,
         1 => rule.team += 1,
-        2 => rule.hold = dice.pick(&DURATIONS[..3]),
-        3 => rule.keep_firing_for = dice.pick(&DURATIONS[..3]),
+        2 => rule.hold = pick(rng, &DURATIONS[..3]),
+        3 => rule.keep_firing_for = pick(rng, &DURATIONS[..3]),
         4 => rule.revision += 1,
-        _ => rule.threshold = dice.pick(&[0, 5, 15, 50]),
+        _ => rule.threshold = pick(rng, &[0, 5, 15, 50]),
     }
     Some(rule)
 }
 
-fn of_station(dice: &mut Dice, installation: &Installation, station: usize) -> Event {
+fn of_station(rng: &mut Rng, installation: &Installation, station: usize) -> Event {
     let state = installation.stations[station];
-    if dice.below(3) == 0 {
-        let job = state.job.changed(dice);
+    if rng.usize(..3) == 0 {
+        let job = state.job.changed(rng);
         Event::Job { station, job }
     } else {
-        let page = state.page.changed(dice);
+        let page = state.page.changed(rng);
         Event::Page { station, page }
     }
 }
 
-fn of_exporters(dice: &mut Dice) -> [Event; 2] {
-    let site = dice.pick(&[
-        Reply::Whole,
-        Reply::Whole,
-        Reply::Unavailable,
-        Reply::Hanging,
-    ]);
+fn of_exporters(rng: &mut Rng) -> [Event; 2] {
+    let site = pick(
+        rng,
+        &[
+            Reply::Whole,
+            Reply::Whole,
+            Reply::Unavailable,
+            Reply::Hanging,
+        ],
+    );
     let (group, value) = (
-        dice.pick(&PUSH_GROUPS),
-        dice.pick(&[None, Some(1), Some(2)]),
+        pick(rng, &PUSH_GROUPS),
+        pick(rng, &[None, Some(1), Some(2)]),
     );
     [Event::Site(site), Event::Push { group, value }]
+}
+
+fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
+    choices[rng.usize(..choices.len())]
 }
 
 fn rewrites_kept_rule(installation: &Installation, event: &Event) -> bool {
@@ -235,15 +243,15 @@ fn rewrites_kept_rule(installation: &Installation, event: &Event) -> bool {
 }
 
 /// Draws which members end, among them up to `n_rulers` rulers. Only one ingester does, since the next one would have to wait for the repair.
-fn kill(dice: &mut Dice, n_rulers: usize, has_killed_ingester: &mut bool) -> Option<Event> {
-    let one = |dice: &mut Dice, role: &str, n| vec![format!("{role}-{}", dice.below(n))];
-    let (members, is_graceful) = match dice.below(9) {
-        0 | 1 => (one(dice, "ruler", 2), false),
-        2 => (one(dice, "ruler", 2), true),
+fn kill(rng: &mut Rng, n_rulers: usize, has_killed_ingester: &mut bool) -> Option<Event> {
+    let one = |rng: &mut Rng, role: &str, n| vec![format!("{role}-{}", rng.usize(..n))];
+    let (members, is_graceful) = match rng.usize(..9) {
+        0 | 1 => (one(rng, "ruler", 2), false),
+        2 => (one(rng, "ruler", 2), true),
         3 | 4 => ((0..n_rulers).map(|i| format!("ruler-{i}")).collect(), false),
-        5 => (one(dice, "querier", 2), false),
-        6 => (one(dice, "discoverer", 3), false),
-        7 if !std::mem::replace(has_killed_ingester, true) => (one(dice, "ingester", 3), false),
+        5 => (one(rng, "querier", 2), false),
+        6 => (one(rng, "discoverer", 3), false),
+        7 if !std::mem::replace(has_killed_ingester, true) => (one(rng, "ingester", 3), false),
         _ => return None,
     };
     Some(Event::Kill {

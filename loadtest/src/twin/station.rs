@@ -1,9 +1,8 @@
 //! Stations: jobs without rules, each with one mock target, in which everything about scraping changes.
 use std::{fmt::Write as _, net::SocketAddr, time::Duration};
 
+use fastrand::Rng;
 use serde_json::{Value, json};
-
-use super::dice::Dice;
 
 pub(super) const N_STATIONS: usize = 6;
 
@@ -149,21 +148,25 @@ impl Station {
 
 impl Page {
     /// Returns the page with one change.
-    pub(super) fn changed(mut self, dice: &mut Dice) -> Self {
+    pub(super) fn changed(mut self, rng: &mut Rng) -> Self {
         use Reply::{Broken, Doubled, Hanging, Slow, Unavailable, Whole};
-        match dice.below(8) {
+        match rng.usize(..8) {
             0..5 if self.reply != Whole => self.reply = Whole,
             0..3 => {
-                let value = &mut self.values[dice.below(3)];
-                *value = dice.other(*value, &[None, None, Some(1), Some(5)]);
+                let value = &mut self.values[rng.usize(..3)];
+                *value = pick_other(rng, *value, &[None, None, Some(1), Some(5)]);
             }
-            3 => self.labels = dice.other(self.labels, &CLASHES),
+            3 => self.labels = pick_other(rng, self.labels, &CLASHES),
             4 | 5 => {
                 let all = [Stamps::None, Stamps::Recent, Stamps::Several, Stamps::Old];
-                self.stamps = dice.other(self.stamps, &all);
+                self.stamps = pick_other(rng, self.stamps, &all);
             }
             _ => {
-                self.reply = dice.other(self.reply, &[Slow, Hanging, Unavailable, Broken, Doubled])
+                self.reply = pick_other(
+                    rng,
+                    self.reply,
+                    &[Slow, Hanging, Unavailable, Broken, Doubled],
+                )
             }
         }
         self
@@ -204,21 +207,22 @@ impl Page {
 
 impl Job {
     /// Returns the job with one change.
-    pub(super) fn changed(mut self, dice: &mut Dice) -> Self {
+    pub(super) fn changed(mut self, rng: &mut Rng) -> Self {
         use MetricRelabeling::{DropLabel, DropSeries, Rename};
-        match dice.below(8) {
+        match rng.usize(..8) {
             0..6 if self.targets == Targets::Dropped => self.targets = Targets::One,
             0 => self.honor_labels = !self.honor_labels,
-            1 => self.timestamps = dice.other(self.timestamps, &TIMESTAMPS),
-            2 => self.limit = dice.other(self.limit, &LIMITS),
+            1 => self.timestamps = pick_other(rng, self.timestamps, &TIMESTAMPS),
+            2 => self.limit = pick_other(rng, self.limit, &LIMITS),
             3 => {
                 let all = [MetricRelabeling::None, DropSeries, Rename, DropLabel];
-                self.metric_relabeling = dice.other(self.metric_relabeling, &all);
+                self.metric_relabeling = pick_other(rng, self.metric_relabeling, &all);
             }
-            4 => self.zone = dice.other(self.zone, &["a", "b", ""]),
-            5 => self.path = dice.other(self.path, &["x", "y"]),
+            4 => self.zone = pick_other(rng, self.zone, &["a", "b", ""]),
+            5 => self.path = pick_other(rng, self.path, &["x", "y"]),
             _ => {
-                self.targets = dice.other(
+                self.targets = pick_other(
+                    rng,
                     self.targets,
                     &[Targets::Dropped, Targets::One, Targets::Two],
                 )
@@ -268,4 +272,10 @@ impl Job {
         }
         job
     }
+}
+
+/// Picks one of `choices` that is not `current`.
+fn pick_other<T: Copy + PartialEq>(rng: &mut Rng, current: T, choices: &[T]) -> T {
+    let others: Vec<_> = choices.iter().filter(|other| **other != current).collect();
+    *others[rng.usize(..others.len())]
 }

@@ -1,24 +1,15 @@
 //! One running system: Prometheus, `pleiades all`, or a cluster.
 use std::{
     fs,
-    net::Ipv4Addr,
     path::{Path, PathBuf},
-    sync::atomic::{AtomicU8, Ordering},
-    time::Duration,
 };
 
 use anyhow::{Context as _, ensure};
+use harness::{Api, Cluster, Member, ServerCommand, Wait};
 use serde_json::Value;
-use tokio::{
-    process::Command,
-    time::{Instant, sleep},
-};
+use tokio::process::Command;
 
-use crate::{api, compare::Client, local, process::Process};
-
-/// The time after which a system must have done what is waited for.
-const PATIENCE: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(100);
+use crate::processes::Processes;
 
 /// What kind of process a system is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,12 +21,11 @@ pub(super) enum Kind {
 
 /// A running system.
 pub(super) struct System {
-    pub(super) kind: Kind,
-    binary: PathBuf,
+    kind: Kind,
     dir: PathBuf,
-    process: Process,
+    processes: Processes,
     /// The clients of its API, of which any one may be down.
-    clients: Vec<Client>,
+    clients: Vec<Api>,
 }
 
 impl System {
@@ -51,56 +41,50 @@ impl System {
         fs::create_dir(&dir)?;
         fs::write(&config, configuration)?;
         fs::write(dir.join("rules.yml"), rules)?;
-        let web = runtime::free_listener_on(next_host())?.local_addr()?;
-        let (process, addresses) = if kind == Kind::Cluster {
+        let command = Command::new(binary);
+        let (processes, clients) = if kind == Kind::Cluster {
             let flags = [
                 "--discoverers=3",
                 "--queriers=2",
                 "--rulers=2",
                 "--querier-arg=--web.enable-lifecycle",
             ];
-            let supervisor = local::up(binary, &data, &config, web, &flags).await?;
-            let queriers = local::members(&data)?
-                .into_iter()
-                .filter(|m| m.role == "querier");
-            (supervisor, queriers.map(|querier| querier.http).collect())
+            let cluster = Cluster::start(command, &dir, &flags).await?;
+            let queriers = cluster.members_of("querier")?;
+            let clients = queriers.iter().map(Member::api).collect();
+            (Processes::Cluster(Box::new(cluster)), clients)
         } else {
-            let mut command = Command::new(binary);
-            command.args((kind == Kind::All).then_some("all"));
-            command
-                .arg("--config.file")
-                .arg(config)
-                .arg("--storage.tsdb.path")
-                .arg(data);
-            command.args([
-                &format!("--web.listen-address={web}"),
-                "--web.enable-lifecycle",
-            ]);
-            (Process::start(command, &dir.join("log"))?, vec![web])
+            let server = if kind == Kind::All {
+                ServerCommand::pleiades(command, &config, &data)
+            } else {
+                ServerCommand::prometheus(command, &config, &data)
+            };
+            let (process, api) = server.flags(["--web.enable-lifecycle"]).start().await?;
+            (Processes::Single(process), vec![api])
         };
         Ok(Self {
             kind,
-            binary: binary.to_owned(),
             dir,
-            process,
-            clients: addresses
-                .into_iter()
-                .map(api::client)
-                .collect::<Result<_, _>>()?,
+            processes,
+            clients,
         })
     }
 
     /// Returns the successful answer at `path` of the first API that has one without warnings.
     pub(super) async fn get(&self, path: &str) -> anyhow::Result<Value> {
+        self.first_success(async |api| api.data(path).await).await
+    }
+
+    async fn first_success<T>(
+        &self,
+        call: impl AsyncFn(&Api) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
         let mut last = None;
         for client in &self.clients {
-            last = Some(match client.get(path).await {
-                Ok(mut answer) if answer["status"] == "success" && answer["warnings"].is_null() => {
-                    return Ok(answer["data"].take());
-                }
-                Ok(answer) => anyhow::anyhow!("{answer}"),
-                Err(error) => error,
-            });
+            match call(client).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => last = Some(error),
+            }
         }
         Err(last.context("there is no API")?)
     }
@@ -111,20 +95,13 @@ impl System {
         path: &str,
         is_expected: fn(&Value) -> bool,
     ) -> anyhow::Result<()> {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
-            let answer = self.get(path).await;
-            if answer.as_ref().is_ok_and(is_expected) {
-                return Ok(());
-            }
-            ensure!(
-                Instant::now() < deadline,
-                "{} still answers {path} with {}",
-                self.binary.display(),
-                answer?
-            );
-            sleep(POLL).await;
-        }
+        let check = async || {
+            let answer = self.get(path).await?;
+            ensure!(is_expected(&answer), "the answer is {answer}");
+            Ok(())
+        };
+        let condition = format!("{:?} answers {path} as expected", self.kind);
+        Wait::default().until(&condition, check).await
     }
 
     /// Replaces the files and reloads them. A cluster may have to elect a leader first.
@@ -133,36 +110,24 @@ impl System {
             fs::write(self.dir.join("new"), text)?;
             fs::rename(self.dir.join("new"), self.dir.join(name))?;
         }
-        let deadline = Instant::now() + PATIENCE;
-        for client in self.clients.iter().cycle() {
-            match client.post("/-/reload").await {
-                Ok(_) => break,
-                Err(error) if Instant::now() > deadline => return Err(error),
-                Err(_) => sleep(POLL).await,
-            }
-        }
-        Ok(())
+        let post = async |api: &Api| api.post("/-/reload").await.map(drop);
+        let reload = async || self.first_success(post).await;
+        Wait::default().until("the reload succeeds", reload).await
     }
 
     /// Runs `pleiades local` with `command` for each of `members`.
     pub(super) async fn control(&self, command: &str, members: &[String]) -> anyhow::Result<()> {
+        let cluster = self.processes.cluster().context("it is no cluster")?;
         for member in members {
-            local::control(&self.binary, &self.dir.join("data"), &[command, member]).await?;
+            cluster.local(&[command, member]).await?;
         }
         Ok(())
     }
 
     pub(super) async fn stop(self) -> anyhow::Result<()> {
-        match self.kind {
-            Kind::Cluster => self.process.stop().await,
-            Kind::Prometheus | Kind::All => self.process.kill().await,
+        match self.processes {
+            Processes::Cluster(cluster) => cluster.stop().await,
+            Processes::Single(process) => process.kill().await,
         }
     }
-}
-
-/// Returns a loopback address for one system, so that no other one takes the ports of members that are starting or down.
-pub(super) fn next_host() -> Ipv4Addr {
-    static N_SYSTEMS: AtomicU8 = AtomicU8::new(0);
-    let [.., process] = std::process::id().to_be_bytes();
-    Ipv4Addr::new(127, process, N_SYSTEMS.fetch_add(1, Ordering::Relaxed), 2)
 }

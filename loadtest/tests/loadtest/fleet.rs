@@ -1,12 +1,8 @@
 //! Tests of the fleet server and of `loadtest fleet`.
-use std::{
-    io::{BufRead as _, BufReader, Read as _},
-    net::SocketAddr,
-    process::{Child, Command, Stdio},
-    sync::Arc,
-};
+use std::{io::Read as _, net::SocketAddr, process::Command, sync::Arc};
 
 use exposition::{Entry, Format, Parser};
+use harness::Process;
 use loadtest::fleet::{Addresses, Churn, Fleet, Server, Shape};
 use model::Millis;
 use serde_json::{Value, json};
@@ -102,35 +98,20 @@ async fn pages_are_compressed_if_the_client_accepts_gzip() {
     assert_eq!(n_series(&page), 20);
 }
 
-/// A process that is killed when the test ends.
-struct Program(Child);
-
-impl Drop for Program {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[tokio::test]
 async fn the_command_prints_its_address_and_writes_its_targets() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("targets.json");
-    let child = Command::new(env!("CARGO_BIN_EXE_loadtest"))
+    let mut command = harness::command(env!("CARGO_BIN_EXE_loadtest"));
+    command
         .args(
             "fleet --targets 2 --series 20 --listen 127.0.0.1:0 --churn 0.5 --explicit-timestamps"
                 .split(' '),
         )
         .arg("--write-file-sd")
-        .arg(&file)
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut program = Program(child);
-    let mut line = String::new();
-    let out = program.0.stdout.take().unwrap();
-    BufReader::new(out).read_line(&mut line).unwrap();
-    let address = line.trim().strip_prefix("listening on ").unwrap();
+        .arg(&file);
+    let mut process = Process::start(&mut command, &folder.path().join("log")).unwrap();
+    let address = &process.wait_for_line("listening on ").await.unwrap();
     let targets: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
     assert_eq!(targets[1]["targets"], json!([address]));
     let (_, page) = get(address, "/t/1/metrics", "").await;

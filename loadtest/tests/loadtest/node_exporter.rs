@@ -1,15 +1,13 @@
 //! Pleiades and Prometheus scrape the same node exporter and store the same series.
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    process::Command,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::bail;
+use harness::{Api, Process, command, free_address, until};
 use model::Labels;
 use serde_json::Value;
 
 use crate::support::{
-    NODE_EXPORTER, PROMETHEUS, Scraper, are_installed, free_address, node_exporter, now, pleiades,
-    until,
+    NODE_EXPORTER, PROMETHEUS, are_installed, labels, pleiades, prometheus, wait_for_series,
 };
 
 /// Series that never change while the machine is up and the exporter runs.
@@ -38,24 +36,9 @@ const RUN: &str = "{job=\"node\"}[5m]";
 type Samples = BTreeMap<Labels, Vec<(f64, String)>>;
 
 /// Returns all samples of the exporter on `server`.
-async fn stored(server: &Scraper) -> Samples {
-    let series = server.series(RUN, now().as_seconds()).await;
-    let sample = |pair: &Value| {
-        Some((
-            pair[0].as_f64()?,
-            pair[1].as_str().unwrap_or("?").to_owned(),
-        ))
-    };
-    let one = |series: &Value| {
-        let labels = series["metric"].as_object().unwrap().iter();
-        let labels = labels.map(|(name, value)| (name, value.as_str().unwrap()));
-        let samples = series["values"].as_array().unwrap().iter();
-        (
-            Labels::from_pairs(labels),
-            samples.filter_map(sample).collect(),
-        )
-    };
-    series.iter().map(one).collect()
+async fn stored(server: &Api) -> anyhow::Result<Samples> {
+    let series = server.query(RUN, None).await?.into_iter();
+    Ok(series.map(|one| (labels(&one), one.samples)).collect())
 }
 
 /// Converts the labels of Debian's Prometheus 2.42 to those of Prometheus 3, which normalizes the values of `le` and
@@ -70,21 +53,21 @@ fn as_prometheus_3(labels: &Labels) -> Labels {
 }
 
 /// Succeeds if both have the same series.
-fn same_series(ours: &Samples, theirs: &Samples) -> Result<(), String> {
+fn same_series(ours: &Samples, theirs: &Samples) -> anyhow::Result<()> {
     let ours: BTreeSet<&Labels> = ours.keys().collect();
     let theirs: BTreeSet<&Labels> = theirs.keys().collect();
     let different: Vec<_> = ours.symmetric_difference(&theirs).take(10).collect();
     if different.is_empty() {
         Ok(())
     } else {
-        Err(format!("only one server has {different:?}"))
+        bail!("only one server has {different:?}")
     }
 }
 
 /// Returns the names of the series that are constant on both servers. Fails if their values differ.
 ///
 /// The scrapes of both servers must overlap. Otherwise a value could change between them and look constant on both.
-fn same_constants<'s>(ours: &'s Samples, theirs: &Samples) -> Result<BTreeSet<&'s str>, String> {
+fn same_constants<'s>(ours: &'s Samples, theirs: &Samples) -> anyhow::Result<BTreeSet<&'s str>> {
     let mut constants = BTreeSet::new();
     let span = |samples: &[(f64, String)]| Some((samples.first()?.0, samples.last()?.0));
     for (labels, ours) in ours {
@@ -93,14 +76,14 @@ fn same_constants<'s>(ours: &'s Samples, theirs: &Samples) -> Result<BTreeSet<&'
             continue;
         };
         if a.max(c) >= b.min(d) {
-            return Err(format!("{labels}: {ours:?} and {theirs:?} do not overlap"));
+            bail!("{labels}: {ours:?} and {theirs:?} do not overlap");
         }
         let is_constant = |samples: &[(f64, String)]| samples.iter().all(|s| s.1 == samples[0].1);
         if !is_constant(ours) || !is_constant(theirs) {
             continue;
         }
         if ours[0].1 != theirs[0].1 {
-            return Err(format!("{labels} is {ours:?} and {theirs:?}"));
+            bail!("{labels} is {ours:?} and {theirs:?}");
         }
         constants.insert(labels.get("__name__").unwrap_or_default());
     }
@@ -115,9 +98,9 @@ const CARDINALITIES: [&str; 3] = [
 ];
 
 /// Returns the cardinality statistics of `server`.
-async fn cardinalities(server: &Scraper) -> Vec<BTreeMap<String, u64>> {
+async fn cardinalities(server: &Api) -> Vec<BTreeMap<String, u64>> {
     let path = "/api/v1/status/tsdb?limit=10000";
-    let answer = server.client.get(path).await.unwrap_or_default();
+    let answer = server.get(path).await.unwrap_or_default();
     let count = |one: &Value| Some((one["name"].as_str()?.to_owned(), one["value"].as_u64()?));
     let list = |name| answer["data"][name].as_array().into_iter().flatten();
     CARDINALITIES
@@ -130,17 +113,17 @@ async fn cardinalities(server: &Scraper) -> Vec<BTreeMap<String, u64>> {
 fn same_cardinalities(
     ours: &[BTreeMap<String, u64>],
     theirs: &[BTreeMap<String, u64>],
-) -> Result<(), String> {
+) -> anyhow::Result<()> {
     for ((list, ours), theirs) in CARDINALITIES.iter().zip(ours).zip(theirs) {
         let theirs = theirs
             .iter()
             .filter(|(name, _)| !name.starts_with("quantile="));
         let other = theirs.clone().find(|(name, n)| ours.get(*name) != Some(*n));
         if let Some((name, n)) = other {
-            return Err(format!("{list}: {name} is {:?} and {n}", ours.get(name)));
+            bail!("{list}: {name} is {:?} and {n}", ours.get(name));
         }
         if theirs.count() < 5 {
-            return Err(format!("{list} is short"));
+            bail!("{list} is short");
         }
     }
     Ok(())
@@ -153,23 +136,21 @@ async fn both_store_the_same_series_and_constants_of_a_node_exporter() {
     }
     let folder = tempfile::tempdir().unwrap();
     let address = free_address();
-    let _exporter = node_exporter(&address);
+    let listen = format!("--web.listen-address={address}");
+    let log = folder.path().join("exporter.log");
+    let _exporter = Process::start(command(NODE_EXPORTER).arg(listen), &log).unwrap();
     let job = format!(
         "- job_name: node\n  scrape_interval: 1s\n  scrape_timeout: 1s\n  static_configs:\n  \
          - targets: ['{address}']\n    labels: {{machine: here}}\n"
     );
-    let left = Scraper::start(pleiades(), &folder.path().join("ours"), &job);
-    let right = Command::new(PROMETHEUS);
-    let right = Scraper::start(right, &folder.path().join("theirs"), &job);
+    let (_left, left) = pleiades(&folder.path().join("ours"), &job).await;
+    let (_right, right) = prometheus(&folder.path().join("theirs"), &job).await;
     let twice = "count_over_time(node_uname_info[5m]) >= 2";
-    tokio::join!(
-        left.wait_for_series(twice, 1),
-        right.wait_for_series(twice, 1)
-    );
+    wait_for_series([&left, &right], twice, 1).await;
 
     // File systems and network interfaces can appear during the test. Both servers see them after the next scrape.
     until("both have stored the same", async || {
-        let (ours, theirs) = tokio::join!(stored(&left), stored(&right));
+        let (ours, theirs) = tokio::try_join!(stored(&left), stored(&right))?;
         let theirs: Samples = theirs
             .into_iter()
             .map(|(labels, samples)| (as_prometheus_3(&labels), samples))

@@ -1,122 +1,114 @@
 //! Runs Pleiades and Debian's Prometheus for comparisons, each with its own directory.
 use std::{
+    fs,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    sync::Arc,
 };
 
-use loadtest::compare::{Client, Query};
-use model::Timestamp;
-use serde_json::Value;
+use axum::{Router, extract, routing::get};
+use harness::{Api, Process, Series, ServerCommand, command, equal, until};
+use loadtest::fleet::{Churn, Fleet, Shape};
+use model::{Labels, Millis, Timestamp};
+use runtime::{Clock as _, SystemClock};
+use serde_json::{Value, json};
+use tokio::{net::TcpListener, sync::watch};
 
-/// A process that is killed when the test ends.
-struct Process(Child);
-
-impl Process {
-    fn start(mut program: Command) -> Self {
-        program
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
-        Self(program.spawn().unwrap())
-    }
+/// Starts `pleiades all` in the new directory `folder`. `job` is its only scrape configuration, as a YAML list item.
+pub(crate) async fn pleiades(folder: &Path, job: &str) -> (Process, Api) {
+    let config = write_config(folder, job);
+    let server = ServerCommand::pleiades(command(pleiades_binary()), &config, &folder.join("data"));
+    server.start().await.unwrap()
 }
 
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Starts Prometheus like [`pleiades`].
+pub(crate) async fn prometheus(folder: &Path, job: &str) -> (Process, Api) {
+    let config = write_config(folder, job);
+    let server = ServerCommand::prometheus(command(PROMETHEUS), &config, &folder.join("data"));
+    server.start().await.unwrap()
 }
 
-/// A running server with Prometheus' flags and API.
-pub(crate) struct Scraper {
-    _process: Process,
-    pub(crate) url: String,
-    pub(crate) client: Client,
+fn write_config(folder: &Path, job: &str) -> PathBuf {
+    let config = folder.join("prometheus.yml");
+    fs::create_dir(folder).unwrap();
+    fs::write(&config, format!("scrape_configs:\n{job}")).unwrap();
+    config
 }
 
-impl Scraper {
-    /// Starts `program` with its data in `folder`. `job` is its only scrape configuration, as a YAML list item.
-    pub(crate) fn start(mut program: Command, folder: &Path, job: &str) -> Self {
-        std::fs::create_dir(folder).unwrap();
-        let config = folder.join("prometheus.yml");
-        std::fs::write(&config, format!("scrape_configs:\n{job}")).unwrap();
-        let address = free_address();
-        program
-            .arg(format!("--config.file={}", config.display()))
-            .arg(format!(
-                "--storage.tsdb.path={}",
-                folder.join("data").display()
-            ))
-            .arg(format!("--web.listen-address={address}"));
-        let url = format!("http://{address}");
-        Self {
-            _process: Process::start(program),
-            client: Client::new(url.parse().unwrap()),
-            url,
-        }
-    }
-
-    /// Returns the result of `expr` at `end`, which is empty while the server is starting.
-    pub(crate) async fn series(&self, expr: &str, end: f64) -> Vec<Value> {
-        let query = Query {
-            text: expr.to_owned(),
-            end,
-            range: None,
-        };
-        let answer = self.client.query(&query).await.unwrap_or_default();
-        let series = answer["data"]["result"].as_array();
-        series.cloned().unwrap_or_default()
-    }
-
-    /// Waits until `expr` returns `n` series.
-    pub(crate) async fn wait_for_series(&self, expr: &str, n: usize) {
-        until(
-            &format!("{} returns {n} series for {expr}", self.url),
-            async || {
-                let found = self.series(expr, now().as_seconds()).await.len();
-                if found == n {
-                    Ok(())
-                } else {
-                    Err(format!("{found} series"))
-                }
-            },
-        )
+/// Waits until `expr` returns `n` series in all `servers`.
+pub(crate) async fn wait_for_series(servers: [&Api; 2], expr: &str, n: usize) {
+    for api in servers {
+        until(&format!("{} has all of {expr}", api.url()), async || {
+            equal(api.query(expr, None).await?.len(), n)
+        })
         .await;
     }
 }
 
-/// Retries `ask` until it succeeds. Panics with its last error after 30 s.
-pub(crate) async fn until<T>(what: &str, ask: impl AsyncFn() -> Result<T, String>) -> T {
-    let started = Instant::now();
-    loop {
-        match ask().await {
-            Ok(found) => return found,
-            Err(why) if started.elapsed() > Duration::from_secs(30) => {
-                panic!("timed out waiting until {what}: {why}")
-            }
-            Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
-        }
+/// Returns the labels of a series of a query result.
+pub(crate) fn labels(series: &Series) -> Labels {
+    let pairs = series.labels.as_object().unwrap().iter();
+    Labels::from_pairs(pairs.map(|(name, value)| (name, value.as_str().unwrap())))
+}
+
+/// A fleet with explicit timestamps whose time only the test advances, so that even a slow scraper gets every sample.
+pub(crate) struct SteppedFleet {
+    pub(crate) fleet: Arc<Fleet>,
+    /// The scrape configuration of its targets.
+    pub(crate) job: String,
+    time: watch::Sender<Timestamp>,
+}
+
+impl SteppedFleet {
+    /// The time between two samples.
+    pub(crate) const GRID: Millis = Millis::from_seconds(2);
+    pub(crate) const TARGETS: usize = 3;
+
+    /// Serves the fleet until the runtime of the test ends.
+    pub(crate) async fn start(seed: u64) -> Self {
+        let fleet = Arc::new(Fleet::new(Shape {
+            seed,
+            targets: Self::TARGETS,
+            series: 300,
+            churn: Churn {
+                fraction: 0.0,
+                every: Millis::from_seconds(3600),
+            },
+            explicit_grid: Some(Self::GRID),
+        }));
+        let (time, current) = watch::channel(fleet.values_at(SystemClock.now()));
+        let served = Arc::clone(&fleet);
+        let page = async move |extract::Path(target): extract::Path<usize>| {
+            let mut page = Vec::new();
+            served.write_page(target, *current.borrow(), &mut page);
+            String::from_utf8(page).unwrap()
+        };
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let router = Router::new().route("/{target}", get(page));
+        tokio::spawn(axum::serve(listener, router).into_future());
+        let group = |target| {
+            let labels = json!({"__metrics_path__": format!("/{target}"), "instance": format!("target-{target}")});
+            json!({"targets": [address], "labels": labels})
+        };
+        let groups: Value = (0..Self::TARGETS).map(group).collect();
+        let job = format!("- {{job_name: fleet, scrape_interval: 1s, static_configs: {groups}}}");
+        Self { fleet, job, time }
     }
-}
 
-pub(crate) fn now() -> Timestamp {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-    Timestamp::from_millis(since.as_millis() as i64)
-}
-
-/// Returns a free loopback address.
-pub(crate) fn free_address() -> String {
-    let listener = runtime::free_listener().unwrap();
-    listener.local_addr().unwrap().to_string()
-}
-
-/// Returns the command `pleiades all`.
-pub(crate) fn pleiades() -> Command {
-    let mut all = Command::new(pleiades_binary());
-    all.arg("all");
-    all
+    /// Lets both `servers` store `n_samples` consecutive samples of each series. Returns the time of the last one.
+    pub(crate) async fn play(&self, servers: [&Api; 2], n_samples: usize) -> Timestamp {
+        for i in 0..n_samples {
+            if i > 0 {
+                self.time.send_modify(|time| *time = *time + Self::GRID);
+            }
+            // A page is stored atomically, so one metric stands for all.
+            let seconds = self.time.borrow().as_seconds();
+            let fresh =
+                format!("count by (instance) (timestamp(app_http_requests_total) >= {seconds})");
+            wait_for_series(servers, &fresh, Self::TARGETS).await;
+        }
+        *self.time.borrow()
+    }
 }
 
 /// Returns the binary in the target directory of this test.
@@ -135,13 +127,6 @@ pub(crate) fn pleiades_binary() -> PathBuf {
 /// Returns false if the calling test must be skipped, because one of `programs` is not installed.
 pub(crate) fn are_installed(programs: &[&str]) -> bool {
     programs.iter().copied().all(testdata::has_program)
-}
-
-/// Starts a node exporter on `address`, which is killed when the returned value is dropped.
-pub(crate) fn node_exporter(address: &str) -> impl Drop + use<> {
-    let mut program = Command::new(NODE_EXPORTER);
-    program.arg(format!("--web.listen-address={address}"));
-    Process::start(program)
 }
 
 /// The binaries of Debian's packages.

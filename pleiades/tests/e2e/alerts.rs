@@ -1,12 +1,14 @@
 //! Alerts of a cluster: a test alert, and rules while data or the discoverers are missing.
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path};
 
+use anyhow::Context as _;
+use harness::{Cluster, equal, until};
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, Pages, equal, pleiades, turn, until};
+use crate::support::{Pages, pleiades, start_cluster, turn};
 
 const TARGETS: usize = 20;
-const SOON: Duration = Duration::from_secs(30);
 
 /// Starts a cluster with the `groups` of rules, which are added when all targets are up.
 async fn with_rules(dir: &Path, pages: &Pages, members: &[&str], groups: &str) -> Cluster {
@@ -17,8 +19,8 @@ async fn with_rules(dir: &Path, pages: &Pages, members: &[&str], groups: &str) -
     );
     let config = pages.config(TARGETS, "1s") + &alerting;
     fs::write(dir.join("prometheus.yml"), &config).unwrap();
-    let cluster = Cluster::up(dir, members).await;
-    until("all targets are up", SOON, async || {
+    let cluster = start_cluster(dir, members).await;
+    until("all targets are up", async || {
         let up = cluster.api().value("count(up{job=\"pages\"} == 1)").await?;
         equal(up, TARGETS as f64)
     })
@@ -34,7 +36,7 @@ async fn with_rules(dir: &Path, pages: &Pages, members: &[&str], groups: &str) -
 /// Waits until the rules have the `expected` health and numbers of alerts, in an evaluation from now on.
 async fn until_rules(cluster: &Cluster, expected: Value) {
     let since = chrono::Utc::now();
-    until("the rules are as expected", SOON, async || {
+    until("the rules are as expected", async || {
         let answer = cluster.api().data("/api/v1/rules").await?;
         let groups = answer["groups"].as_array().unwrap().iter();
         let rules = groups.flat_map(|group| group["rules"].as_array().unwrap());
@@ -90,9 +92,9 @@ async fn while_an_ingester_is_missing_each_rule_does_what_is_safe() {
         |strict| json!({"Strict": [strict, 0], "Each": ["ok", TARGETS], "Other": ["ok", 1]});
     until_rules(&cluster, expected("ok")).await;
     until_rules(&cluster, json!({"Partial": ["ok", 0]})).await;
-    cluster.kill_process("ingester-1");
-    until("the alert is sent", SOON, async || {
-        received("Partial").ok_or_else(|| "it was not received".to_owned())
+    cluster.member("ingester-1").unwrap().signal(Signal::KILL);
+    until("the alert is sent", async || {
+        received("Partial").context("it was not received")
     })
     .await;
     // That alert ends again as soon as the other ingester stands in.
@@ -118,9 +120,9 @@ async fn a_querier_and_a_ruler_that_restart_without_discoverers_continue_the_ale
                 .alerts()
                 .get(n)
                 .cloned()
-                .ok_or_else(|| "it was not received".to_owned())
+                .context("it was not received")
         };
-        until("the alert is sent", SOON, nth).await["startsAt"].clone()
+        until("the alert is sent", nth).await["startsAt"].clone()
     };
     let first = start_of(0).await;
     for id in ["discoverer-0", "querier-0", "ruler-0"] {

@@ -2,18 +2,15 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
+use anyhow::{Context as _, bail};
+use harness::{Api, Process, Series, equal, free_address, until};
 use http::Method;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::support::{
-    Api, Pages, Process, equal, free_address, now, pleiades, start_all, turn, until,
-};
-
-const SOON: Duration = Duration::from_secs(20);
+use crate::support::{Pages, now, pleiades, start_all, turn};
 
 /// A running `pleiades all`.
 struct Server {
@@ -44,7 +41,7 @@ impl Server {
     }
 
     /// Returns the active targets of `job`.
-    async fn targets(&self, job: &str) -> Result<Vec<Value>, String> {
+    async fn targets(&self, job: &str) -> anyhow::Result<Vec<Value>> {
         let data = self
             .api
             .data(&format!("/api/v1/targets?scrapePool={job}"))
@@ -56,20 +53,19 @@ impl Server {
     }
 
     /// Returns the health and the last error of the only target of `job`. Fails before its first scrape.
-    async fn health(&self, job: &str) -> Result<(String, String), String> {
+    async fn health(&self, job: &str) -> anyhow::Result<(String, String)> {
         let targets = self.targets(job).await?;
         let text = |key: &str| targets[0][key].as_str().unwrap_or_default().to_owned();
         equal(targets.len(), 1)?;
         match text("health").as_str() {
-            "unknown" => Err(format!("{job} was not scraped")),
+            "unknown" => bail!("{job} was not scraped"),
             _ => Ok((text("health"), text("lastError"))),
         }
     }
 
     /// Stops the server and asserts a clean exit.
     async fn stop(self) {
-        self.process.signal(Signal::TERM);
-        assert!(self.process.ended(SOON).await);
+        self.process.stop().await.unwrap();
     }
 }
 
@@ -86,7 +82,7 @@ async fn a_failing_scrape_reports_its_error_and_affects_no_other_target() {
         ("never", "/never", pages.address()),
         ("loop", "/loop", pages.address()),
         ("missing", "/nothing-here", pages.address()),
-        ("closed", "/metrics", closed.clone()),
+        ("closed", "/metrics", closed.to_string()),
     ];
     for (job, path, address) in &bad {
         config.push_str(&format!(
@@ -123,7 +119,7 @@ async fn a_failing_scrape_reports_its_error_and_affects_no_other_target() {
         ),
     ];
     for (job, wanted) in expected {
-        let (health, error) = until("every target was scraped", SOON, async || {
+        let (health, error) = until("every target was scraped", async || {
             server.health(job).await
         })
         .await;
@@ -131,7 +127,7 @@ async fn a_failing_scrape_reports_its_error_and_affects_no_other_target() {
         assert_eq!(error, wanted, "{job}");
     }
     let later = now() + 3.0;
-    until("the good target is still scraped", SOON, async || {
+    until("the good target is still scraped", async || {
         let fresh = format!("count(timestamp(pages_total) >= {later})");
         equal(server.api.value(&fresh).await?, 1.0)
     })
@@ -142,7 +138,7 @@ async fn a_failing_scrape_reports_its_error_and_affects_no_other_target() {
         .await
         .unwrap();
     assert_eq!(series[0].n_missing(1.0), 0, "{series:?}");
-    until("`up` is 0 for the failing targets", SOON, async || {
+    until("`up` is 0 for the failing targets", async || {
         equal(server.api.value("count(up == 0)").await?, bad.len() as f64)
     })
     .await;
@@ -157,7 +153,7 @@ async fn a_typo_is_reported_with_its_line_and_does_not_change_the_configuration(
     let good = pages.config(1, "1s");
     let typo = good.replace("scrape_timeout", "scrape_timeuot");
     let server = Server::start(dir.path(), &good).await;
-    until("the target is scraped", SOON, async || {
+    until("the target is scraped", async || {
         equal(
             server.health("pages").await?,
             ("up".to_owned(), String::new()),
@@ -184,13 +180,13 @@ async fn a_typo_is_reported_with_its_line_and_does_not_change_the_configuration(
 
     server.write_config(&pages.config(3, "1s"));
     assert_eq!(server.reload().await, (200, String::new()));
-    until("the change takes effect", SOON, async || {
+    until("the change takes effect", async || {
         equal(server.api.value("count(up == 1)").await?, 3.0)
     })
     .await;
     server.write_config(&pages.config(5, "1s"));
     server.process.signal(Signal::HUP);
-    until("the next change takes effect", SOON, async || {
+    until("the next change takes effect", async || {
         equal(server.api.value("count(up == 1)").await?, 5.0)
     })
     .await;
@@ -216,7 +212,9 @@ async fn a_restart_keeps_all_samples() {
     let config = pages.config(3, "1s");
     let server = Server::start(dir.path(), &config).await;
 
-    let (status, answer) = server.api.get("/api/v1/query?query=sum(up").await.unwrap();
+    let response = server.api.send(Method::GET, "/api/v1/query?query=sum(up");
+    let (status, body) = response.await.unwrap();
+    let answer: Value = serde_json::from_str(&body).unwrap();
     assert_eq!(status, 400);
     let why = "invalid parameter \"query\": 1:7: parse error: unclosed left parenthesis";
     assert_eq!(
@@ -225,7 +223,7 @@ async fn a_restart_keeps_all_samples() {
     );
 
     let fresh = format!("count(timestamp(pages_total) >= {})", now() + 3.0);
-    until("samples are stored", SOON, async || {
+    until("samples are stored", async || {
         equal(server.api.value(&fresh).await?, 3.0)
     })
     .await;
@@ -236,11 +234,11 @@ async fn a_restart_keeps_all_samples() {
     server.stop().await;
 
     let server = Server::start(dir.path(), &config).await;
-    let found = until("queries succeed", SOON, async || {
+    let found = until("queries succeed", async || {
         server.api.query(expr, Some(end)).await
     })
     .await;
-    let sorted = |mut series: Vec<crate::support::Series>| {
+    let sorted = |mut series: Vec<Series>| {
         series.sort_by_key(|one| one.labels.to_string());
         series
     };
@@ -265,17 +263,17 @@ async fn rules_are_recorded_and_alerts_are_sent_to_alertmanager() {
     let managers = json!([{"targets": [pages.address()]}]).to_string();
     fs::write(dir.path().join("managers.json"), managers).unwrap();
     let server = Server::start(dir.path(), &config).await;
-    until("the rule records", SOON, async || {
+    until("the rule records", async || {
         equal(server.api.value("job:level:sum{job=\"pages\"}").await?, 3.0)
     })
     .await;
-    until("the alert is pending first", SOON, async || {
+    until("the alert is pending first", async || {
         let expr =
             "count(last_over_time(ALERTS{alertname=\"HighLevel\",alertstate=\"pending\"}[1m]))";
         equal(server.api.value(expr).await?, 1.0)
     })
     .await;
-    let alert = until("the alert fires", SOON, async || {
+    let alert = until("the alert fires", async || {
         let data = server.api.data("/api/v1/alerts").await?;
         equal(&data["alerts"][0]["state"], &json!("firing"))?;
         Ok(data["alerts"][0].clone())
@@ -305,12 +303,9 @@ async fn rules_are_recorded_and_alerts_are_sent_to_alertmanager() {
     assert_eq!(values("health"), ["ok", "ok"]);
     assert_eq!(group["rules"][1]["state"], "firing");
 
-    let sent = until("the Alertmanager receives the alert", SOON, async || {
+    let sent = until("the Alertmanager receives the alert", async || {
         let alerts = pages.alerts();
-        alerts
-            .first()
-            .cloned()
-            .ok_or_else(|| "no alert was sent".to_owned())
+        alerts.first().cloned().context("no alert was sent")
     })
     .await;
     assert_eq!(sent["labels"], labels);

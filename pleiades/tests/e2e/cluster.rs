@@ -1,16 +1,22 @@
 //! Members of a cluster crash, freeze and restart while queries stay complete.
-use std::time::{Duration, Instant};
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
+use cluster::Discoverers;
+use harness::{Cluster, TIMEOUT, equal, until};
 use http::Method;
+use proto::v1;
+use rustix::process::Signal;
+use tokio::task::JoinSet;
+use tonic::Streaming;
 
-use crate::support::{Cluster, Pages, equal, now, turn, until};
+use crate::support::{Pages, now, start_cluster, turn};
 
 const TARGETS: usize = 20;
 /// The scrape interval in seconds.
 const INTERVAL: f64 = 1.0;
-/// A silent member is unhealthy after its lease of 10 s. The rest allows for slow machines.
-const LEASE: Duration = Duration::from_secs(15);
-const SOON: Duration = Duration::from_secs(60);
 /// The longest acceptable time without a leader after a crash.
 const FAIL_OVER: Duration = Duration::from_secs(2);
 
@@ -21,20 +27,8 @@ struct Scene {
 }
 
 impl Scene {
-    /// Returns the value of a counter of the querier.
-    async fn counter(&self, name: &str) -> u64 {
-        let (_, metrics) = self
-            .cluster
-            .api()
-            .send(Method::GET, "/metrics")
-            .await
-            .unwrap();
-        let value = metrics.lines().find_map(|line| line.strip_prefix(name));
-        value.unwrap().trim().parse().unwrap()
-    }
-
     /// Succeeds if all targets are up in a query result without warnings.
-    async fn is_complete(&self) -> Result<(), String> {
+    async fn is_complete(&self) -> anyhow::Result<()> {
         let up = self
             .cluster
             .api()
@@ -44,7 +38,7 @@ impl Scene {
     }
 
     /// Succeeds if every target has been scraped at or after `time`.
-    async fn is_fresh(&self, time: f64) -> Result<(), String> {
+    async fn is_fresh(&self, time: f64) -> anyhow::Result<()> {
         let expr = format!("count(timestamp(up{{job=\"pages\"}}) >= {time})");
         equal(self.cluster.api().value(&expr).await?, TARGETS as f64)
     }
@@ -64,13 +58,13 @@ impl Scene {
     }
 
     /// Succeeds if the ingesters have the given states and scrape two replicas of each target.
-    async fn has_replicas(&self, states: &[&str]) -> Result<(), String> {
+    async fn has_replicas(&self, states: &[&str]) -> anyhow::Result<()> {
         equal(self.cluster.ring(&[]).await?.ingesters(), states.to_vec())?;
         equal(self.cluster.n_copies().await?, 2 * TARGETS as u64)
     }
 
     /// Succeeds if all ingesters are active and have all samples, so that any of them can stop.
-    async fn is_whole(&self) -> Result<(), String> {
+    async fn is_whole(&self) -> anyhow::Result<()> {
         self.has_replicas(&["active"; 3]).await?;
         self.cluster.is_repaired().await
     }
@@ -86,7 +80,8 @@ async fn no_sample_is_lost_when_members_crash_freeze_and_restart() {
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = pages.config(TARGETS, "1s");
-    let cluster = Cluster::with_config(dir.path(), &config).await;
+    fs::write(dir.path().join("prometheus.yml"), config).unwrap();
+    let cluster = start_cluster(dir.path(), &[]).await;
     let scene = Scene { cluster, pages };
 
     all_members_are_ready(&scene).await;
@@ -98,7 +93,7 @@ async fn no_sample_is_lost_when_members_crash_freeze_and_restart() {
 }
 
 async fn all_members_are_ready(scene: &Scene) {
-    let members = scene.cluster.members();
+    let members = scene.cluster.members().unwrap();
     let count = |role: &str| members.iter().filter(|member| member.role == role).count();
     assert_eq!(
         ["discoverer", "ingester", "querier", "ruler"].map(count),
@@ -109,16 +104,11 @@ async fn all_members_are_ready(scene: &Scene) {
             member.is_running() && member.state == "running",
             "{member:?}"
         );
-        let ready = crate::support::Api::new(&member.http)
-            .send(Method::GET, "/-/ready")
-            .await;
+        let ready = member.api().send(Method::GET, "/-/ready").await;
         assert_eq!(ready.unwrap().0, 200, "{member:?}");
     }
-    until("every target is up", SOON, async || {
-        scene.is_complete().await
-    })
-    .await;
-    until("two ingesters scrape each target", SOON, async || {
+    until("every target is up", async || scene.is_complete().await).await;
+    until("two ingesters scrape each target", async || {
         scene.is_whole().await
     })
     .await;
@@ -127,15 +117,15 @@ async fn all_members_are_ready(scene: &Scene) {
 /// Queries stay complete while an ingester is down, and the others take over its targets after its lease. Once it is back,
 /// its samples replace those of the ingester that crashes next.
 async fn an_ingester_crashes_and_restarts(scene: &Scene, begun: f64) {
-    until("samples are stored", SOON, async || {
+    until("samples are stored", async || {
         scene.is_fresh(begun + 4.0).await
     })
     .await;
     let before = now() - 1.0;
     scene.cluster.local(&["kill", "ingester-1"]).await.unwrap();
-    assert_eq!(scene.cluster.member("ingester-1").state, "down");
+    assert_eq!(scene.cluster.member("ingester-1").unwrap().state, "down");
     let killed = Instant::now();
-    until("the others take over its targets", LEASE, async || {
+    until("the others take over its targets", async || {
         scene
             .is_complete()
             .await
@@ -150,15 +140,12 @@ async fn an_ingester_crashes_and_restarts(scene: &Scene, begun: f64) {
         killed.elapsed()
     );
     scene.start("ingester-1").await;
-    until("all three are active", SOON, async || {
-        scene.is_whole().await
-    })
-    .await;
+    until("all three are active", async || scene.is_whole().await).await;
     scene.cluster.local(&["kill", "ingester-2"]).await.unwrap();
     // For a third of the targets, only ingester-1 has the samples from before its crash.
     scene.assert_no_gaps(begun, before).await;
     scene.start("ingester-2").await;
-    until("all three are active again", SOON, async || {
+    until("all three are active again", async || {
         scene.is_whole().await
     })
     .await;
@@ -166,11 +153,11 @@ async fn an_ingester_crashes_and_restarts(scene: &Scene, begun: f64) {
 
 async fn the_leader_crashes(scene: &Scene) {
     let leader = scene.cluster.ring(&[]).await.unwrap().leader;
-    let others = scene.cluster.watch_leader(&leader).await;
+    let others = LeaderWatch::start(&scene.cluster, &leader).await;
     let before = now();
-    scene.cluster.kill_process(&leader);
+    scene.cluster.member(&leader).unwrap().signal(Signal::KILL);
     let killed = Instant::now();
-    let elected = tokio::time::timeout(SOON, others.elected()).await;
+    let elected = tokio::time::timeout(TIMEOUT, others.elected()).await;
     let took = killed.elapsed();
     assert!(
         elected.is_ok() && took < FAIL_OVER,
@@ -178,13 +165,17 @@ async fn the_leader_crashes(scene: &Scene) {
     );
     until(
         "the supervisor reports the old leader as down",
-        SOON,
-        async || equal(scene.cluster.member(&leader).state.as_str(), "down"),
+        async || {
+            equal(
+                scene.cluster.member(&leader).unwrap().state.as_str(),
+                "down",
+            )
+        },
     )
     .await;
     scene.start(&leader).await;
     let after = now();
-    until("scrapes continue", SOON, async || {
+    until("scrapes continue", async || {
         scene.is_fresh(after + 2.0).await
     })
     .await;
@@ -199,7 +190,7 @@ async fn all_discoverers_crash(scene: &Scene) {
         scene.cluster.local(&["kill", id]).await.unwrap();
     }
     let killed = now();
-    until("scrapes continue", SOON, async || {
+    until("scrapes continue", async || {
         scene.is_fresh(killed + 3.0).await
     })
     .await;
@@ -214,7 +205,7 @@ async fn all_discoverers_crash(scene: &Scene) {
     for id in ["ingester-0", "ingester-1", "ingester-2"] {
         scene.start(id).await;
     }
-    until("ingesters scrape their last assignment", SOON, async || {
+    until("ingesters scrape their last assignment", async || {
         let missed: Vec<usize> = (0..TARGETS)
             .filter(|number| scene.pages.scrapes(*number) < scrapes[*number] + 2)
             .collect();
@@ -222,7 +213,7 @@ async fn all_discoverers_crash(scene: &Scene) {
     })
     .await;
     let back = now();
-    until("the new samples can be queried", SOON, async || {
+    until("the new samples can be queried", async || {
         scene.is_fresh(back).await
     })
     .await;
@@ -230,25 +221,26 @@ async fn all_discoverers_crash(scene: &Scene) {
     for id in discoverers {
         scene.start(id).await;
     }
-    until("all targets are assigned again", SOON, async || {
+    until("all targets are assigned again", async || {
         scene.is_whole().await
     })
     .await;
     let led = now();
-    until("scrapes continue", SOON, async || {
-        scene.is_fresh(led + 2.0).await
-    })
-    .await;
+    until("scrapes continue", async || scene.is_fresh(led + 2.0).await).await;
     scene.assert_no_gaps(back, led).await;
 }
 
 async fn an_ingester_freezes(scene: &Scene) {
     scene.cluster.local(&["pause", "ingester-2"]).await.unwrap();
-    assert_eq!(scene.cluster.member("ingester-2").state, "paused");
+    assert_eq!(scene.cluster.member("ingester-2").unwrap().state, "paused");
     let api = scene.cluster.api();
-    let n_hedged = async || scene.counter("pleiades_querier_hedged_reads_total").await;
+    let n_hedged = async || {
+        api.metric("pleiades_querier_hedged_reads_total")
+            .await
+            .unwrap()
+    };
     let before = n_hedged().await;
-    until("a query goes on without the ingester", SOON, async || {
+    until("a query goes on without the ingester", async || {
         api.query("without_failed_scrapes", None).await?;
         equal(n_hedged().await == before, false)
     })
@@ -271,12 +263,64 @@ async fn an_ingester_freezes(scene: &Scene) {
         .await
         .unwrap();
     let resumed = now();
-    until("the ingester is active again", SOON, async || {
+    until("the ingester is active again", async || {
         scene.is_whole().await
     })
     .await;
-    until("scrapes continue", SOON, async || {
+    until("scrapes continue", async || {
         scene.is_fresh(resumed + 1.0).await
     })
     .await;
+}
+
+/// The streams of cluster states of several discoverers.
+struct LeaderWatch(Vec<(String, Streaming<v1::ClusterState>)>);
+
+impl LeaderWatch {
+    /// Watches all discoverers except `excluded`.
+    async fn start(cluster: &Cluster, excluded: &str) -> Self {
+        let mut states = Vec::new();
+        for member in cluster.members_of("discoverer").unwrap() {
+            if member.id == excluded {
+                continue;
+            }
+            let channels = cluster.tls("querier").components([]).unwrap().channels;
+            let mut client = Discoverers::new([], channels)
+                .client(&member.grpc.to_string())
+                .unwrap();
+            let request = v1::WatchRequest::default();
+            let mut stream = client.watch(request).await.unwrap().into_inner();
+            // The first message is the current state.
+            stream.message().await.unwrap();
+            states.push((member.id, stream));
+        }
+        Self(states)
+    }
+
+    /// Waits until one of the discoverers reports itself as the leader, and returns its ID.
+    async fn elected(self) -> String {
+        let mut claims = JoinSet::new();
+        for (id, mut states) in self.0 {
+            claims.spawn(async move {
+                loop {
+                    let state = states
+                        .message()
+                        .await
+                        .expect("a running discoverer sends its state");
+                    if state
+                        .expect("the stream of a running discoverer does not end")
+                        .leader
+                        == id
+                    {
+                        return id;
+                    }
+                }
+            });
+        }
+        let first = claims
+            .join_next()
+            .await
+            .expect("at least one discoverer is running");
+        first.expect("no watching task panics")
+    }
 }

@@ -1,11 +1,10 @@
 //! `pleiades compare` and the shadow mode, beside Debian's Prometheus.
-use std::{fs, time::Duration};
+use std::fs;
 
+use harness::{Api, equal, until};
 use serde_json::{Value, json};
 
-use crate::support::{
-    Api, Pages, equal, free_address, printed, prometheus, start_all, turn, until,
-};
+use crate::support::{Pages, printed, prometheus, start_all, turn};
 
 const RULES: &str = "groups: [{name: g, rules: [{record: 'job:level', expr: sum by (job) (level)}, {alert: High, expr: 'level{job=\"same\"} > 2'}]}]";
 
@@ -15,11 +14,7 @@ async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_ca
         return;
     }
     let _turn = turn().await;
-    let (dir, pages, address) = (
-        tempfile::tempdir().unwrap(),
-        Pages::start().await,
-        free_address(),
-    );
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let write = |name: &str, text: &str| {
         fs::write(dir.path().join(name), text).unwrap();
         dir.path().join(name)
@@ -48,10 +43,7 @@ async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_ca
     let variable = json!({"name": "job", "type": "query", "query": "label_values(up, job)"});
     write("dashboard.json", &json!({"title": "d", "templating": {"list": [variable]}, "panels": [{"title": "p", "targets": queries}]}).to_string());
 
-    let (_peer, peer) = (
-        prometheus(&dir.path().join("peer"), &config, &address),
-        Api::new(&address),
-    );
+    let (_peer, peer) = prometheus(&dir.path().join("peer"), &config).await;
     let alerting = format!("{config}alerting: {{alertmanagers: [{{{targets}}}]}}");
     let (_shadow, shadow) = start_all(
         &write("shadow.yml", &alerting),
@@ -66,16 +58,12 @@ async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_ca
     )
     .await;
     for api in [&peer, &shadow, &other] {
-        until(
-            "all have run for a while",
-            Duration::from_secs(90),
-            async || {
-                equal(
-                    api.value("min(count_over_time(job:level[5m]))").await? > 10.0,
-                    true,
-                )
-            },
-        )
+        until("all have run for a while", async || {
+            equal(
+                api.value("min(count_over_time(job:level[5m]))").await? > 10.0,
+                true,
+            )
+        })
         .await;
     }
     let compare = async |api: &Api| {

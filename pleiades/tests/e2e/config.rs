@@ -1,30 +1,21 @@
 //! Invalid configurations: a start fails, and a reload keeps the previous configuration.
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path};
 
+use harness::{ServerCommand, command, equal, free_address, until};
 use http::Method;
-use rustix::process::Signal;
 
-use crate::support::{Api, Pages, Process, equal, free_address, pleiades, turn, until};
+use crate::support::{BINARY, Pages, output, pleiades, start_all, turn};
 
-const SOON: Duration = Duration::from_secs(20);
 const TYPO: &str = "global:\n  scrape_interval: 1s\nscrape_confgs: []\n";
 const TYPO_ERROR: &str =
     "yaml: unmarshal errors:\n  line 3: field scrape_confgs not found in type config.plain";
 
-/// Returns the arguments of `pleiades all` with its data in `dir`.
-fn all(dir: &Path, config: &Path, address: &str) -> Vec<String> {
-    vec![
-        "all".to_owned(),
-        format!("--config.file={}", config.display()),
-        format!("--storage.tsdb.path={}", dir.join("data").display()),
-        format!("--web.listen-address={address}"),
-        "--web.enable-lifecycle".to_owned(),
-        "--log.level=error".to_owned(),
-    ]
-}
-
-fn borrowed(args: &[String]) -> Vec<&str> {
-    args.iter().map(String::as_str).collect()
+/// Runs `pleiades all`, which must refuse `config`, and returns its error.
+async fn refusal(config: &Path) -> String {
+    let server = ServerCommand::pleiades(command(BINARY), config, &config.with_file_name("data"));
+    let output = output(server.into_command(), &["--log.level=error"]).await;
+    assert_eq!(output.status.code(), Some(1));
+    String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -32,21 +23,16 @@ async fn the_first_start_fails_with_an_invalid_configuration() {
     let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("prometheus.yml");
-    let start = async || {
-        let args = all(dir.path(), &path, &free_address());
-        let output = pleiades(&borrowed(&args)).await;
-        assert_eq!(output.status.code(), Some(1));
-        String::from_utf8_lossy(&output.stderr).into_owned()
-    };
+
     let shown = path.display();
-    let message = start().await;
+    let message = refusal(&path).await;
     let missing = format!(
         "pleiades: Error loading config (--config.file={shown}): open {shown}: No such file"
     );
     assert!(message.starts_with(&missing), "{message}");
 
     fs::write(&path, TYPO).unwrap();
-    let message = start().await;
+    let message = refusal(&path).await;
     let expected = format!(
         "pleiades: Error loading config (--config.file={shown}): parsing YAML file {shown}: {TYPO_ERROR}\n"
     );
@@ -60,15 +46,13 @@ async fn a_reload_keeps_the_last_valid_configuration_and_a_restart_fails() {
     let path = dir.path().join("prometheus.yml");
     let pages = Pages::start().await;
     fs::write(&path, pages.config(2, "1s")).unwrap();
-    let address = free_address();
-    let args = all(dir.path(), &path, &address);
-    let api = Api::new(&address);
+    let (server, api) =
+        start_all(&path, &dir.path().join("data"), &["--web.enable-lifecycle"]).await;
     let scraped = async || equal(api.value("count(up{job=\"pages\"} == 1)").await?, 2.0);
-    let server = Process::start(&borrowed(&args));
-    until("the targets are scraped", SOON, scraped).await;
+    until("the targets are scraped", scraped).await;
 
     fs::write(&path, TYPO).unwrap();
-    let (status, why) = until("the API answers", SOON, async || {
+    let (status, why) = until("the API answers", async || {
         api.send(Method::POST, "/-/reload").await
     })
     .await;
@@ -79,16 +63,13 @@ async fn a_reload_keeps_the_last_valid_configuration_and_a_restart_fails() {
     );
     assert_eq!(why.trim_end(), expected);
     let n_scrapes = pages.scrapes(0);
-    until("the targets are still scraped", SOON, async || {
+    until("the targets are still scraped", async || {
         equal(pages.scrapes(0) > n_scrapes, true)
     })
     .await;
-    server.signal(Signal::TERM);
-    assert!(server.ended(SOON).await);
+    server.stop().await.unwrap();
 
-    let restart = pleiades(&borrowed(&args)).await;
-    assert_eq!(restart.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&restart.stderr).contains(TYPO_ERROR));
+    assert!(refusal(&path).await.contains(TYPO_ERROR));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -104,8 +85,7 @@ async fn a_local_cluster_reports_the_member_that_fails() {
         format!("--data-dir={}", dir.path().join("data").display()),
         format!("--web.listen-address={}", free_address()),
     ];
-    let output = tokio::time::timeout(Duration::from_secs(60), pleiades(&borrowed(&args))).await;
-    let output = output.expect("`local up` exits");
+    let output = pleiades(&args.each_ref().map(String::as_str)).await;
     assert_eq!(output.status.code(), Some(1));
     let message = String::from_utf8_lossy(&output.stderr).into_owned();
     for part in ["pleiades: discoverer-", "ended unexpectedly", TYPO_ERROR] {
@@ -126,11 +106,7 @@ async fn unsupported_service_discovery_is_an_error_unless_it_is_skipped() {
     let line = config.lines().count();
     let expected =
         format!("line {line}: linode_sd_configs of scrape job \"pages\" is not supported");
-    let address = free_address();
-    let mut args = all(dir.path(), &path, &address);
-    let output = pleiades(&borrowed(&args)).await;
-    assert_eq!(output.status.code(), Some(1));
-    let message = String::from_utf8_lossy(&output.stderr).into_owned();
+    let message = refusal(&path).await;
     assert!(message.contains(&expected), "{message}");
     assert!(
         message.contains("--config.skip-unsupported-sd"),
@@ -154,15 +130,17 @@ async fn unsupported_service_discovery_is_an_error_unless_it_is_skipped() {
         "{warning}"
     );
 
-    args.push("--config.skip-unsupported-sd".to_owned());
-    let server = Process::start(&borrowed(&args));
-    let api = Api::new(&address);
-    until("the static target is scraped", SOON, async || {
+    let (server, api) = start_all(
+        &path,
+        &dir.path().join("data"),
+        &["--config.skip-unsupported-sd"],
+    )
+    .await;
+    until("the static target is scraped", async || {
         equal(api.value("count(up{job=\"pages\"} == 1)").await?, 1.0)
     })
     .await;
-    server.signal(Signal::TERM);
-    assert!(server.ended(SOON).await);
+    server.stop().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -175,11 +153,7 @@ async fn rules_can_use_experimental_functions_if_enabled() {
     let rule = "{record: 'level:sorted', expr: 'limitk(2, level{of=\"number\"})'}";
     let rules = format!("groups: [{{name: a, interval: 1s, rules: [{rule}]}}]");
     fs::write(dir.path().join("a.rules"), rules).unwrap();
-    let address = free_address();
-    let mut args = all(dir.path(), &path, &address);
-    let output = pleiades(&borrowed(&args)).await;
-    assert_eq!(output.status.code(), Some(1));
-    let message = String::from_utf8_lossy(&output.stderr).into_owned();
+    let message = refusal(&path).await;
     let expected = "limitk() is experimental and must be enabled with --enable-feature=promql-experimental-functions";
     assert!(message.contains(expected), "{message}");
 
@@ -192,13 +166,10 @@ async fn rules_can_use_experimental_functions_if_enabled() {
     assert_eq!(checked(&[]).await, Some(1));
     assert_eq!(checked(&[flag]).await, Some(0));
 
-    args.push(flag.to_owned());
-    let server = Process::start(&borrowed(&args));
-    let api = Api::new(&address);
-    until("the rule records", SOON, async || {
+    let (server, api) = start_all(&path, &dir.path().join("data"), &[flag]).await;
+    until("the rule records", async || {
         equal(api.value("count(level:sorted)").await?, 2.0)
     })
     .await;
-    server.signal(Signal::TERM);
-    assert!(server.ended(SOON).await);
+    server.stop().await.unwrap();
 }

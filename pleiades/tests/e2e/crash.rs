@@ -1,10 +1,11 @@
 //! All processes of a cluster are killed at once.
-use std::time::Duration;
+use std::fs;
 
-use crate::support::{Cluster, Pages, Series, equal, has_ended, now, turn, until};
+use harness::{Series, equal, until};
+
+use crate::support::{Pages, now, start_cluster, turn};
 
 const TARGETS: usize = 20;
-const SOON: Duration = Duration::from_secs(20);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn synced_samples_survive_when_all_processes_are_killed() {
@@ -12,11 +13,12 @@ async fn synced_samples_survive_when_all_processes_are_killed() {
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = pages.config(TARGETS, "1s");
-    let cluster = Cluster::with_config(dir.path(), &config).await;
-    let expr = "{job=\"pages\",__name__=~\"up|pages_total|level\"}[1m]";
+    fs::write(dir.path().join("prometheus.yml"), config).unwrap();
+    let cluster = start_cluster(dir.path(), &[]).await;
+    let expr = "{job=\"pages\",__name__=~\"up|pages_total|level\"}[1h]";
     let started = now();
     let fresh = format!("count(timestamp(pages_total) >= {})", started + 6.0);
-    until("samples are stored", SOON, async || {
+    until("samples are stored", async || {
         equal(cluster.api().value(&fresh).await?, TARGETS as f64)
     })
     .await;
@@ -37,23 +39,17 @@ async fn synced_samples_survive_when_all_processes_are_killed() {
         before.iter().all(|series| series.samples.len() >= 2),
         "{before:?}"
     );
-    let pids = cluster.pids();
-    cluster.kill();
-    until("every process has ended", SOON, async || {
-        equal(pids.iter().filter(|pid| !has_ended(**pid)).count(), 0)
-    })
-    .await;
-    drop(cluster);
+    cluster.kill().await.unwrap();
 
-    let cluster = Cluster::up(dir.path(), &[]).await;
-    let after = until("query results are complete", SOON, async || {
+    let cluster = start_cluster(dir.path(), &[]).await;
+    let after = until("query results are complete", async || {
         cluster.api().query(expr, Some(killed)).await
     })
     .await;
     assert_eq!(synced(after), before);
     let up = now();
     let fresh = format!("count(timestamp(pages_total) >= {up})");
-    until("every target is scraped again", SOON, async || {
+    until("every target is scraped again", async || {
         equal(cluster.api().value(&fresh).await?, TARGETS as f64)
     })
     .await;

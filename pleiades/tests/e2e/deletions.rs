@@ -1,12 +1,10 @@
 //! Deleted samples do not come back with an ingester that was down.
-use std::time::Duration;
-
+use harness::{TIMEOUT, equal, until};
 use http::Method;
 
-use crate::support::{Api, Cluster, Pages, equal, now, turn, until};
+use crate::support::{Pages, now, start_cluster, turn};
 
 const TARGETS: usize = 5;
-const SOON: Duration = Duration::from_secs(40);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_ingester_that_was_down_during_a_deletion_brings_no_samples_back() {
@@ -20,14 +18,14 @@ async fn an_ingester_that_was_down_during_a_deletion_brings_no_samples_back() {
         "--replication-factor=2",
         "--querier-arg=--web.enable-admin-api",
     ];
-    let cluster = Cluster::up(dir.path(), &flags).await;
+    let cluster = start_cluster(dir.path(), &flags).await;
     let api = cluster.api();
     let fresh = async |time: f64| {
         let expr = format!("count(timestamp(up{{job=\"pages\"}}) >= {time})");
         equal(api.value(&expr).await?, TARGETS as f64)
     };
     let started = now();
-    until("each sample has two copies", SOON, async || {
+    until("each sample has two copies", async || {
         fresh(started + 3.0).await?;
         cluster.is_repaired().await
     })
@@ -35,7 +33,7 @@ async fn an_ingester_that_was_down_during_a_deletion_brings_no_samples_back() {
 
     cluster.local(&["kill", "ingester-1"]).await.unwrap();
     let killed = now();
-    until("the other ingester scrapes on", SOON, async || {
+    until("the other ingester scrapes on", async || {
         fresh(killed + 2.0).await
     })
     .await;
@@ -52,16 +50,10 @@ async fn an_ingester_that_was_down_during_a_deletion_brings_no_samples_back() {
     let others = samples("scrape_duration_seconds").await.unwrap();
     assert_eq!(others.len(), TARGETS);
 
-    cluster.local(&["start", "ingester-1"]).await.unwrap();
-    let restarted = Api::new(&cluster.member("ingester-1").http);
-    until("the restarted ingester is ready", SOON, async || {
-        let (status, _) = restarted.send(Method::GET, "/-/ready").await?;
-        equal(status, 200)
-    })
-    .await;
+    cluster.start_member("ingester-1", TIMEOUT).await.unwrap();
     assert_eq!(samples("up").await.unwrap(), []);
     let ready = now();
-    until("both scrape again", SOON, async || {
+    until("both scrape again", async || {
         fresh(ready + 2.0).await?;
         cluster.is_repaired().await
     })

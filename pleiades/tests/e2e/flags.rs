@@ -1,13 +1,10 @@
 //! Prometheus' flags have their effect in `pleiades all`.
-use std::{fs, time::Duration};
+use std::fs;
 
+use harness::{Api, TIMEOUT, equal, free_address, until};
 use http::{Method, header};
-use rustix::process::Signal;
-use tokio::time::sleep;
 
-use crate::support::{Api, Pages, equal, free_address, now, pleiades, start_all, turn, until};
-
-const SOON: Duration = Duration::from_secs(20);
+use crate::support::{Pages, now, pleiades, start_all, turn};
 
 /// Returns the origin that the API at `url` allows in its answer to a page of `origin`.
 async fn allowed_origin(url: &str, origin: &'static str) -> Option<String> {
@@ -15,7 +12,7 @@ async fn allowed_origin(url: &str, origin: &'static str) -> Option<String> {
         config::HttpClient::default(),
         &runtime::Components::system(),
     );
-    let mut request = fetch::Request::new(format!("{url}/api/v1/labels"), SOON);
+    let mut request = fetch::Request::new(format!("{url}/api/v1/labels"), TIMEOUT);
     request
         .headers
         .insert(header::ORIGIN, origin.parse().unwrap());
@@ -59,16 +56,13 @@ async fn a_command_line_of_prometheus_has_its_effects() {
     let (_server, api) = start_all(&path, &dir.path().join("data"), &flags).await;
     let n_targets = async |n| {
         equal(
-            Api::new(&second)
+            Api::new(second)
                 .value("count(scrape_timeout_seconds)")
                 .await?,
             n,
         )
     };
-    until("the extra series are there", SOON, async || {
-        n_targets(1.0).await
-    })
-    .await;
+    until("the extra series are there", async || n_targets(1.0).await).await;
 
     let own = "https://a.example.com";
     assert_eq!(allowed_origin(api.url(), own).await.as_deref(), Some(own));
@@ -78,14 +72,18 @@ async fn a_command_line_of_prometheus_has_its_effects() {
     );
 
     fs::write(&path, config(2)).unwrap();
-    until("the alert is sent again", SOON, async || {
+    until("the alert is sent again", async || {
         equal(pages.alerts().len() > 2, true)
     })
     .await;
-    sleep(Duration::from_secs(3)).await;
-    assert_eq!(n_targets(1.0).await, Ok(()));
+    let n_scrapes = pages.scrapes(0);
+    until("the reload interval has passed three times", async || {
+        equal(pages.scrapes(0) > n_scrapes + 3, true)
+    })
+    .await;
+    n_targets(1.0).await.unwrap();
     assert_eq!(api.send(Method::POST, "/-/reload").await.unwrap().0, 200);
-    until("the reload applies", SOON, async || n_targets(2.0).await).await;
+    until("the reload applies", async || n_targets(2.0).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -101,11 +99,10 @@ async fn an_import_into_a_new_directory_is_served_and_a_size_alone_lifts_the_ret
     assert!(import.status.success(), "{import:?}");
     for _ in 0..2 {
         let (server, api) = start_all(&config, &data, &["--storage.tsdb.retention.size=1GB"]).await;
-        until("the sample is served", SOON, async || {
+        until("the sample is served", async || {
             equal(api.value(&format!("old @ {at}")).await?, 7.0)
         })
         .await;
-        server.signal(Signal::TERM);
-        assert!(server.ended(SOON).await);
+        server.stop().await.unwrap();
     }
 }

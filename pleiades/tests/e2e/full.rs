@@ -3,26 +3,24 @@ use std::{
     fs::{self, File},
     io::Write as _,
     path::Path,
-    time::Duration,
 };
 
+use anyhow::ensure;
+use harness::{ServerCommand, TIMEOUT, Wait, command, equal, until};
 use http::Method;
 use rustix::process::Signal;
 use tokio::process::Command;
 
-use crate::support::{Api, BINARY, Pages, Process, clean, equal, free_address, now, turn, until};
+use crate::support::{BINARY, Pages, now, turn};
 
-const SOON: Duration = Duration::from_secs(30);
 const N_TARGETS: usize = 10;
 /// The number of failed appends to wait for. They take some seconds, in which syncs and maintenance fail too.
 const N_FAILURES: u64 = 60;
-/// RocksDB preallocates its log, so that writes fail only after some time.
-const SOON_FULL: Duration = Duration::from_secs(90);
 const MOUNT: &str = "mount -t tmpfs -o size=96m tmpfs \"$1\"";
 
 /// Returns a command that runs `script` in a new mount namespace, with `folder` as `$1`.
 fn with_small_disk(folder: &Path, script: &str) -> Command {
-    let mut unshare = clean(Command::new("unshare"));
+    let mut unshare = command("unshare");
     unshare.args(["-rm", "sh", "-c", script, "sh"]).arg(folder);
     unshare
 }
@@ -46,48 +44,37 @@ async fn a_server_with_a_full_disk_answers_queries_and_recovers_when_space_is_fr
     fs::create_dir(&disk).unwrap();
     let pages = Pages::start().await;
     fs::write(&config, pages.config_with_many_series(N_TARGETS, "500ms")).unwrap();
-    let address = free_address();
-    let shell = with_small_disk(&disk, &format!("{MOUNT} && shift && exec \"$@\""));
-    let args = [
-        BINARY,
-        "all",
-        &format!("--config.file={}", config.display()),
-        &format!("--storage.tsdb.path={}", disk.join("data").display()),
-        &format!("--web.listen-address={address}"),
-        "--log.level=warn",
-    ];
-    let process = Process::within(shell, &args);
-    let api = Api::new(&address);
+    let mut shell = with_small_disk(&disk, &format!("{MOUNT} && shift && exec \"$@\""));
+    shell.arg(BINARY);
+    let server = ServerCommand::pleiades(shell, &config, &disk.join("data"));
+    let (process, api) = server.start().await.unwrap();
     let are_up = async |n: usize| equal(api.value("sum(up{job=\"pages\"})").await?, n as f64);
-    until("all targets are up", SOON, async || are_up(N_TARGETS).await).await;
+    until("all targets are up", async || are_up(N_TARGETS).await).await;
 
     let disk_of_process = format!("/proc/{}/root{}", process.pid(), disk.display());
     let filler = Path::new(&disk_of_process).join("filler");
     let before = now();
     fill(&filler);
-    until("appends fail", SOON_FULL, async || {
-        let (_, metrics) = api.send(Method::GET, "/metrics").await?;
-        let mut lines = metrics.lines();
-        let found = lines.find_map(|l| l.strip_prefix("pleiades_ingester_append_failures_total "));
-        match found.and_then(|n| n.parse::<u64>().ok()) {
-            Some(n) if n >= N_FAILURES => Ok(()),
-            n => Err(format!("{n:?}")),
-        }
-    })
-    .await;
+    // RocksDB preallocates its log, so that writes fail only after some time.
+    let have_failed = async || {
+        let n = api
+            .metric("pleiades_ingester_append_failures_total")
+            .await?;
+        ensure!(n >= N_FAILURES, "only {n} have failed");
+        Ok(())
+    };
+    let wait = Wait::at_most(3 * TIMEOUT);
+    wait.until("appends fail", have_failed).await.unwrap();
     assert_eq!(api.send(Method::GET, "/-/healthy").await.unwrap().0, 200);
     let stored = api.query("sum(up{job=\"pages\"})", Some(before)).await;
     assert_eq!(stored.unwrap()[0].samples[0].1, N_TARGETS.to_string());
 
     fs::remove_file(&filler).unwrap();
     let freed = now();
-    until("rows are stored again", SOON, async || {
+    until("rows are stored again", async || {
         let newest = api.value("min(timestamp(up{job=\"pages\"}))").await?;
-        if newest > freed {
-            Ok(())
-        } else {
-            Err(format!("{newest} is before {freed}"))
-        }
+        ensure!(newest > freed, "{newest} is before {freed}");
+        Ok(())
     })
     .await;
     // The discoverer can write again, too.
@@ -97,10 +84,9 @@ async fn a_server_with_a_full_disk_answers_queries_and_recovers_when_space_is_fr
     )
     .unwrap();
     process.signal(Signal::HUP);
-    until("a new configuration is active", SOON, async || {
+    until("a new configuration is active", async || {
         are_up(N_TARGETS + 1).await
     })
     .await;
-    process.signal(Signal::TERM);
-    assert!(process.ended(SOON).await);
+    process.stop().await.unwrap();
 }

@@ -1,14 +1,14 @@
 //! The requests of Grafana's Prometheus data source, with the parts of the answers that it relies on.
 //!
 //! Source: `pkg/promlib` and `packages/grafana-prometheus` in Grafana.
-use std::{fs, time::Duration};
+use std::fs;
 
+use bytes::Bytes;
+use harness::{Api, equal, until};
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::support::{Api, Pages, equal, now, start_all, turn, until};
-
-const SOON: Duration = Duration::from_secs(20);
+use crate::support::{Pages, now, start_all, turn};
 
 /// Sends a request with its parameters where Grafana puts them, and returns the answer.
 async fn call(api: &Api, method: &Method, path: &str, parameters: &[(&str, &str)]) -> (u16, Value) {
@@ -16,12 +16,16 @@ async fn call(api: &Api, method: &Method, path: &str, parameters: &[(&str, &str)
     form.extend_pairs(parameters);
     let (path, form) = (format!("/api/v1/{path}"), form.finish());
     let sent = if *method == Method::POST {
-        api.send_form(Method::POST, &path, &form).await
+        let headers = [("content-type", "application/x-www-form-urlencoded")];
+        api.exchange(Method::POST, &path, &headers, form.into())
+            .await
     } else {
-        api.send(Method::GET, &format!("{path}?{form}")).await
+        api.exchange(Method::GET, &format!("{path}?{form}"), &[], Bytes::new())
+            .await
     };
     let (status, body) = sent.unwrap();
-    let json = serde_json::from_str(&body).unwrap_or_else(|_| panic!("{status} {path}: {body}"));
+    let json =
+        serde_json::from_slice(&body).unwrap_or_else(|_| panic!("{status} {path}: {body:?}"));
     (status, json)
 }
 
@@ -51,19 +55,15 @@ async fn every_request_of_grafana_is_answered() {
     let text = format!("{}rule_files: [pages.rules]\n", pages.config(3, "1s"));
     fs::write(&config, text).unwrap();
     let (_process, api) = start_all(&config, &dir.path().join("data"), &[]).await;
-    until("an alert fires", SOON, async || {
+    until("an alert fires", async || {
         let alerts = api.data("/api/v1/alerts").await?;
         equal(&alerts["alerts"][0]["state"], &json!("firing"))
     })
     .await;
-    until(
-        "all targets are scraped and all rules record",
-        SOON,
-        async || {
-            let n_series = api.value("count({__name__=~'level|job:level:sum|one'})");
-            equal(n_series.await?, 8.0)
-        },
-    )
+    until("all targets are scraped and all rules record", async || {
+        let n_series = api.value("count({__name__=~'level|job:level:sum|one'})");
+        equal(n_series.await?, 8.0)
+    })
     .await;
 
     let (start, end) = (format!("{:.3}", now() - 10.0), format!("{:.3}", now()));

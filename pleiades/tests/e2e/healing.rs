@@ -1,13 +1,13 @@
 //! A cluster loses its discoverers, gives up an ingester, is restored from copies of its disks, and meets a disk of another one.
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path};
 
-use crate::support::{Cluster, Pages, Process, equal, free_address, now, pleiades, turn, until};
+use harness::{Cluster, Process, command, equal, free_address, until};
 
-const SOON: Duration = Duration::from_secs(60);
+use crate::support::{BINARY, Pages, now, pleiades, start_cluster, turn};
 
 async fn scrapes(cluster: &Cluster, n_targets: usize) {
     let expr = format!("count(timestamp(up{{job=\"pages\"}}) >= {})", now());
-    until("all targets are scraped", SOON, async || {
+    until("all targets are scraped", async || {
         equal(cluster.api().value(&expr).await?, n_targets as f64)
     })
     .await;
@@ -15,7 +15,7 @@ async fn scrapes(cluster: &Cluster, n_targets: usize) {
 
 async fn up(dir: &Path, pages: &Pages, args: &[&str]) -> Cluster {
     fs::write(dir.join("prometheus.yml"), pages.config(4, "1s")).unwrap();
-    let cluster = Cluster::up(dir, args).await;
+    let cluster = start_cluster(dir, args).await;
     scrapes(&cluster, 4).await;
     cluster
 }
@@ -24,7 +24,7 @@ async fn up(dir: &Path, pages: &Pages, args: &[&str]) -> Cluster {
 async fn replicated(dir: &Path, pages: &Pages) -> Cluster {
     let sizes = ["--discoverers=1", "--ingesters=3", "--replication-factor=2"];
     let cluster = up(dir, pages, &sizes).await;
-    until("each sample has two copies", SOON, async || {
+    until("each sample has two copies", async || {
         cluster.is_repaired().await
     })
     .await;
@@ -43,7 +43,7 @@ async fn lost_discoverers_are_restored() {
     fs::write(dir.path().join("prometheus.yml"), pages.config(6, "1s")).unwrap();
     cluster.local(&["start", "discoverer-0"]).await.unwrap();
     scrapes(&cluster, 6).await;
-    let earlier = until("the earlier answer is complete", SOON, async || {
+    let earlier = until("the earlier answer is complete", async || {
         cluster.api().query("up{job=\"pages\"}", Some(before)).await
     });
     assert_eq!(earlier.await.len(), 4);
@@ -62,10 +62,11 @@ async fn a_dead_ingester_can_be_given_up() {
             .local(&give_up)
             .await
             .unwrap_err()
+            .to_string()
             .contains("has a lease")
     );
     cluster.local(&["stop", "ingester-2"]).await.unwrap();
-    until("the ingester is given up", SOON, async || {
+    until("the ingester is given up", async || {
         cluster.local(&give_up).await
     })
     .await;
@@ -98,11 +99,11 @@ async fn disks_continue_in_a_new_cluster_with_other_addresses_and_targets() {
     drop(old);
 
     let new = up(new_dir.path(), &new_pages, &sizes).await;
-    let earlier = until("the samples are back", SOON, async || {
+    let earlier = until("the samples are back", async || {
         new.api().query("up{job=\"pages\"}", Some(before)).await
     });
     assert_eq!(earlier.await.len(), 4);
-    until("only the new targets are scraped", SOON, async || {
+    until("only the new targets are scraped", async || {
         let are_scraped = new_pages.scrapes(0) > 0 && new.n_copies().await? == 4;
         equal(
             (
@@ -141,7 +142,7 @@ async fn a_disk_of_another_cluster_is_refused_unless_it_is_adopted() {
     let path = |file: Option<std::path::PathBuf>| file.unwrap().display().to_string();
     let flags = [
         format!("--data-dir={}", disk.display()),
-        format!("--discoverers={}", own.member("discoverer-0").grpc),
+        format!("--discoverers={}", own.member("discoverer-0").unwrap().grpc),
         format!("--web.listen-address={}", free_address()),
         format!("--grpc.listen-address={}", free_address()),
         format!("--cluster.tls-cert-file={}", path(tls.tls_cert_file)),
@@ -158,8 +159,9 @@ async fn a_disk_of_another_cluster_is_refused_unless_it_is_adopted() {
     );
 
     args.push("--cluster.adopt-disk");
-    let _guest = Process::start(&args);
-    until("its samples are in the answers", SOON, async || {
+    let log = own_dir.path().join("guest.log");
+    let _guest = Process::start(command(BINARY).args(args), &log).unwrap();
+    until("its samples are in the answers", async || {
         equal(
             own.api()
                 .query("up{job=\"pages\"}", Some(before))

@@ -1,16 +1,14 @@
 //! History moves in from blocks that Debian's Prometheus has written, and from text.
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path};
 
+use harness::{Api, Process, TIMEOUT, equal, until};
 use http::Method;
 use serde_json::{Value, json};
 use tokio::process::Command;
 
 use crate::support::{
-    Api, Cluster, Pages, Process, assert_prints, equal, free_address, now, printed, prometheus,
-    start_all, turn, until,
+    Pages, assert_prints, now, printed, prometheus, start_all, start_cluster, turn,
 };
-
-const SOON: Duration = Duration::from_secs(90);
 
 /// Returns a file in which 20 instances have `metric` at `times`.
 fn text(metric: &str, times: impl Iterator<Item = i64> + Clone) -> String {
@@ -68,30 +66,23 @@ async fn imported_history_outlasts_a_kill_a_lost_disk_and_scaling_in() {
         return;
     }
     let _turn = turn().await;
-    let (dir, end, address) = (
-        tempfile::tempdir().unwrap(),
-        now() as i64 - 4 * 3600,
-        free_address(),
-    );
+    let (dir, end) = (tempfile::tempdir().unwrap(), now() as i64 - 4 * 3600);
     let (source, file) = (dir.path().join("peer/data"), dir.path().join("offline.txt"));
     write_blocks(&text("old", (end - 180_000..end).step_by(600)), &source).await;
     write_blocks(&text("old", (end - 6000..end).step_by(300)), &source).await;
-    let (_peer, peer) = (
-        prometheus(&dir.path().join("peer"), "", &address),
-        Api::new(&address),
-    );
+    let (_peer, peer) = prometheus(&dir.path().join("peer"), "").await;
     let delete = format!(
         "/api/v1/admin/tsdb/delete_series?match[]=old&start={}&end={}",
         end - 90_000,
         end - 80_000
     );
-    until("Prometheus writes tombstones", SOON, async || {
+    until("Prometheus writes tombstones", async || {
         equal(peer.send(Method::POST, &delete).await?.0, 204)
     })
     .await;
 
     fs::write(dir.path().join("prometheus.yml"), "").unwrap();
-    let cluster = Cluster::up(
+    let cluster = start_cluster(
         dir.path(),
         &["--discoverers=1", "--querier-arg=--web.enable-admin-api"],
     )
@@ -106,7 +97,7 @@ async fn imported_history_outlasts_a_kill_a_lost_disk_and_scaling_in() {
             let [wanted, got] =
                 [&peer, &api].map(|api| async move || api.query(query, Some(end as f64)).await);
             // An answer may have a warning for a moment, but is never wrong without one.
-            let (wanted, got) = (wanted().await.unwrap(), until(when, SOON, got).await);
+            let (wanted, got) = (wanted().await.unwrap(), until(when, got).await);
             assert!(!wanted.is_empty() && got == wanted, "{query} {when}");
         }
     };
@@ -118,10 +109,7 @@ async fn imported_history_outlasts_a_kill_a_lost_disk_and_scaling_in() {
         );
         assert_same("after the import").await;
     }
-    until("all copies exist", SOON, async || {
-        cluster.is_repaired().await
-    })
-    .await;
+    until("all copies exist", async || cluster.is_repaired().await).await;
     for id in ["ingester-0", "ingester-1", "ingester-2"] {
         cluster.local(&["kill", id]).await.unwrap();
         assert_same(&format!("without {id}")).await;
@@ -141,17 +129,11 @@ async fn imported_history_outlasts_a_kill_a_lost_disk_and_scaling_in() {
                 assert_prints(offline, 0, "NUM SAMPLES");
             }
         }
-        cluster.local(&["start", id]).await.unwrap();
-        until("all copies exist", SOON, async || {
-            cluster.is_repaired().await
-        })
-        .await;
+        cluster.start_member(id, TIMEOUT).await.unwrap();
+        until("all copies exist", async || cluster.is_repaired().await).await;
     }
     cluster.local(&["scale", "--ingesters=2"]).await.unwrap();
-    until("all copies exist", SOON, async || {
-        cluster.is_repaired().await
-    })
-    .await;
+    until("all copies exist", async || cluster.is_repaired().await).await;
     cluster.local(&["kill", "ingester-1"]).await.unwrap();
     assert_same("on the new disk alone").await;
     let offline = api
@@ -167,18 +149,11 @@ async fn series_continue_across_the_cut_without_a_gap_or_a_double() {
         return;
     }
     let _turn = turn().await;
-    let (dir, pages, address) = (
-        tempfile::tempdir().unwrap(),
-        Pages::start().await,
-        free_address(),
-    );
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let config = pages.config(3, "1s");
-    let (_peer, peer) = (
-        prometheus(&dir.path().join("peer"), &config, &address),
-        Api::new(&address),
-    );
+    let (_peer, peer) = prometheus(&dir.path().join("peer"), &config).await;
     let scraped = async |api: &Api| {
-        until("all targets are scraped", SOON, async || {
+        until("all targets are scraped", async || {
             equal(api.value("count(count_over_time(up[5m]) > 3)").await?, 3.0)
         })
         .await
@@ -297,12 +272,15 @@ async fn a_bucket_gives_one_replica_with_its_gaps_filled_and_names_damaged_block
     );
     assert_eq!(
         api.value("count(count_over_time(m{cluster='eu',job='',prometheus_replica=''}[1d]) == 50)")
-            .await,
-        Ok(10.0)
+            .await
+            .unwrap(),
+        10.0
     );
     assert_eq!(
-        api.value("sum(count_over_time({instance!=''}[1d]))").await,
-        Ok(500.0)
+        api.value("sum(count_over_time({instance!=''}[1d]))")
+            .await
+            .unwrap(),
+        500.0
     );
 }
 
@@ -335,7 +313,7 @@ async fn what_retention_drops_is_said() {
     let _turn = turn().await;
     let (dir, old) = (tempfile::tempdir().unwrap(), testdata::own("blocks"));
     let ((_own, api), file) = (server(dir.path(), "").await, dir.path().join("text"));
-    until("the ingester reports its retention", SOON, async || {
+    until("the ingester reports its retention", async || {
         equal(
             import(&api, &old, &["--dry-run"])
                 .await

@@ -1,14 +1,12 @@
 //! Samples leave by remote write, remote read and federation, and a real Prometheus has the same ones afterwards.
-use std::{fs, time::Duration};
+use std::fs;
 
+use harness::{Api, TIMEOUT, equal, free_address, until, write_request};
 use http::Method;
+use model::Labels;
+use serde_json::Value;
 
-use crate::support::{
-    Api, Cluster, Pages, equal, free_address, now, prometheus, start_all, turn, until,
-    write_request,
-};
-
-const SOON: Duration = Duration::from_secs(90);
+use crate::support::{Pages, now, prometheus, prometheus_on, start_all, start_cluster, turn};
 
 fn config(pages: &Pages) -> String {
     format!(
@@ -21,16 +19,12 @@ fn config(pages: &Pages) -> String {
 /// Returns a time before which all targets have a few samples, and no more will come.
 async fn settled(api: &Api) -> f64 {
     let query = "min(timestamp(up)) and on () count(count_over_time(up[1m]) > 4) == 7";
-    until("all targets are scraped", SOON, async || {
-        api.value(query).await
-    })
-    .await
-        - 2.0
+    until("all targets are scraped", async || api.value(query).await).await - 2.0
 }
 
 async fn assert_same(wanted: &Api, got: &Api, time: f64, queries: &[&str]) {
     for query in queries {
-        until(query, SOON, async || {
+        until(query, async || {
             let wanted = wanted.query(query, Some(time)).await?;
             equal(
                 (false, got.query(query, Some(time)).await?),
@@ -74,7 +68,7 @@ async fn receivers_get_every_sample_after_their_outage_and_the_loss_of_a_sender(
     .unwrap();
     let config = pages.config_with_known_values(6, "5s") + &more;
     fs::write(file("prometheus.yml"), config).unwrap();
-    let cluster = Cluster::up(
+    let cluster = start_cluster(
         dir.path(),
         &[
             "--discoverers=1",
@@ -83,8 +77,8 @@ async fn receivers_get_every_sample_after_their_outage_and_the_loss_of_a_sender(
         ],
     )
     .await;
-    let (api, first) = (cluster.api(), Api::new(&address));
-    let now = until("only one receiver is behind", SOON, async || {
+    let (api, first) = (cluster.api(), Api::new(address));
+    let now = until("only one receiver is behind", async || {
         cluster.is_repaired().await?;
         equal(
             api.data("/api/v1/status/remote_write")
@@ -100,27 +94,27 @@ async fn receivers_get_every_sample_after_their_outage_and_the_loss_of_a_sender(
     })
     .await;
     // The queues have passed the time of these samples.
-    let late = write_request(
-        &[("__name__", "late")],
-        &[900.0, 5.0].map(|age| (((now - age) * 1e3) as i64, age)),
-    );
-    until("they are stored", SOON, async || {
-        equal(api.write(late.clone()).await?.0, 204)
+    let late = write_request([(
+        Labels::from_pairs([("__name__", "late")]),
+        [900.0, 5.0].map(|age| (((now - age) * 1e3) as i64, age)),
+    )]);
+    until("they are stored", async || {
+        equal(api.write(late.clone()).await?, 204)
     })
     .await;
-    let _first = prometheus(&file("first"), "", &address);
-    until("it receives", SOON, async || first.value("count(up)").await).await;
+    let _first = prometheus_on(address, &file("first"), "").await;
+    until("it receives", async || first.value("count(up)").await).await;
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
     let time = api.value("floor(vector(time()))").await.unwrap() + 5.0;
     for receiver in [&first, &second] {
-        until("the other one sends", SOON, async || {
+        until("the other one sends", async || {
             receiver
                 .value(&format!("min(timestamp(up)) > {time}"))
                 .await
         })
         .await;
     }
-    cluster.local(&["start", "ingester-0"]).await.unwrap();
+    cluster.start_member("ingester-0", TIMEOUT).await.unwrap();
     for receiver in [&first, &second] {
         assert_same(
             &api,
@@ -144,12 +138,7 @@ async fn prometheus_and_pleiades_read_and_federate_from_each_other() {
         fs::write(&file, config).unwrap();
         start_all(&file, &dir.path().join(name), &[]).await
     };
-    let peer = |name: &str, config: &str, address: String| {
-        (
-            prometheus(&dir.path().join(name), config, &address),
-            Api::new(&address),
-        )
-    };
+    let peer = async |name: &str, config: &str| prometheus(&dir.path().join(name), config).await;
     let reads = |from: &Api| {
         format!(
             "remote_read: [{{url: '{}/api/v1/read', read_recent: true}}]\n",
@@ -163,18 +152,18 @@ async fn prometheus_and_pleiades_read_and_federate_from_each_other() {
             from.url().trim_start_matches("http://")
         )
     };
-    let (mut copy_process, copy) = peer("copy", "", free_address());
+    let (copy_process, copy) = peer("copy", "").await;
     let writes = format!(
         "remote_write: [{{url: '{}/api/v1/write', send_native_histograms: true, queue_config: {{batch_send_deadline: 1s}}}}]",
         copy.url()
     );
     let (_origin, origin) = start("origin", config(&pages) + &writes).await;
     let (their_reader, our_reader) = (
-        peer("a", &reads(&origin), free_address()),
+        peer("a", &reads(&origin)).await,
         start("b", reads(&copy)).await,
     );
     let (theirs, ours) = (
-        peer("c", &federates(&origin, ""), free_address()),
+        peer("c", &federates(&origin, "")).await,
         start("d", federates(&copy, "scrape_native_histograms: true, ")).await,
     );
     let (_third_process, third) = start("e", reads(&origin)).await;
@@ -193,7 +182,7 @@ async fn prometheus_and_pleiades_read_and_federate_from_each_other() {
         .await;
     }
     for other in [&theirs.1, &ours.1] {
-        let time = until("it has federated", SOON, async || {
+        let time = until("it has federated", async || {
             other.value("timestamp(native) and on () level").await
         })
         .await;
@@ -208,13 +197,13 @@ async fn prometheus_and_pleiades_read_and_federate_from_each_other() {
         "{page}"
     );
     copy_process.kill().await.unwrap();
-    let (status, answer) = our_reader.1.get("/api/v1/query?query=up").await.unwrap();
+    let body = our_reader.1.body("/api/v1/query?query=up").await.unwrap();
+    let answer: Value = serde_json::from_slice(&body).unwrap();
     assert!(
-        status == 200
-            && answer["warnings"][0]
-                .as_str()
-                .unwrap()
-                .starts_with("remote_read: "),
+        answer["warnings"][0]
+            .as_str()
+            .unwrap()
+            .starts_with("remote_read: "),
         "{answer}"
     );
 }
@@ -232,7 +221,8 @@ async fn a_process_that_is_ready_accepts_the_first_push() {
             &["--web.enable-remote-write-receiver"],
         )
         .await;
-        let request = write_request(&[("__name__", "a")], &[((now() * 1e3) as i64, 1.0)]);
-        assert_eq!(api.write(request).await.unwrap().0, 204);
+        let labels = Labels::from_pairs([("__name__", "a")]);
+        let request = write_request([(labels, [((now() * 1e3) as i64, 1.0)])]);
+        assert_eq!(api.write(request).await.unwrap(), 204);
     }
 }

@@ -4,11 +4,12 @@ mod sealing;
 
 use std::{collections::BTreeMap, fs, time::Duration};
 
-use rustix::process::Signal;
+use anyhow::bail;
+use fastrand::Rng;
+use harness::{Api, equal, until};
 
-use crate::support::{Api, Pages, equal, known_value, now, pleiades, start_all, turn, until};
+use crate::support::{Pages, known_value, now, pleiades, start_all, turn};
 
-const SOON: Duration = Duration::from_secs(30);
 const TARGETS: usize = 4;
 /// The number of kills, unless the environment variable `KILLS` sets it.
 const KILLS: u64 = 3;
@@ -22,7 +23,7 @@ fn n_kills() -> u64 {
 }
 
 /// Returns all stored samples. Asserts that each has the value that the target had at that time.
-async fn samples(api: &Api) -> Result<Samples, String> {
+async fn samples(api: &Api) -> anyhow::Result<Samples> {
     let mut samples = Samples::new();
     for series in api.query("known[1h]", Some(now() + 1.0)).await? {
         let number = |label: &str| series.labels[label].as_str().and_then(|n| n.parse().ok());
@@ -55,7 +56,6 @@ async fn a_process_killed_at_any_time_loses_no_sample_and_stores_no_wrong_one() 
         let (process, api) = start_all(&config, &data, &[]).await;
         let answered = until(
             "all samples are back, and new ones are stored",
-            SOON,
             async || {
                 let found = samples(&api).await?;
                 let lost = before
@@ -66,18 +66,17 @@ async fn a_process_killed_at_any_time_loses_no_sample_and_stores_no_wrong_one() 
                 if found.len() > before.len() + 100 {
                     Ok(found)
                 } else {
-                    Err(format!("{} samples", found.len()))
+                    bail!("{} samples", found.len())
                 }
             },
         )
         .await;
         // Each round waits differently, so that kills hit appends, syncs and flushes.
-        let wait = (now() * 1e6) as u64 % 1_700 + kill * 37 % 300;
+        let wait = Rng::with_seed(kill).u64(..2000);
         tokio::time::sleep(Duration::from_millis(wait)).await;
         before = samples(&api).await.unwrap();
         assert!(answered.keys().all(|sample| before.contains_key(sample)));
-        process.signal(Signal::KILL);
-        assert!(!process.ended(SOON).await);
+        process.kill().await.unwrap();
         let store = format!("--data-dir={}", data.join("ingester").display());
         let verified = pleiades(&["tsdb", "verify", &store]).await;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -89,7 +88,7 @@ async fn a_process_killed_at_any_time_loses_no_sample_and_stores_no_wrong_one() 
         );
     }
     let (_process, api) = start_all(&config, &data, &[]).await;
-    until("all samples are back", SOON, async || {
+    until("all samples are back", async || {
         let found = samples(&api).await?;
         equal(
             before

@@ -1,7 +1,8 @@
 //! Ingesters aggregate their series, and `pleiades query explain` shows it.
-use std::time::Duration;
+use anyhow::Context as _;
+use harness::{Api, Cluster, TIMEOUT, equal, until};
 
-use crate::support::{Api, Cluster, Pages, equal, pleiades, start_all, turn, until};
+use crate::support::{Pages, pleiades, start_all, start_cluster, turn};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
@@ -20,7 +21,7 @@ async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
         "--rulers=0",
         "--querier-arg=--query.max-small-series=4",
     ];
-    let cluster = Cluster::up(dir.path(), &members).await;
+    let cluster = start_cluster(dir.path(), &members).await;
     let (_process, of_one_process) = start_all(
         &file,
         &dir.path().join("all"),
@@ -46,7 +47,7 @@ async fn check_calls(cluster: &Cluster) {
         for _ in 0..2 {
             api.data(&path).await?;
         }
-        Ok::<_, String>(n_cached().await? - n_before)
+        anyhow::Ok(n_cached().await? - n_before)
     };
     let n_other_calls = async || {
         let mut n_calls = 0;
@@ -56,28 +57,28 @@ async fn check_calls(cluster: &Cluster) {
             ("ingester-1", "Read"),
         ] {
             let metric = format!("pleiades_ingester_calls_total{{method=\"{method}\"}}");
-            n_calls += cluster.metric(id, &metric).await.unwrap_or(0);
+            n_calls += cluster
+                .member(id)
+                .unwrap()
+                .api()
+                .metric(&metric)
+                .await
+                .unwrap_or(0);
         }
         n_calls
     };
-    until(
-        "a small query takes one round",
-        Duration::from_secs(20),
-        async || {
-            let n_before = n_other_calls().await;
-            let n_cached = refresh("up%7Binstance=~%22.*:1%22%7D").await?;
-            equal(
-                (n_before > 0, n_other_calls().await - n_before, n_cached),
-                (true, 0, 0),
-            )
-        },
-    )
+    until("a small query takes one round", async || {
+        let n_before = n_other_calls().await;
+        let n_cached = refresh("up%7Binstance=~%22.*:1%22%7D").await?;
+        equal(
+            (n_before > 0, n_other_calls().await - n_before, n_cached),
+            (true, 0, 0),
+        )
+    })
     .await;
-    until(
-        "a large query is cached",
-        Duration::from_secs(20),
-        async || equal(refresh("up").await? > 0, true),
-    )
+    until("a large query is cached", async || {
+        equal(refresh("up").await? > 0, true)
+    })
     .await;
 }
 
@@ -94,7 +95,7 @@ async fn check_strategies(api: &Api) {
             ["the strategy one-copy", "the sum may overflow"],
         ),
     ] {
-        until(expr, Duration::from_secs(40), async || {
+        until(expr, async || {
             equal(api.value(expr).await?, value)?;
             let output = pleiades(&["query", "explain", api.url(), expr]).await;
             let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
@@ -102,7 +103,7 @@ async fn check_strategies(api: &Api) {
                 .iter()
                 .all(|line| text.contains(line))
                 .then_some(())
-                .ok_or(text)
+                .context(text)
         })
         .await;
     }
@@ -116,7 +117,7 @@ async fn pushed_series_are_aggregated_by_one_replica_even_if_only_one_has_a_runn
     let config = pages.config_with_known_values(8, "2s") + "rule_files: [rules.yml]\n";
     std::fs::write(dir.path().join("rules.yml"), rules).unwrap();
     std::fs::write(dir.path().join("prometheus.yml"), config).unwrap();
-    let cluster = Cluster::up(dir.path(), &["--discoverers=1", "--ingesters=2"]).await;
+    let cluster = start_cluster(dir.path(), &["--discoverers=1", "--ingesters=2"]).await;
     let api = cluster.api();
     let is_pushed_down = async || {
         cluster.is_repaired().await?;
@@ -130,15 +131,10 @@ async fn pushed_series_are_aggregated_by_one_replica_even_if_only_one_has_a_runn
             ingesters.len() == 2 && ingesters.iter().all(|one| one["error"].is_null());
         (have_answered && text.contains("aggregated by one replica"))
             .then_some(())
-            .ok_or(text)
+            .context(text)
     };
-    until(
-        "both have running digests",
-        Duration::from_secs(60),
-        is_pushed_down,
-    )
-    .await;
+    until("both have running digests", is_pushed_down).await;
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
-    cluster.local(&["start", "ingester-0"]).await.unwrap();
-    until("one has none", Duration::from_secs(60), is_pushed_down).await;
+    cluster.start_member("ingester-0", TIMEOUT).await.unwrap();
+    until("one has none", is_pushed_down).await;
 }

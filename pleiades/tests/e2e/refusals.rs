@@ -1,9 +1,9 @@
 //! Data directories that a role cannot use: the error is one line with the directory, the reason and what to do.
-use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, time::Duration};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 
-use crate::support::{Api, Process, equal, free_address, pleiades, until, without_privileges};
+use harness::free_address;
 
-const SOON: Duration = Duration::from_secs(20);
+use crate::support::{pleiades, start_all, without_privileges};
 
 /// Runs `pleiades`, which must fail, and returns its error.
 async fn error(args: &[String]) -> String {
@@ -132,15 +132,9 @@ async fn a_read_only_directory_is_rejected() {
 async fn a_directory_in_use_or_of_another_role_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
-    let [(all, _), ..] = roles(dir.path(), &data);
-    let web = all.last().unwrap().split_once('=').unwrap().1.to_owned();
-    let args: Vec<&str> = all.iter().map(String::as_str).collect();
-    let _process = Process::start(&args);
-    let api = Api::new(&web);
-    until("the server is ready", SOON, async || {
-        equal(api.send(http::Method::GET, "/-/ready").await?.0, 200)
-    })
-    .await;
+    let config = dir.path().join("prometheus.yml");
+    fs::write(&config, "").unwrap();
+    let (process, _) = start_all(&config, &data, &[]).await;
     let why = "another process has it open: end that one, or name another directory";
     let [(second, _), ..] = roles(dir.path(), &data);
     let line = error(&second).await;
@@ -159,19 +153,12 @@ async fn a_directory_in_use_or_of_another_role_is_rejected() {
         let why = "it contains other files (discoverer, ingester): name an empty directory";
         assert!(line.ends_with(why), "{line}");
     }
-    drop(_process);
+    process.kill().await.unwrap();
     for (i, other) in [(1, "discoverer"), (2, "ingester")] {
-        until(
-            "the killed process has released its files",
-            SOON,
-            async || {
-                let (args, _) = roles(dir.path(), &data.join(other))[i].clone();
-                let line = error(&args).await;
-                let why = format!("it belongs to the role {other}: name another directory");
-                line.ends_with(&why).then_some(()).ok_or(line)
-            },
-        )
-        .await;
+        let (args, _) = roles(dir.path(), &data.join(other))[i].clone();
+        let line = error(&args).await;
+        let why = format!("it belongs to the role {other}: name another directory");
+        assert!(line.ends_with(&why), "{line}");
     }
 }
 

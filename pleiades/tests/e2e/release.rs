@@ -1,17 +1,13 @@
 //! What a release has stored has the same content in this build.
 //!
 //! `testdata/release/README.md` describes the fixtures.
-use std::{collections::BTreeMap, fs, time::Duration};
+use std::{collections::BTreeMap, fs};
 
-use rustix::process::Signal;
+use harness::{Cluster, equal, until};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::support::{
-    Api, Cluster, assert_samples, equal, pleiades_at, start_all, turn, unpack, until,
-};
-
-const SOON: Duration = Duration::from_secs(20);
+use crate::support::{assert_samples, pleiades_at, start_all, turn, unpack};
 
 /// The file `expected.json` of a cluster.
 #[derive(Deserialize)]
@@ -49,11 +45,11 @@ async fn a_cluster_of_a_release_continues_with_the_same_answers() {
         // Retention and the restoring of alerts depend on the time since the stop, so the cluster starts right after it.
         let command = pleiades_at(expected.stopped, dir.path()).await;
         let flags: Vec<_> = expected.flags.iter().map(String::as_str).collect();
-        let cluster = Cluster::within(command, dir.path(), &flags).await;
+        let cluster = Cluster::start(command, dir.path(), &flags).await.unwrap();
         for answer in &expected.answers {
-            let api = Api::new(&cluster.member(&answer.member).http);
-            until(&answer.path, SOON, async || {
-                let (_, found) = api.get(&answer.path).await?;
+            let api = cluster.member(&answer.member).unwrap().api();
+            until(&answer.path, async || {
+                let found = api.get(&answer.path).await?;
                 equal(&found["warnings"], &Value::Null)?;
                 equal(&found[&answer.key], &answer.value)
             })
@@ -64,7 +60,7 @@ async fn a_cluster_of_a_release_continues_with_the_same_answers() {
             "changes(ALERTS_FOR_STATE[1h]) and on () timestamp(ALERTS{{alertstate=\"pending\"}}) > {}",
             expected.stopped
         );
-        let n_changes = until("the alert is evaluated", SOON, async || {
+        let n_changes = until("the alert is evaluated", async || {
             api.value(&continues).await
         })
         .await;
@@ -92,9 +88,8 @@ async fn a_data_directory_of_an_earlier_release_has_the_same_content() {
     for line in answers.lines() {
         let (path, expected) = line.split_once(' ').unwrap();
         let expected: Value = serde_json::from_str(expected).unwrap();
-        let data = until("the query succeeds", SOON, async || api.data(path).await).await;
+        let data = until("the query succeeds", async || api.data(path).await).await;
         assert_eq!(data, expected, "{path}");
     }
-    process.signal(Signal::TERM);
-    assert!(process.ended(SOON).await);
+    process.stop().await.unwrap();
 }

@@ -1,15 +1,12 @@
 //! A real Prometheus sends its samples by remote write. Both servers then return the same results, even after a crash.
 //!
 //! The test is skipped if `prometheus` is not installed. The tests of the querier cover the receiver as well.
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path};
 
-use rustix::process::Signal;
+use anyhow::Context as _;
+use harness::{Api, Process, equal, until};
 
-use crate::support::{
-    Api, Pages, Process, equal, free_address, prometheus, start_all, turn, until,
-};
-
-const SOON: Duration = Duration::from_secs(20);
+use crate::support::{Pages, prometheus, start_all, turn};
 
 /// Starts a receiver with its data in `dir` that scrapes nothing.
 async fn receiver(dir: &Path) -> (Process, Api) {
@@ -38,13 +35,11 @@ async fn samples_from_remote_write_give_the_same_results_as_in_prometheus() {
         pages.address(),
         received.url()
     );
-    let address = free_address();
-    let _sender = prometheus(&dir.path().join("sender"), &config, &address);
-    let sent = Api::new(&address);
+    let (_sender, sent) = prometheus(&dir.path().join("sender"), &config).await;
     // Wait until three targets have ten samples each.
     let newest = "min(timestamp(up{job=\"pages\"})) and on () \
                   (count(count_over_time(up{job=\"pages\"}[1m]) >= 10) == 3)";
-    let newest = until("samples have been received", SOON, async || {
+    let newest = until("samples have been received", async || {
         received.value(newest).await
     })
     .await;
@@ -65,22 +60,20 @@ async fn samples_from_remote_write_give_the_same_results_as_in_prometheus() {
             let wanted = sent.query(query, Some(time)).await?;
             let have = received.query(query, Some(time)).await?;
             assert!(!wanted.is_empty(), "{query}");
-            equal(have, wanted).map_err(|why| format!("{query}: {why}"))?;
+            equal(have, wanted).context(query)?;
         }
-        Ok::<_, String>(())
+        anyhow::Ok(())
     };
     compare(&received).await.unwrap();
-    until("a histogram is recorded", SOON, async || {
+    until("a histogram is recorded", async || {
         let count = received.value("histogram_count(native:sum)").await?;
         // The histogram of each page has 4 * n + 3 observations.
         equal(count % 4.0, 3.0)
     })
     .await;
 
-    process.signal(Signal::KILL);
-    process.ended(SOON).await;
+    process.kill().await.unwrap();
     let (process, received) = receiver(dir.path()).await;
-    until("no sample is lost", SOON, async || compare(&received).await).await;
-    process.signal(Signal::TERM);
-    assert!(process.ended(SOON).await);
+    until("no sample is lost", async || compare(&received).await).await;
+    process.stop().await.unwrap();
 }

@@ -1,10 +1,11 @@
 //! Ingesters import the samples that they missed, so that queries stay complete when others stop.
-use std::{fs, path::Path, sync::Arc, time::Duration};
+use std::{fs, path::Path, sync::Arc};
 
-use crate::support::{Api, Cluster, Pages, equal, now, pleiades, turn, until};
+use harness::{TIMEOUT, equal, until};
+
+use crate::support::{Pages, now, pleiades, start_cluster, turn};
 
 const TARGETS: usize = 10;
-const SOON: Duration = Duration::from_secs(40);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_restart_an_ingester_has_all_samples_of_the_other_one() {
@@ -16,14 +17,14 @@ async fn after_a_restart_an_ingester_has_all_samples_of_the_other_one() {
         pages.config(TARGETS, "1s"),
     )
     .unwrap();
-    let cluster = Cluster::up(dir.path(), &["--ingesters=2", "--replication-factor=2"]).await;
+    let cluster = start_cluster(dir.path(), &["--ingesters=2", "--replication-factor=2"]).await;
     let api = cluster.api();
     let fresh = async |time: f64| {
         let expr = format!("count(timestamp(up{{job=\"pages\"}}) >= {time})");
         equal(api.value(&expr).await?, TARGETS as f64)
     };
     let started = now();
-    until("each sample has two copies", SOON, async || {
+    until("each sample has two copies", async || {
         fresh(started + 2.0).await?;
         cluster.is_repaired().await
     })
@@ -31,19 +32,13 @@ async fn after_a_restart_an_ingester_has_all_samples_of_the_other_one() {
 
     let begun = now();
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
-    until("the other ingester scrapes on", SOON, async || {
+    until("the other ingester scrapes on", async || {
         fresh(begun + 8.0).await
     })
     .await;
-    cluster.local(&["start", "ingester-0"]).await.unwrap();
-    let restarted = Api::new(&cluster.member("ingester-0").http);
-    until("the restarted ingester is ready", SOON, async || {
-        let (status, _) = restarted.send(http::Method::GET, "/-/ready").await?;
-        equal(status, 200)
-    })
-    .await;
+    cluster.start_member("ingester-0", TIMEOUT).await.unwrap();
     let ready = now();
-    until("both scrape again", SOON, async || {
+    until("both scrape again", async || {
         fresh(ready + 2.0).await?;
         cluster.is_repaired().await
     })
@@ -85,10 +80,10 @@ async fn an_ingester_with_a_damaged_log_imports_what_it_lost() {
     let pages = Pages::start().await;
     let config = pages.config(TARGETS, "1s");
     fs::write(dir.path().join("prometheus.yml"), config).unwrap();
-    let cluster = Cluster::up(dir.path(), &["--ingesters=2", "--replication-factor=2"]).await;
+    let cluster = start_cluster(dir.path(), &["--ingesters=2", "--replication-factor=2"]).await;
     let api = cluster.api();
     let count = format!("count(timestamp(up{{job=\"pages\"}}) >= {})", now() + 20.0);
-    until("there are samples in both logs", SOON, async || {
+    until("there are samples in both logs", async || {
         equal(api.value(&count).await?, TARGETS as f64)?;
         cluster.is_repaired().await
     })
@@ -96,11 +91,8 @@ async fn an_ingester_with_a_damaged_log_imports_what_it_lost() {
     let before = now();
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
     damage_log(&cluster.data("ingester-0"));
-    cluster.local(&["start", "ingester-0"]).await.unwrap();
-    let restarted = Api::new(&cluster.member("ingester-0").http);
-    until("the restarted ingester is ready", SOON, async || {
-        let (status, _) = restarted.send(http::Method::GET, "/-/ready").await?;
-        equal(status, 200)?;
+    cluster.start_member("ingester-0", TIMEOUT).await.unwrap();
+    until("the restarted ingester has all samples", async || {
         cluster.is_repaired().await
     })
     .await;
@@ -129,7 +121,7 @@ async fn scrubbing_copies_samples_that_coverage_does_not_know_of() {
         "--ingesters=2",
         "--ingester-arg=--storage.scrub-interval=1s",
     ];
-    let cluster = Cluster::up(dir.path(), &flags).await;
+    let cluster = start_cluster(dir.path(), &flags).await;
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
     let samples = (1..=6).rev().map(|hours| {
         let time = now() as u64 - hours * 3600;
@@ -152,21 +144,17 @@ async fn scrubbing_copies_samples_that_coverage_does_not_know_of() {
     .unwrap();
     db.record_history_copied().and_then(|()| db.sync()).unwrap();
     drop(db);
-    cluster.local(&["start", "ingester-0"]).await.unwrap();
+    cluster.start_member("ingester-0", TIMEOUT).await.unwrap();
 
-    let other = Api::new(&cluster.member("ingester-1").http);
-    until(
-        "the other ingester finds the difference",
-        SOON,
-        async || {
-            let (_, metrics) = other.send(http::Method::GET, "/metrics").await?;
-            equal(metrics.contains("digest_mismatches_total 0"), false)?;
-            cluster.is_repaired().await
-        },
-    )
+    let other = cluster.member("ingester-1").unwrap().api();
+    until("the other ingester finds the difference", async || {
+        let (_, metrics) = other.send(http::Method::GET, "/metrics").await?;
+        equal(metrics.contains("digest_mismatches_total 0"), false)?;
+        cluster.is_repaired().await
+    })
     .await;
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
     let path = "/api/v1/query?query=count_over_time(backfilled%5B7h%5D)";
-    let (_, answer) = cluster.api().get(path).await.unwrap();
+    let answer = cluster.api().get(path).await.unwrap();
     assert!(answer["data"]["result"][0].is_object(), "{answer}");
 }

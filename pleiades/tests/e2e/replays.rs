@@ -1,13 +1,14 @@
 //! Rules over the history of a cluster: `backtest`, `check rules --url` and `backfill`.
 use std::{fs, time::Duration};
 
+use anyhow::Context as _;
+use harness::{Api, until, write_request};
+use http::Method;
+use model::Labels;
 use serde_json::{Value, json};
 
-use crate::support::{
-    Api, Cluster, assert_prints, now, printed, stored_samples, turn, until, write_request,
-};
+use crate::support::{assert_prints, now, printed, start_cluster, stored_samples, turn};
 
-const SOON: Duration = Duration::from_secs(60);
 const RECORDED: &str = "groups: [{name: loaded, interval: 1s, rules: [{record: 'all:load', expr: sum(load)}, {record: 'all:double', expr: 'all:load * 2'}]}]";
 const ALERTS: &str = "groups: [{name: g, interval: 1m, rules: [{record: never, expr: load * 10}, {alert: High, expr: never > 50, for: 2m, labels: {to: 'team {{ $labels.instance }}'}}]}]";
 const DEAD: &str = r#"groups: [{name: g, rules: [
@@ -25,7 +26,7 @@ async fn rules_are_tested_checked_and_recorded_over_history() {
     };
     write("prometheus.yml", "rule_files: [recorded.yml]");
     let recorded = write("recorded.yml", RECORDED);
-    let cluster = Cluster::up(
+    let cluster = start_cluster(
         dir.path(),
         &[
             "--discoverers=1",
@@ -146,11 +147,11 @@ async fn rules_are_tested_checked_and_recorded_over_history() {
     );
     assert_eq!(stored_samples(&offline).await.len(), 20);
 
-    let first = until("the ruler records", SOON, async || {
+    let first = until("the ruler records", async || {
         api.query("all:double[1h]", None)
             .await?
             .pop()
-            .ok_or_else(String::new)
+            .context("there is no series")
     })
     .await
     .samples[0]
@@ -159,13 +160,8 @@ async fn rules_are_tested_checked_and_recorded_over_history() {
     let older = Vec::from_iter(
         (-1000..0).map(|second| ((first * 1e3).round() as i64 + 1000 * second, 1.0)),
     );
-    assert_eq!(
-        api.write(write_request(&[("__name__", "older")], &older))
-            .await
-            .unwrap()
-            .0,
-        204
-    );
+    let request = write_request([(Labels::from_pairs([("__name__", "older")]), older)]);
+    assert_eq!(api.write(request).await.unwrap(), 204);
     assert_prints(
         run(&[
             "backfill",
@@ -184,12 +180,9 @@ async fn rules_are_tested_checked_and_recorded_over_history() {
             "that are recorded already",
         );
     }
-    until("all copies exist", SOON, async || {
-        cluster.is_repaired().await
-    })
-    .await;
+    until("all copies exist", async || cluster.is_repaired().await).await;
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
-    let sum = until("the other copy answers", SOON, async || {
+    let sum = until("the other copy answers", async || {
         api.query("sum_over_time(all:double[10m])", Some(first))
             .await
     })
@@ -212,5 +205,5 @@ async fn ends_with_its_client(api: &Api) {
             .is_err()
         );
     }
-    assert_eq!(api.get(&path(now())).await.unwrap().0, 200);
+    assert_eq!(api.send(Method::GET, &path(now())).await.unwrap().0, 200);
 }

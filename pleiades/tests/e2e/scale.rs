@@ -1,7 +1,9 @@
 //! Ingesters are added to a cluster under load, and removed again.
-use std::time::Duration;
+use std::{fs, time::Duration};
 
-use crate::support::{Api, Cluster, Pages, Series, equal, now, turn, until};
+use harness::{Api, Series, TIMEOUT, equal, until};
+
+use crate::support::{Pages, now, start_cluster, turn};
 
 /// Few enough for ten unoptimized processes on one core. `make chaos` scales under real load.
 const TARGETS: usize = 300;
@@ -9,7 +11,6 @@ const TARGETS: usize = 300;
 const INTERVAL: f64 = 5.0;
 /// How many seconds after its slot a replica may take over a scrape.
 const MAX_DELAY: f64 = 4.5;
-const SOON: Duration = Duration::from_secs(40);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn scaling_from_three_to_five_ingesters_and_back_loses_no_sample() {
@@ -17,14 +18,15 @@ async fn scaling_from_three_to_five_ingesters_and_back_loses_no_sample() {
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = pages.config(TARGETS, "5s");
-    let cluster = Cluster::with_config(dir.path(), &config).await;
+    fs::write(dir.path().join("prometheus.yml"), config).unwrap();
+    let cluster = start_cluster(dir.path(), &[]).await;
     let api = cluster.api();
     let fresh = async |time: f64| {
         let expr = format!("count(timestamp(up{{job=\"pages\"}}) >= {time})");
         equal(api.value(&expr).await?, TARGETS as f64)
     };
     let ready = now();
-    until("every target is scraped", SOON, async || fresh(ready).await).await;
+    until("every target is scraped", async || fresh(ready).await).await;
     let started = now();
     let before = cluster.ring(&["--shards"]).await.unwrap();
 
@@ -52,11 +54,11 @@ async fn scaling_from_three_to_five_ingesters_and_back_loses_no_sample() {
         "{moved} of all replicas moved"
     );
     let settled = now();
-    until("scrapes continue", SOON, async || fresh(settled).await).await;
+    until("scrapes continue", async || fresh(settled).await).await;
     check_samples(&api, started, settled).await;
 
     let error = cluster.local(&["scale", "--ingesters", "1"]).await;
-    let error = error.unwrap_err();
+    let error = error.unwrap_err().to_string();
     assert!(error.contains("the replication factor is 2"), "{error}");
     assert_eq!(cluster.ring(&[]).await.unwrap().ingesters(), ["active"; 5]);
 
@@ -82,27 +84,27 @@ async fn scaling_from_three_to_five_ingesters_and_back_loses_no_sample() {
     assert_eq!(cluster.ring(&[]).await.unwrap().ingesters(), ["active"; 3]);
     assert_eq!(cluster.n_copies().await.unwrap(), 2 * TARGETS as u64);
     let settled = now();
-    until("scrapes continue", SOON, async || fresh(settled).await).await;
+    until("scrapes continue", async || fresh(settled).await).await;
     check_samples(&api, started, settled).await;
 
-    until("everything is stored twice", SOON, async || {
+    until("everything is stored twice", async || {
         cluster.is_repaired().await
     })
     .await;
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
     check_samples(&api, started, settled).await;
 
-    cluster.local(&["start", "ingester-0"]).await.unwrap();
+    cluster.start_member("ingester-0", TIMEOUT).await.unwrap();
     let message = cluster.local(&["scale", "--replication-factor=3"]).await;
     assert_eq!(message.unwrap(), "the replication factor is 3");
-    until("everything is scraped three times", SOON, async || {
+    until("everything is scraped three times", async || {
         equal(cluster.n_copies().await?, 3 * TARGETS as u64)
     })
     .await;
 }
 
 /// Returns the samples of all targets between two times. Fails if the result has a warning.
-async fn samples(api: &Api, from: f64, to: f64) -> Result<Vec<Series>, String> {
+async fn samples(api: &Api, from: f64, to: f64) -> anyhow::Result<Vec<Series>> {
     let millis = ((to - from) * 1000.0) as u64;
     let expr = format!("up{{job=\"pages\"}}[{millis}ms]");
     api.query(&expr, Some(to)).await

@@ -1,18 +1,11 @@
 //! A server reveals none of the secrets in its configuration.
-use std::{
-    fs::{self, File},
-    os::unix::fs::PermissionsExt as _,
-    path::Path,
-    time::Duration,
-};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 
+use harness::{ServerCommand, command, equal, until};
 use http::Method;
-use rustix::process::Signal;
-use tokio::process::Command;
 
-use crate::support::{Api, BINARY, Process, clean, equal, free_address, pleiades, turn, until};
+use crate::support::{BINARY, pleiades, turn};
 
-const SOON: Duration = Duration::from_secs(60);
 const SECRET: &str = "hunter2";
 /// Nothing listens on port 1, so each use of a secret causes an error message.
 const CONFIG: &str = "
@@ -50,7 +43,7 @@ fn assert_private(path: &Path) {
 async fn secrets_show_nowhere() {
     let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
-    let [config, log, data] = ["prometheus.yml", "log", "data"].map(|name| dir.path().join(name));
+    let [config, data] = ["prometheus.yml", "data"].map(|name| dir.path().join(name));
     fs::write(&config, CONFIG).unwrap();
     let checked = pleiades(&["check", "config", config.to_str().unwrap()]).await;
     let output = String::from_utf8_lossy(&checked.stdout);
@@ -59,21 +52,17 @@ async fn secrets_show_nowhere() {
         "{checked:?}"
     );
 
-    let mut command = clean(Command::new(BINARY));
-    command
-        .current_dir(&dir)
-        .stderr(File::create(&log).unwrap());
-    let address = free_address();
+    let mut binary = command(BINARY);
+    binary.current_dir(&dir);
     let flags = [
-        "all",
         "--log.level=debug",
         "--web.enable-lifecycle",
         "--web.enable-admin-api",
-        "--web.listen-address",
-        &address,
     ];
-    let (server, api) = (Process::within(command, &flags), Api::new(&address));
-    until("both scrapes have failed", SOON, async || {
+    let server = ServerCommand::pleiades(binary, &config, &data).flags(flags);
+    let (server, api) = server.start().await.unwrap();
+    let log = server.log().to_owned();
+    until("both scrapes have failed", async || {
         equal(api.value("count(up == 0)").await?, 2.0)
     })
     .await;
@@ -81,7 +70,7 @@ async fn secrets_show_nowhere() {
     for path in ["/-/reload", "/-/reload", "/api/v1/admin/tsdb/snapshot"] {
         assert_eq!(api.send(Method::POST, path).await.unwrap().0, 200);
     }
-    until("remote write has failed", SOON, async || {
+    until("remote write has failed", async || {
         equal(
             fs::read_to_string(&log)
                 .unwrap()
@@ -104,8 +93,7 @@ async fn secrets_show_nowhere() {
         let (status, page) = api.send(Method::GET, path).await.unwrap();
         assert!(status == 200 && !page.contains(SECRET), "{path}: {page}");
     }
-    server.signal(Signal::TERM);
-    assert!(server.ended(SOON).await);
+    server.stop().await.unwrap();
     let log = fs::read_to_string(&log).unwrap();
     assert_eq!(log.lines().find(|line| line.contains(SECRET)), None);
     assert_private(&data);

@@ -1,15 +1,15 @@
 //! Clients that push may reach any querier: an HA pair, and OpenTelemetry with deltas.
-use std::{fs, time::Duration};
+use std::fs;
 
+use harness::{equal, until, write_request};
+use model::Labels;
 use opentelemetry_proto::tonic::collector::metrics::v1::{
     ExportMetricsServiceRequest, metrics_service_client::MetricsServiceClient,
 };
 use serde_json::json;
 use tonic::codec::CompressionEncoding;
 
-use crate::support::{Api, Cluster, equal, pleiades, turn, until, write_request};
-
-const SOON: Duration = Duration::from_secs(60);
+use crate::support::{pleiades, start_cluster, turn};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas() {
@@ -30,13 +30,13 @@ async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas(
         "--queriers=2",
         "--rulers=0",
     ];
-    let cluster = Cluster::up(
+    let cluster = start_cluster(
         dir.path(),
         &[&members[..], &flags.each_ref().map(String::as_str)].concat(),
     )
     .await;
-    let apis = ["querier-0", "querier-1"].map(|id| Api::new(&cluster.member(id).http));
-    until("shards have their owners", SOON, async || {
+    let apis = ["querier-0", "querier-1"].map(|id| cluster.member(id).unwrap().api());
+    until("shards have their owners", async || {
         cluster.is_repaired().await
     })
     .await;
@@ -48,23 +48,25 @@ async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas(
             ("cluster", "c"),
             ("replica", ["a", "b"][sender]),
         ];
-        apis[sender]
-            .write(write_request(&labels, &[(start + step, step as f64)]))
-            .await
-            .map(|(status, _)| status)
+        let series = (Labels::from_pairs(labels), [(start + step, step as f64)]);
+        apis[sender].write(write_request([series])).await
     };
-    until("the first is elected", SOON, async || {
+    until("the first is elected", async || {
         equal(push(0, 1).await?, 204)
     })
     .await;
-    assert_eq!((push(0, 2).await, push(1, 4).await), (Ok(204), Ok(202)));
-    until("the second takes over", SOON, async || {
+    assert_eq!(push(0, 2).await.unwrap(), 204);
+    assert_eq!(push(1, 4).await.unwrap(), 202);
+    until("the second takes over", async || {
         equal(push(1, 8).await?, 204)
     })
     .await;
     assert_eq!(
-        apis[0].value("sum_over_time(paired{replica=''}[1h])").await,
-        Ok(11.0)
+        apis[0]
+            .value("sum_over_time(paired{replica=''}[1h])")
+            .await
+            .unwrap(),
+        11.0
     );
 
     for (querier, step) in [(0, 1), (1, 2), (0, 2), (0, 3)] {
@@ -96,8 +98,11 @@ async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas(
         );
     }
     assert_eq!(
-        apis[1].value("sum_over_time(sold_total[1h])").await,
-        Ok(5.0 + 10.0 + 15.0)
+        apis[1]
+            .value("sum_over_time(sold_total[1h])")
+            .await
+            .unwrap(),
+        5.0 + 10.0 + 15.0
     );
 
     let file = dir.path().join("page.prom");

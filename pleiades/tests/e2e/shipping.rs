@@ -1,12 +1,13 @@
 //! One ingester scrapes a target for all replicas, and rules wait for its rows.
 use std::{fs, time::Duration};
 
+use anyhow::{Context as _, bail};
 use axum::{Router, routing::get};
+use harness::{TIMEOUT, equal, until};
 use tokio::{net::TcpListener, task::JoinSet};
 
-use crate::support::{Cluster, equal, start_all, turn, until};
+use crate::support::{start_all, start_cluster, turn};
 
-const SOON: Duration = Duration::from_secs(60);
 const PAGE: &str =
     "# TYPE jobs counter\n# HELP jobs Finished jobs.\njobs_total 7 # {trace=\"abc\"} 1\n# EOF\n";
 
@@ -40,18 +41,21 @@ async fn a_replica_receives_samples_metadata_and_exemplars_and_takes_over() {
         "--ingesters=2",
         "--ingester-arg=--enable-feature=exemplar-storage",
     ];
-    let cluster = Cluster::up(dir.path(), &flags).await;
-    let scraper = until("an ingester receives rows", SOON, async || {
+    let cluster = start_cluster(dir.path(), &flags).await;
+    let scraper = until("an ingester receives rows", async || {
         for [replica, scraper] in [["ingester-0", "ingester-1"], ["ingester-1", "ingester-0"]] {
             if cluster
-                .metric(replica, "pleiades_ingester_received_rows_total")
+                .member(replica)
+                .unwrap()
+                .api()
+                .metric("pleiades_ingester_received_rows_total")
                 .await?
                 >= 3
             {
                 return cluster.is_repaired().await.map(|()| scraper);
             }
         }
-        Err("not yet".to_owned())
+        bail!("neither has three rows")
     })
     .await;
 
@@ -64,14 +68,13 @@ async fn a_replica_receives_samples_metadata_and_exemplars_and_takes_over() {
         ("query_exemplars?query=jobs_total", "abc"),
         ("query?query=up", "\"0\"]"),
     ] {
-        until(path, SOON, async || {
+        until(path, async || {
             let answer = cluster
                 .api()
                 .get(&format!("/api/v1/{path}"))
                 .await?
-                .1
                 .to_string();
-            answer.contains(expected).then_some(()).ok_or(answer)
+            answer.contains(expected).then_some(()).context(answer)
         })
         .await;
     }
@@ -82,13 +85,13 @@ async fn rules_see_the_scrapes_that_began_before_their_time() {
     let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     // Each scrape lasts until its timeout, nine tenths of the interval.
-    let (_server, jobs) = serve("700ms", SOON).await;
+    let (_server, jobs) = serve("700ms", TIMEOUT).await;
     let config = dir.path().join("prometheus.yml");
     fs::write(&config, jobs + "rule_files: [rules.yml]").unwrap();
     let rules = "groups: [{name: a, interval: 5s, rules: [{record: seen, expr: timestamp(up)}]}]";
     fs::write(dir.path().join("rules.yml"), rules).unwrap();
     let (_process, api) = start_all(&config, &dir.path().join("data"), &[]).await;
-    until("the rule has two results", SOON, async || {
+    until("the rule has two results", async || {
         equal(api.value("count_over_time(seen[5m]) >= bool 2").await?, 1.0)
     })
     .await;

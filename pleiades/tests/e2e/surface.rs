@@ -9,10 +9,11 @@ use std::{
     time::Duration,
 };
 
+use harness::{Api, until};
 use http::Method;
 use serde_json::Value;
 
-use crate::support::{Api, Cluster, Pages, now, pleiades, turn, until};
+use crate::support::{Pages, now, pleiades, start_cluster, turn};
 
 const OF_ALL_ROLES: &str = "/-/healthy /-/ready /metrics";
 const OF_DISCOVERERS: &str = "/ /status";
@@ -209,16 +210,16 @@ async fn released_routes_fields_and_metrics_exist() {
         "--querier-arg=--web.enable-lifecycle",
         "--querier-arg=--web.enable-remote-write-receiver",
     ];
-    let cluster = Cluster::up(dir.path(), &flags).await;
+    let cluster = start_cluster(dir.path(), &flags).await;
     if testdata::recorded_release().is_some() {
         // A comparison waits for the lines that it knows. A recording cannot.
         tokio::time::sleep(Duration::from_secs(20)).await;
     }
 
     let (mut routes, mut metrics, mut rows) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-    until("nothing is missing", Duration::from_secs(30), async || {
-        for member in cluster.members() {
-            let (role, api) = (member.role.as_str(), Api::new(&member.http));
+    until("nothing is missing", async || {
+        for member in cluster.members().unwrap() {
+            let (role, api) = (member.role.as_str(), member.api());
             let (own, below_api) = match role {
                 "discoverer" => (OF_DISCOVERERS, ""),
                 "ingester" => (OF_INGESTERS, ""),
@@ -239,8 +240,8 @@ async fn released_routes_fields_and_metrics_exist() {
             document_metrics(role, &page, &mut rows);
         }
         describe_commands(dir.path(), &cluster.api(), &mut routes).await;
-        testdata::check_released("routes.txt", &routes)?;
-        testdata::check_released("metrics.txt", &metrics)
+        testdata::check_released("routes.txt", &routes).map_err(anyhow::Error::msg)?;
+        testdata::check_released("metrics.txt", &metrics).map_err(anyhow::Error::msg)
     })
     .await;
     check_reference(rows);

@@ -1,14 +1,13 @@
 //! Series across targets and replicas: equal labels, replaced targets, and explicit timestamps.
-use std::{fs, time::Duration};
+use std::fs;
 
 use axum::{Router, extract::Path, routing::get};
+use harness::{equal, until};
 use http::Method;
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use crate::support::{Cluster, equal, now, turn, until};
-
-const SOON: Duration = Duration::from_secs(60);
+use crate::support::{now, start_cluster, turn};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn series_continue_and_end_as_in_prometheus() {
@@ -51,10 +50,10 @@ async fn series_continue_and_end_as_in_prometheus() {
         "--ingesters=2",
         "--querier-arg=--web.enable-lifecycle",
     ];
-    let cluster = Cluster::up(dir.path(), &flags).await;
+    let cluster = start_cluster(dir.path(), &flags).await;
     let api = cluster.api();
     let wait_for = async |expr: &str, value: f64| {
-        until(expr, SOON, async || equal(api.value(expr).await?, value)).await;
+        until(expr, async || equal(api.value(expr).await?, value)).await;
     };
     wait_for("fast + slow + bytes", 3.0).await;
     wait_for("sum_over_time(watts[1d])", 10_860.0).await;
@@ -65,7 +64,7 @@ async fn series_continue_and_end_as_in_prometheus() {
     wait_for("absent(bytes)", 1.0).await;
     // By then, the ends of all old targets are written.
     let settled = now() + 6.0;
-    until("the ends are written", SOON, async || {
+    until("the ends are written", async || {
         equal(now() > settled, true)
     })
     .await;

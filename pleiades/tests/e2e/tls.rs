@@ -1,13 +1,13 @@
 //! gRPC within a cluster is encrypted, and every member has to prove its role.
-use std::{fs, time::Duration};
+use std::fs;
 
 use cluster::Discoverers;
+use harness::{TIMEOUT, equal, until};
 use proto::v1::{DrainRequest, Role, WatchRequest};
 use tonic::Code;
 
-use crate::support::{Cluster, equal, pleiades, turn, until};
+use crate::support::{pleiades, start_cluster, turn};
 
-const SOON: Duration = Duration::from_secs(30);
 const SMALL: [&str; 4] = [
     "--discoverers=1",
     "--ingesters=1",
@@ -20,8 +20,8 @@ async fn strangers_are_refused_and_certificates_are_replaced_while_the_cluster_r
     let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("prometheus.yml"), "").unwrap();
-    let cluster = Cluster::up(dir.path(), &SMALL).await;
-    let grpc = cluster.member("discoverer-0").grpc;
+    let cluster = start_cluster(dir.path(), &SMALL).await;
+    let grpc = cluster.member("discoverer-0").unwrap().grpc.to_string();
     let discoverers = format!("--discoverers={grpc}");
     let log = || fs::read_to_string(dir.path().join("data/discoverer-0.log")).unwrap();
 
@@ -93,8 +93,8 @@ async fn strangers_are_refused_and_certificates_are_replaced_while_the_cluster_r
     fs::remove_dir_all(&tls).unwrap();
     fs::rename(&other, &tls).unwrap();
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
-    cluster.local(&["start", "ingester-0"]).await.unwrap();
-    until("the ingester is back", SOON, async || {
+    cluster.start_member("ingester-0", TIMEOUT).await.unwrap();
+    until("the ingester is back", async || {
         equal(cluster.ring(&[]).await?.ingesters(), vec!["active"])
     })
     .await;

@@ -1,12 +1,11 @@
 //! `pleiades tsdb` and snapshots: import, list, dump, compact, verify, analyze and restore.
-use std::{fs, path::Path, process::Output, time::Duration};
+use std::{fs, path::Path, process::Output};
 
+use harness::{Api, Process, command, equal, until};
 use http::Method;
-use rustix::process::Signal;
 
-use crate::support::{Api, Process, equal, now, pleiades, start_all, turn, until};
+use crate::support::{BINARY, now, pleiades, start_all, turn};
 
-const SOON: Duration = Duration::from_secs(20);
 const DAY: i64 = 86_400;
 
 /// Runs `pleiades tsdb`. Returns whether it succeeded, and its output.
@@ -134,7 +133,7 @@ async fn imported_samples_are_listed_dumped_queried_and_restored_from_a_snapshot
         }
         Ok(())
     };
-    until("the imported samples can be queried", SOON, async || {
+    until("the imported samples can be queried", async || {
         check(&api).await
     })
     .await;
@@ -145,24 +144,20 @@ async fn imported_samples_are_listed_dumped_queried_and_restored_from_a_snapshot
     assert_eq!(status, 200, "{body}");
     let answer: serde_json::Value = serde_json::from_str(&body).unwrap();
     let name = answer["data"]["name"].as_str().unwrap();
-    process.signal(Signal::TERM);
-    assert!(process.ended(SOON).await);
+    process.stop().await.unwrap();
 
     let snapshot = data.join("snapshots").join(name);
     let (process, api) = all(dir.path(), &snapshot).await;
-    until(
-        "the samples of the snapshot can be queried",
-        SOON,
-        async || check(&api).await,
-    )
+    until("the samples of the snapshot can be queried", async || {
+        check(&api).await
+    })
     .await;
-    process.signal(Signal::TERM);
-    assert!(process.ended(SOON).await);
+    process.stop().await.unwrap();
 }
 
 #[tokio::test]
 async fn the_allocator_has_its_settings() {
-    let mut command = crate::support::clean(tokio::process::Command::new(crate::support::BINARY));
+    let mut command = command(BINARY);
     command
         .arg("version")
         .env("MALLOC_CONF", "confirm_conf:true");

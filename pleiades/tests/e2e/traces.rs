@@ -3,9 +3,10 @@ use std::{
     collections::BTreeSet,
     fs,
     sync::{Arc, Mutex},
-    time::Duration,
 };
 
+use anyhow::bail;
+use harness::{equal, until};
 use http::Method;
 use opentelemetry_proto::tonic::{
     collector::trace::v1::{
@@ -19,10 +20,7 @@ use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Request, Response, Status, transport::Server};
 
-use crate::support::{Cluster, equal, start_all, turn, until};
-
-/// Longer than the 5 s after which a process exports its spans.
-const SOON: Duration = Duration::from_secs(20);
+use crate::support::{start_all, start_cluster, turn};
 
 /// An OTLP collector that stores spans with the names of their services.
 #[derive(Clone, Default)]
@@ -123,9 +121,9 @@ async fn a_query_is_one_trace_through_querier_and_ingester() {
         "--replication-factor=1",
         &endpoint,
     ];
-    let cluster = Cluster::up(dir.path(), &small).await;
+    let cluster = start_cluster(dir.path(), &small).await;
     // The first queries may run before the shard map has an ingester.
-    until("a query is one trace", SOON, async || {
+    until("a query is one trace", async || {
         cluster.api().query("up", None).await?;
         let has_all = collector
             .spans("pleiades-ingester", "rpc")
@@ -142,13 +140,13 @@ async fn a_query_is_one_trace_through_querier_and_ingester() {
         if has_all {
             Ok(())
         } else {
-            Err(format!("{:?}", collector.names()))
+            bail!("{:?}", collector.names())
         }
     })
     .await;
-    until("scrapes are traced", SOON, async || {
+    until("scrapes are traced", async || {
         if collector.spans("pleiades-ingester", "scrape").is_empty() {
-            Err(format!("{:?}", collector.names()))
+            bail!("{:?}", collector.names())
         } else {
             Ok(())
         }
@@ -159,11 +157,7 @@ async fn a_query_is_one_trace_through_querier_and_ingester() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reload_turns_on_traces_and_the_query_log_and_its_failure_is_a_notification() {
     let _turn = turn().await;
-    let ((collector, endpoint), dir, soon) = (
-        Collector::start().await,
-        tempfile::tempdir().unwrap(),
-        Duration::from_secs(60),
-    );
+    let ((collector, endpoint), dir) = (Collector::start().await, tempfile::tempdir().unwrap());
     let config = dir.path().join("prometheus.yml");
     fs::write(&config, "").unwrap();
     let (process, api) = start_all(
@@ -182,7 +176,7 @@ async fn a_reload_turns_on_traces_and_the_query_log_and_its_failure_is_a_notific
     ] {
         fs::write(&config, text).unwrap();
         assert_eq!(api.send(Method::POST, "/-/reload").await.unwrap().0, status);
-        until("the notice follows", soon, async || {
+        until("the notice follows", async || {
             equal(
                 api.data("/api/v1/notifications").await?[0]["text"].as_str(),
                 notice,
@@ -190,7 +184,7 @@ async fn a_reload_turns_on_traces_and_the_query_log_and_its_failure_is_a_notific
         })
         .await;
     }
-    until("a query is traced", soon, async || {
+    until("a query is traced", async || {
         api.value("vector(7)").await?;
         equal(collector.spans("pleiades", "query").is_empty(), false)
     })
@@ -199,5 +193,5 @@ async fn a_reload_turns_on_traces_and_the_query_log_and_its_failure_is_a_notific
     let entry: serde_json::Value = serde_json::from_str(log.lines().next().unwrap()).unwrap();
     assert_eq!(entry["params"]["query"], "vector(7)");
     assert_eq!(api.send(Method::POST, "/-/quit").await.unwrap().0, 200);
-    assert!(process.ended(soon).await);
+    process.ended().await.unwrap();
 }

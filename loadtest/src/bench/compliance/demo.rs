@@ -3,7 +3,7 @@
 //! Counters are reset regularly, and one series appears and disappears with staleness markers.
 use std::f64::consts::TAU;
 
-use model::STALE_NAN;
+use model::{Labels, STALE_NAN};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::fleet::{fraction, hash};
@@ -35,8 +35,7 @@ enum Kind {
 /// A series whose values are a function of time.
 #[derive(Clone, Debug)]
 pub(super) struct DemoSeries {
-    /// Sorted by name.
-    pub(super) labels: Vec<(&'static str, String)>,
+    pub(super) labels: Labels,
     kind: Kind,
     seed: u64,
 }
@@ -90,7 +89,7 @@ pub(super) fn series() -> Vec<DemoSeries> {
                 more.iter()
                     .map(|(name, value)| (*name, (*value).to_owned())),
             );
-            labels.sort();
+            let labels = Labels::from_pairs(labels);
             let seed = hash([instance, xxh3_64(family.as_bytes())]);
             list.push(DemoSeries { labels, kind, seed });
         };
@@ -148,9 +147,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn labels_are_sorted_and_series_are_unique() {
+    fn series_are_unique() {
         let list = series();
-        assert!(list.iter().all(|m| m.labels.is_sorted()));
+
         let distinct: std::collections::BTreeSet<_> = list.iter().map(|m| &m.labels).collect();
         assert_eq!(distinct.len(), list.len());
     }

@@ -4,6 +4,8 @@
 //! and queue, and CPU seconds. A quarter of them are gauges, and counters grow at changing rates.
 use std::f64::consts::TAU;
 
+use model::Labels;
+
 use crate::fleet::{fraction, hash};
 
 /// The number of series of an instance.
@@ -44,8 +46,7 @@ enum Kind {
 /// A series whose values are a function of its seed and the time.
 #[derive(Clone, Debug)]
 pub(super) struct SyntheticSeries {
-    /// Sorted by name.
-    pub(super) labels: Vec<(&'static str, String)>,
+    pub(super) labels: Labels,
     kind: Kind,
     seed: u64,
 }
@@ -62,7 +63,7 @@ pub(super) fn series(instance: usize) -> Vec<SyntheticSeries> {
             ("pod", format!("service-{}-{instance}", instance % 5)),
         ];
         labels.extend_from_slice(more);
-        labels.sort();
+        let labels = Labels::from_pairs(labels);
         list.push(SyntheticSeries {
             labels,
             kind,

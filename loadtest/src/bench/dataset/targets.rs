@@ -2,7 +2,7 @@
 use std::{fmt::Write as _, sync::Arc, time::Instant};
 
 use axum::{Router, extract::Path, routing::get};
-use model::{Labels, Timestamp, format_duration};
+use model::{Timestamp, format_duration};
 use tokio::net::TcpListener;
 
 use super::{DatasetArgs, Receiver, corpus};
@@ -12,7 +12,7 @@ impl DatasetArgs {
     /// Serves one page for each instance until the program ends. Returns a configuration that scrapes them.
     pub(in crate::bench) async fn serve(&self) -> anyhow::Result<String> {
         let line = |series: corpus::SyntheticSeries| {
-            let labels = Labels::from_pairs(series.labels.clone());
+            let labels = &series.labels;
             (
                 format!("{}{}", labels.metric_name(), labels.without_metric_name()),
                 series,

@@ -1,7 +1,6 @@
 //! The queries of a dashboard that shows the whole history, with the steps and windows that Grafana picks.
+use harness::Query;
 use model::{Millis, Timestamp, format_duration};
-
-use crate::compare::Query;
 
 /// The largest number of steps of a panel.
 const MAX_STEPS: i64 = 1000;

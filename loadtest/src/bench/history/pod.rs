@@ -1,6 +1,8 @@
 //! The series of one pod of a web service, and how their values change from scrape to scrape.
 use std::f64::consts::TAU;
 
+use model::Labels;
+
 use crate::fleet::{fraction, hash};
 
 /// The number of series of a pod.
@@ -38,9 +40,6 @@ const DAY_SECONDS: f64 = 86_400.0;
 const RESTART_SECONDS: f64 = 5.0 * DAY_SECONDS;
 const PAGE_BYTES: f64 = 4096.0;
 
-/// The labels of a series, sorted by name.
-pub(super) type SeriesLabels = Vec<(&'static str, String)>;
-
 /// A pod, whose values depend only on its identity and the times of its scrapes.
 pub(super) struct Pod {
     seed: u64,
@@ -52,7 +51,7 @@ pub(super) struct Pod {
 
 impl Pod {
     /// Creates the pod that is the successor number `generation` in the place `replica`, and returns it with its series.
-    pub(super) fn new(replica: u64, generation: u64) -> (Self, Vec<SeriesLabels>) {
+    pub(super) fn new(replica: u64, generation: u64) -> (Self, Vec<Labels>) {
         let (seed, job) = (hash([replica, generation]), replica % N_JOBS);
         let [_, a, b, c] = (replica as u32).to_be_bytes();
         let instance = format!("10.{}.{b}.{c}:8080", a.wrapping_add(generation as u8));
@@ -66,8 +65,7 @@ impl Pod {
                 ("pod", format!("service-{job}-{:010x}", seed >> 24)),
             ];
             labels.extend(own.map(|(name, value)| (name, value.to_owned())));
-            labels.sort();
-            labels
+            Labels::from_pairs(labels)
         };
         let codes = CODES.map(|(code, _)| series("http_requests_total", Some(("code", code))));
         let bucket = "http_request_duration_seconds_bucket";

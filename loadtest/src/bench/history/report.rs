@@ -89,10 +89,10 @@ fn latency(answer: &Answer, reference: &Answer) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
+    use harness::Query;
     use serde_json::json;
 
     use super::*;
-    use crate::compare::Query;
 
     fn outcome(system: System, millis: f64, values: [Option<&str>; 3]) -> Outcome {
         let answer = |value| Answer {

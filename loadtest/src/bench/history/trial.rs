@@ -6,7 +6,9 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
+use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use http::Method;
 use serde_json::Value;
 
 use super::{panels::Panel, server::start, workload::Workload};
@@ -59,20 +61,18 @@ impl Answer {
 
 impl Trial<'_> {
     pub(super) async fn run(&self, server: &Server) -> anyhow::Result<Outcome> {
-        // A cluster must be stopped after an error too, or its members would remain.
         let receiver = start(server, self.work).await?;
-        let costs = self.fill(server.system(), &receiver).await;
-        let stopped = receiver.stop().await;
-        let (mut costs, data) = (costs?, stopped?);
+        let mut costs = self.fill(server.system(), &receiver).await?;
+        let data = receiver.stop().await?;
         let bytes = stored_bytes(server.system(), &data)? as f64;
         costs.push(("bytes / sample", bytes / self.workload.n_samples() as f64));
 
         let started = Instant::now();
         let receiver = start(server, self.work).await?;
         costs.push(("ready after a restart, ms", millis(started.elapsed())));
-        let outcome = self.query(server, &receiver, costs).await;
-        let stopped = receiver.stop().await;
-        outcome.and_then(|outcome| stopped.map(|_| outcome))
+        let outcome = self.query(server, &receiver, costs).await?;
+        receiver.stop().await?;
+        Ok(outcome)
     }
 
     /// Pushes the history, and waits until it is stored for good. Returns the CPU time.
@@ -157,7 +157,10 @@ impl Trial<'_> {
 async fn ask(receiver: &Receiver, panel: &Panel) -> anyhow::Result<Answer> {
     let path = panel.query.path_and_query();
     let started = Instant::now();
-    let response = receiver.client.response(&path).await;
+    let response = receiver
+        .client
+        .exchange(Method::GET, &path, &[], Bytes::new())
+        .await;
     let millis = millis(started.elapsed());
     let body = response.and_then(|(_, body)| Ok(serde_json::from_slice(&body)?));
     let body = body.with_context(|| format!("query {}", panel.query))?;

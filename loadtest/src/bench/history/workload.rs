@@ -3,16 +3,16 @@ use std::{ops::Range, rc::Rc};
 
 use anyhow::ensure;
 use bytes::Bytes;
-use model::{Millis, STALE_NAN, Timestamp};
+use harness::write_request;
+use model::{Labels, Millis, STALE_NAN, Timestamp};
 
 use super::{
-    pod::{CONSTANT, N_SERIES, Pod, SeriesLabels},
+    pod::{CONSTANT, N_SERIES, Pod},
     server::RETENTION_DAYS,
 };
 use crate::{
     duration,
     fleet::{fraction, hash},
-    remote_write,
 };
 
 /// The time that concurrent requests cover. Prometheus rejects samples that are an hour older than its newest one.
@@ -56,12 +56,12 @@ struct Replica {
     number: u64,
     generation: u64,
     pod: Pod,
-    series: Rc<[SeriesLabels]>,
+    series: Rc<[Labels]>,
 }
 
 /// Consecutive scrapes of one pod.
 struct Scrapes {
-    series: Rc<[SeriesLabels]>,
+    series: Rc<[Labels]>,
     /// The time in milliseconds and the values of each scrape.
     rows: Vec<(i64, [f64; N_SERIES])>,
 }
@@ -179,10 +179,10 @@ impl Replica {
 }
 
 fn request(scraped: &[Scrapes]) -> Bytes {
-    remote_write::request(scraped.iter().flat_map(|Scrapes { series, rows }| {
+    write_request(scraped.iter().flat_map(|Scrapes { series, rows }| {
         series.iter().enumerate().map(move |(i, labels)| {
             (
-                &labels[..],
+                labels.clone(),
                 rows.iter().map(move |(at, values)| (*at, values[i])),
             )
         })

@@ -3,8 +3,9 @@ use std::{fs, path::Path, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use futures::future::join_all;
+use harness::Cluster;
 use model::format_duration;
-use tokio::time::sleep;
+use tokio::{process::Command, time::sleep};
 
 use super::Args;
 use crate::{
@@ -13,7 +14,7 @@ use crate::{
         system::{Installation, System},
     },
     fleet_process::FleetProcess,
-    local, print_line,
+    print_line,
     table::{Table, with_ratio},
     usage::Usage,
 };
@@ -79,31 +80,29 @@ async fn run_cluster(
 ) -> anyhow::Result<Measurement> {
     fs::create_dir(dir).with_context(|| format!("create {}", dir.display()))?;
     let fleet = FleetProcess::start(flags, dir).await?;
-    let (config, data) = (dir.join("prometheus.yml"), dir.join("data"));
+    let config = dir.join("prometheus.yml");
     fs::write(&config, scrape_config(&[&fleet.targets], args.interval))?;
     let sizes = [
         "--discoverers=1",
         &format!("--ingesters={N_INGESTERS}"),
         &format!("--replication-factor={factor}"),
     ];
-    let web = runtime::free_listener()?.local_addr()?;
-    let cluster = local::up(binary, &data, &config, web, &sizes).await?;
-    let measured = measure(args, &fleet, binary, &data).await;
+    let cluster = Cluster::start(Command::new(binary), dir, &sizes).await?;
+    let measured = measure(args, &fleet, &cluster).await?;
     cluster.stop().await?;
     fleet.stop().await?;
-    measured
+    Ok(measured)
 }
 
 async fn measure(
     args: &Args,
     fleet: &FleetProcess,
-    binary: &Path,
-    data: &Path,
+    cluster: &Cluster,
 ) -> anyhow::Result<Measurement> {
-    let members = local::members(data)?;
+    let ingesters = cluster.members_of("ingester")?;
     let total = |part: fn(Usage) -> f64| -> anyhow::Result<f64> {
-        let ingesters = members.iter().filter(|member| member.role == "ingester");
         ingesters
+            .iter()
             .map(|member| Usage::of(member.pid).map(part))
             .sum()
     };
@@ -121,8 +120,7 @@ async fn measure(
         repeats.len()
     );
 
-    let killed = local::control(binary, data, &["kill", "ingester-0"]).await;
-    ensure!(killed.is_ok(), "killing an ingester failed");
+    cluster.local(&["kill", "ingester-0"]).await?;
     sleep(SETTLE_TIME + 2 * interval).await;
     let (_, after_kill) = fleet.repeats(interval).await?;
     let n_series = fleet.series().await? as f64;

@@ -5,6 +5,7 @@
 use std::path::Path;
 
 use anyhow::ensure;
+use harness::Query;
 use model::{Millis, Timestamp};
 use serde_json::json;
 
@@ -15,13 +16,11 @@ use super::{
     workload::Workload,
 };
 use crate::{
-    api,
     bench::{
         agreement::{EQUAL, compare},
         receiver::{NO_TARGETS, Receiver},
         server::Server,
     },
-    compare::Query,
     now, print_line,
 };
 
@@ -44,29 +43,22 @@ pub(super) async fn check(
     work: &Path,
 ) -> anyhow::Result<()> {
     let (folder, mut systems) = (tempfile::tempdir_in(work)?, Vec::new());
-    let mut result = async {
-        for server in others {
-            systems.push(start(server, folder.path(), NO_TARGETS).await?);
-        }
-        let exporters = Exporters::start(CLUSTER).await?;
-        let mut config = exporters.config(INTERVAL, &workload.write_rules(folder.path())?);
-        let queue = json!({"batch_send_deadline": "500ms"});
-        let urls = systems
-            .iter()
-            .map(|system| system.client.uri("/api/v1/write"));
-        config["remote_write"] = urls
-            .map(|url| anyhow::Ok(json!({"url": url?.to_string(), "queue_config": queue})))
-            .collect::<Result<_, _>>()?;
-        let config = config.to_string();
-        systems.insert(0, start(prometheus, folder.path(), &config).await?);
-        tokio::time::sleep((SPAN + DELAY).to_std()).await;
-        compare_all(&systems[0], &systems[1..], workload, now() - DELAY).await
+    for server in others {
+        systems.push(start(server, folder.path(), NO_TARGETS).await?);
     }
-    .await;
-    for system in systems {
-        result = result.and(system.stop().await.map(drop));
-    }
-    result
+    let exporters = Exporters::start(CLUSTER).await?;
+    let mut config = exporters.config(INTERVAL, &workload.write_rules(folder.path())?);
+    let queue = json!({"batch_send_deadline": "500ms"});
+    let urls = systems
+        .iter()
+        .map(|system| format!("{}/api/v1/write", system.client.url()));
+    config["remote_write"] = urls
+        .map(|url| json!({"url": url, "queue_config": queue}))
+        .collect();
+    let config = config.to_string();
+    systems.insert(0, start(prometheus, folder.path(), &config).await?);
+    tokio::time::sleep((SPAN + DELAY).to_std()).await;
+    compare_all(&systems[0], &systems[1..], workload, now() - DELAY).await
 }
 
 async fn compare_all(
@@ -89,14 +81,17 @@ async fn compare_all(
         );
         queries.extend(texts.into_iter().map(|text| Query { text, end, range }));
     }
-    let n_up = api::query_number(&prometheus.client, "sum(up)", end.as_seconds()).await?;
+    let n_up = prometheus
+        .client
+        .find_value("sum(up)", end.as_seconds())
+        .await?;
     ensure!(n_up > Some(0.0), "Prometheus has scraped nothing");
     let (mut differences, mut n_empty) = (Vec::new(), 0);
     for query in &queries {
-        let expected = prometheus.client.query(query).await?;
+        let expected = prometheus.client.answer(query).await?;
         n_empty += usize::from(expected["data"]["result"] == json!([]));
         for other in others {
-            let result = compare(&other.client.query(query).await?, &expected);
+            let result = compare(&other.client.answer(query).await?, &expected);
             if result != EQUAL {
                 differences.push(format!("{}, {query}: {result}", other.name));
             }

@@ -7,6 +7,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use futures::future::try_join_all;
+use harness::{Api, Query};
 use model::Millis;
 use serde_json::Value;
 
@@ -16,9 +17,7 @@ use super::{
     workload::Workload,
 };
 use crate::{
-    api,
     bench::{receiver::Receiver, server::Server},
-    compare::{Client, Query},
     now, print_line,
     usage::Usage,
 };
@@ -58,23 +57,15 @@ impl Trial<'_> {
     /// Returns the costs of each of `servers`.
     pub(super) async fn run(&self, servers: &[Server], work: &Path) -> anyhow::Result<Vec<Costs>> {
         let mut systems = Vec::new();
-        let mut result = async {
-            for server in servers {
-                let folder = tempfile::tempdir_in(work)?.keep();
-                let config = self
-                    .exporters
-                    .config(self.interval.into(), &self.workload.write_rules(&folder)?);
-                let system = systems.push_mut(start(server, &folder, &config.to_string()).await?);
-                print_line(&format!("{server} at {} …", system.client.uri("/")?));
-            }
-            self.measure(&systems).await
+        for server in servers {
+            let folder = tempfile::tempdir_in(work)?.keep();
+            let config = self
+                .exporters
+                .config(self.interval.into(), &self.workload.write_rules(&folder)?);
+            let system = systems.push_mut(start(server, &folder, &config.to_string()).await?);
+            print_line(&format!("{server} at {} …", system.client.url()));
         }
-        .await;
-        // A cluster must be stopped after an error too, or its members would remain.
-        for system in systems {
-            result = system.stop().await.and(result);
-        }
-        result
+        self.measure(&systems).await
     }
 
     async fn measure(&self, systems: &[Receiver]) -> anyhow::Result<Vec<Costs>> {
@@ -124,10 +115,10 @@ impl Trial<'_> {
         for (role, after) in by_role(system)? {
             print_line(&format!(
                 "  {role}s: {:.4} cores",
-                (after - roles_before[role]) / seconds
+                (after - roles_before[&role]) / seconds
             ));
         }
-        let count = async |text| api::query_number(&system.client, text, now().as_seconds()).await;
+        let count = async |text| system.client.find_value(text, now().as_seconds()).await;
         let (n_up, n_targets) = (
             count("sum(up)").await?.unwrap_or(0.0),
             n_targets(self.cluster),
@@ -157,7 +148,7 @@ impl Trial<'_> {
 }
 
 /// Returns the milliseconds that the `queries` of a dashboard take, one after the other.
-async fn load(client: &Client, queries: &[String], end: f64) -> anyhow::Result<f64> {
+async fn load(client: &Api, queries: &[String], end: f64) -> anyhow::Result<f64> {
     let begun = Instant::now();
     for text in queries {
         let query = Query {
@@ -172,13 +163,13 @@ async fn load(client: &Client, queries: &[String], end: f64) -> anyhow::Result<f
 }
 
 /// Returns the rule groups of a system.
-pub(super) async fn rule_groups(client: &Client) -> anyhow::Result<Vec<Value>> {
+pub(super) async fn rule_groups(client: &Api) -> anyhow::Result<Vec<Value>> {
     let mut answer = client.get("/api/v1/rules?exclude_alerts=true").await?;
     serde_json::from_value(answer["data"]["groups"].take()).context("list the rules")
 }
 
 /// Returns the time that the last evaluations of all groups took. Fails if a rule did.
-async fn rule_millis(client: &Client) -> anyhow::Result<f64> {
+async fn rule_millis(client: &Api) -> anyhow::Result<f64> {
     let groups = rule_groups(client).await?;
     for rule in groups
         .iter()
@@ -199,9 +190,9 @@ async fn rule_millis(client: &Client) -> anyhow::Result<f64> {
 }
 
 /// Returns the longest time in seconds between two successful scrapes of any target.
-async fn longest_pause(client: &Client) -> anyhow::Result<f64> {
+async fn longest_pause(client: &Api) -> anyhow::Result<f64> {
     let answer = client
-        .query(&Query::instant("up[1d]", now().as_seconds()))
+        .answer(&Query::instant("up[1d]", now().as_seconds()))
         .await?;
     let mut longest = 0.0;
     for series in answer["data"]["result"].as_array().into_iter().flatten() {
@@ -219,11 +210,12 @@ async fn longest_pause(client: &Client) -> anyhow::Result<f64> {
 }
 
 /// Returns the CPU time of the members of a cluster so far, by role.
-fn by_role(system: &Receiver) -> anyhow::Result<BTreeMap<&str, f64>> {
+fn by_role(system: &Receiver) -> anyhow::Result<BTreeMap<String, f64>> {
     let mut seconds = BTreeMap::new();
-    for (id, pid) in &system.members {
-        let (role, _) = id.rsplit_once('-').unwrap_or((id, ""));
-        *seconds.entry(role).or_default() += Usage::of(*pid)?.cpu_seconds;
+    if let Some(cluster) = system.processes.cluster() {
+        for member in cluster.members()? {
+            *seconds.entry(member.role).or_default() += Usage::of(member.pid)?.cpu_seconds;
+        }
     }
     Ok(seconds)
 }

@@ -1,9 +1,13 @@
 //! Measures queries in a cluster: beside one process, with a slow or paused ingester, and from the cache.
-use std::time::{Duration, Instant};
+use std::{
+    convert::Infallible,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context as _, ensure};
+use harness::Member;
 use model::{Millis, Timestamp};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use tokio::time::sleep;
 
 use super::{
@@ -34,34 +38,29 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         Receiver::start_cluster(&pleiades, work.path(), config, &[]).await?,
         Receiver::start_with(&pleiades, work.path(), config, &[]).await?,
     ];
-    let measured = async {
-        let end = if args.scrape {
-            args.dataset.wait_for_scrapes(&systems).await?
-        } else {
-            for other in args
-                .systems
-                .find()
-                .await?
-                .iter()
-                .filter(|one| one.system != System::Pleiades)
-            {
-                systems.push(Receiver::start_with(other, work.path(), config, &[]).await?);
-            }
-            let end = args.dataset.fill(Millis::ZERO, &systems).await?.end;
-            print_line(&dashboards(&systems, end).await?.to_string());
-            end
-        };
-        print_line(
-            &strategies(&args, &systems[1], &systems[0], end)
-                .await?
-                .to_string(),
-        );
-        print_line(&disturbances(&systems[0], end).await?.to_string());
-        Ok(())
+    let end = if args.scrape {
+        args.dataset.wait_for_scrapes(&systems).await?
+    } else {
+        for other in args
+            .systems
+            .find()
+            .await?
+            .iter()
+            .filter(|one| one.system != System::Pleiades)
+        {
+            systems.push(Receiver::start_with(other, work.path(), config, &[]).await?);
+        }
+        let end = args.dataset.fill(Millis::ZERO, &systems).await?.end;
+        print_line(&dashboards(&systems, end).await?.to_string());
+        end
     };
-    let result = measured.await;
-    systems.remove(0).stop().await?;
-    result
+    print_line(
+        &strategies(&args, &systems[1], &systems[0], end)
+            .await?
+            .to_string(),
+    );
+    print_line(&disturbances(&systems[0], end).await?.to_string());
+    Ok(())
 }
 
 /// Measures each query in one process, and in the cluster with and without pushdown.
@@ -146,11 +145,8 @@ async fn dashboards(systems: &[Receiver], end: Timestamp) -> anyhow::Result<Tabl
 
 /// Repeats an aggregation while one ingester runs all the time, a tenth of the time, and not at all.
 async fn disturbances(cluster: &Receiver, end: Timestamp) -> anyhow::Result<Table> {
-    let pid = cluster
-        .members
-        .get("ingester-0")
-        .and_then(|pid| Pid::from_raw(*pid as i32));
-    let pid = pid.context("the cluster has no ingester-0")?;
+    let members = cluster.processes.cluster().context("it is no cluster")?;
+    let ingester = members.member("ingester-0")?;
     let path = QUERIES[1].path_and_query(end);
     let mut table = Table::new(["one ingester is", "p50 ms", "p99 ms", "slowest, ms"]);
     for (state, stopped) in [
@@ -160,10 +156,10 @@ async fn disturbances(cluster: &Receiver, end: Timestamp) -> anyhow::Result<Tabl
     ] {
         let measured = tokio::select! {
             biased;
-            Err(error) = throttle(pid, stopped) => Err(error),
+            never = throttle(&ingester, stopped) => match never {},
             measured = repeat(cluster, &path) => measured,
         };
-        kill_process(pid, Signal::CONT)?;
+        ingester.signal(Signal::CONT);
         let measured = measured.with_context(|| format!("query while an ingester is {state}"))?;
         let [median, high, slowest] = [0.5, 0.99, 1.0].map(|q| format_number(measured.quantile(q)));
         table.push([state.to_owned(), median, high, slowest]);
@@ -172,14 +168,14 @@ async fn disturbances(cluster: &Receiver, end: Timestamp) -> anyhow::Result<Tabl
 }
 
 /// Stops a process again and again for the time `stopped`, and lets it run for a ninth of that in between.
-async fn throttle(pid: Pid, stopped: Option<Duration>) -> anyhow::Result<()> {
+async fn throttle(ingester: &Member, stopped: Option<Duration>) -> Infallible {
     let Some(stopped) = stopped else {
-        return Ok(());
+        return std::future::pending().await;
     };
     loop {
-        kill_process(pid, Signal::STOP)?;
+        ingester.signal(Signal::STOP);
         sleep(stopped).await;
-        kill_process(pid, Signal::CONT)?;
+        ingester.signal(Signal::CONT);
         sleep(stopped / 9).await;
     }
 }

@@ -9,19 +9,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use model::Timestamp;
-use rustix::process::Signal;
+use fastrand::Rng;
+use harness::{Api, Process, command, equal, run, until, write_request};
+use model::{Labels, Timestamp};
 use tempfile::TempDir;
-use tokio::{
-    process::Command,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 use tsdb::{Options, Tsdb};
 
-use super::{SOON, n_kills};
+use super::n_kills;
 use crate::support::{
-    Api, Process, assert_same_samples, clean, equal, now, pleiades_at, problems, start_all,
-    stored_samples, turn, unpack, until, write_request,
+    assert_same_samples, now, pleiades_at, problems, start_all, stored_samples, turn, unpack,
 };
 
 const DAY_SECONDS: i64 = 86_400;
@@ -62,13 +59,14 @@ impl Unsealed<'_> {
         assert!(undisturbed.wait().await.unwrap().success());
         let duration = started.elapsed();
 
+        let mut rng = Rng::with_seed(0);
         let mut n_killed = 0;
         while n_killed < n_kills() {
             let copy = copy_of(self.store).await;
             // The limit grows, so that the compaction also ends on a machine that has become slower.
             for limit in (0..).map(|attempt| duration.mul_f64(1.1_f64.powi(attempt))) {
                 let mut child = compact(copy.path()).await;
-                if let Ok(status) = timeout(random_part_of(limit), child.wait()).await {
+                if let Ok(status) = timeout(limit.mul_f64(rng.f64()), child.wait()).await {
                     assert!(status.unwrap().success());
                     break;
                 }
@@ -81,14 +79,14 @@ impl Unsealed<'_> {
     }
 
     /// Kills a server that is sealing a copy in the background, and seals the rest.
-    async fn survives_a_killed_server(&self) {
+    async fn survives_a_killed_server(&self, seed: u64) {
         let (dir, store) = (tempfile::tempdir().unwrap(), copy_of(self.store).await);
         let data = dir.path().join("data");
         fs::create_dir(&data).unwrap();
         std::os::unix::fs::symlink(store.path(), data.join("ingester")).unwrap();
         let started = Instant::now();
         let (process, api) = start_server(dir.path()).await;
-        until("the server seals", 4 * SOON, async || {
+        until("the server seals", async || {
             let n_runs = api.metric("pleiades_ingester_maintain_duration_seconds_count");
             let n_runs = n_runs.await?;
             let n_regular = 1 + started.elapsed().as_secs() / MAINTENANCE_INTERVAL.as_secs();
@@ -96,8 +94,8 @@ impl Unsealed<'_> {
             equal(n_runs > n_regular || n_sealed > 0, true)
         })
         .await;
-        sleep(random_part_of(Duration::from_millis(200))).await;
-        kill(process).await;
+        sleep(Duration::from_millis(Rng::with_seed(seed).u64(..200))).await;
+        process.kill().await.unwrap();
         self.assert_intact(store.path()).await;
         self.seal(store.path());
         self.assert_sealed(store.path()).await;
@@ -133,15 +131,11 @@ impl Unsealed<'_> {
 
 async fn copy_of(dir: &Path) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
-    let mut command = clean(Command::new("cp"));
-    command.arg("-R").arg(dir.join(".")).arg(copy.path());
-    assert!(command.status().await.unwrap().success());
+    let files = dir.join(".");
+    run(command("cp").arg("-R").args([&*files, copy.path()]))
+        .await
+        .unwrap();
     copy
-}
-
-fn random_part_of(time: Duration) -> Duration {
-    use std::hash::{BuildHasher as _, RandomState};
-    time * (RandomState::new().hash_one(()) % 1000) as u32 / 1000
 }
 
 async fn start_server(dir: &Path) -> (Process, Api) {
@@ -152,11 +146,6 @@ async fn start_server(dir: &Path) -> (Process, Api) {
         "--storage.tsdb.retention.time=10y",
     ];
     start_all(&config, &dir.join("data"), &flags).await
-}
-
-async fn kill(process: Process) {
-    process.signal(Signal::KILL);
-    assert!(!process.ended(SOON).await);
 }
 
 /// Pushes counters for the days of [`AGES`]. Returns the acknowledged samples as sorted lines of `tsdb dump`.
@@ -170,9 +159,9 @@ async fn push_history(api: &Api) -> Vec<String> {
             let samples = Vec::from_iter(times.map(sample));
             let instance = series.to_string();
             let labels = [("__name__", "old"), ("instance", &instance)];
-            until("the samples are acknowledged", SOON, async || {
-                let response = api.write(write_request(&labels, &samples)).await?;
-                equal(response, (204, String::new()))
+            until("the samples are acknowledged", async || {
+                let series = (Labels::from_pairs(labels), samples.clone());
+                equal(api.write(write_request([series])).await?, 204)
             })
             .await;
             let labels = format!(r#"{{__name__="old", instance="{instance}"}}"#);
@@ -193,15 +182,15 @@ async fn a_kill_during_sealing_neither_loses_nor_repeats_an_acknowledged_sample(
     let dir = tempfile::tempdir().unwrap();
     let (process, api) = start_server(dir.path()).await;
     let samples = push_history(&api).await;
-    kill(process).await;
+    process.kill().await.unwrap();
     let unsealed = Unsealed {
         store: &dir.path().join("data/ingester"),
         samples,
         now: now() as i64,
     };
     let servers = async {
-        for _ in 0..n_kills().div_ceil(KILLS_PER_SERVER) {
-            unsealed.survives_a_killed_server().await;
+        for seed in 0..n_kills().div_ceil(KILLS_PER_SERVER) {
+            unsealed.survives_a_killed_server(seed).await;
         }
     };
     tokio::join!(servers, unsealed.survives_killed_compactions());

@@ -17,6 +17,7 @@ use axum::{
     routing::{get, post},
 };
 use bytes::Bytes;
+use fastrand::Rng;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio_stream::StreamExt as _;
@@ -146,7 +147,7 @@ const N_WIDE: u64 = 5000;
 pub(crate) fn known_value(number: u64, index: u64, millis: i64) -> f64 {
     let mixed = (number << 56) ^ (index << 48) ^ millis as u64;
     // 52 bits are exact in a double.
-    (mixed.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 12) as f64
+    Rng::with_seed(mixed).u64(..1 << 52) as f64
 }
 
 /// Serves samples with timestamps whose values are [`known_value`].

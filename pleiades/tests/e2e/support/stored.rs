@@ -1,17 +1,18 @@
 //! Data directories of processes that do not run.
-use std::{fs, path::Path};
+use std::path::Path;
 
+use harness::{ShiftedClock, command, run};
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use super::{BINARY, clean, now, pleiades};
+use super::{BINARY, now, pleiades};
 
 /// Returns a directory with the files of a tar `archive`.
 pub(crate) async fn unpack(archive: &Path) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    let mut unpack = clean(Command::new("tar"));
+    let mut unpack = command("tar");
     unpack.arg("-xf").arg(archive).arg("-C").arg(dir.path());
-    assert!(unpack.status().await.unwrap().success());
+    run(&mut unpack).await.unwrap();
     dir
 }
 
@@ -57,14 +58,6 @@ pub(crate) fn assert_same_samples(found: &[String], expected: &[impl AsRef<str>]
 
 /// Returns a command for `pleiades` whose wall clock starts at `seconds`.
 pub(crate) async fn pleiades_at(seconds: i64, dir: &Path) -> Command {
-    fs::write(dir.join("clock.c"), include_str!("shifted_clock.c")).unwrap();
-    let mut compile = clean(Command::new("cc"));
-    compile
-        .current_dir(dir)
-        .args(["-shared", "-fPIC", "-oclock.so", "clock.c"]);
-    compile.arg(format!("-DOFFSET={}L", seconds - now() as i64));
-    assert!(compile.status().await.unwrap().success());
-    let mut command = clean(Command::new(BINARY));
-    command.env("LD_PRELOAD", dir.join("clock.so"));
-    command
+    let clock = ShiftedClock::new(dir, seconds - now() as i64).await;
+    clock.unwrap().command(BINARY)
 }

@@ -1,4 +1,4 @@
-//! The cluster that is attacked: real processes, which `pleiades local` starts.
+//! The limits and the configuration of the cluster that is attacked.
 use std::{
     fs,
     net::SocketAddr,
@@ -6,13 +6,8 @@ use std::{
 };
 
 use anyhow::Context as _;
-
-use crate::{
-    api,
-    compare::Client,
-    local::{self, Member},
-    process::Process,
-};
+use harness::{Api, Cluster, Member, ShiftedClock};
+use tokio::process::Command;
 
 /// The memory limit of each process. Queries and scrapes may use all of it, so that only the limit of the process protects it.
 pub(super) const MEMORY_LIMIT: u64 = 512 << 20;
@@ -20,24 +15,26 @@ pub(super) const MEMORY_LIMIT: u64 = 512 << 20;
 const WEB_CONFIG: &str =
     "basic_auth_users: {admin: $2y$10$.....................................................}";
 
-/// A running cluster.
+/// What attacks know of a running cluster.
 #[derive(Debug)]
-pub(super) struct Cluster {
+pub(super) struct Victim {
     pub(super) members: Vec<Member>,
     pub(super) querier: SocketAddr,
     /// The directory of the configuration.
     pub(super) dir: PathBuf,
     /// The configuration without an attack, which ends with its scrape jobs.
     config: String,
+    /// The clock of the ingester with the faults.
+    pub(super) clock: ShiftedClock,
 }
 
-impl Cluster {
-    /// Starts a cluster in `dir` that scrapes the targets in the file `targets`. Also returns the process that supervises it.
+impl Victim {
+    /// Starts a cluster in `dir` that scrapes the targets in the file `targets`.
     pub(super) async fn start(
         binary: &Path,
         targets: &Path,
         dir: &Path,
-    ) -> anyhow::Result<(Process, Self)> {
+    ) -> anyhow::Result<(Cluster, Self)> {
         let config = format!(
             "global: {{scrape_interval: 5s, evaluation_interval: 1s}}\n\
              scrape_configs:\n\
@@ -45,8 +42,7 @@ impl Cluster {
         );
         fs::write(dir.join("prometheus.yml"), &config)?;
         fs::write(dir.join("web.yml"), WEB_CONFIG)?;
-        let querier = runtime::free_listener()?.local_addr()?;
-        let (data, path) = (dir.join("data"), dir.display());
+        let path = dir.display();
         let flags: &[&str] = &[
             &format!("--discoverer-arg=--web.config.file={path}/web.yml"),
             &format!("--discoverer-arg=--memory.limit={MEMORY_LIMIT}B"),
@@ -57,22 +53,22 @@ impl Cluster {
             // The dashboard repeats its queries, and would measure only the cache.
             "--querier-arg=--query.cache-size=0B",
             "--querier-arg=--web.enable-lifecycle",
+            "--querier-arg=--web.enable-remote-write-receiver",
         ];
-        let supervisor =
-            local::up(binary, &data, &dir.join("prometheus.yml"), querier, flags).await?;
-        let members = local::members(&data)?;
-        let cluster = Self {
-            members,
-            querier,
+        let cluster = Cluster::start(Command::new(binary), dir, flags).await?;
+        let victim = Self {
+            members: cluster.members()?,
+            querier: cluster.member("querier-0")?.http,
             dir: dir.to_owned(),
             config,
+            clock: ShiftedClock::new(dir, 0).await?,
         };
-        Ok((supervisor, cluster))
+        Ok((cluster, victim))
     }
 
     /// Returns a new client of the querier.
-    pub(super) fn client(&self) -> anyhow::Result<Client> {
-        api::client(self.querier)
+    pub(super) fn client(&self) -> Api {
+        Api::new(self.querier)
     }
 
     pub(super) fn member(&self, id: &str) -> anyhow::Result<&Member> {
@@ -88,7 +84,7 @@ impl Cluster {
     ) -> anyhow::Result<T> {
         let reload = async |text| {
             fs::write(self.dir.join("prometheus.yml"), self.config.clone() + text)?;
-            self.client()?.post("/-/reload").await
+            self.client().post("/-/reload").await
         };
         reload(text).await?;
         let result = attack.await;
