@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The systems run with their default settings. Only the ratios within one run are meaningful, as machines differ.
-mod agreement;
+
 mod backtest;
 mod compliance;
 mod dataset;

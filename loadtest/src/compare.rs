@@ -12,6 +12,7 @@ use model::Millis;
 
 use crate::{duration, print_line};
 
+pub(crate) use self::difference::{EQUAL, distance, verdict};
 pub use self::{difference::differences, queries::BUILT_IN};
 /// Arguments of `compare`.
 #[derive(Clone, Debug, clap::Args)]

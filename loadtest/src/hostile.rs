@@ -12,6 +12,7 @@ use axum::{
     routing::get,
 };
 use bytes::Bytes;
+use fastrand::Rng;
 use futures::{StreamExt as _, stream};
 use http::{StatusCode, header};
 use serde_json::json;
@@ -166,9 +167,8 @@ async fn broken() -> Response {
 }
 
 async fn garbage(Query(query): Query<Size>) -> impl IntoResponse {
-    let words = (0..query.bytes / 8 + 1).map(|i| xxhash_rust::xxh3::xxh3_64(&i.to_le_bytes()));
-    let mut bytes: Vec<u8> = words.flat_map(u64::to_le_bytes).collect();
-    bytes.truncate(query.bytes);
+    let mut bytes = vec![0; query.bytes];
+    Rng::with_seed(0).fill(&mut bytes);
     ([(header::CONTENT_TYPE, TEXT)], bytes)
 }
 

@@ -20,6 +20,7 @@ pub mod fleet;
 mod fleet_process;
 pub mod hostile;
 mod processes;
+mod series;
 pub mod simulate;
 pub mod soak;
 mod table;

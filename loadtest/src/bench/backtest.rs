@@ -2,9 +2,8 @@
 use std::path::Path;
 
 use anyhow::ensure;
-use harness::Api;
-use model::{Labels, Millis, Sample, Series, Timestamp};
-use remote::{Encoder, Version};
+use harness::{Api, write_request};
+use model::{Labels, Millis};
 use serde_json::Value;
 use tokio::{
     process::Command,
@@ -20,6 +19,7 @@ use super::{
 };
 use crate::{
     duration, now, print_line,
+    series::noise,
     table::{Costs, with_ratios},
 };
 
@@ -64,30 +64,23 @@ async fn push(receiver: &Receiver, n_series: u64, start: i64, end: i64) -> anyho
             ("route", &(i % 10).to_string()),
         ])
     };
-    let (mut all, mut encoder) = (
-        Vec::from_iter((0..n_series).map(|i| (i, labels(i), 0.0))),
-        Encoder::new(Version::V1),
-    );
-    let draw = |i: u64, at: i64| model::Fingerprint::of(&(i << 32 ^ at as u64).to_le_bytes()).0[0];
+    let mut totals: Vec<_> = (0..n_series).map(|i| (i, 0.0)).collect();
     for from in (start..end).step_by(PART as usize) {
-        for some in all.chunks_mut(250) {
-            for (i, labels, total) in some {
-                let samples = (from..from + PART).step_by(INTERVAL as usize).map(|at| {
-                    // One in 2,000 quarters of an hour has ten times the errors.
-                    *total += (draw(*i, at) % 30) as f64
-                        * if draw(*i, at / 900) % 2000 == 0 {
-                            10.0
-                        } else {
-                            1.0
-                        };
-                    Sample {
-                        at: Timestamp::from_millis(at * 1000),
-                        value: *total,
-                    }
-                });
-                encoder.add_series(&Series::from_samples(labels.clone(), samples.collect()));
-            }
-            receiver.send(encoder.take().into()).await?;
+        for some in totals.chunks_mut(250) {
+            let series = some.iter_mut().map(|(i, total)| {
+                let i = *i;
+                let samples = (from..from + PART)
+                    .step_by(INTERVAL as usize)
+                    .map(move |at| {
+                        // One in 2,000 quarters of an hour has ten times the errors.
+                        let is_burst = noise(i, at as f64 / 900.0) < 1.0 / 2000.0;
+                        let n_errors = (30.0 * noise(i, at as f64)).floor();
+                        *total += if is_burst { 10.0 * n_errors } else { n_errors };
+                        (at * 1000, *total)
+                    });
+                (labels(i), samples)
+            });
+            receiver.send(write_request(series)).await?;
         }
     }
     Ok(())

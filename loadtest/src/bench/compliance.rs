@@ -14,11 +14,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    agreement,
     receiver::Receiver,
     system::{Installation, System},
 };
-use crate::{duration, now, print_line};
+use crate::{compare::distance, duration, now, print_line};
 
 /// The interval between samples, in milliseconds.
 const INTERVAL: i64 = 15_000;
@@ -120,10 +119,8 @@ fn difference(case: &TestCase, ours: &Value, theirs: &Value, rounding: f64) -> O
         (true, false) => Some(format!("only ours fails: {}", ours["error"])),
         (false, true) => Some(format!("only theirs fails: {}", theirs["error"])),
         (false, false) if case.should_fail => Some("both should fail".to_owned()),
-        (false, false) if ours["data"]["resultType"] != theirs["data"]["resultType"] => {
-            Some("the result types differ".to_owned())
-        }
-        (false, false) => match agreement::distance(ours, theirs) {
+
+        (false, false) => match distance(ours, theirs) {
             Ok(distance) if distance <= rounding => None,
             Ok(distance) => Some(format!("values differ by {distance:.1e}")),
             Err(why) => Some(why),

@@ -87,14 +87,14 @@ impl DatasetArgs {
             let entries = firsts.flat_map(move |first| {
                 own.clone().map(move |series| {
                     let sample = move |i| {
-                        (
-                            start + interval * i,
-                            self.round(series.value((interval * i) as f64 / 1e3)),
-                        )
+                        let value = series.value((interval * i) as f64 / 1e3)?;
+                        Some((start + interval * i, self.round(value)))
                     };
                     (
                         series.labels.clone(),
-                        (first..=n_points).take(samples_per_series).map(sample),
+                        (first..=n_points)
+                            .take(samples_per_series)
+                            .filter_map(sample),
                     )
                 })
             });

@@ -17,8 +17,9 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use self::queries::{DashboardQuery, QUERIES};
-use super::{SystemArgs, agreement::compare, dataset::DatasetArgs, receiver::Receiver};
+use super::{SystemArgs, dataset::DatasetArgs, receiver::Receiver};
 use crate::{
+    compare::verdict,
     print_line,
     table::{Table, format_number, with_ratio},
 };
@@ -155,7 +156,7 @@ async fn measure(
             with_ratio(one.quantile(0.5), first.quantile(0.5)),
             with_ratio(one.quantile(0.95), first.quantile(0.95)),
             with_ratio(one.cpu_millis(), first.cpu_millis()),
-            compare(&answers[0], answer),
+            verdict(&answers[0], answer),
         ]);
     }
     Ok(())

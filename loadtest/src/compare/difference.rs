@@ -4,7 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use harness::Query;
 use serde_json::Value;
 
-/// Returns a line for each difference. Warnings and infos are not compared.
+/// The accepted relative difference of values in a [`verdict`], as the order of summation may differ.
+const ROUNDING: f64 = 1e-9;
+/// The [`verdict`] on results that differ at most by rounding.
+pub(crate) const EQUAL: &str = "equal";
+
+/// Returns a line for each difference. Values must be equal as strings. Warnings and infos are not compared.
 ///
 /// Series are matched by their labels without `without_labels`. Their order is compared only if the query sorts.
 pub fn differences(
@@ -13,6 +18,43 @@ pub fn differences(
     right: &Value,
     without_labels: &[String],
 ) -> Vec<String> {
+    let found = compare(left, right, without_labels, query.is_ordered());
+    found.into_iter().map(|one| one.text).collect()
+}
+
+/// Returns the largest relative difference between two values of the same series and time.
+///
+/// # Errors
+/// If a query failed, or the results differ in more than numbers.
+pub(crate) fn distance(left: &Value, right: &Value) -> Result<f64, String> {
+    if let Some(failed) = [left, right].iter().find(|one| one["status"] != "success") {
+        return Err(format!("the query failed: {}", failed["error"]));
+    }
+    let mut found = compare(left, right, &[], false).into_iter();
+    found.try_fold(0.0, |max, one| Ok(one.distance.ok_or(one.text)?.max(max)))
+}
+
+/// Describes how two results differ, briefly enough for a table.
+pub(crate) fn verdict(left: &Value, right: &Value) -> String {
+    match distance(left, right) {
+        Ok(distance) if distance <= ROUNDING => EQUAL.to_owned(),
+        Ok(distance) => format!("differ by {distance:.1e}"),
+        Err(why) => why,
+    }
+}
+
+struct Difference {
+    text: String,
+    /// The relative difference, if both sides are numbers.
+    distance: Option<f64>,
+}
+
+fn compare(
+    left: &Value,
+    right: &Value,
+    without_labels: &[String],
+    is_ordered: bool,
+) -> Vec<Difference> {
     let summary = |answer: &Value| {
         [
             &answer["status"],
@@ -27,19 +69,9 @@ pub fn differences(
     if left_summary != right_summary {
         return vec![both("response", &left_summary, &right_summary)];
     }
-    let (left, right) = (&left["data"]["result"], &right["data"]["result"]);
-    let is_series = |result: &Value| {
-        result
-            .as_array()
-            .is_some_and(|list| list.iter().all(Value::is_object))
-    };
-    if !is_series(left) || !is_series(right) {
-        let (left, right) = (left.to_string(), right.to_string());
-        return Vec::from_iter((left != right).then(|| both("result", &left, &right)));
-    }
-    let (left, right) = (series(left, without_labels), series(right, without_labels));
+    let [left, right] = [left, right].map(|answer| series(&answer["data"], without_labels));
     let mut found = compare_series(&left, &right);
-    if found.is_empty() && query.is_ordered() {
+    if found.is_empty() && is_ordered {
         let names = |series: &[Series]| Vec::from_iter(series.iter().map(|s| &*s.name)).join(" ");
         let (left, right) = (names(&left), names(&right));
         found.extend((left != right).then(|| both("order", &left, &right)));
@@ -55,31 +87,46 @@ struct Series {
     points: BTreeMap<String, String>,
 }
 
-fn series(result: &Value, without_labels: &[String]) -> Vec<Series> {
-    let list = result.as_array().into_iter().flatten();
-    list.map(|series| {
-        let mut labels = series["metric"].as_object().cloned().unwrap_or_default();
-        labels.retain(|name, _| !without_labels.contains(name));
-        let mut points = BTreeMap::new();
-        for kind in ["value", "histogram", "values", "histograms"] {
-            let of_kind = &series[kind];
-            let several = of_kind.as_array().filter(|_| kind.ends_with('s'));
-            let one = Some(of_kind).filter(|_| !kind.ends_with('s') && !of_kind.is_null());
-            for point in several.into_iter().flatten().chain(one) {
-                let at = format!("{kind} at {}", point[0]);
-                points.insert(at, point[1].to_string());
+/// Returns the series of a response. A scalar or a string is one series, and so is each entry of a list of labels or series.
+fn series(data: &Value, without_labels: &[String]) -> Vec<Series> {
+    if let Value::Array(entries) = data {
+        let series = |entry: &Value| Series {
+            name: entry.to_string(),
+            points: BTreeMap::new(),
+        };
+        return entries.iter().map(series).collect();
+    }
+    let list = data["result"].as_array().map_or(&[][..], Vec::as_slice);
+    if let [Value::Number(time), value] = list {
+        return vec![Series {
+            name: "result".to_owned(),
+            points: [(format!("at {time}"), value.to_string())].into(),
+        }];
+    }
+    list.iter()
+        .map(|series| {
+            let mut labels = series["metric"].as_object().cloned().unwrap_or_default();
+            labels.retain(|name, _| !without_labels.contains(name));
+            let mut points = BTreeMap::new();
+            for kind in ["value", "histogram", "values", "histograms"] {
+                let of_kind = &series[kind];
+                let several = of_kind.as_array().filter(|_| kind.ends_with('s'));
+                let one = Some(of_kind).filter(|_| !kind.ends_with('s') && !of_kind.is_null());
+                for point in several.into_iter().flatten().chain(one) {
+                    let at = format!("{kind} at {}", point[0]);
+                    points.insert(at, point[1].to_string());
+                }
             }
-        }
-        Series {
-            name: Value::Object(labels).to_string(),
-            points,
-        }
-    })
-    .collect()
+            Series {
+                name: Value::Object(labels).to_string(),
+                points,
+            }
+        })
+        .collect()
 }
 
 /// Returns the differences between two lists of series.
-fn compare_series(left: &[Series], right: &[Series]) -> Vec<String> {
+fn compare_series(left: &[Series], right: &[Series]) -> Vec<Difference> {
     let by_name = |series: &[Series]| {
         let mut named: BTreeMap<String, Vec<BTreeMap<String, String>>> = BTreeMap::new();
         for series in series {
@@ -92,7 +139,7 @@ fn compare_series(left: &[Series], right: &[Series]) -> Vec<String> {
     let mut found = Vec::new();
     for (name, ours) in left {
         match right.remove(&name) {
-            None => found.push(format!("{name} only on the left")),
+            None => found.push(only_on("left", &name)),
             Some(theirs) if ours.len() != theirs.len() => {
                 let [ours, theirs] = [ours, theirs].map(|all| format!("{} times", all.len()));
                 found.push(both(&name, &ours, &theirs));
@@ -105,7 +152,7 @@ fn compare_series(left: &[Series], right: &[Series]) -> Vec<String> {
         }
     }
     for name in right.keys() {
-        found.push(format!("{name} only on the right"));
+        found.push(only_on("right", name));
     }
     found
 }
@@ -115,7 +162,7 @@ fn compare_points(
     name: &str,
     left: &BTreeMap<String, String>,
     right: &BTreeMap<String, String>,
-    found: &mut Vec<String>,
+    found: &mut Vec<Difference>,
 ) {
     for at in BTreeSet::from_iter(left.keys().chain(right.keys())) {
         let [ours, theirs] = [left, right].map(|points| points.get(at).map_or("no value", |v| v));
@@ -125,9 +172,31 @@ fn compare_points(
     }
 }
 
-/// Describes a difference.
-fn both(what: &str, left: &str, right: &str) -> String {
-    format!("{what}: left {left}, right {right}")
+fn only_on(side: &str, name: &str) -> Difference {
+    Difference {
+        text: format!("{name} only on the {side}"),
+        distance: None,
+    }
+}
+
+fn both(what: &str, left: &str, right: &str) -> Difference {
+    Difference {
+        text: format!("{what}: left {left}, right {right}"),
+        distance: relative_difference(left, right),
+    }
+}
+
+/// Compares two numbers, each written as a JSON string.
+fn relative_difference(left: &str, right: &str) -> Option<f64> {
+    let [a, b] = [left, right].map(|text| text.trim_matches('"').parse::<f64>().ok());
+    let (a, b) = a.zip(b)?;
+    Some(if a == b {
+        0.0
+    } else if a.is_finite() && b.is_finite() {
+        (a - b).abs() / a.abs().max(b.abs())
+    } else {
+        f64::INFINITY
+    })
 }
 
 #[cfg(test)]
@@ -191,6 +260,28 @@ mod tests {
     }
 
     #[test]
+    fn results_are_compared_value_by_value() {
+        let answer = |value: &str| {
+            let series = json!({ "metric": { "a": "1" }, "values": [[1, value], [2, "4"]] });
+            json!({ "status": "success", "data": { "result": [series] } })
+        };
+        assert_eq!(distance(&answer("1"), &answer("1")), Ok(0.0));
+        assert_eq!(distance(&answer("1"), &answer("2")), Ok(0.5));
+        assert_eq!(distance(&answer("NaN"), &answer("NaN")), Ok(0.0));
+        assert_eq!(distance(&answer("1"), &answer("NaN")), Ok(f64::INFINITY));
+        let empty = json!({ "status": "success", "data": { "result": [] } });
+        assert_eq!(
+            distance(&answer("1"), &empty),
+            Err(r#"{"a":"1"} only on the left"#.to_owned())
+        );
+        let values = |list: &[&str]| json!({ "status": "success", "data": list });
+        assert_eq!(distance(&values(&["a"]), &values(&["a"])), Ok(0.0));
+        assert!(distance(&values(&["a"]), &values(&["b"])).is_err());
+        let failed = json!({ "status": "error", "error": "x" });
+        assert!(distance(&failed, &empty).is_err());
+    }
+
+    #[test]
     fn errors_are_compared() {
         let error =
             |text: &str| json!({ "status": "error", "errorType": "bad_data", "error": text });
@@ -208,7 +299,8 @@ mod tests {
             "1",
             scalar("1"),
             scalar("2"),
-            expect![[r#"result: left [1,"1"], right [1,"2"]"#]],
+            expect![[r#"result at 1: left "1", right "2""#]],
         );
+        assert_eq!(distance(&scalar("1"), &scalar("2")), Ok(0.5));
     }
 }

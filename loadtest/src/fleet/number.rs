@@ -1,21 +1,5 @@
-//! Formats numbers without allocation, and derives pseudo-random numbers from hashes.
+//! Formats numbers without allocation.
 use std::io::Write as _;
-
-use xxhash_rust::xxh3::xxh3_64;
-
-/// Returns a pseudo-random number that depends on all of `parts`.
-pub(crate) fn hash<const N: usize>(parts: [u64; N]) -> u64 {
-    let mut bytes = [[0; 8]; N];
-    for (bytes, part) in bytes.iter_mut().zip(parts) {
-        *bytes = part.to_le_bytes();
-    }
-    xxh3_64(bytes.as_flattened())
-}
-
-/// Returns a number in `[0, 1)` from the 32 bits of `hash` above `shift`, which is at most 32.
-pub(crate) fn fraction(hash: u64, shift: u32) -> f64 {
-    f64::from((hash >> shift) as u32) / 4_294_967_296.0
-}
 
 /// Appends an integer.
 pub(super) fn push_whole(page: &mut Vec<u8>, mut number: u64) {

@@ -4,10 +4,11 @@ use model::{Millis, Timestamp};
 
 use super::{
     layout::{Family, Metric, families},
-    number::{hash, push_decimal, push_float, push_whole},
+    number::{push_decimal, push_float, push_whole},
     replay::Replay,
-    value::{BOUNDS, Kind, events, level, mean, share},
+    value::{BOUNDS, Kind, events, level, mean},
 };
+use crate::series::{bucket_share, hash};
 
 /// The start of all counters of metrics that are not replaced: 2024-01-01T00:00:00Z.
 pub(super) const EPOCH_MILLIS: i64 = 1_704_067_200_000;
@@ -195,7 +196,10 @@ impl Lifetime {
 /// Appends the value of line `i` of a histogram with `n_events` observations.
 fn push_histogram_value(page: &mut Vec<u8>, seed: u64, n_events: f64, i: usize) {
     match i.checked_sub(BOUNDS.len()) {
-        None => push_whole(page, (n_events * share(seed, i)) as u64),
+        None => push_whole(
+            page,
+            (n_events * bucket_share(seed, i, BOUNDS.len())) as u64,
+        ),
         Some(1) => push_float(page, n_events * mean(seed)),
         // The `+Inf` bucket and the count.
         Some(_) => push_whole(page, n_events as u64),

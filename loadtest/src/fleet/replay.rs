@@ -8,9 +8,10 @@ use exposition::{Entry, Format, Parser, SyntaxError};
 use model::{MetricType, Timestamp};
 
 use super::{
-    number::{fraction, hash, push_decimal, push_whole},
+    number::{push_decimal, push_whole},
     page::EPOCH_MILLIS,
 };
+use crate::series::{Wave, fraction, hash};
 
 /// The assumed uptime of the recorded program.
 const UPTIME_SECONDS: f64 = 3600.0;
@@ -95,9 +96,11 @@ impl Replay {
                 Value::Constant(text) => page.extend_from_slice(text),
                 Value::Growing(hourly, decimals) => push(page, hourly * uptimes, *decimals),
                 Value::Oscillating(center, decimals) => {
-                    let period = 300.0 + 600.0 * fraction(seed, 0);
-                    let swing = (TAU * (elapsed / period + fraction(seed, 16))).sin();
-                    push(page, center * (1.0 + swing / 20.0), *decimals);
+                    let wave = Wave {
+                        period: 300.0 + 600.0 * fraction(seed, 0),
+                        phase: TAU * fraction(seed, 16),
+                    };
+                    push(page, wave.gauge(*center, 0.05, elapsed), *decimals);
                 }
             }
         }

@@ -1,7 +1,5 @@
-//! Synthetic values as closed formulas of the time, so that no state is needed.
-use std::f64::consts::TAU;
-
-use super::number::{fraction, hash};
+//! The kinds and magnitudes of the fleet's values.
+use crate::series::{Wave, fraction, noise};
 
 /// The behaviour of the values of a family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,21 +44,19 @@ const GUST: f64 = 5.0;
 /// The rate oscillates by half of its mean, which is between 0.01 and 1000 events per second, and varies from gust to
 /// gust.
 pub(super) fn events(seed: u64, elapsed: f64) -> f64 {
-    let (activity, phase) = (fraction(seed, 0), fraction(seed, 16) * TAU);
+    let activity = fraction(seed, 0);
     if activity < 0.35 {
         return (activity * 1000.0).floor();
     }
     let elapsed = gusty(seed, elapsed);
     let rate = 10_f64.powf((activity - 0.35) / 0.65 * 5.0 - 2.0);
-    let omega = TAU / (600.0 + fraction(seed, 32) * 3000.0);
-    // The integral of rate * (1 + sin(omega * t + phase) / 2).
-    rate * (elapsed + (phase.cos() - (omega * elapsed + phase).cos()) / (2.0 * omega))
+    Wave::from_seed(seed).counter(rate, elapsed)
 }
 
 /// Distorts the elapsed time: in each [`GUST`], time passes at another speed between zero and twice the real one.
 fn gusty(seed: u64, elapsed: f64) -> f64 {
     let gust = (elapsed / GUST).floor();
-    let shift = |gust: f64| fraction(hash([seed, gust as u64]), 0) * GUST;
+    let shift = |gust: f64| noise(seed, gust) * GUST;
     let (from, to) = (shift(gust), shift(gust + 1.0));
     elapsed + from + (to - from) * (elapsed / GUST - gust)
 }
@@ -68,16 +64,11 @@ fn gusty(seed: u64, elapsed: f64) -> f64 {
 /// Returns the value of a gauge at a Unix time: a slow wave with a little noise every ten seconds, never negative.
 pub(super) fn level(seed: u64, seconds: f64) -> f64 {
     let base = 10_f64.powf(fraction(seed, 0) * 5.0);
-    let swing = base * 0.8 * fraction(seed, 16);
-    let omega = TAU / (300.0 + fraction(seed, 32) * 7200.0);
-    let noise = fraction(hash([seed, (seconds / 10.0) as u64]), 0) * base * 0.05;
-    base + swing * (omega * seconds).sin() + noise
-}
-
-/// Returns the fraction of a histogram's observations up to bound number `bound`. It grows with `bound` and is below 1.
-pub(super) fn share(seed: u64, bound: usize) -> f64 {
-    let middle = fraction(seed, 8) * BOUNDS.len() as f64;
-    1.0 / (1.0 + (middle - bound as f64).exp())
+    let wave = Wave {
+        period: 300.0 + fraction(seed, 32) * 7200.0,
+        phase: 0.0,
+    };
+    wave.gauge(base, 0.8 * fraction(seed, 16), seconds) + noise(seed, seconds / 10.0) * base * 0.05
 }
 
 /// Returns the mean of a histogram's observations.

@@ -6,12 +6,12 @@ use model::{Timestamp, format_duration};
 use tokio::net::TcpListener;
 
 use super::{DatasetArgs, Receiver, corpus};
-use crate::now;
+use crate::{now, series::Series};
 
 impl DatasetArgs {
     /// Serves one page for each instance until the program ends. Returns a configuration that scrapes them.
     pub(in crate::bench) async fn serve(&self) -> anyhow::Result<String> {
-        let line = |series: corpus::SyntheticSeries| {
+        let line = |series: Series| {
             let labels = &series.labels;
             (
                 format!("{}{}", labels.metric_name(), labels.without_metric_name()),
@@ -23,7 +23,9 @@ impl DatasetArgs {
         let page = move |Path(instance): Path<usize>| {
             let (mut text, seconds) = (String::new(), started.elapsed().as_secs_f64());
             for (name, series) in pages.get(instance).into_iter().flatten() {
-                let _ = writeln!(text, "{name} {}", series.value(seconds));
+                if let Some(value) = series.value(seconds) {
+                    let _ = writeln!(text, "{name} {value}");
+                }
             }
             std::future::ready(text)
         };

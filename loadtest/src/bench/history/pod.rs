@@ -1,9 +1,8 @@
 //! The series of one pod of a web service, and how their values change from scrape to scrape.
-use std::f64::consts::TAU;
-
+use fastrand::Rng;
 use model::Labels;
 
-use crate::fleet::{fraction, hash};
+use crate::series::{PAGE_BYTES, Wave, fraction, hash};
 
 /// The number of series of a pod.
 pub(super) const N_SERIES: usize = 20;
@@ -38,12 +37,14 @@ const N_JOBS: u64 = 5;
 const DAY_SECONDS: f64 = 86_400.0;
 /// The mean time between two restarts of a container.
 const RESTART_SECONDS: f64 = 5.0 * DAY_SECONDS;
-const PAGE_BYTES: f64 = 4096.0;
+const DAILY: Wave = Wave {
+    period: DAY_SECONDS,
+    phase: 0.0,
+};
 
 /// A pod, whose values depend only on its identity and the times of its scrapes.
 pub(super) struct Pod {
-    seed: u64,
-    n_draws: u64,
+    rng: Rng,
     /// The mean number of requests per second.
     traffic: f64,
     values: [f64; N_SERIES],
@@ -72,8 +73,7 @@ impl Pod {
         let buckets = BUCKETS.map(|(le, ..)| series(bucket, Some(("le", le))));
         let singles = SINGLES.map(|name| series(name, None));
         let pod = Self {
-            seed,
-            n_draws: 0,
+            rng: Rng::with_seed(seed),
             traffic: 10_f64.powf(3.0 * fraction(hash([replica]), 0) - 1.0),
             values: [0.0; N_SERIES],
         };
@@ -82,13 +82,13 @@ impl Pod {
 
     /// Returns the values at the Unix time `at`, which is `seconds` after the previous scrape.
     pub(super) fn scrape(&mut self, at: f64, seconds: f64) -> [f64; N_SERIES] {
-        let has_restarted = self.draw() < seconds / RESTART_SECONDS;
+        let has_restarted = self.rng.f64() < seconds / RESTART_SECONDS;
         let mut values = if has_restarted {
             [0.0; N_SERIES]
         } else {
             self.values
         };
-        let load = (1.0 + 0.5 * (TAU * at / DAY_SECONDS).sin()) * (0.9 + 0.2 * self.draw());
+        let load = DAILY.gauge(1.0, 0.5, at) * (0.9 + 0.2 * self.rng.f64());
         let expected = self.traffic * load * seconds;
         let [
             ok,
@@ -110,7 +110,7 @@ impl Pod {
             let n = self.count(expected * share);
             n_requests += n;
             *bucket += n_requests;
-            *sum += n * duration * (0.8 + 0.4 * self.draw());
+            *sum += n * duration * (0.8 + 0.4 * self.rng.f64());
         }
         *count += n_requests;
         let mut n_ok = n_requests;
@@ -121,13 +121,13 @@ impl Pod {
         }
         *ok += n_ok;
 
-        let busy = (0.002 * seconds + 0.003 * n_requests) * (0.8 + 0.4 * self.draw());
+        let busy = (0.002 * seconds + 0.003 * n_requests) * (0.8 + 0.4 * self.rng.f64());
         *cpu = ((*cpu + busy) * 100.0).round() / 100.0;
         let usual = 5e7 + 2e6 * self.traffic * load;
-        let drifted = *memory + 0.1 * (usual - *memory) + 0.02 * usual * (self.draw() - 0.5);
+        let drifted = *memory + 0.1 * (usual - *memory) + 0.02 * usual * (self.rng.f64() - 0.5);
         *memory = (drifted / PAGE_BYTES).round() * PAGE_BYTES;
         *goroutines = 20.0 + self.count(self.traffic * load);
-        *hit_ratio = (900.0 + 50.0 * self.draw()).round() / 1000.0;
+        *hit_ratio = (900.0 + 50.0 * self.rng.f64()).round() / 1000.0;
         *constant = 1.0;
         self.values = values;
         values
@@ -136,16 +136,10 @@ impl Pod {
     /// Returns a random number of events with about the mean and the variance of a Poisson distribution.
     fn count(&mut self, mean: f64) -> f64 {
         if mean < 1.0 {
-            return f64::from(self.draw() < mean);
+            return f64::from(self.rng.f64() < mean);
         }
-        let deviation = (6.0 * mean).sqrt() * (self.draw() - self.draw());
+        let deviation = (6.0 * mean).sqrt() * (self.rng.f64() - self.rng.f64());
         (mean + deviation).round().max(0.0)
-    }
-
-    /// Returns a random number in `[0, 1)`.
-    fn draw(&mut self) -> f64 {
-        self.n_draws += 1;
-        fraction(hash([self.seed, self.n_draws]), 0)
     }
 }
 

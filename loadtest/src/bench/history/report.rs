@@ -6,10 +6,8 @@ use super::{
     trial::{Answer, Outcome},
 };
 use crate::{
-    bench::{
-        agreement::{EQUAL, compare},
-        system::System,
-    },
+    bench::system::System,
+    compare::{EQUAL, verdict},
     table::{Table, format_number, with_ratio},
 };
 
@@ -67,7 +65,7 @@ fn comparisons(panels: &[Panel], outcomes: &[Outcome]) -> Vec<(String, String)> 
         for (panel, (ours, theirs)) in panels.iter().zip(answers) {
             if !ours.is_refusal() && !theirs.is_refusal() {
                 let subject = format!("{}, {}", outcome.name, panel.name);
-                comparisons.push((subject, compare(&ours.body, &theirs.body)));
+                comparisons.push((subject, verdict(&ours.body, &theirs.body)));
             }
         }
     }

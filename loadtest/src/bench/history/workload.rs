@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     duration,
-    fleet::{fraction, hash},
+    series::{fraction, hash},
 };
 
 /// The time that concurrent requests cover. Prometheus rejects samples that are an hour older than its newest one.

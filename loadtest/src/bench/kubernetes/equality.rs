@@ -17,10 +17,10 @@ use super::{
 };
 use crate::{
     bench::{
-        agreement::{EQUAL, compare},
         receiver::{NO_TARGETS, Receiver},
         server::Server,
     },
+    compare::{EQUAL, verdict},
     now, print_line,
 };
 
@@ -91,7 +91,7 @@ async fn compare_all(
         let expected = prometheus.client.answer(query).await?;
         n_empty += usize::from(expected["data"]["result"] == json!([]));
         for other in others {
-            let result = compare(&other.client.answer(query).await?, &expected);
+            let result = verdict(&other.client.answer(query).await?, &expected);
             if result != EQUAL {
                 differences.push(format!("{}, {query}: {result}", other.name));
             }

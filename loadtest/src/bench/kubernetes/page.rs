@@ -1,8 +1,10 @@
 //! Writes a metrics page whose values are a function of the series and the time.
-use std::{collections::BTreeMap, fmt::Write as _, iter::once};
+use std::{collections::BTreeMap, f64::consts::TAU, fmt::Write as _, iter::once};
 
 use model::{Millis, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
+
+use crate::series::Wave;
 
 /// The upper bounds of the histograms of Kubernetes' components, without `+Inf`.
 const BOUNDS: [f64; 23] = [
@@ -56,8 +58,13 @@ impl Page {
 
     /// Adds a whole number that moves slowly between half of `max` and `max`.
     pub(super) fn gauge(&mut self, name: &str, labels: &Pairs<'_>, max: f64) {
-        let wave = |share: f64, age: f64| 0.75 + 0.25 * (age / 600.0 + 7.0 * share).sin();
-        self.add(name, labels, |share, age| (max * wave(share, age)).round());
+        self.add(name, labels, |share, age| {
+            let wave = Wave {
+                period: 600.0 * TAU,
+                phase: 7.0 * share,
+            };
+            wave.gauge(0.75 * max, 1.0 / 3.0, age).round()
+        });
     }
 
     /// Adds a counter that grows by between half of `max_rate` and `max_rate` per second.

@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use tokio::time::sleep;
 
 use super::{
-    Args, Measurement, compare, measure_in_turns,
+    Args, Measurement, measure_in_turns,
     queries::{QUERIES, dashboard},
 };
 use crate::{
@@ -19,6 +19,7 @@ use crate::{
         receiver::{NO_TARGETS, Receiver},
         system::{Installation, System},
     },
+    compare::verdict,
     print_line,
     table::{Table, format_number, with_ratio},
 };
@@ -99,7 +100,7 @@ async fn strategies(
             with_ratio(raw, alone),
             kilobytes(cluster, &requests[1].1).await?,
             kilobytes(cluster, &requests[2].1).await?,
-            compare(&answers[1], &answers[2]),
+            verdict(&answers[1], &answers[2]),
         ]);
     }
     Ok(table)
