@@ -47,7 +47,7 @@ impl Channels {
         if let Some(channel) = open.get(address) {
             return Ok(InterceptedService::new(channel.clone(), Inject));
         }
-        let endpoint = Endpoint::from_shared(format!("http://{address}"))
+        let mut endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|e| tonic::Status::invalid_argument(format!("address {address:?}: {e}")))?
             .connect_timeout(CONNECT_TIMEOUT)
             .http2_keep_alive_interval(KEEP_ALIVE)
@@ -57,6 +57,12 @@ impl Channels {
             .max_frame_size(256 << 10)
             .initial_stream_window_size(4 << 20)
             .initial_connection_window_size(16 << 20);
+        if self.network.has_virtual_time() {
+            // `h2` forgets a cancelled call by the machine's clock, and then answers its late frames in place of ignoring them.
+            endpoint = endpoint
+                .http2_reset_stream_duration(Duration::MAX)
+                .http2_max_concurrent_reset_streams(usize::MAX);
+        }
         let network = Arc::clone(&self.network);
         let channel = endpoint.connect_with_connector_lazy(tower::service_fn(move |uri| {
             net::connect(Arc::clone(&network), uri)

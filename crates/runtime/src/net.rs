@@ -127,6 +127,11 @@ pub trait Network: Send + Sync {
     fn display_address(&self, address: &str) -> String {
         format!("tcp {address}")
     }
+
+    /// Returns true if the network is simulated, so that its traffic must not depend on the machine's clock.
+    fn has_virtual_time(&self) -> bool {
+        false
+    }
 }
 
 /// The machine's TCP.
