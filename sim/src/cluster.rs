@@ -3,6 +3,7 @@ use std::{collections::BTreeMap, pin::Pin, sync::Arc, time::Duration};
 
 use ::cluster::{Identity, MemberSettings};
 use discoverer::raft::Peer;
+use fastrand::Rng;
 use model::{Millis, ReplicationFactor, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use proto::v1::Role;
@@ -15,7 +16,6 @@ use crate::{
     host::{Host, N_ZONES},
     network::{Network, Partition, Scope},
     process::Process,
-    rng::{Rng, hash},
     trace::Trace,
     user::User,
 };
@@ -86,9 +86,9 @@ impl Cluster {
     /// Starts all hosts.
     pub(crate) fn start(seed: u64, has_zones: bool, trace: &Trace, user: User) -> Self {
         // The faults use the seed itself.
-        let mut rng = Rng::new(hash(seed ^ 1));
+        let mut rng = Rng::with_seed(seed).fork();
         let mut cluster = Self {
-            network: Network::new(rng.next_u64(), trace.clone()),
+            network: Network::new(rng.u64(..), trace.clone()),
             rng,
             trace: trace.clone(),
             user,
@@ -162,7 +162,7 @@ impl Cluster {
     pub(crate) fn boot(&mut self, host: Host) {
         let is_exact = matches!(host, Host::Exporter | Host::User);
         let limit = if is_exact { 0 } else { MAX_SKEW };
-        let skew = self.rng.between(0, 2 * limit) as i64 - limit as i64;
+        let skew = self.rng.u64(0..=2 * limit) as i64 - limit as i64;
         let machine = Machine {
             process: None,
             stop: CancellationToken::new(),
@@ -180,7 +180,7 @@ impl Cluster {
 
     /// Starts the process of `host` unless it runs.
     pub(crate) fn restart(&mut self, host: Host) {
-        let (seed, is_restart) = (self.rng.next_u64(), !self.now.is_zero());
+        let (seed, is_restart) = (self.rng.u64(..), !self.now.is_zero());
         let machine = self.machines.get_mut(&host);
         let Some(machine) = machine.filter(|m| m.process.is_none() || m.stop.is_cancelled()) else {
             return;

@@ -2,6 +2,7 @@
 use std::{convert::Infallible, fmt::Write as _, ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use fastrand::Rng;
 use futures::future::join_all;
 use http::{Request, Response, header};
 use http_body_util::{BodyExt as _, Full};
@@ -10,12 +11,12 @@ use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use runtime::Connection;
 use tokio::time::{Instant, sleep};
+use tracing::info;
 
 use crate::{
     host::{Host, N_ZONES},
     network::HostNetwork,
     notification::Notification,
-    rng::{Rng, hash},
 };
 
 /// A counter with the milliseconds since the start of the run.
@@ -98,7 +99,7 @@ pub(crate) struct Fleet {
 
 /// Returns the value of [`DERIVED`] on a page with the clock value `clock`.
 pub(crate) fn derived(clock: u64) -> f64 {
-    (hash(clock) >> 12) as f64
+    Rng::with_seed(clock).u64(..1 << 52) as f64
 }
 
 /// Returns the page at the clock value `clock`.
@@ -129,7 +130,7 @@ pub(crate) async fn run(
     fleet: Arc<Mutex<Fleet>>,
 ) -> Result<(), String> {
     let exporter = Exporter {
-        rng: Arc::new(Mutex::new(Rng::new(seed))),
+        rng: Arc::new(Mutex::new(Rng::with_seed(seed))),
         started: Instant::now(),
         fleet,
     };
@@ -171,6 +172,9 @@ impl Exporter {
     async fn receive_alerts(&self, request: Request<Incoming>, by: Host) -> Response<Full<Bytes>> {
         if let Ok(body) = request.into_body().collect().await {
             let received = Notification::parse(&body.to_bytes(), by, self.started.elapsed());
+            for one in &received {
+                info!(%by, alert = one.name(), is_resolved = one.is_resolved(), "alert received");
+            }
             self.fleet.lock().notifications.extend(received);
         }
         response("text/plain", String::new())
@@ -209,9 +213,9 @@ impl Exporter {
     fn delays(&self, target: &Target, by: Host) -> Option<[u64; 2]> {
         let mut rng = self.rng.lock();
         if self.fleet.lock().slow_for == Some(by) && target.interval() == LONG_INTERVAL {
-            return Some([rng.between(OVERLOAD_DELAY.0, OVERLOAD_DELAY.1), 0]);
+            return Some([rng.u64(OVERLOAD_DELAY.0..=OVERLOAD_DELAY.1), 0]);
         }
-        (rng.between(1, SLOW) == 1).then(|| MAX_DELAYS.map(|max| rng.between(0, max)))
+        (rng.u64(1..=SLOW) == 1).then(|| MAX_DELAYS.map(|max| rng.u64(0..=max)))
     }
 }
 

@@ -1,7 +1,9 @@
 //! The faults of a run.
 use std::{fmt, time::Duration};
 
-use crate::{cluster::N_RULERS, network::Scope, rng::Rng};
+use fastrand::Rng;
+
+use crate::{cluster::N_RULERS, network::Scope};
 
 /// The time of the first fault. The cluster has been scraping for some seconds then.
 const FIRST: Duration = Duration::from_secs(14);
@@ -140,15 +142,15 @@ impl fmt::Display for Fault {
 }
 
 /// When a new cluster has closed the hole before its first coverage. An earlier fault rightly causes warnings, even if it is the only one.
-const SETTLED: Duration = Duration::from_secs(18);
+pub(crate) const SETTLED: Duration = Duration::from_secs(18);
 
 /// Returns the faults of `seed` in the order of their starts. They may overlap.
 pub(crate) fn faults(seed: u64) -> Vec<Fault> {
-    let mut rng = Rng::new(seed);
+    let mut rng = Rng::with_seed(seed);
     let n_faults = if seed.is_multiple_of(SINGLE) {
         1
     } else {
-        rng.between(2, MAX_FAULTS)
+        rng.u64(2..=MAX_FAULTS)
     };
     let mut faults: Vec<Fault> = (0..n_faults).map(|_| fault(&mut rng)).collect();
     if let [only] = &mut faults[..] {
@@ -157,7 +159,7 @@ pub(crate) fn faults(seed: u64) -> Vec<Fault> {
     }
     let companions = companions(&mut rng, &faults);
     faults.extend(companions);
-    let n_of_rulers = rng.between(0, MAX_FAULTS_OF_RULERS);
+    let n_of_rulers = rng.u64(0..=MAX_FAULTS_OF_RULERS);
     faults.extend((0..n_of_rulers).map(|_| fault_of_ruler(&mut rng)));
     faults.sort_by_key(|fault| fault.from);
     faults
@@ -177,7 +179,7 @@ fn companions(rng: &mut Rng, faults: &[Fault]) -> Vec<Fault> {
         .map(|limit| by_user(Kind::LatePushes, FIRST, limit.to + AFTER_SIZE_LIMIT))
         .collect();
     let discovery = of_kind(Kind::NewTargets).map(|fault| fault.from).max();
-    if let Some(discovery) = discovery.filter(|_| rng.below(3) > 0) {
+    if let Some(discovery) = discovery.filter(|_| rng.usize(..3) > 0) {
         let at = discovery + duration(rng);
         added.push(by_user(Kind::RemovedTargets, at, at));
     }
@@ -211,7 +213,7 @@ fn fault_of_ruler(rng: &mut Rng) -> Fault {
     use Scope::{Discoverers, Everybody, Members, Rulers};
     let partitions = [Discoverers, Rulers, Members, Everybody].map(Partition);
     let kinds = [[Kill, Kill, PowerFailure, Pause], partitions].concat();
-    let victim = Victim::Ruler(rng.below(N_RULERS));
+    let victim = Victim::Ruler(rng.usize(..N_RULERS));
     one_of(rng, victim, &kinds)
 }
 
@@ -262,11 +264,11 @@ fn fault(rng: &mut Rng) -> Fault {
         NewTargets,
         Delete,
     ];
-    let (victim, kinds): (Victim, &[Kind]) = match rng.below(18) {
-        0..8 => (Victim::Ingester(rng.below(12)), OF_INGESTERS),
-        8 => (Victim::Discoverer(rng.below(3)), OF_DISCOVERERS),
+    let (victim, kinds): (Victim, &[Kind]) = match rng.usize(..18) {
+        0..8 => (Victim::Ingester(rng.usize(..12)), OF_INGESTERS),
+        8 => (Victim::Discoverer(rng.usize(..3)), OF_DISCOVERERS),
         9..11 => (Victim::Leader, OF_DISCOVERERS),
-        11 => (Victim::Querier(rng.below(2)), &[Partition(Discoverers)]),
+        11 => (Victim::Querier(rng.usize(..2)), &[Partition(Discoverers)]),
         _ => (Victim::Cluster, OF_CLUSTER),
     };
     one_of(rng, victim, kinds)
@@ -275,8 +277,8 @@ fn fault(rng: &mut Rng) -> Fault {
 /// Returns a fault of one of `kinds` at a random time.
 fn one_of(rng: &mut Rng, victim: Victim, kinds: &[Kind]) -> Fault {
     use Kind::{Delete, Join, Leave, NewTargets, Stay};
-    let kind = kinds[rng.below(kinds.len())];
-    let from = FIRST + Duration::from_millis(rng.between(0, SPREAD));
+    let kind = kinds[rng.usize(..kinds.len())];
+    let from = FIRST + Duration::from_millis(rng.u64(0..=SPREAD));
     let to = match kind {
         Join | Leave | Stay | NewTargets | Delete => from,
         _ => from + duration(rng),
@@ -290,8 +292,8 @@ fn one_of(rng: &mut Rng, victim: Victim, kinds: &[Kind]) -> Fault {
 }
 
 fn duration(rng: &mut Rng) -> Duration {
-    let (shortest, longest) = DURATIONS[rng.below(DURATIONS.len())];
-    Duration::from_millis(rng.between(shortest, longest))
+    let (shortest, longest) = DURATIONS[rng.usize(..DURATIONS.len())];
+    Duration::from_millis(rng.u64(shortest..=longest))
 }
 
 #[cfg(test)]

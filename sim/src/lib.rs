@@ -9,7 +9,7 @@
 //! ```
 //!
 //! This is the proof that the code follows `docs/replication`: while faults happen, each answer has everything that was stored,
-//! or a warning; afterwards, answers are complete, whichever ingester does not answer. Besides, no ingester ever claims coverage for
+//! or a warning that the faults explain; afterwards, answers are complete, whichever ingester does not answer. Besides, no ingester ever claims coverage for
 //! a sample that it lacks, and no alert is missed, late or falsely resolved. `mutations.py` breaks each rule of the protocol to show that these checks notice it.
 //!
 //! # Replay
@@ -20,8 +20,8 @@
 //! build, and only if each run has its own process, as with the program `sim`: tokio numbers tasks per process and drops the
 //! tasks of a crashed host in the order of their numbers.
 //!
-//! `h2` forgets a cancelled stream after a second of real time, which tonic cannot configure. Where many calls are cancelled, as those to a
-//! paused process, the run may thus depend on the speed of the machine.
+//! `h2` forgets a cancelled stream after a second of real time. On the simulated network, gRPC clients therefore remember theirs
+//! for ever. Servers have no such setting, but reset a stream only if they answer before its request is complete.
 //!
 //! The iteration order of the standard library's hash maps is not seeded, so network traffic must not depend on it.
 //! Configuration files are read from the real disk.
@@ -36,11 +36,11 @@ mod host;
 mod network;
 mod notification;
 mod process;
-mod rng;
 mod run;
 mod scenarios;
 mod trace;
 mod user;
 
+pub use check::Verdict;
 pub use run::{Outcome, run};
 pub use scenarios::{SCENARIOS, Scenario};

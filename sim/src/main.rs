@@ -23,6 +23,9 @@ fn main() -> ExitCode {
         "{} queries, {} without a complete answer; {} events, digest {:016x}",
         outcome.n_queries, outcome.n_incomplete, outcome.n_events, outcome.digest
     );
+    for verdict in &outcome.verdicts {
+        println!("checked {verdict}");
+    }
     for violation in &outcome.violations {
         println!("violation: {violation}");
     }

@@ -13,13 +13,14 @@ use std::{
     time::Duration,
 };
 
+use fastrand::Rng;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use runtime::{Connection, Listener};
 use tokio::sync::mpsc;
 
 use self::pipe::{End, Pipe, PipeId};
-use crate::{host::Host, rng::Rng, trace::Trace};
+use crate::{host::Host, trace::Trace};
 
 /// The range of the time that a message takes, in milliseconds.
 const LATENCY: (u64, u64) = (1, 20);
@@ -98,7 +99,7 @@ impl Network {
     pub(crate) fn new(seed: u64, trace: Trace) -> Self {
         Self(Arc::new(Mutex::new(State {
             now: Duration::ZERO,
-            rng: Rng::new(seed),
+            rng: Rng::with_seed(seed),
             trace,
             partitions: Vec::new(),
             refusal: None,
@@ -191,7 +192,7 @@ impl Network {
 
 impl State {
     fn latency(&mut self) -> Duration {
-        Duration::from_millis(self.rng.between(LATENCY.0, LATENCY.1))
+        Duration::from_millis(self.rng.u64(LATENCY.0..=LATENCY.1))
     }
 }
 
@@ -244,6 +245,10 @@ impl runtime::Network for HostNetwork {
                 }
             }
         })
+    }
+
+    fn has_virtual_time(&self) -> bool {
+        true
     }
 }
 

@@ -7,7 +7,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
-    check::{Disturbance, Evidence},
+    check::{Disturbance, Evidence, Outages, Verdict, earliest_end},
     cluster::{Cluster, EPOCH, Flags, N_DISCOVERERS, REPLICATION_FACTOR},
     faults::{Fault, Kind, Signal, Victim, faults, single},
     history,
@@ -15,7 +15,7 @@ use crate::{
     network::Partition,
     scenarios::Scenario,
     trace::Trace,
-    user::User,
+    user::{User, millis},
 };
 
 /// The time step of the simulation.
@@ -44,6 +44,8 @@ pub struct Outcome {
     pub n_queries: usize,
     /// The number of queries whose answer had a warning, or that failed.
     pub n_incomplete: usize,
+    /// What each check has judged and excused.
+    pub verdicts: Vec<Verdict>,
     /// The violated guarantees, if any.
     pub violations: Vec<String>,
 }
@@ -55,7 +57,7 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
     let faults = scenario.map_or_else(|| faults(seed), |scenario| scenario.faults.to_vec());
     let has_zones = seed % 3 == 1 || faults.iter().any(|fault| fault.kind == Kind::ZoneChange);
     let user = User::default();
-    let violations = tracing::subscriber::with_default(subscriber, || {
+    let ended = tracing::subscriber::with_default(subscriber, || {
         let mut run = Run {
             cluster: Cluster::start(seed, has_zones, &trace, user.clone()),
             user: user.clone(),
@@ -67,11 +69,15 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
             skews: BTreeMap::new(),
             moved: Vec::new(),
         };
-        match run.run() {
-            Ok(()) => run.violations(&faults, scenario.is_none()),
-            Err(error) => vec![error],
-        }
+        run.inject_faults()?;
+        let outages = Outages::new(&faults, &run.restarts);
+        run.heal(earliest_end(&faults, &outages, run.cluster.now()))?;
+        Ok::<_, String>(run.verdicts(&faults, &outages, scenario.is_some()))
     });
+    let violations = match &ended {
+        Ok(verdicts) => verdicts.iter().flat_map(Verdict::violations).collect(),
+        Err(error) => vec![error.clone()],
+    };
     let log = trace.log();
     user.with(|seen| {
         let answers = seen
@@ -89,6 +95,7 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
             lines: log.lines,
             n_queries: seen.queries.len(),
             n_incomplete: incomplete.count(),
+            verdicts: ended.unwrap_or_default(),
             violations,
         }
     })
@@ -122,8 +129,8 @@ struct Rollout {
 }
 
 impl Run {
-    /// Lets time pass until all faults are over and all data is repaired, or the time for that has passed.
-    fn run(&mut self) -> Result<(), String> {
+    /// Lets time pass until all faults are over.
+    fn inject_faults(&mut self) -> Result<(), String> {
         self.record_skews();
         while !self.waiting.is_empty() || !self.active.is_empty() || self.rollout.is_some() {
             let now = self.cluster.now();
@@ -141,12 +148,18 @@ impl Run {
             }
             self.tick()?;
         }
+        Ok(())
+    }
+
+    /// Lets time pass until all data is repaired or the time for that is over, but at least until the millisecond `earliest_end`.
+    fn heal(&mut self, earliest_end: i64) -> Result<(), String> {
         let faults_end = self.cluster.now();
         loop {
             let elapsed = self.cluster.now() - faults_end;
             // The last audit sees the repaired data.
             let is_healed = self.user.with(|seen| {
-                seen.orders.finish = elapsed > NOTICE_TIME;
+                seen.orders.finish =
+                    elapsed > NOTICE_TIME && millis(self.cluster.now()) > earliest_end;
                 let last = seen.queries.last().zip(seen.audits.last());
                 last.is_some_and(|(query, audit)| query.is_healed && audit.at > query.at)
             });
@@ -183,11 +196,11 @@ impl Run {
         }
     }
 
-    fn violations(&self, faults: &[Fault], are_random: bool) -> Vec<String> {
+    fn verdicts(&self, faults: &[Fault], outages: &Outages, is_scenario: bool) -> Vec<Verdict> {
         let moves_replicas = |fault: &&Fault| {
             fault.kind != Kind::RivalPushes && !matches!(fault.victim, Victim::Ruler(_))
         };
-        let may_accept_rivals = are_random && faults.iter().filter(moves_replicas).count() > 1;
+        let may_accept_rivals = !is_scenario && faults.iter().filter(moves_replicas).count() > 1;
         self.user.with(|seen| {
             let fleet = self.cluster.fleet();
             let evidence = Evidence {
@@ -198,6 +211,7 @@ impl Run {
                 notifications: &fleet.notifications,
                 faults,
                 restarts: &self.restarts,
+                outages,
                 end: self.cluster.now(),
                 single: single(faults),
                 quiet_until: faults
@@ -206,10 +220,11 @@ impl Run {
                     .min()
                     .unwrap_or_default(),
                 has_zones: self.cluster.has_zones,
+                is_scenario,
                 may_accept_rivals,
                 moved: &self.moved,
             };
-            evidence.violations()
+            evidence.verdicts()
         })
     }
 

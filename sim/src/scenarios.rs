@@ -259,7 +259,7 @@ const fn scenario(name: &'static str, faults: &'static [Fault]) -> Scenario {
 }
 
 /// Returns a fault between two seconds of the run.
-const fn during(from: u64, to: u64, victim: Victim, kind: Kind) -> Fault {
+pub(crate) const fn during(from: u64, to: u64, victim: Victim, kind: Kind) -> Fault {
     Fault {
         from: Duration::from_secs(from),
         to: Duration::from_secs(to),

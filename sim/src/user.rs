@@ -19,11 +19,12 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::{
     admin::Deletion,
     audit::{Audit, Inventory},
-    push::{Push, PushedSeries, Rival},
+    dashboard::{Agreement, Refresh},
+    push::{Push, PushedSeries, Rival, RivalOutcome},
     query::{Query, RECORDED},
 };
 use crate::{
-    client::Client,
+    client::{Answer, Client},
     cluster::discoverers,
     exporter::Target,
     host::Host,
@@ -43,8 +44,7 @@ pub(crate) struct Observations {
     pub(crate) pushes: Vec<Push>,
     pub(crate) deletions: Vec<Deletion>,
     pub(crate) audits: Vec<Audit>,
-    /// How answers differed from the evaluation over all replicas.
-    pub(crate) differences: Vec<String>,
+    pub(crate) refreshes: Vec<Refresh>,
     pub(crate) rivals: Vec<Rival>,
     /// What was not yet as it should be at the last look after the faults.
     pub(crate) unsettled: Option<String>,
@@ -62,6 +62,12 @@ pub(crate) struct Observations {
 }
 
 impl Observations {
+    /// Returns the queries that have not failed, with their answers.
+    pub(crate) fn answers(&self) -> impl DoubleEndedIterator<Item = (&Query, &Answer)> {
+        let queries = self.queries.iter();
+        queries.filter_map(|query| Some((query, query.answer.as_ref().ok()?)))
+    }
+
     fn set_cluster(&mut self, cluster: Arc<Cluster>) {
         let before = self.ingesters();
         self.cluster = cluster;

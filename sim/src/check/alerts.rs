@@ -1,11 +1,9 @@
 //! The guarantees for the rules of `rules.yml`: no alert is missed, late, made up or falsely resolved, and recorded series are right.
-use std::ops::Range;
+use std::{collections::BTreeSet, ops::Range, time::Duration};
 
-use super::Evidence;
+use super::{Evidence, Outages, Verdict, outages::overlap};
 use crate::{
-    cluster::N_RULERS,
     faults::{Fault, Kind, Victim},
-    network::Scope,
     notification::Notification,
     user::{RECORDED, millis},
 };
@@ -21,32 +19,73 @@ const LATENCY: i64 = 2_000;
 const TAKEOVER: i64 = 2_500;
 /// The time until an ingester or a querier is found to hang.
 const HANG: i64 = 5_000;
-/// The time in which an ingester gets the rows that it has missed, or those of new shards.
-const REPAIR: i64 = 15_000;
-/// The time in which a store is opened again after its disk has failed.
-const REOPEN: i64 = 12_000;
-/// The time in which a ruler starts, if no discoverer answers.
-const START: i64 = 4_000;
+/// The time by which every target has been scraped.
+const SCRAPED: i64 = 14_000;
+/// The `for` of the alerts that always fire.
+const HOLD: i64 = 4_000;
+/// The number of targets that the rules select.
+const N_TARGETS: usize = 9;
+const WAVES: [&str; 2] = ["Wave", "WaveInAll"];
+const OVERTAKEN: &str = "an old end has overtaken a new start";
 
-/// Returns what is wrong with the notifications and the recorded series.
-pub(super) fn check(evidence: &Evidence<'_>) -> Vec<String> {
-    // Rules are evaluated without what lost disks had.
-    let is_exact = !evidence.has(Kind::LostDisk) || evidence.single.is_some();
-    if !is_exact {
-        return Vec::new();
+/// The start or the end of a wave.
+struct Edge {
+    at: i64,
+    is_end: bool,
+    /// The time of the next edge.
+    next: i64,
+    /// The time by which Alertmanager must know it.
+    deadline: i64,
+    is_excused: bool,
+}
+
+/// Returns all edges after the first wave, without end.
+fn edges(faults: &[Fault], outages: &Outages) -> impl Iterator<Item = Edge> {
+    let starts = (1..).map(|n| n * PERIOD);
+    let edges = starts.flat_map(|start| [(start, false), (start + HIGH, true)]);
+    edges.map(|(at, is_end)| {
+        let undisturbed = at + INTERVAL + LATENCY;
+        let deadline = undisturbed + delay(faults, &(at..undisturbed));
+        let next = at + if is_end { PERIOD - HIGH } else { HIGH };
+        // The next edge may overtake one that is delayed for long.
+        let is_excused = deadline > next + LATENCY || outages.interrupts_rules(&(at..deadline));
+        Edge {
+            at,
+            is_end,
+            next,
+            deadline,
+            is_excused,
+        }
+    })
+}
+
+/// Returns how long a run must last, so that rules are judged after their last interruption, and by at least two edges.
+pub(crate) fn earliest_end(faults: &[Fault], outages: &Outages, faults_end: Duration) -> i64 {
+    let horizon = millis(faults_end) + 2 * PERIOD;
+    let mut judged = edges(faults, outages)
+        .filter(|edge| !edge.is_excused)
+        .skip(1);
+    let last =
+        judged.find(|edge| edge.at > horizon || !outages.is_unreachable(&(edge.at..horizon)));
+    let after_loss = outages
+        .loss
+        .as_ref()
+        .map_or(0, |loss| loss.end + PERIOD / 2);
+    after_loss.max(last.expect("there are edges without end").deadline)
+}
+
+/// Checks that each notification is true.
+pub(super) fn check_notifications(evidence: &Evidence<'_>) -> Verdict {
+    let may_lose_data = evidence.outages.loss.is_some();
+    let mut verdict = Verdict::new("notifications", if may_lose_data { 0 } else { 10 });
+    for (i, one) in evidence.notifications.iter().enumerate() {
+        let lie = lie(evidence, one, &evidence.notifications[..i]);
+        // Rules are evaluated without what lost disks had.
+        let is_excused = evidence.outages.is_lost(one.received_at)
+            || (lie == Some(OVERTAKEN) && is_held_up(evidence, one));
+        verdict.judge_unless(is_excused, lie.map(|lie| format!("{lie}: {one:?}")));
     }
-    let all = evidence.notifications;
-    let lies = (0..all.len()).filter_map(|i| {
-        Some(format!(
-            "{}: {:?}",
-            lie(evidence, &all[i], &all[..i])?,
-            all[i]
-        ))
-    });
-    lies.chain(late_waves(evidence))
-        .chain(missed(evidence))
-        .chain(recorded(evidence))
-        .collect()
+    verdict
 }
 
 /// Returns what is untrue about a notification that follows `earlier`.
@@ -59,7 +98,8 @@ fn lie(
     let is_newer =
         |other: &Notification| other.labels == one.labels && other.starts_at > one.ends_at;
     match (one.name(), one.is_resolved()) {
-        ("PleiadesRulesWaiting", _) => evidence.single.map(|_| "rules wait after only one fault"),
+        ("PleiadesRulesWaiting", _) => (!evidence.outages.is_unreachable(&(0..one.received_at)))
+            .then_some("no fault explains that rules wait"),
         ("Never", _) => Some("an alert was made up from missing data"),
         _ if !one.has_annotations => Some("the annotations are missing"),
         ("Always" | "AlwaysInAll", true) => Some("an alert was falsely resolved"),
@@ -70,13 +110,7 @@ fn lie(
         }
         (_, true) if is_high(one.ends_at) => Some("an alert was falsely resolved"),
         // Between two waves, an old end is true as well.
-        (_, true)
-            if is_high(one.received_at)
-                && earlier.iter().any(is_newer)
-                && !is_held_up(evidence, one) =>
-        {
-            Some("an old end has overtaken a new start")
-        }
+        (_, true) if is_high(one.received_at) && earlier.iter().any(is_newer) => Some(OVERTAKEN),
         _ => (!is_high(one.starts_at)).then_some("an alert was made up"),
     }
 }
@@ -94,83 +128,102 @@ fn is_held_up(evidence: &Evidence<'_>, one: &Notification) -> bool {
     })
 }
 
-/// Returns the beginnings and ends of waves that Alertmanager has not heard of in time.
-fn late_waves(evidence: &Evidence<'_>) -> Vec<String> {
-    let starts = (1..).map(|n| n * PERIOD);
-    let edges = starts.flat_map(|start| [(start, false), (start + HIGH, true)]);
-    let mut errors = Vec::new();
-    for (edge, is_end) in edges.take_while(|(edge, _)| edge + HIGH < millis(evidence.end)) {
-        let deadline = edge + INTERVAL + LATENCY + delay(evidence, edge..edge + INTERVAL + LATENCY);
-        // The next edge may overtake one that is delayed for long.
-        let next = edge + if is_end { PERIOD - HIGH } else { HIGH };
-        let is_excused = deadline > next + LATENCY || is_interrupted(evidence, edge..deadline);
-        for name in ["Wave", "WaveInAll"].into_iter().filter(|_| !is_excused) {
-            let received = || {
-                evidence
-                    .notifications
-                    .iter()
-                    .filter(|one| one.name() == name)
-            };
-            let last = received().rfind(|one| one.received_at <= deadline.min(next - LATENCY / 4));
-            let mut in_time = received().filter(|one| {
-                one.is_resolved() == is_end
-                    && (edge - LATENCY..=deadline).contains(&one.received_at)
-            });
-            // An alert stays firing if its end could not be seen, and one that has not fired has no end.
-            if in_time.next().is_none() && last.is_none_or(Notification::is_resolved) != is_end {
-                let what = if is_end { "end" } else { "start" };
-                errors.push(format!(
-                    "the {what} of {name} at {edge} was not sent by {deadline}"
-                ));
-            }
+/// Checks that Alertmanager hears of each start and end of a wave in time.
+pub(super) fn check_waves(evidence: &Evidence<'_>) -> Verdict {
+    let mut verdict = Verdict::new("starts and ends of alerts", 2 * WAVES.len());
+    let end = millis(evidence.end);
+    let past = edges(evidence.faults, evidence.outages).take_while(|edge| edge.at < end);
+    for edge in past.filter(|edge| edge.deadline <= end) {
+        let Edge { at, deadline, .. } = edge;
+        let what = if edge.is_end { "end" } else { "start" };
+        for name in WAVES {
+            let violation = (!is_known(evidence, name, &edge))
+                .then(|| format!("the {what} of {name} at {at} was not sent by {deadline}"));
+            verdict.judge_unless(edge.is_excused, violation);
         }
     }
-    errors
+    verdict
 }
 
-/// Returns the alerts that always fire, and were never sent.
-fn missed(evidence: &Evidence<'_>) -> Option<String> {
-    let always = evidence
-        .notifications
-        .iter()
-        .filter(|one| one.name().starts_with("Always"));
-    let distinct: std::collections::BTreeSet<_> = always.map(|one| &one.labels).collect();
-    let is_excused = is_interrupted(
-        evidence,
-        millis(evidence.end) - PERIOD..millis(evidence.end),
-    );
-    (distinct.len() != 10 && !is_excused)
-        .then(|| format!("only these alerts were sent: {distinct:?}"))
-}
-
-/// Returns the wrong values and the gaps of the recorded series in the last answer.
-fn recorded(evidence: &Evidence<'_>) -> Vec<String> {
-    let last = evidence.seen.queries.last().filter(|query| query.is_healed);
-    let answer = last.and_then(|query| query.answer.as_ref().ok());
-    let key = [RECORDED, "", ""].map(str::to_owned);
-    let samples = answer.and_then(|answer| answer.series.get(&key));
-    let pairs = samples.into_iter().flat_map(|samples| samples.windows(2));
-    let errors = pairs.filter(|pair| pair[0].0 > 14_000).filter_map(|pair| {
-        let (time, value) = (pair[0].0..pair[1].0, pair[1].1);
-        let is_gap = time.end - time.start > INTERVAL + delay(evidence, time.clone())
-            && !is_interrupted(evidence, time);
-        (value != 9.0 || is_gap).then(|| format!("wrong recorded samples: {pair:?}"))
-    });
-    errors.collect()
-}
-
-fn overlaps(fault: &Fault, time: &Range<i64>, aftermath: i64) -> bool {
-    let reopening = if fault.kind == Kind::FailingDisk {
-        REOPEN
-    } else {
-        0
+/// Returns true if Alertmanager has the state that the alert `name` takes at `edge` by the deadline.
+fn is_known(evidence: &Evidence<'_>, name: &str, edge: &Edge) -> bool {
+    let received = || {
+        evidence
+            .notifications
+            .iter()
+            .filter(|one| one.name() == name)
     };
-    millis(fault.from) <= time.end && time.start <= millis(fault.to) + reopening + aftermath
+    let is_sent = received().any(|one| {
+        one.is_resolved() == edge.is_end
+            && (edge.at - LATENCY..=edge.deadline).contains(&one.received_at)
+    });
+    // An alert stays firing if its end could not be seen, and one that has not fired has no end.
+    let last =
+        received().rfind(|one| one.received_at <= edge.deadline.min(edge.next - LATENCY / 4));
+    is_sent || last.is_none_or(Notification::is_resolved) == edge.is_end
+}
+
+/// Checks that the alerts that always fire are sent as soon as they are due, or else by the end of the run.
+pub(super) fn check_lasting(evidence: &Evidence<'_>) -> Verdict {
+    let mut verdict = Verdict::new("deadlines of lasting alerts", 1);
+    let missed_by = |deadline| {
+        let all = evidence.notifications.iter();
+        let sent =
+            all.filter(|one| one.name().starts_with("Always") && one.received_at <= deadline);
+        let distinct: BTreeSet<_> = sent.map(|one| &one.labels).collect();
+        (distinct.len() != N_TARGETS + 1).then(|| {
+            format!(
+                "only {} lasting alerts were sent by {deadline}: {distinct:?}",
+                distinct.len()
+            )
+        })
+    };
+    let undisturbed = SCRAPED + INTERVAL + HOLD + LATENCY;
+    let time = 0..undisturbed + delay(evidence.faults, &(0..undisturbed));
+    verdict.judge_unless(
+        evidence.outages.interrupts_rules(&time),
+        missed_by(time.end),
+    );
+    verdict.judge(missed_by(millis(evidence.end)));
+    verdict
+}
+
+/// Checks that the recorded series has the right sample in each interval up to the last answer.
+pub(super) fn check_recorded(evidence: &Evidence<'_>) -> Verdict {
+    let mut verdict = Verdict::new("recorded intervals", 2);
+    let mut answers = evidence.seen.answers();
+    let Some((query, answer)) = answers.rfind(|(query, _)| query.is_healed && !query.is_late)
+    else {
+        return verdict;
+    };
+    let samples = answer.series.get(&[RECORDED, "", ""].map(str::to_owned));
+    let within = |time: Range<i64>| {
+        let samples = samples.into_iter().flatten();
+        samples.filter(move |(at, _)| time.contains(at))
+    };
+    let outages = evidence.outages;
+    for start in (SCRAPED..millis(query.at)).step_by(INTERVAL as usize) {
+        let end = start + INTERVAL;
+        let deadline = end + delay(evidence.faults, &(start..end + LATENCY));
+        let wrong = within(start..end).find(|(_, value)| *value != N_TARGETS as f64);
+        if outages.loss.as_ref().is_some_and(|loss| start < loss.end) {
+            verdict.excuse();
+        } else if let Some((at, value)) = wrong {
+            verdict.judge(Some(format!("{value} was recorded at {at}")));
+        } else if deadline + LATENCY <= millis(query.at) {
+            let is_gap = within(start..deadline).next().is_none();
+            verdict.judge_unless(
+                outages.interrupts_rules(&(start..deadline + LATENCY)),
+                is_gap.then(|| format!("nothing was recorded from {start} to {deadline}")),
+            );
+        }
+    }
+    verdict
 }
 
 /// Returns how long the faults that begin around `time` may delay an evaluation until they are noticed.
-fn delay(evidence: &Evidence<'_>, time: Range<i64>) -> i64 {
-    let delays = evidence.faults.iter().map(|fault| {
+fn delay(faults: &[Fault], time: &Range<i64>) -> i64 {
+    let delays = faults.iter().map(|fault| {
         let delay = match (fault.victim, fault.kind) {
             (Victim::Ruler(_), _) => TAKEOVER,
             (
@@ -181,75 +234,9 @@ fn delay(evidence: &Evidence<'_>, time: Range<i64>) -> i64 {
         };
         // A querier that is cut off is delayed by each change of the cluster's state.
         let is_querier = matches!(fault.victim, Victim::Querier(_));
-        let begins = Fault {
-            to: if is_querier { fault.to } else { fault.from },
-            ..*fault
-        };
-        if overlaps(&begins, &time, delay + INTERVAL) {
-            delay
-        } else {
-            0
-        }
+        let last = if is_querier { fault.to } else { fault.from };
+        let unnoticed = millis(fault.from)..millis(last) + delay + INTERVAL;
+        if overlap(&unnoticed, time) { delay } else { 0 }
     });
     delays.sum()
-}
-
-/// Returns true if data was missing around `time`, or no ruler could work.
-fn is_interrupted(evidence: &Evidence<'_>, time: Range<i64>) -> bool {
-    let is_down = |ruler| {
-        let mut own = evidence
-            .faults
-            .iter()
-            .filter(|fault| fault.victim == Victim::Ruler(ruler));
-        own.any(|fault| {
-            let goes_on = matches!(
-                fault.kind,
-                Kind::Partition(Scope::Discoverers | Scope::Rulers)
-            );
-            !goes_on && overlaps(fault, &time, START)
-        })
-    };
-    // The user hides ingesters from the second querier, which rules need only if the first one fails.
-    let needs_second = evidence
-        .faults
-        .iter()
-        .any(|fault| match (fault.victim, fault.kind) {
-            (Victim::Querier(0), _) => overlaps(fault, &time, START),
-            // A ruler stays with the querier that answered last.
-            (Victim::Ruler(_), Kind::Partition(Scope::Members | Scope::Everybody)) => {
-                millis(fault.from) <= time.end
-            }
-            _ => false,
-        });
-    let queries = evidence.seen.queries.iter();
-    let mut queries = queries.filter(|query| query.without.is_none() || needs_second);
-    let lacks_data = queries.any(|query| {
-        let is_incomplete = match &query.answer {
-            Ok(answer) => !answer.warnings.is_empty(),
-            Err(error) => error.contains("timed out"),
-        };
-        is_incomplete && (time.start - 2 * HANG..time.end + INTERVAL).contains(&millis(query.at))
-    });
-    // The queries of the user may miss the moments in which a failed ingester meets a second failure, or shards that move.
-    let count = |aftermath, is_counted: fn(&Fault) -> bool| {
-        let faults = evidence
-            .faults
-            .iter()
-            .filter(|f| overlaps(f, &time, aftermath));
-        faults.filter(|fault| is_counted(fault)).count()
-    };
-    let is_ingester = |fault: &Fault| matches!(fault.victim, Victim::Ingester(_));
-    let is_move = |fault: &Fault| {
-        matches!(
-            fault.kind,
-            Kind::Join | Kind::Leave | Kind::LostDiscoverers | Kind::ZoneChange
-        )
-    };
-    let is_discoverer = |f: &Fault| matches!(f.victim, Victim::Leader | Victim::Discoverer(_));
-    let n_failures = count(REPAIR, is_ingester) + count(REPAIR, is_move);
-    let lacks_leader = count(0, is_discoverer) > 1;
-    let is_restarting = evidence.restarts.iter().any(|f| overlaps(f, &time, 0));
-    let meets_second = (count(0, is_ingester) > 0 && (n_failures > 1 || lacks_leader))
-        || (is_restarting && (n_failures > 0 || lacks_leader));
-    lacks_data || meets_second || (0..N_RULERS).all(is_down)
 }

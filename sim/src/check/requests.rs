@@ -1,44 +1,64 @@
 //! The guarantees for targets: how often they are scraped, and from where.
-use std::{ops::Range, time::Duration};
+use std::time::Duration;
 
-use super::{Evidence, scrapes::TargetHistory};
-use crate::{exporter::Scrape, faults::Kind, user::START};
+use super::{Evidence, Verdict, scrapes::TargetHistory};
+use crate::{
+    exporter::Scrape,
+    faults::{Fault, Kind},
+    user::START,
+};
 
 /// The longest time from a slot to its takeover, in milliseconds: a slow scrape, the silence, the clocks and a reserve.
 const MAX_DELAY: i64 = 3_400;
 
-/// Returns what is wrong with the requests for a target that one ingester scrapes for all.
-pub(super) fn check(evidence: &Evidence<'_>, history: &TargetHistory<'_>) -> Vec<String> {
-    let Some(zone) = history.target.zone() else {
-        return Vec::new();
-    };
-    let (name, mut errors) = (history.name(), Vec::new());
-    let n_extra = |time: Range<Duration>| -> usize {
-        history
-            .requests_by_slot(time)
-            .iter()
-            .map(|requests| requests.len() - 1)
-            .sum()
-    };
+/// Checks that each slot before the first fault has one request, from the zone of its target.
+pub(super) fn check_quiet_slots(evidence: &Evidence<'_>, targets: &[TargetHistory<'_>]) -> Verdict {
     let quiet = START..evidence.quiet_until;
-    if n_extra(quiet.clone()) > 0 {
-        errors.push(format!(
-            "{name} was scraped twice for one slot without a fault"
-        ));
+    let n_due = shipped(targets)
+        .filter(|history| quiet.start + history.target.interval() <= quiet.end)
+        .count();
+    // A request at the edge of the quiet time may fall outside of it.
+    let mut verdict = Verdict::new("slots before faults", n_due / 2);
+    for history in shipped(targets) {
+        let name = history.name();
+        for requests in history.requests_by_slot(quiet.clone()) {
+            verdict.judge(match requests[..] {
+                [only] => (evidence.has_zones && only.by.zone() != history.target.zone())
+                    .then(|| format!("{name} was scraped from another zone by {}", only.by)),
+                _ => Some(format!(
+                    "{name} was scraped twice for one slot without a fault"
+                )),
+            });
+        }
     }
-    let mut requests = history.requests_by_slot(quiet).into_iter().flatten();
-    if evidence.has_zones
-        && let Some(far) = requests.find(|request| request.by.zone() != Some(zone))
-    {
-        errors.push(format!(
-            "{name} was scraped from another zone by {}",
-            far.by
-        ));
+    verdict
+}
+
+/// Checks that another ingester takes each target over in time after a single fault.
+pub(super) fn check_takeovers(evidence: &Evidence<'_>, targets: &[TargetHistory<'_>]) -> Verdict {
+    let mut verdict = Verdict::new("takeovers", evidence.single.map_or(0, |_| 9));
+    for history in shipped(targets) {
+        match evidence.single {
+            Some(fault) => verdict.judge(takeover_errors(history, fault)),
+            None => verdict.excuse(),
+        }
     }
-    let Some(fault) = evidence.single else {
-        return errors;
-    };
-    if matches!(fault.kind, Kind::Kill | Kind::PowerFailure) && n_extra(START..fault.to) > 1 {
+    verdict
+}
+
+/// Returns the targets that one ingester scrapes for all during the whole run.
+fn shipped<'a>(targets: &'a [TargetHistory<'a>]) -> impl Iterator<Item = &'a TargetHistory<'a>> {
+    targets
+        .iter()
+        .filter(|history| history.target.zone().is_some())
+}
+
+fn takeover_errors(history: &TargetHistory<'_>, fault: Fault) -> Vec<String> {
+    let name = history.name();
+    let mut errors = Vec::new();
+    let slots = history.requests_by_slot(START..fault.to);
+    let n_extra: usize = slots.iter().map(|requests| requests.len() - 1).sum();
+    if matches!(fault.kind, Kind::Kill | Kind::PowerFailure) && n_extra > 1 {
         errors.push(format!(
             "{name} had more than one extra request after a crash"
         ));

@@ -3,9 +3,9 @@ use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use model::{GroupKey, Millis};
 
-use super::{Disturbance, Evidence};
+use super::{Disturbance, Evidence, Verdict};
 use crate::{
-    client::{Answer, Samples},
+    client::Answer,
     cluster::{EPOCH, MAX_SKEW},
     exporter::{CLOCK, DERIVED, Scrape, Target, derived},
     faults::Kind,
@@ -22,6 +22,40 @@ const DISCOVERY_TIME: Duration = Duration::from_secs(12);
 /// For queries, a target begins when its replicas know it, if that takes at most this long.
 const MAX_DISCOVERY_DELAY: Duration = Duration::from_secs(30);
 
+/// Checks the values of each target in each answer.
+pub(super) fn check_values(evidence: &Evidence<'_>, targets: &[TargetHistory<'_>]) -> Verdict {
+    let mut verdict = Verdict::new("scraped series", 50);
+    for (query, answer) in evidence.seen.answers().filter(|(query, _)| !query.is_late) {
+        for target in targets {
+            let [up, clock, other] =
+                ["up", CLOCK, DERIVED].map(|metric| target.samples(answer, metric));
+            if !(up.is_empty() && clock.is_empty() && other.is_empty()) {
+                let errors = target.check_values(up, clock, other).into_iter();
+                verdict.judge(errors.map(|error| format!("{query}: {}: {error}", target.name())));
+            }
+        }
+    }
+    verdict
+}
+
+/// Checks that each answer has the rows that were stored before it.
+pub(super) fn check_rows(evidence: &Evidence<'_>, targets: &[TargetHistory<'_>]) -> Verdict {
+    let mut verdict = Verdict::new(
+        "scraped rows",
+        if evidence.outages.loss.is_some() {
+            10
+        } else {
+            300
+        },
+    );
+    for (query, answer) in evidence.seen.answers().filter(|(query, _)| !query.is_late) {
+        for target in targets {
+            target.check_slots(query, answer, &mut verdict);
+        }
+    }
+    verdict
+}
+
 /// The scrapes of one target.
 pub(super) struct TargetHistory<'a> {
     evidence: &'a Evidence<'a>,
@@ -31,6 +65,10 @@ pub(super) struct TargetHistory<'a> {
     scrapes: Vec<&'a Scrape>,
     /// The scrapes whose slots certainly got a row, with these slots.
     stored: Vec<(i64, &'a Scrape)>,
+    /// The other scrapes, whose rows a fault may have prevented.
+    uncertain: Vec<(i64, &'a Scrape)>,
+    /// The scrapes by the value of [`CLOCK`] on their pages.
+    by_clock: BTreeMap<u64, Vec<&'a Scrape>>,
 }
 
 impl<'a> TargetHistory<'a> {
@@ -43,14 +81,20 @@ impl<'a> TargetHistory<'a> {
             interval: target.interval(),
             scrapes: scrapes.filter(|scrape| scrape.target == *target).collect(),
             stored: Vec::new(),
+            uncertain: Vec::new(),
+            by_clock: BTreeMap::new(),
         };
-        let stored = history
-            .scrapes
-            .iter()
-            .filter(|scrape| history.is_stored(scrape) && scrape.at < history.removed_at());
-        history.stored = stored
+        let scrapes = history.scrapes.iter();
+        (history.stored, history.uncertain) = scrapes
             .map(|scrape| (history.slot_of(scrape), *scrape))
-            .collect();
+            .partition(|(_, scrape)| history.is_stored(scrape) && scrape.at < history.removed_at());
+        for scrape in &history.scrapes {
+            history
+                .by_clock
+                .entry(scrape.clock)
+                .or_default()
+                .push(scrape);
+        }
         history
     }
 
@@ -91,30 +135,27 @@ impl<'a> TargetHistory<'a> {
             .collect()
     }
 
-    /// Returns what is wrong with the samples of this target in `answer`.
-    pub(super) fn check(&self, query: &Query, answer: &Answer) -> Vec<String> {
-        let [up, clock, other] = ["up", CLOCK, DERIVED].map(|metric| {
-            let Target { job, instance } = self.target.clone();
-            let samples = answer.series.get(&[metric.to_owned(), job, instance]);
-            samples.cloned().unwrap_or_default()
-        });
-        let mut errors = self.check_values(&up, &clock, &other);
-        let slots: BTreeMap<i64, f64> = up.iter().map(|(at, up)| (self.slot(*at), *up)).collect();
-        if slots.len() < up.len() {
-            errors.push("two rows for one slot".to_owned());
-        }
-        if query.is_complete() {
-            errors.extend(self.check_slots(query, &slots));
-        }
-        let errors = errors.into_iter();
-        errors
-            .map(|error| format!("{}: {error}", self.name()))
-            .collect()
+    fn samples<'b>(&self, answer: &'b Answer, metric: &str) -> &'b [(i64, f64)] {
+        let Target { job, instance } = self.target.clone();
+        let samples = answer.series.get(&[metric.to_owned(), job, instance]);
+        samples.map_or(&[], Vec::as_slice)
     }
 
     /// Checks that each row has the values of one page, which was requested for its time.
-    fn check_values(&self, up: &Samples, clock: &Samples, other: &Samples) -> Vec<String> {
+    fn check_values(
+        &self,
+        up: &[(i64, f64)],
+        clock: &[(i64, f64)],
+        other: &[(i64, f64)],
+    ) -> Vec<String> {
         let mut errors = Vec::new();
+        if !up
+            .iter()
+            .map(|(at, _)| self.slot(*at))
+            .is_sorted_by(|a, b| a < b)
+        {
+            errors.push("two rows for one slot".to_owned());
+        }
         let successes = up.iter().filter(|(_, up)| *up == 1.0).map(|(at, _)| at);
         if !successes.eq(clock.iter().map(|(at, _)| at)) {
             errors.push("`up` is not 1 exactly where there are samples".to_owned());
@@ -136,13 +177,13 @@ impl<'a> TargetHistory<'a> {
         errors
     }
 
-    /// Checks that a complete answer, which has these values of `up`, lacks no slot.
-    fn check_slots(&self, query: &Query, slots: &BTreeMap<i64, f64>) -> Vec<String> {
-        let mut errors = Vec::new();
+    /// Checks that `answer` lacks no slot.
+    fn check_slots(&self, query: &Query, answer: &Answer, verdict: &mut Verdict) {
+        let up = self.samples(answer, "up").iter();
+        let slots: BTreeMap<i64, f64> = up.map(|(at, up)| (self.slot(*at), *up)).collect();
+        let describe = |error: String| format!("{query}: {}: {error}", self.name());
         let discovered = self.scrapes.first().map_or(START, |first| first.at);
-        if self.target.is_new() && query.at < discovered + DISCOVERY_TIME {
-            return errors;
-        }
+        let may_be_unknown = self.target.is_new() && query.at < discovered + DISCOVERY_TIME;
         let (first, last) = (START.max(discovered), query.at - self.interval - SYNC_TIME);
         let last = last.min(self.removed_at());
         let may_begin_later = self.target.is_new() && !query.is_healed;
@@ -151,30 +192,36 @@ impl<'a> TargetHistory<'a> {
         } else {
             Duration::ZERO
         };
-        let due = |(slot, scrape): &(i64, &Scrape)| {
-            *slot > millis(START) && (needed_from..=last).contains(&scrape.at)
-        };
-        for (slot, scrape) in self.stored.iter().copied().filter(due) {
+        let needed_from = millis(needed_from).max(self.evidence.owed_since(query));
+        let is_due = |(slot, scrape): &(i64, &Scrape)| *slot > millis(START) && scrape.at <= last;
+        for _ in self.uncertain.iter().copied().filter(is_due) {
+            verdict.excuse();
+        }
+        for (slot, scrape) in self.stored.iter().copied().filter(is_due) {
+            if may_be_unknown || millis(scrape.at) < needed_from {
+                verdict.excuse();
+                continue;
+            }
             let is_lost = self
                 .disturbances(scrape.by)
                 .any(|d| d.is_loss && d.from > scrape.at);
             // A failed row stands for this one while its ingester does not answer.
             let is_up = !scrape.is_slow && !is_lost && query.is_healed && query.without.is_none();
-            match slots.get(&slot) {
-                None => errors.push(format!("no warning, but the row of slot {slot} is missing")),
+            let error = match slots.get(&slot) {
+                None => Some(format!("the row of slot {slot} is missing")),
                 Some(0.0) if is_up && !self.may_be_relayed(scrape) => {
-                    errors.push(format!("`up` is 0 at {slot}, but {} succeeded", scrape.by));
+                    Some(format!("`up` is 0 at {slot}, but {} succeeded", scrape.by))
                 }
-                Some(_) => {}
-            }
+                Some(_) => None,
+            };
+            verdict.judge(error.map(describe));
         }
-        if self.evidence.single.is_some() && query.is_healed {
+        if self.evidence.single.is_some() && query.is_healed && !may_be_unknown {
             let all = self.slot(millis(first + self.interval))..millis(last);
             let all = all.step_by(millis(self.interval) as usize);
             let missing = all.filter(|slot| !slots.contains_key(slot));
-            errors.extend(missing.map(|slot| format!("nobody scraped slot {slot}")));
+            verdict.judge(missing.map(|slot| describe(format!("nobody scraped slot {slot}"))));
         }
-        errors
     }
 
     /// Returns true if the slot of `scrape` certainly got a row.
@@ -212,7 +259,7 @@ impl<'a> TargetHistory<'a> {
 
     /// Returns true if an ingester received a page with the value `clock` for its row at `at`.
     fn was_scraped(&self, at: i64, clock: u64) -> bool {
-        let mut scrapes = self.scrapes.iter().filter(|scrape| scrape.clock == clock);
+        let mut scrapes = self.by_clock.get(&clock).into_iter().flatten();
         scrapes.any(|scrape| {
             let lag = self.local_time(scrape) - at;
             // The network delivers late what was sent during a partition.

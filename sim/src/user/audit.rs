@@ -1,6 +1,6 @@
 //! Asks each ingester directly what it claims to have, and what it has.
 //!
-//! One warning excuses a whole answer of a querier. Audits are exact for each shard and time.
+//! An outage excuses a whole answer of a querier. Audits are exact for each shard and time.
 use std::{collections::BTreeSet, time::Duration};
 
 use cluster::IngesterRpc;
@@ -30,6 +30,7 @@ const TIMEOUT: Duration = Duration::from_millis(400);
 #[derive(Debug)]
 pub(crate) struct Audit {
     pub(crate) at: Duration,
+    pub(crate) ended: Duration,
     pub(crate) inventories: Vec<Inventory>,
     /// Whether all ingesters answered.
     pub(crate) is_complete: bool,
@@ -56,6 +57,7 @@ pub(super) async fn run(session: Session, channels: Channels) {
         let inventories: Vec<_> = answers.into_iter().flatten().flatten().collect();
         let audit = Audit {
             at,
+            ended: session.now(),
             is_complete: inventories.len() == hosts.len(),
             inventories,
         };

@@ -1,7 +1,7 @@
 //! Pushes samples. Each series has a sender and a shard of its own, so that a write that waits does not stop the others.
 use std::{fmt, time::Duration};
 
-use model::Labels;
+use model::{GroupKey, Labels};
 use tokio::time::sleep;
 
 use super::{RETRY, START, Session, millis};
@@ -64,7 +64,8 @@ impl fmt::Display for PushedSeries {
 #[derive(Clone, Debug)]
 pub(crate) struct Push {
     pub(crate) series: PushedSeries,
-    /// The timestamp and the value, in milliseconds since the start of the run.
+    pub(crate) group: GroupKey,
+    /// The timestamp in milliseconds since the start of the run. The value of the sample is the same number.
     pub(crate) time: i64,
     pub(crate) first_attempt: Duration,
     pub(crate) last_attempt: Duration,
@@ -73,12 +74,20 @@ pub(crate) struct Push {
     pub(crate) rejection: Option<String>,
 }
 
-/// Another value for an acknowledged sample, which was not refused.
+/// Another value for an acknowledged sample.
 #[derive(Clone, Debug)]
 pub(crate) struct Rival {
     pub(crate) of: Push,
-    /// False if the write failed.
-    pub(crate) is_accepted: bool,
+    pub(crate) outcome: RivalOutcome,
+}
+
+/// How the querier answered a [`Rival`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RivalOutcome {
+    Accepted,
+    Refused,
+    /// The write failed, but a replica may have stored it.
+    Failed,
 }
 
 impl fmt::Display for Push {
@@ -132,6 +141,7 @@ pub(super) async fn run(session: Session, series: PushedSeries) {
         };
         let push = Push {
             series,
+            group: GroupKey::for_pushed(&labels),
             time,
             first_attempt,
             last_attempt,
@@ -152,12 +162,12 @@ async fn push_rival(session: &Session, series: PushedSeries) {
         return;
     };
     let (querier, labels) = (session.client(Host::Querier(0)), series.labels());
-    let answer = querier.push(&labels, &[(of.time, -1.0)]).await;
-    let status = answer.ok().map(|(status, _)| status);
-    if !status.is_some_and(|status| status.is_client_error()) {
-        let is_accepted = status.is_some_and(|status| status.is_success());
-        session
-            .user
-            .with(|seen| seen.rivals.push(Rival { of, is_accepted }));
-    }
+    let outcome = match querier.push(&labels, &[(of.time, -1.0)]).await {
+        Ok((status, _)) if status.is_success() => RivalOutcome::Accepted,
+        Ok((status, _)) if status.is_client_error() => RivalOutcome::Refused,
+        Ok(_) | Err(_) => RivalOutcome::Failed,
+    };
+    session
+        .user
+        .with(|seen| seen.rivals.push(Rival { of, outcome }));
 }

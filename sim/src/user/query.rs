@@ -1,7 +1,9 @@
 //! Asks queries. Half of them are answered without one of the ingesters, which refuses connections meanwhile.
-use std::time::Duration;
+use std::{fmt, ops::Range, time::Duration};
 
+use fastrand::Rng;
 use tokio::time::sleep;
+use tracing::info;
 
 use super::{
     START, Session, millis,
@@ -13,7 +15,6 @@ use crate::{
     exporter::{CLOCK, DERIVED},
     host::Host,
     network::Network,
-    rng::Rng,
 };
 
 /// The series that `rules.yml` records.
@@ -28,6 +29,7 @@ const PAUSE: Duration = Duration::from_millis(1300);
 pub(crate) struct Query {
     /// When it was asked, since the start of the run. Also the end of its range.
     pub(crate) at: Duration,
+    answered: Duration,
     /// Whether the range is shifted to the timestamps of the samples that are pushed late.
     pub(crate) is_late: bool,
     /// The ingester that refused connections.
@@ -37,7 +39,20 @@ pub(crate) struct Query {
     pub(crate) is_healed: bool,
 }
 
+impl fmt::Display for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "query at {:?}", self.at)?;
+        self.without
+            .map_or(Ok(()), |host| write!(f, " without {host}"))
+    }
+}
+
 impl Query {
+    /// Returns the time in which the query ran, in milliseconds since the start of the run.
+    pub(crate) fn time(&self) -> Range<i64> {
+        millis(self.at)..millis(self.answered)
+    }
+
     /// Returns true if there is an answer that claims to have everything.
     pub(crate) fn is_complete(&self) -> bool {
         let answer = self.answer.as_ref();
@@ -55,15 +70,15 @@ impl Query {
 
 /// Asks queries until all data is repaired: the answers are complete, whichever ingester does not answer.
 pub(super) async fn run(session: Session, network: Network, seed: u64) {
-    let (user, mut rng) = (&session.user, Rng::new(seed));
+    let (user, mut rng) = (&session.user, Rng::with_seed(seed));
     sleep(FIRST).await;
     loop {
         sleep(PAUSE).await;
         let ingesters = session.ingesters();
-        let without = ingesters.get(rng.below(2 * ingesters.len().max(1)));
+        let without = ingesters.get(rng.usize(..2 * ingesters.len().max(1)));
         if !user.with(|seen| seen.orders.finish) {
             let is_late = user.with(|seen| seen.orders.push_late || seen.orders.has_history);
-            let is_late = is_late && rng.below(2) == 0;
+            let is_late = is_late && rng.bool();
             ask(&session, &network, without.copied(), is_late).await;
         } else if is_healed(&session, &network, ingesters).await {
             return std::future::pending().await;
@@ -113,11 +128,16 @@ async fn ask(session: &Session, network: &Network, without: Option<Host>, is_lat
     network.refuse(None);
     let query = Query {
         at,
+        answered: session.now(),
         is_late,
         without,
         answer,
         is_healed: false,
     };
+    if !query.is_complete() {
+        let warnings = query.answer.as_ref().map(|answer| &answer.warnings);
+        info!(%query, ?warnings, "answer incomplete");
+    }
     let is_repaired = query.is_repaired();
     session.user.with(|seen| seen.queries.push(query));
     is_repaired
