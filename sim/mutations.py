@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Applies the mutations of docs/replication/model.py to the real code, and shows that the simulation notices each.
+"""Applies the mutations of docs/replication/model.py and some of the ruler to the real code, and shows that the simulation notices each.
 
     mutations.py [NAME ...]    runs all mutations, or some
     mutations.py --check       only checks that they still fit the code and the model
@@ -8,14 +8,19 @@ A copy of the sources is compiled once with all mutations, of which an environme
 if a run fails with it and passes without it.
 """
 import concurrent.futures
+import functools
+import json
 import os
 import pathlib
+import re
 import runpy
 import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 N_SEEDS = 20
+# Cargo names its artifacts after the version, so those of the mutated crates never stand in for the real ones.
+VERSION = "0.0.0-mutated"
 
 
 def instead(file, expression, mutant, context="{}"):
@@ -40,7 +45,7 @@ INBOX = "ingester/src/replication/ship/inbox.rs"
 SCRAPE_LOOP = "ingester/src/scrape/target.rs"
 
 # For each mutation, the scenario that finds it and the changes to the code.
-MUTATIONS = {
+OF_PROTOCOL = {
     "ignore-pauses": (
         "short-pause",
         never(TRACKER, "now - self.last_tick > MAX_SILENCE"),
@@ -147,10 +152,29 @@ MUTATIONS = {
     "wait-covers": ("unnoticed-pause", skip(SCRAPE_LOOP, "scraping.storage.coverage().miss(state.key, hole)")),
 }
 
+# The model has no rules. These must be found with the seed 0, which CI runs.
+OF_RULER = {
+    "stop-recording": (
+        "graceful-stop",
+        # A run starts at a full hour.
+        instead("ruler/src/outbox.rs", "!samples.is_empty()", "samples.iter().any(|(_, at, _)| at.as_millis() % 3_600_000 < 30_000)"),
+    ),
+    "drop-notifications": (
+        "graceful-stop",
+        instead(
+            "ruler/src/notify.rs",
+            "alerts.into_iter().map(Arc::new).collect()",
+            "static N: Mutex<u64> = Mutex::new(0); let mut n = N.lock();"
+            "alerts.into_iter().filter(|_| { *n += 1; *n % 10 != 0 }).map(Arc::new).collect()",
+        ),
+    ),
+}
+MUTATIONS = OF_PROTOCOL | OF_RULER
+
 
 def mutated_sources():
     """Returns the texts of the files that mutations change."""
-    if others := MUTATIONS.keys() ^ runpy.run_path(ROOT / "docs/replication/model.py")["MUTATIONS"].keys():
+    if others := OF_PROTOCOL.keys() ^ runpy.run_path(ROOT / "docs/replication/model.py")["MUTATIONS"].keys():
         sys.exit(f"sim/mutations.py and the model must both have the mutations {sorted(others)}")
     texts = {}
     for name, (_, *changes) in MUTATIONS.items():
@@ -163,25 +187,38 @@ def mutated_sources():
     return texts
 
 
-def build(mutated):
-    """Compiles a mutated copy, in a target directory that no other build uses, and returns the path of `sim`."""
-    directory = pathlib.Path(subprocess.check_output(ROOT / "scripts/target-dir", cwd=ROOT, text=True).strip()) / "mutations"
+def copy_sources(source: pathlib.Path, mutated: dict[str, str]) -> None:
+    """Updates the copy of the checkout in `source`. Unchanged files keep their times, so that cargo does not compile them again."""
     files = subprocess.check_output(["git", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=ROOT, text=True)
-    copies = {directory / "source" / file: file for file in [*files.splitlines(), ".cargo/config.toml"]}
-    for removed in set(directory.glob("source/**/*.rs")) - copies.keys():
+    copies = {source / file: file for file in [*files.splitlines(), ".cargo/config.toml"] if (ROOT / file).is_file()}
+    for removed in {path for path in source.rglob("*") if path.is_file()} - copies.keys():
         removed.unlink()
     for copy, file in copies.items():
         content = mutated[file].encode() if file in mutated else (ROOT / file).read_bytes()
+        if file in ("Cargo.toml", "Cargo.lock"):
+            # In the lock file, only the crates of the workspace have no source.
+            content = re.sub(rb'(?m)^version = ".*"$(?!\nsource)', f'version = "{VERSION}"'.encode(), content)
         if not copy.exists() or copy.read_bytes() != content:
             copy.parent.mkdir(parents=True, exist_ok=True)
             copy.write_bytes(content)
-    command = ["cargo", "build", "--locked", "-p", "sim", "--target-dir", directory]
-    built = subprocess.run(command, cwd=directory / "source", stderr=subprocess.PIPE, text=True)
+
+
+def build(mutated: dict[str, str]) -> pathlib.Path:
+    """Compiles a mutated copy of the workspace with the dependencies that `make test` has compiled, and returns the path of `sim`."""
+    metadata = json.loads(subprocess.check_output(["cargo", "metadata", "--no-deps", "--format-version=1"], cwd=ROOT))
+    directory = pathlib.Path(metadata["target_directory"]) / "mutations"
+    copy_sources(directory / "source", mutated)
+    # Intermediate artifacts are shared, and programs are not. `--locked` fails if a crate has not taken the version.
+    directories = {"CARGO_BUILD_BUILD_DIR": metadata["build_directory"], "CARGO_TARGET_DIR": str(directory)}
+    # Only the tests of the whole workspace select the same features as `make test`.
+    command = ["cargo", "test", "--locked", "--workspace", "--test", "seeds", "--no-run"]
+    built = subprocess.run(command, cwd=directory / "source", env=os.environ | directories, stderr=subprocess.PIPE, text=True)
     if built.returncode:
         sys.exit(built.stderr)
     return directory / "debug/sim"
 
 
+@functools.cache
 def violation(sim, seed, scenario, mutation=""):
     """Returns the first violation of a run, or None."""
     run = subprocess.run([sim, str(seed), scenario], env={"PLEIADES_MUTATION": mutation}, capture_output=True, text=True)
@@ -193,12 +230,12 @@ def violation(sim, seed, scenario, mutation=""):
 def find(sim, name):
     """Returns whether the simulation finds a mutation, and a line of the report."""
     scenario = MUTATIONS[name][0]
-    for seed in range(N_SEEDS):
+    for seed in range(1 if name in OF_RULER else N_SEEDS):
         if found := violation(sim, seed, scenario, name):
             if bug := violation(sim, seed, scenario):
-                return False, f"{name:17} {seed:2} {scenario:23} FAILS WITHOUT THE MUTATION: {bug}"
-            return True, f"{name:17} {seed:2} {scenario:23} {found[:120]}"
-    return False, f"{name:20} {scenario:23} NOT FOUND"
+                return False, f"{name:18} {seed:2} {scenario:23} FAILS WITHOUT THE MUTATION: {bug}"
+            return True, f"{name:18} {seed:2} {scenario:23} {found[:120]}"
+    return False, f"{name:21} {scenario:23} NOT FOUND"
 
 
 def main():
