@@ -152,7 +152,7 @@ async fn pages_are_served_below_the_prefix_and_without_it() {
     assert!(other.starts_with("HTTP/1.1 404"), "{other}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn users_have_passwords_and_kubernetes_needs_none() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("web.yml");
@@ -191,7 +191,7 @@ async fn users_have_passwords_and_kubernetes_needs_none() {
     assert!(page.starts_with("HTTP/1.1 401"), "{page}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn clients_need_a_certificate_except_for_their_health_checks() {
     let (dir, authority) = (tempfile::tempdir().unwrap(), Identity::authority().unwrap());
     let issued = authority.issue(&["a.inside"], SystemTime::now()).unwrap();

@@ -39,7 +39,8 @@ mod tests {
 
     use super::*;
 
-    #[tokio::test]
+    // Paused time stands still while a thread reads the file.
+    #[tokio::test(start_paused = true)]
     async fn groups_published_in_time_are_returned() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("a.json");

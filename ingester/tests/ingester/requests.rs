@@ -211,6 +211,31 @@ async fn targets_can_be_scraped_through_a_proxy() {
     assert_eq!(harness.error_after(15).await, "");
 }
 
+/// The interval and timeout of scrapes in real time. On a busy machine, some of them fail.
+const REAL_INTERVAL: Millis = Millis::new(250);
+
+/// Waits in real time until `check` passes, and fails with its last error if that takes minutes.
+async fn wait_until(check: impl AsyncFn() -> Result<(), String>) {
+    let started = std::time::Instant::now();
+    while let Err(error) = check().await {
+        assert!(started.elapsed() < Duration::from_secs(120), "{error}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// Waits until the ingester has started on its thread and stored three samples of `m`.
+async fn wait_for_samples(harness: &Harness) {
+    wait_until(async || {
+        let answer = harness.client().targets(proto::v1::TargetsRequest {}).await;
+        answer.map_err(|status| status.to_string())?;
+        match harness.values("m").await.len() {
+            3.. => Ok(()),
+            n => Err(format!("only {n} samples are stored")),
+        }
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn scrapes_work_over_tcp_with_several_threads() {
     let network = Arc::new(InProcess::default());
@@ -218,22 +243,14 @@ async fn scrapes_work_over_tcp_with_several_threads() {
     let (mut harness, address) = Harness::with_components(components, "127.0.0.1:0").await;
     let mut quick = target("a", "/metrics");
     quick.settings.address = address;
-    quick.settings.interval = Millis::new(50);
-    quick.settings.timeout = Millis::new(50);
+    quick.settings.interval = REAL_INTERVAL;
+    quick.settings.timeout = REAL_INTERVAL;
     harness.exporter.page("/metrics", "m 1\n");
     harness.discoverer.set_config(CONFIG);
     harness.discoverer.assign(vec![quick]);
     harness.start_discoverer().await;
     harness.start_ingester();
-    let scraped = async {
-        while harness.exporter.n_requests() < 5 {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(30), scraped)
-        .await
-        .unwrap();
-    assert!(harness.values("m").await.len() >= 3);
+    wait_for_samples(&harness).await;
     harness.stop_ingester().await;
 }
 
@@ -252,8 +269,8 @@ async fn targets_can_be_scraped_through_unix_sockets() {
     let (mut harness, _) = Harness::with_components(components, "127.0.0.1:0").await;
     let mut reached = target("a", "/metrics");
     reached.settings.address = "nobody.inside:1".to_owned();
-    reached.settings.interval = Millis::new(50);
-    reached.settings.timeout = Millis::new(50);
+    reached.settings.interval = REAL_INTERVAL;
+    reached.settings.timeout = REAL_INTERVAL;
     let by = |path: String| {
         let overrides = TargetOverrides {
             unix_socket: path.into(),
@@ -271,30 +288,19 @@ async fn targets_can_be_scraped_through_unix_sockets() {
     harness.discoverer.assign(vec![reached, missing]);
     harness.start_discoverer().await;
     harness.start_ingester();
-    // The ingester starts on another thread.
-    while (harness.client().targets(proto::v1::TargetsRequest {}).await).is_err() {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    let error = async {
-        loop {
-            let targets = harness.targets().await;
-            let errors: Vec<_> = targets.iter().map(|t| t.last_error.as_str()).collect();
-            let socket_error = errors.iter().find(|error| !error.is_empty());
-            if let Some(error) = socket_error
-                && harness.values("m").await.len() > 2
-            {
-                return (*error).to_owned();
+    wait_for_samples(&harness).await;
+    wait_until(async || {
+        let targets = harness.targets().await;
+        let mut errors: Vec<_> = targets.iter().map(|t| t.last_error.as_str()).collect();
+        errors.sort_unstable();
+        match errors[..] {
+            ["", error] if error.ends_with(".sock.not: connect: no such file or directory") => {
+                Ok(())
             }
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            _ => Err(format!("the targets have the errors {errors:?}")),
         }
-    };
-    let error = tokio::time::timeout(Duration::from_secs(30), error).await;
-    assert!(
-        error
-            .as_ref()
-            .is_ok_and(|error| error.ends_with(".sock.not: connect: no such file or directory")),
-        "{error:?}"
-    );
+    })
+    .await;
     harness.stop_ingester().await;
     server.abort();
     std::fs::remove_file(&path).unwrap();
