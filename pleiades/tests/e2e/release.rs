@@ -1,12 +1,16 @@
 //! What a release has stored has the same content in this build.
 //!
 //! `testdata/release/README.md` describes the fixtures.
+mod queue;
+
 use std::{collections::BTreeMap, fs};
 
+use futures::future::OptionFuture;
 use harness::{Cluster, equal, until};
 use serde::Deserialize;
 use serde_json::Value;
 
+use self::queue::{Queue, Receiver};
 use crate::support::{assert_samples, pleiades_at, start_all, turn, unpack};
 
 /// The file `expected.json` of a cluster.
@@ -19,6 +23,7 @@ struct Expected {
     answers: Vec<Answer>,
     /// The sorted lines of `pleiades tsdb dump` for each ingester.
     samples: BTreeMap<String, Vec<String>>,
+    queue: Option<Queue>,
 }
 
 /// A field of the response of a member.
@@ -42,6 +47,7 @@ async fn a_cluster_of_a_release_continues_with_the_same_answers() {
             assert_samples(&copy.path().join("data").join(ingester), samples).await;
         }
 
+        let receiver = OptionFuture::from(expected.queue.as_ref().map(Receiver::of)).await;
         // Retention and the restoring of alerts depend on the time since the stop, so the cluster starts right after it.
         let command = pleiades_at(expected.stopped, dir.path()).await;
         let flags: Vec<_> = expected.flags.iter().map(String::as_str).collect();
@@ -65,6 +71,9 @@ async fn a_cluster_of_a_release_continues_with_the_same_answers() {
         })
         .await;
         assert_eq!(n_changes, 0.0, "the pending alert has another start");
+        if let Some(receiver) = receiver {
+            receiver.assert_gets_backlog(&api, expected.stopped).await;
+        }
     }
 }
 
