@@ -13,25 +13,31 @@ mod installation;
 mod mocks;
 mod observe;
 mod script;
+mod stalls;
 mod station;
 mod system;
 mod timeline;
 mod trial;
 
-use std::{path::PathBuf, sync::OnceLock};
+use std::{collections::BTreeMap, path::PathBuf, sync::OnceLock};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use futures::{StreamExt as _, future::join_all, stream};
 
 pub use self::exporters::PROGRAMS as EXPORTERS;
 use self::{
-    script::Script,
+    script::{STEP, Script},
     trial::{Binaries, Verdict},
 };
 use crate::{pleiades_binary, print_line};
 
+/// The seconds between two scrapes, and between two evaluations. An unoptimized cluster must keep this pace on a busy machine.
+const INTERVAL: f64 = 2.0;
 /// The number of differences that are printed for a seed.
 const N_SHOWN: usize = 6;
+
+/// The share of the time of each deployment that must be compared. The rest may follow a stall of the machine.
+const MIN_COMPARED: f64 = 0.4;
 
 /// Arguments of `twin`.
 #[derive(Clone, Debug, clap::Args)]
@@ -51,11 +57,11 @@ pub struct Args {
     /// The number of seeds.
     #[arg(long, default_value_t = 100)]
     pub seeds: u64,
-    /// The number of steps of each seed. A step takes 7 s.
+    /// The number of steps of each seed. A step takes 14 s.
     #[arg(long, default_value_t = 8)]
     pub steps: usize,
     /// The number of seeds that run at once. An overloaded machine causes differences.
-    #[arg(long, default_value_t = 6)]
+    #[arg(long, default_value_t = 10)]
     pub jobs: usize,
     /// Do not search for the shortest script that shows a difference.
     #[arg(long)]
@@ -73,10 +79,15 @@ pub enum Deployment {
     Both,
 }
 
+/// Returns `n` intervals as a duration of Prometheus' files.
+fn intervals(n: u32) -> String {
+    format!("{}s", f64::from(n) * INTERVAL)
+}
+
 /// Runs all seeds and prints the differences. Returns true if there are none.
 ///
 /// # Errors
-/// If a system does not start, or does not answer.
+/// If a system does not start or does not answer, or if the machine stalled so often that too little was compared.
 pub async fn run(args: Args) -> anyhow::Result<bool> {
     let version = tokio::process::Command::new(&args.prometheus)
         .arg("--version")
@@ -105,6 +116,8 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
     });
     let mut trials = stream::iter(trials).buffer_unordered(jobs);
     let mut different = Vec::new();
+    let planned = args.steps as f64 * STEP;
+    let mut compared = BTreeMap::<_, Vec<f64>>::new();
     while let Some((seed, script, verdict)) = trials.next().await {
         let verdict = match verdict.with_context(|| format!("seed {seed}")) {
             Ok(verdict) => verdict,
@@ -121,9 +134,13 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
             "DIFFERENT"
         };
         print_line(&format!(
-            "seed {seed} ({deployment}): {outcome}, {n_events} events, {n_changes} changes, {} firings in the backtest",
-            verdict.n_firings
+            "seed {seed} ({deployment}): {outcome} in {:.0} of {planned} s, {n_events} events, {n_changes} changes, {} firings in the backtest",
+            verdict.compared, verdict.n_firings
         ));
+        compared
+            .entry(deployment)
+            .or_default()
+            .push(verdict.compared);
         if !verdict.differences.is_empty() {
             print_differences(&script, &verdict);
             different.push((seed, script, verdict));
@@ -143,6 +160,14 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
         print_line(&format!("searching for the shortest script of seed {seed}"));
         let (script, verdict) = shrink(binaries, script, verdict, jobs).await?;
         print_differences(&script, &verdict);
+    }
+    for (deployment, seconds) in compared {
+        let share = seconds.iter().sum::<f64>() / (planned * seconds.len() as f64);
+        ensure!(
+            share >= MIN_COMPARED,
+            "the machine stalled, so that only {:.0} % of the time of `{deployment}` was compared: stop other programs, or lower --jobs",
+            share * 100.0
+        );
     }
     Ok(is_equal)
 }

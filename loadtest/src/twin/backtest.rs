@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{
+    intervals,
     observe::{Start, items},
     system::System,
     timeline::Difference,
@@ -12,19 +13,19 @@ use super::{
 /// The name of the group and of its alerts.
 pub(super) const NAME: &str = "Steady";
 /// The evaluation interval in milliseconds.
-const INTERVAL: i64 = 1000;
+const INTERVAL: i64 = (super::INTERVAL * 1e3) as i64;
 
 /// The start and the end in milliseconds, and the labels.
 type Firing = (i64, i64, String);
 
 pub(super) fn group() -> Value {
     // Without `lane`, the series are not compared with those of Prometheus.
-    let alert = |expr: &str, hold: &str, kept: &str, note: &str| json!({"alert": NAME, "expr": expr, "for": hold, "keep_firing_for": kept, "labels": {"lane": "", "note": note}});
+    let alert = |expr: &str, hold: u32, kept: u32, note: &str| json!({"alert": NAME, "expr": expr, "for": intervals(hold), "keep_firing_for": intervals(kept), "labels": {"lane": "", "note": note}});
     json!({"name": NAME, "interval": format!("{INTERVAL}ms"), "rules": [
-        {"record": "steady:sum", "expr": "sum(load{lane!=''}) + time() % 9"},
-        alert("load{lane!=''} > 0", "2s", "0s", "{{ $labels.lane }} has {{ $value }}"),
-        alert("up{lane!=''} == 0", "0s", "3s", "{{ $labels.lane }} is down"),
-        alert("steady:sum > avg_over_time(steady:sum[3s])", "3s", "1s", "it rises"),
+        {"record": "steady:sum", "expr": "sum(load{lane!=''}) + time() % 18"},
+        alert("load{lane!=''} > 0", 2, 0, "{{ $labels.lane }} has {{ $value }}"),
+        alert("up{lane!=''} == 0", 0, 3, "{{ $labels.lane }} is down"),
+        alert("steady:sum > avg_over_time(steady:sum[6s])", 3, 1, "it rises"),
     ]})
 }
 

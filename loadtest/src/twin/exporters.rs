@@ -36,7 +36,7 @@ impl Exporters {
             &["--persistence.file="],
             &[
                 &format!("--config.file={}", modules.display()),
-                "--timeout-offset=0.2",
+                "--timeout-offset=0.8",
             ],
             &[
                 "--collector.disable-defaults",

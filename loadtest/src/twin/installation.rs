@@ -6,10 +6,13 @@ use std::fmt::{self, Write as _};
 
 use serde_json::{Value, json};
 
-use super::station::{Job, N_STATIONS, Page, Reply, Station};
+use super::{
+    intervals,
+    station::{Job, N_STATIONS, Page, Reply, Station},
+};
 
 pub(super) const N_LANES: usize = 4;
-/// The values of `for` and `keep_firing_for`, in seconds. None ends near the end of a step.
+/// The values of `for` and `keep_firing_for`, in intervals. None ends near the end of a step.
 pub(super) const DURATIONS: [u32; 4] = [0, 3, 10, 3600];
 
 /// The state of everything.
@@ -244,8 +247,8 @@ impl Lane {
                 Some(json!({
                     "alert": "⚠️ โหลดสูง",
                     "expr": format!("{}>{}", of_lane(metric), rule.threshold),
-                    "for": format!("{}s", rule.hold),
-                    "keep_firing_for": format!("{}s", rule.keep_firing_for),
+                    "for": intervals(rule.hold),
+                    "keep_firing_for": intervals(rule.keep_firing_for),
                     "labels": {"lane": lane, "severity": severity, "team": rule.team.to_string()},
                     "annotations": {
                         "summary": "{{ printf \"%q\" $labels.lane }} is loaded",
@@ -290,8 +293,12 @@ impl fmt::Display for Event {
                 };
                 write!(
                     f,
-                    "becomes > {} for {}s, kept {}s, team {}, revision {}",
-                    rule.threshold, rule.hold, rule.keep_firing_for, rule.team, rule.revision
+                    "becomes > {} for {}, kept {}, team {}, revision {}",
+                    rule.threshold,
+                    intervals(rule.hold),
+                    intervals(rule.keep_firing_for),
+                    rule.team,
+                    rule.revision
                 )
             }
             Self::ExtraGroup { exists } => write!(

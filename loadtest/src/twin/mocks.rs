@@ -17,6 +17,7 @@ use tokio::{net::TcpListener, task::JoinSet, time::sleep};
 use super::{
     exporters::Exporters,
     installation::{Installation, N_LANES},
+    intervals,
     station::Reply,
 };
 
@@ -80,7 +81,7 @@ impl Mocks {
             .chain(self.exporters.jobs(self.address))
             .chain([lanes]);
         let configuration = json!({
-            "global": {"scrape_interval": "1s", "evaluation_interval": "1s", "external_labels": {"region": "eu"}},
+            "global": {"scrape_interval": intervals(1), "evaluation_interval": intervals(1), "external_labels": {"region": "eu"}},
             "rule_files": ["rules.yml"],
             "alerting": {"alertmanagers": [alertmanager]},
             "scrape_configs": Vec::from_iter(jobs),

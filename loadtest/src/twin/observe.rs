@@ -1,9 +1,10 @@
 //! Turns the answers of a system, and what its Alertmanager has received, into timelines.
-use std::{collections::BTreeMap, ops::Range};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use serde_json::Value;
 
 use super::{
+    INTERVAL,
     system::System,
     timeline::{State, Timelines},
 };
@@ -11,15 +12,15 @@ use super::{
 /// The metrics of the exporters whose values are compared. The others depend on the moment, and only have to be there.
 const EXACT: [&str; 4] = ["up", "pushed", "probe_success", "probe_http_status_code"];
 /// A series has a gap if its last sample is older than this many seconds: more than one sample is missing.
-const MAX_AGE: f64 = 2.5;
+const MAX_AGE: f64 = 2.5 * INTERVAL;
 /// The seconds between two points of the series.
-const QUERY_STEP: f64 = 0.1;
+const QUERY_STEP: f64 = 0.1 * INTERVAL;
 
 /// Returns how many seconds the course of the thing `name` may differ because of phases: one interval for the scrape, one for the rules, and
 /// the time of reloads and requests.
 pub(super) fn tolerance(name: &str) -> f64 {
     let is_scraped = name.starts_with("series load") || name.starts_with("series up");
-    if is_scraped { 1.5 } else { 2.8 }
+    INTERVAL * if is_scraped { 1.5 } else { 2.8 }
 }
 
 /// The series that are compared.
@@ -62,6 +63,10 @@ pub(super) struct Start(pub(super) f64);
 impl Start {
     pub(super) fn now(self) -> f64 {
         crate::now().as_seconds() - self.0
+    }
+
+    pub(super) async fn sleep_until(self, second: f64) {
+        tokio::time::sleep(Duration::from_secs_f64((second - self.now()).max(0.0))).await;
     }
 
     fn parse(self, time: &Value) -> f64 {
@@ -132,7 +137,7 @@ pub(super) async fn series(
 ) -> anyhow::Result<Timelines> {
     let encoded =
         |query: &str| form_urlencoded::byte_serialize(query.as_bytes()).collect::<String>();
-    let (from, to) = ((start.0 - 3.0).floor(), start.0 + end);
+    let (from, to) = ((start.0 - 3.0 * INTERVAL).floor(), start.0 + end);
     let range = format!(
         "/api/v1/query_range?query={}&start={from}&end={to:.3}&step={QUERY_STEP}",
         encoded(query)

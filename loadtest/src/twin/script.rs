@@ -4,13 +4,14 @@ use std::fmt;
 use fastrand::Rng;
 
 use super::{
+    INTERVAL,
     exporters::PUSH_GROUPS,
     installation::{AlertRule, DURATIONS, Event, Installation, N_LANES},
     station::{N_STATIONS, Reply},
 };
 
 /// The seconds from one step to the next.
-pub(super) const STEP: f64 = 7.0;
+pub(super) const STEP: f64 = 7.0 * INTERVAL;
 
 /// What happens in a trial.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +46,7 @@ impl Script {
                 },
                 _ => Event::Reload,
             });
-            // Prometheus takes more than a step to apply an edit of a job.
+            // Prometheus takes most of a step to apply an edit of a job.
             let is_edited = |station: usize| {
                 let mut last = events
                     .iter()
@@ -80,6 +81,11 @@ impl Script {
             n_steps,
             events,
         }
+    }
+
+    pub(super) fn events_of(&self, step: usize) -> impl Iterator<Item = &Event> {
+        let events = self.events.iter().filter(move |(own, _)| *own == step);
+        events.map(|(_, event)| event)
     }
 
     /// Returns the seconds at which the job of `station` is edited.

@@ -51,12 +51,13 @@ pub(super) enum Reply {
 }
 
 impl Reply {
-    pub(super) const fn delay(self) -> Duration {
-        Duration::from_millis(match self {
-            Self::Slow => 300,
-            Self::Hanging => 3000,
-            _ => 0,
-        })
+    pub(super) fn delay(self) -> Duration {
+        let n_intervals = match self {
+            Self::Slow => 0.3,
+            Self::Hanging => 3.0,
+            _ => 0.0,
+        };
+        Duration::from_secs_f64(n_intervals * super::INTERVAL)
     }
 }
 

@@ -1,32 +1,37 @@
 //! Plays one script on both systems.
-use std::{ops::Range, path::PathBuf, time::Duration};
+use std::{
+    ops::Range,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use serde_json::Value;
 use tokio::time::sleep;
 
 use super::{
-    backtest,
+    INTERVAL, backtest,
     installation::{Event, Installation, N_LANES},
     mocks::Mocks,
     observe::{self, Selection, Start},
     script::{STEP, Script},
+    stalls,
     station::N_STATIONS,
     system::{Kind, System},
     timeline::{Difference, State, Timelines, Tolerance, differences},
 };
 
 /// The seconds into a step at which members are killed: its changes have just taken effect.
-const KILL_AT: f64 = 2.5;
+const KILL_AT: f64 = 2.5 * INTERVAL;
 /// The seconds before the first step, and after the last one, in which the systems are observed but not compared.
-const MARGIN: f64 = 4.0;
+const MARGIN: f64 = 4.0 * INTERVAL;
 /// The time between two requests for the rules and alerts.
-const POLL: Duration = Duration::from_millis(200);
+const POLL: Duration = Duration::from_millis(400);
 /// The seconds that Prometheus 3 and 2 may take to apply an edit of a job: they wait for running scrapes, and pass targets on every five seconds, once or twice.
-const EDIT_DELAYS: [f64; 2] = [7.0, 11.0];
+const EDIT_DELAYS: [f64; 2] = [5.0 + 2.0 * INTERVAL, 10.0 + INTERVAL];
 /// The seconds by which the course of a station may differ: one interval, and one timeout or the age of a timestamp.
-const STATION_PHASES: f64 = 2.2;
+const STATION_PHASES: f64 = 2.2 * INTERVAL;
 /// Prometheus ends a series for up to this many seconds when it gets timestamps, or when a second target with this series goes.
-const MAX_FLICKER: f64 = 2.2;
+const MAX_FLICKER: f64 = 2.2 * INTERVAL;
 const RULES: &str = "/api/v1/rules";
 
 /// The programs to compare.
@@ -41,6 +46,8 @@ pub(super) struct Binaries {
 pub(super) struct Verdict {
     /// The earliest comes first.
     pub(super) differences: Vec<Difference>,
+    /// The seconds of the script that were compared: all, or those before the machine stalled.
+    pub(super) compared: f64,
     /// The number of changes that were observed in Prometheus.
     pub(super) n_changes: usize,
     /// The number of firings with which a backtest was compared.
@@ -72,7 +79,7 @@ pub(super) async fn run(binaries: &Binaries, script: &Script) -> anyhow::Result<
         start(0, Kind::Prometheus, &binaries.prometheus).await?,
         start(1, kind, &binaries.pleiades).await?,
     ];
-    let verdict = compare(&systems, &mocks, script, binaries.is_old).await;
+    let verdict = compare(&systems, &mocks, script, dir.path(), binaries.is_old).await;
     for system in systems {
         system.stop().await?;
     }
@@ -83,6 +90,7 @@ async fn compare(
     systems: &[System; 2],
     mocks: &Mocks,
     script: &Script,
+    dir: &Path,
     is_old: bool,
 ) -> anyhow::Result<Verdict> {
     for system in systems {
@@ -93,11 +101,15 @@ async fn compare(
     }
     let start = Start(crate::now().as_seconds() + MARGIN);
     let end = script.n_steps as f64 * STEP;
-    let (outages, prometheus, pleiades) = tokio::join!(
-        play(systems, mocks, script, start, is_old),
+    let (edited, outages, stall, prometheus, pleiades) = tokio::join!(
+        play_edits(systems, mocks, script, start, is_old),
+        play_kills(&systems[1], script, start),
+        stalls::first(dir, start, end + MARGIN),
         poll(&systems[0], start, end + MARGIN),
         poll(&systems[1], start, end + MARGIN),
     );
+    edited?;
+    let compared = stall?.map_or(end, |at| (at - MARGIN).max(0.0));
     let (outages, mut courses) = (outages?, Vec::new());
     let lanes = Selection::of_lanes();
     for (index, polls) in [prometheus, pleiades].into_iter().enumerate() {
@@ -123,7 +135,8 @@ async fn compare(
         outages: &outages,
     };
     let mut verdict = Verdict {
-        differences: differences([&courses[0], &courses[1]], end, &tolerance),
+        differences: differences([&courses[0], &courses[1]], compared, &tolerance),
+        compared,
         n_firings: 0,
         n_changes: courses[0].n_changes(),
     };
@@ -153,14 +166,14 @@ async fn compare(
         };
         verdict
             .differences
-            .extend(differences([&left, &right], end, &tolerance));
+            .extend(differences([&left, &right], compared, &tolerance));
         verdict.n_changes += left.n_changes();
     }
     // A backtest does not know which evaluations a ruler has missed.
     let kills = script.events.iter().filter(|(_, event)| matches!(event, Event::Kill { members, .. } if members.iter().any(|id| id.starts_with("ruler"))));
     let undisturbed = kills
         .map(|(step, _)| *step as f64 * STEP)
-        .fold(end, f64::min);
+        .fold(compared, f64::min);
     let (n_firings, different) = backtest::compare(&systems[1], start, undisturbed).await?;
     verdict.n_firings = n_firings;
     verdict.differences.extend(different);
@@ -168,25 +181,17 @@ async fn compare(
     Ok(verdict)
 }
 
-/// Makes the events of `script` happen. Returns the times in which Pleiades had no ruler.
-async fn play(
+/// Makes the events of `script` happen to the targets and files.
+async fn play_edits(
     systems: &[System; 2],
     mocks: &Mocks,
     script: &Script,
     start: Start,
     is_old: bool,
-) -> anyhow::Result<Vec<Range<f64>>> {
-    let until = |second: f64| sleep(Duration::from_secs_f64((second - start.now()).max(0.0)));
-    let (pleiades, mut outages) = (&systems[1], Vec::new());
+) -> anyhow::Result<()> {
     for step in 0..script.n_steps {
-        let events = || {
-            script
-                .events
-                .iter()
-                .filter(|(own, _)| *own == step)
-                .map(|(_, event)| event)
-        };
-        until(step as f64 * STEP).await;
+        let events = || script.events_of(step);
+        start.sleep_until(step as f64 * STEP).await;
         events().for_each(|event| mocks.outside().installation.apply(event));
         for event in events() {
             if let Event::Push { group, value } = event {
@@ -202,7 +207,23 @@ async fn play(
                     .await?;
             }
         }
-        until(step as f64 * STEP + KILL_AT - 2.0).await;
+    }
+    Ok(())
+}
+
+/// Ends and starts the members that `script` names. Returns the times in which Pleiades had no ruler.
+///
+/// A start waits until the member is ready, which must not delay the edits.
+async fn play_kills(
+    pleiades: &System,
+    script: &Script,
+    start: Start,
+) -> anyhow::Result<Vec<Range<f64>>> {
+    let mut outages = Vec::new();
+    for step in 0..script.n_steps {
+        start
+            .sleep_until(step as f64 * STEP + KILL_AT - 2.0 * INTERVAL)
+            .await;
         let before = script.events.iter().filter(|(own, _)| own + 1 == step);
         for (_, event) in before {
             if let Event::Kill { members, .. } = event
@@ -211,8 +232,8 @@ async fn play(
                 pleiades.control("start", members).await?;
             }
         }
-        until(step as f64 * STEP + KILL_AT).await;
-        for event in events() {
+        start.sleep_until(step as f64 * STEP + KILL_AT).await;
+        for event in script.events_of(step) {
             let Event::Kill {
                 members,
                 is_graceful,

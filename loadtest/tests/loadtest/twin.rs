@@ -4,20 +4,19 @@ use loadtest::twin::{self, Args, Deployment};
 use crate::support::{PROMETHEUS, are_installed, pleiades_binary};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_few_seeds_of_the_twin_are_equal() {
+async fn one_process_and_a_cluster_equal_prometheus_for_a_few_seeds() {
     if !are_installed(&[PROMETHEUS]) || !are_installed(&twin::EXPORTERS) {
         return;
     }
     let args = Args {
         prometheus: PROMETHEUS.into(),
         pleiades: Some(pleiades_binary()),
-        deployment: Deployment::All,
+        deployment: Deployment::Both,
         first_seed: 0,
-        seeds: 3,
+        seeds: if testdata::is_ci() { 4 } else { 2 },
         steps: 4,
-        jobs: 3,
+        jobs: 2,
         no_shrinking: true,
     };
-    // A stall of the machine causes a difference, too, but not twice.
-    assert!(twin::run(args.clone()).await.unwrap() || twin::run(args).await.unwrap());
+    assert!(twin::run(args).await.unwrap());
 }
