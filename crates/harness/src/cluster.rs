@@ -42,14 +42,29 @@ impl Cluster {
         dir: &Path,
         flags: &[&str],
     ) -> anyhow::Result<Self> {
-        let data = dir.join("data");
-        command.args(["local", "up", "--data-dir"]).arg(&data);
+        command
+            .args(["local", "up", "--data-dir"])
+            .arg(dir.join("data"));
         command.arg("--config.file").arg(dir.join("prometheus.yml"));
         command.arg(format!("--web.listen-address={address}"));
+        command.args(flags);
+        let binary = command.as_std().get_program().into();
+        Self::supervised_by(command, binary, dir, address).await
+    }
+
+    /// Like [`Self::start_on`], for a whole command that becomes `local up` of `binary`, with that directory and address.
+    pub async fn supervised_by(
+        mut command: Command,
+        binary: PathBuf,
+        dir: &Path,
+        address: SocketAddr,
+    ) -> anyhow::Result<Self> {
         let mut cluster = Self {
-            supervisor: Process::start(command.args(flags), &dir.join("local.log"))?,
-            roster: Roster { data },
-            binary: command.as_std().get_program().into(),
+            supervisor: Process::start(&mut command, &dir.join("local.log"))?,
+            roster: Roster {
+                data: dir.join("data"),
+            },
+            binary,
             api: Api::new(address),
         };
         if let Err(error) = cluster.supervisor.wait_for_line("ready").await {

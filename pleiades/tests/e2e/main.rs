@@ -16,6 +16,7 @@ mod import;
 mod interchange;
 mod killed;
 mod pushdown;
+mod quick_start;
 mod refusals;
 mod release;
 mod remote_write;
