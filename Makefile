@@ -3,6 +3,7 @@
 # package       Build a tarball and a Debian package in dist/.
 # run           Run a local cluster in the foreground. DATA=dir, WEB=host:port
 # test          Run all tests, with a short form of ui-test.
+# long-test     Run simulations, mutations, fuzz targets, the twin and chaos with new seeds. SEED=n, SCALE=n, STEPS="names"
 # conformance   Run test data of Prometheus and other projects, which is not part of this repository. CORPUS=dir
 # kills         Repeat kill -9 under load and during sealing, and verify the stored data each time. KILLS=n
 # soak          Check that memory stays flat during half an hour of series churn.
@@ -12,9 +13,9 @@
 # attack        Attack a local cluster under load and check that only the attacker suffers. ATTACK="flags"
 # differential  Compare the time series database with a simple model in random test cases. CASES=n
 # bench         Compare the costs with Prometheus and VictoriaMetrics. BENCH="kubernetes, history, ingest, jitter, push, send, otlp, disk, restart or query, with flags"
-# sim           Simulate clusters with faults. SEEDS=n
+# sim           Simulate clusters with faults: every scenario, and random ones. SEEDS=n, FIRST_SEED=n
 # mutations     Break each rule of the replication protocol in the code, and check that the simulation notices.
-# fuzz          Run each fuzz target. Failing inputs stay in the cache directory. FUZZ_SECONDS=n
+# fuzz          Run each fuzz target. Failing inputs stay in the cache directory. FUZZ_SECONDS=n, FUZZ_SEED=n
 # chart         Generate the Helm chart in deploy/chart from the kustomize manifests.
 # manifests     Validate the kustomize manifests against the schemas of Kubernetes.
 # image         Build the container image. IMAGE=name:tag
@@ -24,12 +25,13 @@
 # screenshots   Take screenshots of every page of the web UI into ui/screenshots.
 # verify        Check formatting, lints and types, and run cargo-deny if it is installed.
 # fix           Format the code and apply clippy's suggestions.
-.PHONY: setup build package run test conformance kills soak chaos twin upgrade attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
+.PHONY: setup build package run test long-test conformance kills soak chaos twin upgrade attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
 
 PROFILE ?= release
 DATA ?= data
 WEB ?= 127.0.0.1:9090
 SEEDS ?= 2000
+FIRST_SEED ?= 0
 KILLS ?= 50
 CASES ?= 2000
 FUZZ_SECONDS ?= 300
@@ -56,7 +58,7 @@ package: build ui
 	@scripts/package
 
 run: build
-	@echo "==> Starting the cluster (a few seconds)"
+	@echo "==> Starting the cluster (about 15 seconds)"
 	@exec bin/pleiades local up --data-dir $(DATA) --web.listen-address $(WEB) \
 	    --discoverers 3 --ingesters 3 --queriers 1 --rulers 1 --replication-factor 2
 
@@ -64,6 +66,10 @@ test: ui
 	@scripts/setup $(TEST_PACKAGES) $(BROWSER_PACKAGES)
 	@scripts/kubectl
 	@scripts/test
+
+long-test:
+	@scripts/setup $(TEST_PACKAGES)
+	@scripts/long-test $(STEPS)
 
 # These tests read the corpus, so they are ignored by default.
 conformance:
@@ -106,7 +112,7 @@ differential: setup
 	PLEIADES_DIFFERENTIAL_CASES=$(CASES) cargo test -p tsdb --locked --release -- differential an_import_merges a_running_digest
 
 sim: setup
-	PLEIADES_SIM_SEEDS=$(SEEDS) cargo test -p sim --locked --release --test seeds
+	PLEIADES_SIM_FIRST_SEED=$(FIRST_SEED) PLEIADES_SIM_SEEDS=$(SEEDS) cargo test -p sim --locked --release --test seeds -- --nocapture
 
 mutations: setup
 	@sim/mutations.py
@@ -161,4 +167,4 @@ bench:
 	"$$(scripts/target-dir)/release/loadtest" bench $(BENCH)
 
 clean:
-	rm -rf bin data dist ui/dist ui/node_modules ui/screenshots
+	rm -rf bin data data-all dist ui/dist ui/node_modules ui/screenshots
