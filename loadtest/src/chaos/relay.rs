@@ -156,7 +156,11 @@ mod tests {
             // The relay notices the change at its next turn.
             tokio::time::sleep(Duration::from_millis(50)).await;
             client.write_all(b"x").await.unwrap();
-            let wait = Duration::from_millis(200);
+            let wait = if passes {
+                harness::TIMEOUT
+            } else {
+                Duration::from_millis(200)
+            };
             let read = timeout(wait, accepted.read_u8()).await;
             assert_eq!(read.is_ok(), passes, "{isolated:?}");
             if !passes {

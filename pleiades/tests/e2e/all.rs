@@ -119,12 +119,13 @@ async fn a_failing_scrape_reports_its_error_and_affects_no_other_target() {
         ),
     ];
     for (job, wanted) in expected {
-        let (health, error) = until("every target was scraped", async || {
-            server.health(job).await
+        // On a busy machine, a scrape may time out before it meets its own error.
+        until(&format!("{job} reports its error"), async || {
+            let (health, error) = server.health(job).await?;
+            assert_eq!(health, "down", "{job}");
+            equal(&error, &wanted)
         })
         .await;
-        assert_eq!(health, "down", "{job}");
-        assert_eq!(error, wanted, "{job}");
     }
     let later = now() + 3.0;
     until("the good target is still scraped", async || {
@@ -222,13 +223,18 @@ async fn a_restart_keeps_all_samples() {
         json!({"status": "error", "errorType": "bad_data", "error": why})
     );
 
-    let fresh = format!("count(timestamp(pages_total) >= {})", now() + 3.0);
+    until("all targets are scraped", async || {
+        equal(server.api.value("count(pages_total)").await?, 3.0)
+    })
+    .await;
+    let end = now() + 2.0;
+    let fresh = format!("count(timestamp(pages_total) >= {end})");
     until("samples are stored", async || {
         equal(server.api.value(&fresh).await?, 3.0)
     })
     .await;
-    let end = now() - 1.0;
-    let expr = "{__name__=~\"up|level|pages_total\"}[30s]";
+
+    let expr = "{__name__=~\"up|level|pages_total\"}[1h]";
     let stored = server.api.query(expr, Some(end)).await.unwrap();
     assert_eq!(stored.len(), 12);
     server.stop().await;

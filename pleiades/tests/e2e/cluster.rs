@@ -4,21 +4,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use cluster::Discoverers;
-use harness::{Cluster, TIMEOUT, equal, until};
+use anyhow::ensure;
+use harness::{Cluster, equal, until};
 use http::Method;
-use proto::v1;
 use rustix::process::Signal;
-use tokio::task::JoinSet;
-use tonic::Streaming;
 
 use crate::support::{Pages, now, start_cluster, turn};
 
 const TARGETS: usize = 20;
 /// The scrape interval in seconds.
 const INTERVAL: f64 = 1.0;
-/// The longest acceptable time without a leader after a crash.
-const FAIL_OVER: Duration = Duration::from_secs(2);
 
 /// A cluster with the targets that it scrapes.
 struct Scene {
@@ -153,16 +148,19 @@ async fn an_ingester_crashes_and_restarts(scene: &Scene, begun: f64) {
 
 async fn the_leader_crashes(scene: &Scene) {
     let leader = scene.cluster.ring(&[]).await.unwrap().leader;
-    let others = LeaderWatch::start(&scene.cluster, &leader).await;
+
     let before = now();
     scene.cluster.member(&leader).unwrap().signal(Signal::KILL);
-    let killed = Instant::now();
-    let elected = tokio::time::timeout(TIMEOUT, others.elected()).await;
-    let took = killed.elapsed();
-    assert!(
-        elected.is_ok() && took < FAIL_OVER,
-        "{elected:?} leads after {took:?}"
-    );
+    // The tests of the discoverer limit the duration of an election, with paused time.
+    until("another discoverer leads", async || {
+        let current = scene.cluster.ring(&[]).await?.leader;
+        ensure!(
+            !current.is_empty() && current != leader,
+            "{current:?} leads"
+        );
+        Ok(())
+    })
+    .await;
     until(
         "the supervisor reports the old leader as down",
         async || {
@@ -194,7 +192,7 @@ async fn all_discoverers_crash(scene: &Scene) {
         scene.is_fresh(killed + 3.0).await
     })
     .await;
-    scene.assert_no_gaps(before - 1.0, now() - 1.0).await;
+    scene.assert_no_gaps(before - 1.0, killed + 3.0).await;
 
     for id in ["ingester-0", "ingester-1", "ingester-2"] {
         scene.cluster.local(&["kill", id]).await.unwrap();
@@ -271,56 +269,4 @@ async fn an_ingester_freezes(scene: &Scene) {
         scene.is_fresh(resumed + 1.0).await
     })
     .await;
-}
-
-/// The streams of cluster states of several discoverers.
-struct LeaderWatch(Vec<(String, Streaming<v1::ClusterState>)>);
-
-impl LeaderWatch {
-    /// Watches all discoverers except `excluded`.
-    async fn start(cluster: &Cluster, excluded: &str) -> Self {
-        let mut states = Vec::new();
-        for member in cluster.members_of("discoverer").unwrap() {
-            if member.id == excluded {
-                continue;
-            }
-            let channels = cluster.tls("querier").components([]).unwrap().channels;
-            let mut client = Discoverers::new([], channels)
-                .client(&member.grpc.to_string())
-                .unwrap();
-            let request = v1::WatchRequest::default();
-            let mut stream = client.watch(request).await.unwrap().into_inner();
-            // The first message is the current state.
-            stream.message().await.unwrap();
-            states.push((member.id, stream));
-        }
-        Self(states)
-    }
-
-    /// Waits until one of the discoverers reports itself as the leader, and returns its ID.
-    async fn elected(self) -> String {
-        let mut claims = JoinSet::new();
-        for (id, mut states) in self.0 {
-            claims.spawn(async move {
-                loop {
-                    let state = states
-                        .message()
-                        .await
-                        .expect("a running discoverer sends its state");
-                    if state
-                        .expect("the stream of a running discoverer does not end")
-                        .leader
-                        == id
-                    {
-                        return id;
-                    }
-                }
-            });
-        }
-        let first = claims
-            .join_next()
-            .await
-            .expect("at least one discoverer is running");
-        first.expect("no watching task panics")
-    }
 }

@@ -52,10 +52,7 @@ async fn a_reload_keeps_the_last_valid_configuration_and_a_restart_fails() {
     until("the targets are scraped", scraped).await;
 
     fs::write(&path, TYPO).unwrap();
-    let (status, why) = until("the API answers", async || {
-        api.send(Method::POST, "/-/reload").await
-    })
-    .await;
+    let (status, why) = api.send(Method::POST, "/-/reload").await.unwrap();
     assert_eq!(status, 500);
     let expected = format!(
         "failed to reload config: parsing YAML file {}: {TYPO_ERROR}",

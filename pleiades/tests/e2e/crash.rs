@@ -16,8 +16,13 @@ async fn synced_samples_survive_when_all_processes_are_killed() {
     fs::write(dir.path().join("prometheus.yml"), config).unwrap();
     let cluster = start_cluster(dir.path(), &[]).await;
     let expr = "{job=\"pages\",__name__=~\"up|pages_total|level\"}[1h]";
+    until("each target has two samples", async || {
+        let twice = "count(count_over_time(pages_total[1h]) >= 2)";
+        equal(cluster.api().value(twice).await?, TARGETS as f64)
+    })
+    .await;
     let started = now();
-    let fresh = format!("count(timestamp(pages_total) >= {})", started + 6.0);
+    let fresh = format!("count(timestamp(pages_total) >= {})", started + 3.0);
     until("samples are stored", async || {
         equal(cluster.api().value(&fresh).await?, TARGETS as f64)
     })

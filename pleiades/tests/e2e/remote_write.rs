@@ -38,7 +38,7 @@ async fn samples_from_remote_write_give_the_same_results_as_in_prometheus() {
     let (_sender, sent) = prometheus(&dir.path().join("sender"), &config).await;
     // Wait until three targets have ten samples each.
     let newest = "min(timestamp(up{job=\"pages\"})) and on () \
-                  (count(count_over_time(up{job=\"pages\"}[1m]) >= 10) == 3)";
+                  (count(count_over_time(up{job=\"pages\"}[1h]) >= 10) == 3)";
     let newest = until("samples have been received", async || {
         received.value(newest).await
     })

@@ -64,10 +64,9 @@ async fn series_continue_and_end_as_in_prometheus() {
     wait_for("absent(bytes)", 1.0).await;
     // By then, the ends of all old targets are written.
     let settled = now() + 6.0;
-    until("the ends are written", async || {
-        equal(now() > settled, true)
-    })
-    .await;
+    for metric in ["fast", "slow"] {
+        wait_for(&format!("timestamp({metric}) > bool {settled}"), 1.0).await;
+    }
     for step in 0..30 {
         let time = edited + f64::from(step) / 2.0;
         let series = api.query("fast + slow", Some(time)).await.unwrap();

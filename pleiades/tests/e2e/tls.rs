@@ -23,14 +23,20 @@ async fn strangers_are_refused_and_certificates_are_replaced_while_the_cluster_r
     let cluster = start_cluster(dir.path(), &SMALL).await;
     let grpc = cluster.member("discoverer-0").unwrap().grpc.to_string();
     let discoverers = format!("--discoverers={grpc}");
-    let log = || fs::read_to_string(dir.path().join("data/discoverer-0.log")).unwrap();
+    let wait_for_log = async |text: &str| {
+        until(&format!("{text:?} is logged"), async || {
+            let log = fs::read_to_string(cluster.log("discoverer-0"))?;
+            equal(log.contains(text), true)
+        })
+        .await;
+    };
 
     // Without TLS.
     let plain = pleiades(&["ring", &discoverers]).await;
     assert_eq!(plain.status.code(), Some(1));
     let error = String::from_utf8_lossy(&plain.stderr).into_owned();
     assert!(error.contains("set --cluster.tls-cert-file"), "{error}");
-    assert!(log().contains("the peer does not use TLS"), "{}", log());
+    wait_for_log("the peer does not use TLS").await;
 
     // With certificates of another authority.
     let other = dir.path().join("other");
@@ -98,7 +104,7 @@ async fn strangers_are_refused_and_certificates_are_replaced_while_the_cluster_r
         equal(cluster.ring(&[]).await?.ingesters(), vec!["active"])
     })
     .await;
-    assert!(log().contains("certificates reloaded"), "{}", log());
+    wait_for_log("certificates reloaded").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

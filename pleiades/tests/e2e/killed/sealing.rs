@@ -159,11 +159,8 @@ async fn push_history(api: &Api) -> Vec<String> {
             let samples = Vec::from_iter(times.map(sample));
             let instance = series.to_string();
             let labels = [("__name__", "old"), ("instance", &instance)];
-            until("the samples are acknowledged", async || {
-                let series = (Labels::from_pairs(labels), samples.clone());
-                equal(api.write(write_request([series])).await?, 204)
-            })
-            .await;
+            let request = write_request([(Labels::from_pairs(labels), samples.clone())]);
+            assert_eq!(api.write(request).await.unwrap(), 204);
             let labels = format!(r#"{{__name__="old", instance="{instance}"}}"#);
             lines.extend(
                 samples
