@@ -11,8 +11,8 @@ use crate::{
     user::millis,
 };
 
-/// The time in which an ingester takes its shards over and imports the rows that it lacks.
-const REPAIR: i64 = 20_000;
+/// The time in which an ingester takes its shards over and imports the rows that it lacks. It may wait 10 s before it asks a peer again.
+const REPAIR: i64 = 30_000;
 /// The time in which a store is opened again after its disk has failed.
 const REOPEN: i64 = 12_000;
 /// The time until an ingester has a lease again after its disk was full: 6 s without a failed write, and a heartbeat.
@@ -56,7 +56,7 @@ impl Outages {
             let down = downtime(fault);
             if fault.victim == Victim::Querier(0) {
                 outages.unreachable.push(down);
-            } else if silences_ingester(fault) {
+            } else if silences_ingester(fault, faults) {
                 // A rolling restart waits for readiness, so its stops do not excuse each other.
                 let others = if restarts.contains(fault) {
                     degraded_besides(restarts)
@@ -154,11 +154,15 @@ fn downtime(fault: &Fault) -> Range<i64> {
 }
 
 /// Returns true if the victim is an ingester that may not answer queries.
-fn silences_ingester(fault: &Fault) -> bool {
-    let answers = matches!(
-        fault.kind,
-        Kind::FullDisk | Kind::SlowTargets | Kind::Partition(Scope::Discoverers | Scope::Ingesters)
-    );
+fn silences_ingester(fault: &Fault, faults: &[Fault]) -> bool {
+    let answers = match fault.kind {
+        Kind::FullDisk | Kind::SlowTargets | Kind::Partition(Scope::Ingesters) => true,
+        // An ingester refuses a query that names a deletion which it has not received.
+        Kind::Partition(Scope::Discoverers) => !faults
+            .iter()
+            .any(|other| other.kind == Kind::Delete && overlap(&downtime(other), &downtime(fault))),
+        _ => false,
+    };
     matches!(fault.victim, Victim::Ingester(_)) && !answers
 }
 
@@ -202,7 +206,7 @@ mod tests {
         let after_crash = |second| interruption(&[kill(20, 30, 0), second], &[]);
         assert_eq!(after_crash(kill(25, 40, 1)), Some((25, 44)));
         assert_eq!(after_crash(kill(40, 70, 1)), Some((40, 74)));
-        assert_eq!(after_crash(kill(60, 70, 1)), None);
+        assert_eq!(after_crash(kill(65, 70, 1)), None);
         assert_eq!(
             after_crash(during(25, 40, Victim::Leader, Kind::Kill)),
             None
