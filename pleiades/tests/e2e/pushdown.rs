@@ -83,6 +83,10 @@ async fn check_calls(cluster: &Cluster) {
 }
 
 async fn check_strategies(api: &Api) {
+    until("all targets are scraped", async || {
+        equal(api.query("up{job=~'a'}", None).await?.len(), 8)
+    })
+    .await;
     for (expr, value, lines) in [
         (
             "count(up{job=~'a'})",
@@ -95,8 +99,9 @@ async fn check_strategies(api: &Api) {
             ["the strategy one-copy", "the sum may overflow"],
         ),
     ] {
+        // The strategy depends on whether the replicas are equal at that moment. The result must not.
         until(expr, async || {
-            equal(api.value(expr).await?, value)?;
+            assert_eq!(api.value(expr).await?, value, "{expr}");
             let output = pleiades(&["query", "explain", api.url(), expr]).await;
             let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
             lines
