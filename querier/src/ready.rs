@@ -2,14 +2,13 @@
 use std::time::Duration;
 
 use cluster::LocalIngester;
-use model::Timestamp;
 use proto::v1;
 use runtime::LocalServices;
 use tokio::time::sleep;
 
 use crate::query::View;
 
-/// The time between two checks. It adds to the start of every process.
+/// The time between two checks for the local ingester. It adds to the time of a start.
 const POLL: Duration = Duration::from_millis(5);
 
 /// Returns once the querier knows the members of the cluster, and has applied the configuration if there is one.
@@ -18,20 +17,22 @@ const POLL: Duration = Duration::from_millis(5);
 pub(crate) async fn of_querier(mut view: View) {
     // Waiting fails only when the cluster is no longer followed, which ends the process elsewhere.
     let _ = view.cluster.wait_for(|cluster| cluster.version > 0).await;
-    while view.cluster.borrow().config.is_some() && !is_configured(&view) {
-        sleep(POLL).await;
+    if view.cluster.borrow().config.is_some() {
+        until_configured(&mut view).await;
     }
 }
 
 /// Returns once a process with all roles has applied its configuration, answers from its storage, and accepts pushes.
-pub(crate) async fn of_process(view: View, local: LocalServices) {
-    while !(is_configured(&view) && has_local_ingester(&view, &local)) {
+pub(crate) async fn of_process(mut view: View, local: LocalServices) {
+    until_configured(&mut view).await;
+    while !has_local_ingester(&view, &local) {
         sleep(POLL).await;
     }
 }
 
-fn is_configured(view: &View) -> bool {
-    view.configuration.borrow().applied_at != Timestamp::default()
+async fn until_configured(view: &mut View) {
+    // The channel starts with defaults, so its first change is the first configuration.
+    let _ = view.configuration.changed().await;
 }
 
 /// Returns true if an ingester of this process has opened its storage, and has shards and a lease.
