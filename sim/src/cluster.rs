@@ -32,8 +32,9 @@ pub(crate) const REPLICATION_FACTOR: ReplicationFactor =
     ReplicationFactor::new(2).expect("two is above zero");
 /// The greatest difference between a clock and the true time, in milliseconds. Two clocks differ by at most twice as much.
 pub(crate) const MAX_SKEW: u64 = 250;
-/// The configuration of every discoverer.
-const CONFIG: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/prometheus.yml");
+/// The configuration of every discoverer. The path of a rule file decides which ruler evaluates its groups, and when. It is
+/// relative, so that a seed gives the same run in every checkout.
+const CONFIG: &str = "prometheus.yml";
 /// The addresses on which every host listens.
 const WEB: &str = "0.0.0.0:9090";
 const GRPC: &str = "0.0.0.0:9095";

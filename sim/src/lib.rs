@@ -24,7 +24,7 @@
 //! for ever. Servers have no such setting, but reset a stream only if they answer before its request is complete.
 //!
 //! The iteration order of the standard library's hash maps is not seeded, so network traffic must not depend on it.
-//! Configuration files are read from the real disk.
+//! Configuration files are read from the real disk, in the current directory, which must be that of this crate.
 
 mod check;
 mod client;

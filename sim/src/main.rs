@@ -14,6 +14,7 @@ fn main() -> ExitCode {
         println!("usage: sim SEED [SCENARIO]\nscenarios: {}", names.join(" "));
         return ExitCode::from(2);
     };
+    env::set_current_dir(env!("CARGO_MANIFEST_DIR")).expect("the checkout of this build exists");
     let outcome = sim::run(seed, scenario);
     for line in &outcome.lines {
         println!("{line}");
