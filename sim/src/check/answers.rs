@@ -1,6 +1,10 @@
 //! The guarantees for answers as a whole: only faults cause warnings and errors, and the strategy of a query changes nothing.
 use super::{Evidence, Verdict};
-use crate::user::{Agreement, millis};
+use crate::{
+    client::Answer,
+    exporter::CLOCK,
+    user::{Agreement, millis},
+};
 
 /// Checks that each answer is complete, unless the faults excuse it, and that the cluster heals.
 pub(super) fn check_warnings(evidence: &Evidence<'_>) -> Verdict {
@@ -45,9 +49,14 @@ pub(super) fn check_aggregations(evidence: &Evidence<'_>) -> Verdict {
         match &refresh.agreement {
             Agreement::Equal => verdict.judge(None),
             Agreement::Different { found, expected } => {
-                verdict.judge(describe(format!(
-                    "{found:?}, but {expected:?} over all replicas"
-                )));
+                // Without an ingester, another scrape of the same slot may count (`docs/queries.md`). That changes no count.
+                let is_other_scrape = outages.has_suspect(&time)
+                    && !refresh.aggregation.starts_with("count")
+                    && without_scraped_values(found) == without_scraped_values(expected);
+                verdict.judge_unless(
+                    is_other_scrape,
+                    describe(format!("{found:?}, but {expected:?} over all replicas")),
+                );
             }
             Agreement::Changing => verdict.judge_unless(
                 outages.is_degraded(&time) || outages.is_unreachable(&time),
@@ -63,4 +72,20 @@ pub(super) fn check_aggregations(evidence: &Evidence<'_>) -> Verdict {
         }
     }
     verdict
+}
+
+/// Returns the points of `answer` without what depends on the moment of a scrape: its value, and the instances that `topk` picks.
+fn without_scraped_values(answer: &Answer) -> Answer {
+    let mut rest = Answer::default();
+    for (series @ [name, job, _], samples) in &answer.series {
+        if name == CLOCK {
+            let of_job = [name.clone(), job.clone(), String::new()];
+            let points = rest.series.entry(of_job).or_default();
+            points.extend(samples.iter().map(|(at, _)| (*at, 0.0)));
+            points.sort_by_key(|(at, _)| *at);
+        } else {
+            rest.series.insert(series.clone(), samples.clone());
+        }
+    }
+    rest
 }

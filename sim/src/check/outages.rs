@@ -21,12 +21,16 @@ const RENEW_LEASE: i64 = 8_000;
 const RETURN: i64 = 4_000;
 /// The time in which every target is scraped again after disks were replaced.
 const RESCRAPE: i64 = 10_000;
+/// The time for which a querier hardly waits for an ingester that has failed.
+const SUSPECTED: i64 = 10_000;
 
 /// The times in which the faults of a run suspend a guarantee.
 pub(crate) struct Outages {
     faults: Vec<Fault>,
     /// The times in which some data may have only one covered copy.
     degraded: Vec<Range<i64>>,
+    /// The times in which queriers may not wait for some ingester.
+    suspected: Vec<Range<i64>>,
     /// The times in which the first querier may reach no copy of some data.
     unreachable: Vec<Range<i64>>,
     /// The time from the first to the last moment in which the only copy of some data may have been destroyed.
@@ -46,6 +50,11 @@ impl Outages {
         let mut outages = Self {
             faults: faults.to_vec(),
             degraded: degraded_besides(&[]),
+            suspected: all
+                .iter()
+                .filter(|fault| matches!(fault.victim, Victim::Ingester(_)))
+                .map(|fault| time_of(fault, RETURN + SUSPECTED))
+                .collect(),
             unreachable: Vec::new(),
             loss: None,
         };
@@ -85,6 +94,11 @@ impl Outages {
     /// Returns true if a fault may be unrepaired during `time`.
     pub(super) fn is_degraded(&self, time: &Range<i64>) -> bool {
         self.degraded.iter().any(|other| overlap(other, time))
+    }
+
+    /// Returns true if a query during `time` may go on without an ingester that has lost its lease or has just failed.
+    pub(super) fn has_suspect(&self, time: &Range<i64>) -> bool {
+        self.suspected.iter().any(|other| overlap(other, time))
     }
 
     /// Returns true if data may be unreachable for the first querier during `time`.
