@@ -19,7 +19,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-FILES_PER_UNIT = 36
+# Each unit parses the same headers, and instantiates the same templates. Fewer units would need more memory.
+FILES_PER_UNIT = 70
 # Only functions of the C API that Pleiades never calls refer to these files, and the linker discards such functions. If it
 # reports an undefined symbol of RocksDB, remove the file that defines it from this list.
 UNUSED = re.compile(
@@ -28,20 +29,23 @@ UNUSED = re.compile(
         |persistent_cache|secondary_index|simulator_cache|sorted_run_builder|transactions/(?!snapshot_checker))""",
     re.VERBOSE,
 )
-# Writes, reads, flushes and compactions of Pleiades spend no time in these files, so they are optimized less.
-COLD = re.compile(
-    r"""options/ | trace_replay/ | utilities/ | cache/(clock|compressed|secondary|tiered) | table/(cuckoo|plain|external)
-    | db/(blob/|wide/|c\.|db_info|error_handler|event_helpers|external_sst|forward_it|import_column|internal_stats|wal_manager)
-    | db/compaction/compaction_(picker|service) | db/db_impl/(compacted|db_impl_(debug|exp|follower|open|readonly|secondary))
-    | env/(env_chroot|env_encryption|file_system_tracer|fs_on_demand|fs_remap|mock_env) | memtable/(hash_|vector|wbwi)
-    | monitoring/(in_memory|persistent|thread_status) | table/block_based/block_based_table_factory""",
+# These files run for each key that Pleiades writes or reads. All others are optimized for size, which compiles faster.
+HOT = re.compile(
+    r"""( cache/(cache_key|lru_cache|sharded_cache) | memory/(arena|concurrent_arena) | memtable/skiplistrep
+    | db/(arena_wrapped_db_iter|db_iter|dbformat|log_reader|log_writer|memtable|table_cache|write_batch|write_thread)
+    | db/compaction/compaction_iterator | db/db_impl/db_impl_write | file/(random_access_file_reader|writable_file_writer)
+    | table/(block_fetcher|format|get_context|merging_iterator)
+    | table/block_based/(block|block_based_table_(iterator|reader)|block_builder|full_filter_block)
+    | util/(coding|comparator|crc32c\w*|hash|thread_local|xxhash) )\.""",
     re.VERBOSE,
 )
 FLAGS = """-std=c++20 -fPIC -ffunction-sections -fdata-sections -w -include cstdint -DLZ4=1 -DZSTD=1 -DNDEBUG=1 -DHAVE_ALIGNED_NEW
 -DHAVE_UINT128_EXTENSION -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX"""
 FLAGS_OF_SYSTEM = {
     "Darwin": "-DOS_MACOSX",
-    "Linux": """-DOS_LINUX -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT
+    # GCC collects its garbage less often with this parameter.
+    "Linux": """--param=ggc-min-heapsize=800000 -DOS_LINUX
+    -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT
     -DROCKSDB_RANGESYNC_PRESENT""",
 }
 # Checksums are computed in hardware.
@@ -60,26 +64,26 @@ def crate_source(lock: str, name: str) -> Path:
 
 
 def units(source: Path) -> list[tuple[str, list[Path]]]:
-    """Returns the optimization flag and the files of each translation unit, the slowest first."""
+    """Returns the optimization flag and the files of each translation unit."""
     names = (source / "rocksdb_lib_sources.txt").read_text().split()
     names = [name for name in names if name != "util/build_version.cc" and not UNUSED.match(name)]
     names.sort(key=os.path.split)
-    hot = [source / "rocksdb" / name for name in names if not COLD.match(name)]
-    cold = [source / "rocksdb" / name for name in names if COLD.match(name)] + [source / "build_version.cc"]
+    hot = [source / "rocksdb" / name for name in names if HOT.match(name)]
+    cold = [source / "rocksdb" / name for name in names if not HOT.match(name)] + [source / "build_version.cc"]
     return [
         (level, files[start : start + FILES_PER_UNIT])
-        for level, files in [("-O2", hot), ("-O1", cold)]
+        for level, files in [("-O2", hot), ("-Os", cold)]
         for start in range(0, len(files), FILES_PER_UNIT)
     ]
 
 
 def build_jemalloc(lock: str, work: Path) -> Path:
-    """Builds jemalloc as the build script of its crate would with the features of this workspace. Returns the library."""
+    """Builds jemalloc with the options that the build script of its crate has for the features of this workspace."""
     source, tree = crate_source(lock, "tikv-jemalloc-sys"), work / "jemalloc"
     shutil.copytree(source / "jemalloc", tree)
     shutil.copy(source / "configure/configure", tree)
     options = ["--disable-cxx", "--disable-doc", "--disable-shared", "--disable-stats", "--with-private-namespace=_rjem_"]
-    options += [f"--with-version={source.name.split('+')[1]}", "EXTRA_CFLAGS=-g0"]
+    options += [f"--with-version={source.name.split('+')[1]}", "EXTRA_CFLAGS=-g0 -O2 -fno-unroll-loops"]
     if platform.system() == "Darwin":
         options += ["--with-jemalloc-prefix=_rjem_"]
     for command in [["sh", "./configure", *options], ["make", "lib/libjemalloc_pic.a"]]:
@@ -118,6 +122,8 @@ def build(lock: str, out: Path) -> None:
 
 
 def main() -> None:
+    # Huge pages for their heaps save the compilers CPU time.
+    os.environ.setdefault("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1")
     if platform.system() not in FLAGS_OF_SYSTEM:
         sys.exit(f"setup: {platform.system()} is not supported: build with `cargo build --release -p pleiades`")
     lock, cache = Path(sys.argv[1]).read_text(), Path(sys.argv[2]).absolute()

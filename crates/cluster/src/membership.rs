@@ -62,6 +62,17 @@ impl Membership {
         past: Past,
         load: impl Fn() -> Load + Send + Sync + 'static,
     ) -> Self {
+        Self::start_boxed(tasks, components, settings, past, Box::new(load))
+    }
+
+    /// Has no type parameter, so that its tasks are compiled once and not for each role.
+    fn start_boxed(
+        tasks: &mut Tasks,
+        components: &Components,
+        settings: &MemberSettings,
+        past: Past,
+        load: Box<dyn Fn() -> Load + Send + Sync>,
+    ) -> Self {
         let discoverers = Discoverers::new(
             settings.discoverers.iter().cloned(),
             components.channels.clone(),

@@ -13,7 +13,10 @@ mod send;
 
 use std::{sync::Arc, time::Duration};
 
-use futures::{TryFutureExt as _, future::join_all};
+use futures::{
+    TryFutureExt as _,
+    future::{BoxFuture, join_all},
+};
 use model::{
     Exemplar, HistogramSample, Labels, Sample, Series, StartTimestamp, protocol::PUSH_ATTEMPT,
 };
@@ -161,27 +164,29 @@ pub async fn write(
 ///
 /// # Errors
 /// [`WriteError`]; some samples may have been stored.
-pub async fn write_observed(
-    push: &Push,
+pub fn write_observed<'a>(
+    push: &'a Push,
     cluster: &watch::Receiver<Arc<Cluster>>,
-    components: &Components,
-    on_stored: &(dyn Fn(&[usize]) + Sync),
-) -> Result<WriteOutcome, WriteError> {
+    components: &'a Components,
+    on_stored: &'a (dyn Fn(&[usize]) + Sync),
+) -> BoxFuture<'a, Result<WriteOutcome, WriteError>> {
     let mut cluster = cluster.clone();
-    loop {
-        let state = Arc::clone(&cluster.borrow_and_update());
-        let result = write_by(push, &state, components, on_stored).await;
-        let is_stale = matches!(
-            &result,
-            Err(WriteError::Replica {
-                code: Code::FailedPrecondition,
-                ..
-            })
-        );
-        if !is_stale || !matches!(timeout(PUSH_ATTEMPT, cluster.changed()).await, Ok(Ok(()))) {
-            return result;
+    Box::pin(async move {
+        loop {
+            let state = Arc::clone(&cluster.borrow_and_update());
+            let result = write_by(push, &state, components, on_stored).await;
+            let is_stale = matches!(
+                &result,
+                Err(WriteError::Replica {
+                    code: Code::FailedPrecondition,
+                    ..
+                })
+            );
+            if !is_stale || !matches!(timeout(PUSH_ATTEMPT, cluster.changed()).await, Ok(Ok(()))) {
+                return result;
+            }
         }
-    }
+    })
 }
 
 /// Writes `push` to the replicas according to `cluster`.
