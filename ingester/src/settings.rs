@@ -42,6 +42,10 @@ pub struct StorageSettings {
     /// The oldest days are dropped when the samples take more space than this, such as 512MB; 0 sets no limit.
     #[arg(long = "storage.tsdb.retention.size", env = "PLEIADES_STORAGE_TSDB_RETENTION_SIZE", default_value = "0", value_parser = parse_size)]
     pub retention_size: u64,
+    /// Running time for which samples are kept when a shorter retention or a jump of the clock would delete more than a day of them; 0s
+    /// deletes at once.
+    #[arg(long = "storage.tsdb.retention.delay", env = "PLEIADES_STORAGE_TSDB_RETENTION_DELAY", default_value = "1d", value_parser = parse_duration)]
+    pub retention_delay: Millis,
     /// How often scraped samples are synced to disk, so that they survive a crash of the machine; 0s syncs after each
     /// scrape. Pushed samples are always synced before they are acknowledged.
     #[arg(long = "storage.sync-interval", env = "PLEIADES_STORAGE_SYNC_INTERVAL", default_value = "1s", value_parser = parse_duration)]

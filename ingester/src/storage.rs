@@ -33,7 +33,7 @@ use self::{
 pub(crate) use self::{
     disk::is_disk_error,
     maintenance::{start, ticks},
-    retention::{configure_retention, set_retention},
+    retention::configure_retention,
 };
 use crate::{error::Error, metrics::Registrar, settings::Settings};
 
@@ -73,6 +73,8 @@ pub(crate) struct StorageMetrics {
     failures: Counter,
     retention_seconds: Gauge<f64, AtomicU64>,
     retention_bytes: Gauge,
+    delayed_seconds: Gauge<f64, AtomicU64>,
+    deletion_time: Gauge<f64, AtomicU64>,
 }
 
 impl StorageMetrics {
@@ -117,6 +119,8 @@ impl StorageMetrics {
                 "storage_failures",
                 "Syncs, maintenance runs and writes of exemplars that failed",
             ),
+            delayed_seconds: r.add("retention_delayed_seconds", "Time range of the samples beyond the retention whose deletion is delayed, or 0"),
+            deletion_time: r.add("retention_deletion_timestamp_seconds", "Time at which the delayed deletion begins if the ingester keeps running, or 0"),
             retention_seconds: r.add_as(
                 "prometheus_tsdb_retention_limit_seconds",
                 "Age at which samples are dropped, or 0",
@@ -149,15 +153,16 @@ impl Storage {
         store: Arc<dyn Store>,
         metrics: StorageMetrics,
     ) -> Result<(Self, MetadataStore, SavedState), Error> {
-        let (now, retention) = (components.clock.now(), settings.storage.retention());
+        let now = components.clock.now();
         let (state, mut saved) = StateStore::open(Arc::clone(&store)).map_err(Error::SavedState)?;
         saved.disk = state
             .raise_version(saved.disk, now)
             .map_err(Error::SavedState)?;
         let metadata = MetadataStore::open(Arc::clone(&store)).map_err(Error::SavedState)?;
         let options = Options {
-            retention: retention.time,
-            retention_bytes: retention.bytes,
+            // Nothing is deleted until the configuration is known, which may keep more than the flags do.
+            retention: None,
+            retention_delay: settings.storage.retention_delay,
             ..Options::default()
         };
         let db = Tsdb::open(Arc::clone(&store), options, now).map_err(Error::Open)?;
@@ -189,6 +194,17 @@ impl Storage {
     /// Returns true if each row has to be synced when it is appended.
     pub(crate) fn syncs_each_row(&self) -> bool {
         self.sync_interval.is_zero()
+    }
+
+    /// Returns the age of the oldest samples that are kept now; `None` if there is no limit.
+    pub(crate) fn kept_for(&self) -> Option<Millis> {
+        let first = Some(self.db.first_kept()).filter(|first| *first > Timestamp::MIN)?;
+        Some(
+            self.db
+                .retention()
+                .time?
+                .max(self.components.clock.now() - first),
+        )
     }
 
     /// Runs `work` on the database, off the reactor.

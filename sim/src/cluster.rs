@@ -396,6 +396,7 @@ fn ingester_settings(host: Host) -> ingester::Settings {
     ingester::Settings {
         member: member(host, Role::Ingester),
         storage: ingester::StorageSettings {
+            retention_delay: Millis::from_seconds(86_400),
             retention_time: Millis::ZERO,
             retention_size: 0,
             sync_interval: Millis::from_seconds(1),

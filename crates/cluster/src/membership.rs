@@ -27,6 +27,8 @@ pub struct Load {
     pub is_disk_failing: bool,
     /// How long samples are kept; `None` if there is no limit.
     pub retention: Option<Millis>,
+    /// The same with the samples whose deletion is delayed.
+    pub kept_for: Option<Millis>,
     /// The size of the stored samples; `None` for roles without any.
     pub disk_bytes: Option<u64>,
     /// Whether a ruler notifies nobody.

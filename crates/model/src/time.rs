@@ -29,6 +29,12 @@ impl Timestamp {
     pub fn as_seconds(self) -> f64 {
         self.0 as f64 / 1000.0
     }
+
+    /// Returns the last multiple of `step` up to this time.
+    #[must_use]
+    pub fn floor(self, step: Millis) -> Self {
+        self - Millis(self.0.rem_euclid(step.0))
+    }
 }
 
 impl Add<Millis> for Timestamp {

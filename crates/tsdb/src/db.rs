@@ -36,6 +36,7 @@ mod group_read;
 mod head;
 mod head_cache;
 mod history;
+mod horizon;
 mod import;
 mod indexer;
 mod label_queries;
@@ -69,7 +70,6 @@ pub use arrivals::Arrival;
 use arrivals::Arrivals;
 use blocks::BlockReader;
 use changes::ChangeLog;
-use clock::RetentionClock;
 use damage::Damage;
 pub use days::StoredDay;
 use delete::Tombstones;
@@ -78,6 +78,8 @@ pub use export::Export;
 use families::Families;
 pub use graft::SealedGroup;
 use head::Head;
+pub use horizon::DelayedDeletion;
+use horizon::Horizon;
 pub use import::ImportOutcome;
 use maintain::Maintenance;
 pub use maintain::MaintenanceStats;
@@ -126,6 +128,8 @@ pub struct Options {
     pub retention: Option<Millis>,
     /// The approximate size in bytes beyond which the oldest days are dropped; `None` sets no limit.
     pub retention_bytes: Option<u64>,
+    /// For how long the database runs before a jump of the clock or a shorter retention deletes more than a day.
+    pub retention_delay: Millis,
     /// The number of rows of a group that make a segment; at least one.
     pub rows_per_segment: usize,
     /// See [`Tsdb::set_out_of_order_window`].
@@ -133,11 +137,12 @@ pub struct Options {
 }
 
 impl Default for Options {
-    /// Keeps data for fifteen days, as Prometheus does.
+    /// Keeps data for fifteen days, and deletes without a delay, as Prometheus does.
     fn default() -> Self {
         Self {
             retention: Some(Millis::from_seconds(15 * 86_400)),
             retention_bytes: None,
+            retention_delay: Millis::ZERO,
             rows_per_segment: 32,
             out_of_order_window: Millis::ZERO,
         }
@@ -193,6 +198,7 @@ impl Tsdb {
         let dictionary_ids = DictionaryIds::load(&*store)?;
         let families = Arc::new(Families::open(Arc::clone(&store))?);
         let damage = Arc::new(Damage::new(Arc::clone(&store)));
+        let horizon = Horizon::load(&*store)?;
         let inner = Database {
             head: Head::new(dictionary_ids, options.rows_per_segment, now),
             blocks: BlockReader {
@@ -208,8 +214,9 @@ impl Tsdb {
             damage,
             tombstones,
             arrivals,
-            maintenance: Mutex::default(),
+            maintenance: Mutex::new(Maintenance::new(horizon, options.retention_delay)),
         };
+        inner.times.set_horizon(&horizon);
         errors.iter().for_each(|error| inner.damage.report(error));
         load::load(&inner)?;
         seal::Sealer::new(&inner).open()?;
@@ -228,7 +235,6 @@ impl Tsdb {
         if let Some(stored) = inner.times.range() {
             inner.head.hide_until(stored.end());
         }
-        inner.maintenance.lock().retention_clock = RetentionClock::new(inner.times.newest());
         Ok(Self {
             inner: Arc::new(inner),
         })

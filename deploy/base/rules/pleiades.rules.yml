@@ -52,6 +52,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The database of {{ $labels.pod }} has errors"
+      - alert: PleiadesDeletionDelayed
+        expr: pleiades_ingester_retention_delayed_seconds > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.pod }} will delete its oldest {{ $value | humanizeDuration }} of samples at
+            {{ range printf "pleiades_ingester_retention_deletion_timestamp_seconds{instance=%q}" $labels.instance | query }}{{ .Value | humanizeTimestamp }}{{ end }}
       - alert: PleiadesSeriesRefused
         expr: sum by (pod, reason) (increase(pleiades_ingester_refused_series_total[5m])) > 0
         for: 10m

@@ -153,11 +153,7 @@ impl Sender {
         let on_grid = |at: Timestamp| {
             at - Millis::new(at.as_millis().rem_euclid(settings.period().as_millis()))
         };
-        let expired = storage
-            .db
-            .retention()
-            .time
-            .map_or(Timestamp::MIN, |retention| node.now() - retention);
+        let expired = storage.db.first_kept();
         let forward = Forward {
             me: node.id(),
             wanted: &(own.position.first_unsent().max(expired)..on_grid(own.coverage.watermark)),

@@ -14,7 +14,7 @@ use super::{Scraping, job::Job, pool::Jobs};
 use crate::{
     forward::Forwarding,
     settings::{ScrapeFeatures, Settings},
-    storage::{configure_retention, set_retention},
+    storage::configure_retention,
 };
 
 /// Follows the configurations that the cluster commits.
@@ -46,12 +46,8 @@ impl ConfigFollower {
         };
         match saved.map(|saved| read_config(&bundle_of(saved))) {
             Some(Ok(config)) => this.apply(config),
-            Some(Err(error)) => {
-                warn!(error = %Chain(&error), "invalid saved configuration");
-                // It may have set a longer retention than the flags: nothing is dropped until a configuration is read.
-                set_retention(&this.scraping.storage, Retention::default());
-            }
-            None => set_retention(&this.scraping.storage, this.retention_flags),
+            Some(Err(error)) => warn!(error = %Chain(&error), "invalid saved configuration"),
+            None => {}
         }
         this
     }

@@ -2,16 +2,15 @@
 use std::{sync::Arc, time::Duration};
 
 use cluster::Disk;
-use model::Millis;
 use runtime::{Chain, Tasks};
 use tokio::{
     sync::watch,
     time::{Instant, Interval, MissedTickBehavior, interval, sleep},
 };
-use tracing::{error, info, warn};
+use tracing::{error, info};
 use tsdb::{Tsdb, TsdbError};
 
-use super::{Storage, StorageMetrics};
+use super::{Storage, StorageMetrics, retention::Announcer};
 
 /// How often the disk gets a new version. A copy that is not older than this may not be recognized.
 const VERSION_PERIOD: Duration = Duration::from_secs(3600);
@@ -21,9 +20,6 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The time between two steps of sealing, in which imports and deletions get their turn.
 const SEALING_PAUSE: Duration = Duration::from_millis(20);
-
-/// How often the same jump of the clock is reported.
-const REPORT_INTERVAL: Millis = Millis::from_seconds(3600);
 
 /// Starts the periodic tasks. New versions of the disk are sent to `versions`.
 pub(crate) fn start(tasks: &mut Tasks, storage: &Arc<Storage>, versions: watch::Sender<Disk>) {
@@ -65,7 +61,7 @@ async fn sync(storage: Arc<Storage>) {
 /// Maintains the database periodically.
 async fn maintain(storage: Arc<Storage>) {
     let (mut log, mut ticks) = (FailureLog::new("maintain"), ticks(MAINTENANCE_INTERVAL));
-    let (metrics, mut reported) = (&storage.metrics, None);
+    let (metrics, mut announcer) = (&storage.metrics, Announcer::default());
     loop {
         ticks.tick().await;
         let (now, started) = (storage.components.clock.now(), Instant::now());
@@ -75,12 +71,8 @@ async fn maintain(storage: Arc<Storage>) {
             .observe(started.elapsed().as_secs_f64());
         // Retention may have dropped a day.
         storage.record_beginning();
-        if let Ok(stats) = &result
-            && let Some(jump) = stats.jump
-            && reported.is_none_or(|at| now < at || at + REPORT_INTERVAL < now)
-        {
-            warn!(jump = ?jump.to_std(), "time has jumped ahead: check the clock. Old data is kept for another day");
-            reported = Some(now);
+        if let Ok(stats) = &result {
+            announcer.announce(&storage, stats.delayed_deletion.as_ref(), now);
         }
         if result.as_ref().is_ok_and(|stats| stats.has_more) {
             ticks.reset_after(SEALING_PAUSE);

@@ -1,9 +1,15 @@
 //! Settings of the storage that the configuration can change at runtime: retention, and the window for late samples.
-use model::Millis;
+use std::time::Duration;
+
+use model::{Millis, Timestamp};
+use tokio::time::Instant;
 use tracing::{info, warn};
-use tsdb::Retention;
+use tsdb::{DelayedDeletion, Retention};
 
 use super::Storage;
+
+/// How often a delayed deletion is logged.
+const LOG_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Returns the retention to apply: the configuration has precedence over the flags, as in Prometheus.
 fn effective(flags: Retention, configured: &config::Retention) -> Retention {
@@ -30,7 +36,7 @@ pub(crate) fn configure_retention(
 }
 
 /// Sets the retention of the database.
-pub(crate) fn set_retention(storage: &Storage, retention: Retention) {
+fn set_retention(storage: &Storage, retention: Retention) {
     if retention != storage.db.retention() {
         info!(time = ?retention.time, bytes = ?retention.bytes, "retention changed");
         storage.db.set_retention(retention);
@@ -39,6 +45,49 @@ pub(crate) fn set_retention(storage: &Storage, retention: Retention) {
     let bytes = i64::try_from(retention.bytes.unwrap_or_default()).unwrap_or(i64::MAX);
     storage.metrics.retention_seconds.set(seconds);
     storage.metrics.retention_bytes.set(bytes);
+}
+
+/// Tells users of a delayed deletion, in metrics and in the log.
+#[derive(Default)]
+pub(super) struct Announcer {
+    logged_at: Option<Instant>,
+}
+
+impl Announcer {
+    pub(super) fn announce(
+        &mut self,
+        storage: &Storage,
+        delayed: Option<&DelayedDeletion>,
+        now: Timestamp,
+    ) {
+        let metrics = &storage.metrics;
+        let Some(DelayedDeletion { samples, left }) = delayed else {
+            metrics.delayed_seconds.set(0.0);
+            metrics.deletion_time.set(0.0);
+            if self.logged_at.take().is_some() {
+                info!(first_kept = %utc(storage.db.first_kept()), "no deletion is delayed any more");
+            }
+            return;
+        };
+        metrics
+            .delayed_seconds
+            .set((samples.end - samples.start).as_seconds());
+        metrics.deletion_time.set((now + *left).as_seconds());
+        if self.logged_at.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) {
+            self.logged_at = Some(Instant::now());
+            warn!(
+                from = %utc(samples.start),
+                until = %utc(samples.end),
+                at = %utc(now + *left),
+                "retention will delete more than a day of samples: check the retention and the clock, or go ahead with --storage.tsdb.retention.delay=0s"
+            );
+        }
+    }
+}
+
+fn utc(time: Timestamp) -> impl std::fmt::Display {
+    let time = chrono::DateTime::from_timestamp_millis(time.as_millis());
+    time.unwrap_or_default().format("%Y-%m-%dT%H:%M:%SZ")
 }
 
 #[cfg(test)]

@@ -182,6 +182,7 @@ impl Harness {
         let settings = Settings {
             member: MemberSettings::in_process("ingester", v1::Role::Ingester, DISCOVERER),
             storage: ingester::StorageSettings {
+                retention_delay: Millis::from_seconds(86_400),
                 retention_time: Millis::ZERO,
                 retention_size: 0,
                 sync_interval: Millis::from_seconds(1),

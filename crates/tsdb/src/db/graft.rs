@@ -120,7 +120,7 @@ pub(super) fn import(
     deletion: u64,
 ) -> Result<ImportOutcome, TsdbError> {
     let (mut outcome, importer) = (ImportOutcome::default(), Importer::new(db));
-    groups.retain(|sealed| db.times.retention_start() <= range_of_days(&sealed.days).end());
+    groups.retain(|sealed| db.times.first_kept() <= range_of_days(&sealed.days).end());
     groups.sort_by_key(|sealed| (sealed.days.start, sealed.days.end, sealed.group));
     for alike in groups.chunk_by(|a, b| a.days == b.days) {
         for sealed in graft(db, alike, deletion, &mut outcome)? {

@@ -234,8 +234,8 @@ impl<'d> Importer<'d> {
                 *is_new = stored.is_none_or(|stored| row.stamp.supersedes(stored));
             }
         }
-        let is_new =
-            |row: &usize| is_new[*row] && self.times.check_slot(group, &rows[*row]).is_ok();
+        // The caller relies on having all rows from the horizon on, whatever the clock says.
+        let is_new = |row: &usize| is_new[*row] && rows[*row].slot >= self.times.first_kept();
         Ok(ImportedRows {
             group,
             new: (0..rows.len()).filter(is_new).collect(),

@@ -7,7 +7,6 @@ use parking_lot::Mutex;
 use super::{
     Database,
     blocks::BlockReader,
-    clock::RetentionClock,
     compact::Compactor,
     delete::Deleter,
     dormant,
@@ -15,6 +14,7 @@ use super::{
     families::Families,
     flush::Flusher,
     head::Head,
+    horizon::{DelayedDeletion, Horizon, Observation},
     indexer::Indexer,
     retention::{Expirer, store_time_range},
     seal::{Sealer, Sealing, Urgency},
@@ -44,12 +44,25 @@ pub(super) struct Maintenance {
     last_generation: Option<i64>,
     /// When idle series were last evicted, or the first call if they never were.
     last_eviction: Option<Timestamp>,
-    pub(super) retention_clock: RetentionClock,
+    horizon: Horizon,
+    saved_horizon: Horizon,
+    retention_delay: Millis,
     sealing: Sealing,
 }
 
+impl Maintenance {
+    pub(super) fn new(horizon: Horizon, retention_delay: Millis) -> Self {
+        Self {
+            horizon,
+            saved_horizon: horizon,
+            retention_delay,
+            ..Self::default()
+        }
+    }
+}
+
 /// What one call of [`Tsdb::maintain`](super::Tsdb::maintain) did.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MaintenanceStats {
     /// The number of segments that were flushed from the head.
     pub n_segments: usize,
@@ -57,8 +70,8 @@ pub struct MaintenanceStats {
     pub n_blocks: usize,
     /// The number of column families that were dropped.
     pub n_dropped: usize,
-    /// How far time has jumped since data was last dropped. Nothing is dropped for a day then, in case that the clock is wrong.
-    pub jump: Option<Millis>,
+    /// The samples beyond the retention that are not deleted yet, in case that the clock or the retention is wrong.
+    pub delayed_deletion: Option<DelayedDeletion>,
     /// Whether days are being sealed, so that the next call should follow at once.
     pub has_more: bool,
 }
@@ -120,6 +133,7 @@ impl<'d> Maintainer<'d> {
             generations.current()
         };
         let mut stats = MaintenanceStats {
+            delayed_deletion: self.follow_retention(maintenance),
             n_segments: self.flusher.flush_due()?,
             ..MaintenanceStats::default()
         };
@@ -163,15 +177,44 @@ impl<'d> Maintainer<'d> {
         stats.n_dropped += self.drop_generations()?;
         self.compact_due(now, &maintenance.sealing, &mut stats)?;
         dormant::mark(self.head, self.blocks)?;
-        if let Some(newest) = self.times.newest() {
-            stats.jump = maintenance.retention_clock.advance(newest, now);
-        }
-        if stats.jump.is_none() {
-            stats.n_dropped += self.expirer.apply_retention(&mut maintenance.sealing)?;
-        }
+        stats.n_dropped += self.expirer.apply_retention(&mut maintenance.sealing)?;
         store_time_range(&*self.families.store, self.times)?;
         maintenance.last_generation = Some(generation);
         Ok(stats)
+    }
+
+    /// Moves the horizon, and returns what has to wait.
+    fn follow_retention(&self, maintenance: &mut Maintenance) -> Option<DelayedDeletion> {
+        let Maintenance {
+            horizon,
+            saved_horizon,
+            retention_delay,
+            ..
+        } = maintenance;
+        match self.observe() {
+            Some(seen) => horizon.follow(seen, *retention_delay),
+            None => *horizon = Horizon::default(),
+        }
+        if horizon.first_kept() > self.times.first_kept() {
+            maintenance.last_generation = None;
+        }
+        self.times.set_horizon(horizon);
+        // A full disk must not keep retention from making room. The next call saves again.
+        if horizon.differs_from(saved_horizon) && horizon.save(&*self.families.store).is_ok() {
+            *saved_horizon = *horizon;
+        }
+        horizon.delayed(self.times.range()?.start(), *retention_delay)
+    }
+
+    /// Returns `None` without samples, or without a retention by time.
+    fn observe(&self) -> Option<Observation> {
+        let retention = self.times.retention.read().time?;
+        Some(Observation {
+            now: self.times.now(),
+            retention,
+            newest: self.times.newest()?,
+            oldest_day: FamilyKind::Blocks.start(self.families.stored_days().first()?.0.end - 1),
+        })
     }
 
     pub(super) fn close(&self) -> Result<(), TsdbError> {

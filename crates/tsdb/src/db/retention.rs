@@ -75,13 +75,16 @@ impl<'d> Expirer<'d> {
     /// Drops the families that are older than the retention time, and then the oldest days until the size limit is met.
     /// Returns the number of dropped families.
     pub(super) fn apply_retention(&self, sealing: &mut Sealing) -> Result<usize, TsdbError> {
-        let oldest = self.times.retention_start();
+        let oldest = self.times.first_kept();
         self.damage.forget_losses(oldest)?;
         self.arrivals.forget(self.store, oldest)?;
         let mut n_dropped = 0;
         for (days, volume) in self.families.stored_days() {
             if range_of_days(&days).end() < oldest {
+                // The saved horizon tells the next process that these days are gone. A full disk may fail until they are.
+                let synced = self.store.sync();
                 n_dropped += self.drop_days(sealing, &days, volume)?;
+                synced.or_else(|_| self.store.sync())?;
             }
         }
         let max_bytes = self.times.retention.read().bytes;

@@ -317,6 +317,7 @@ mod deletes;
 mod differential;
 mod extras;
 mod history;
+mod horizon;
 mod import;
 mod model_based;
 mod needs;

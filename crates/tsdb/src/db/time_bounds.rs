@@ -7,7 +7,7 @@ use std::sync::atomic::{
 use model::{GroupKey, Millis, RowHeader, TimeRange, Timestamp};
 use parking_lot::RwLock;
 
-use super::{MAX_AHEAD, MAX_SLOT_DISTANCE, Options, Retention};
+use super::{MAX_AHEAD, MAX_SLOT_DISTANCE, Options, Retention, horizon::Horizon};
 use crate::{error::TsdbError, keys::FamilyKind};
 
 /// The times that limit writes and reads. All of them are milliseconds.
@@ -27,6 +27,10 @@ pub(super) struct TimeBounds {
     inactive_until: AtomicI64,
     /// See [`super::Tsdb::dropped_until`].
     pub(super) dropped_until: AtomicI64,
+    /// See [`Horizon::first_kept`].
+    first_kept: AtomicI64,
+    /// See [`Horizon::writable_since`].
+    writable_since: AtomicI64,
 }
 
 impl TimeBounds {
@@ -44,6 +48,8 @@ impl TimeBounds {
             active_since: AtomicI64::new(i64::MAX),
             inactive_until: AtomicI64::new(i64::MIN),
             dropped_until: AtomicI64::new(dropped_until),
+            first_kept: AtomicI64::new(i64::MIN),
+            writable_since: AtomicI64::new(i64::MAX),
         }
     }
 
@@ -92,10 +98,23 @@ impl TimeBounds {
         Millis::new(self.out_of_order_window.load(Relaxed))
     }
 
-    /// Returns the earliest instant within retention.
+    pub(super) fn set_horizon(&self, horizon: &Horizon) {
+        self.first_kept
+            .store(horizon.first_kept().as_millis(), Relaxed);
+        self.writable_since
+            .store(horizon.writable_since().as_millis(), Relaxed);
+    }
+
+    /// Returns the start of the first day that retention by time keeps.
+    pub(super) fn first_kept(&self) -> Timestamp {
+        Timestamp::from_millis(self.first_kept.load(Relaxed))
+    }
+
+    /// Returns the earliest time of a sample that is accepted.
     pub(super) fn retention_start(&self) -> Timestamp {
         let oldest = (self.newest()).zip(self.retention.read().time);
-        oldest.map_or(Timestamp::MIN, |(newest, retention)| newest - retention)
+        let oldest = oldest.map_or(Timestamp::MIN, |(newest, retention)| newest - retention);
+        oldest.min(Timestamp::from_millis(self.writable_since.load(Relaxed)))
     }
 
     /// Records that the head or a segment has a row with this slot.

@@ -61,6 +61,11 @@ impl Tsdb {
         Timestamp::from_millis(self.inner.times.dropped_until.load(Relaxed))
     }
 
+    /// Returns the start of the first day that retention by time keeps; [`Timestamp::MIN`] if it keeps all.
+    pub fn first_kept(&self) -> Timestamp {
+        self.inner.times.first_kept()
+    }
+
     /// Returns the start of the first day with samples.
     pub fn first_day(&self) -> Option<Timestamp> {
         let day = FamilyKind::Blocks.span_at(self.inner.times.range()?.start());

@@ -135,7 +135,7 @@ impl Tsdb {
     /// Stores what [`Tsdb::export`] of another database returned, with its [`Arrival`]s.
     ///
     /// The rows are visible and durable on return. Of two rows of a scraped group for one slot, the one with the better
-    /// stamp wins. A pushed group gets the samples that it lacks. Rows outside of retention and data that is stored
+    /// stamp wins. A pushed group gets the samples that it lacks. Rows before [`Tsdb::first_kept`] and data that is stored
     /// already are skipped, so that an import can be repeated.
     /// A row of a scraped group counts as stored only if all its series can be read.
     ///

@@ -102,8 +102,6 @@ fn a_damaged_segment_is_reported_before_and_after_its_compaction() {
     let mut values = RowValues::new(defined.dictionary);
     values.set(defined.ordinals[0], 1.0, None);
     db.append(OTHER, head(16 * 24 * HOUR), &values).unwrap();
-    let jump = db.maintain(at(16 * 24 * HOUR + 15 * MINUTE)).unwrap().jump;
-    assert!(jump > Some(Millis::new(15 * 24 * HOUR)));
     db.maintain(at(17 * 24 * HOUR + 15 * MINUTE)).unwrap();
     assert_eq!(whole(&db, "a", TimeRange::ALL), 0);
 }

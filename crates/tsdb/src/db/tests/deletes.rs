@@ -165,7 +165,8 @@ fn retention_removes_tombstones() {
     let db = Tsdb::open(Arc::new(MemoryStore::new()), options, at(0)).unwrap();
     scrape(&db, 0);
     delete(&db, "a", TimeRange::ALL, 0);
-    for hour in 1..30 {
+    // The day of the deleted sample is dropped when all of it has expired.
+    for hour in 1..50 {
         scrape(&db, hour * 60);
         db.maintain(at(hour * HOUR)).unwrap();
     }

@@ -245,6 +245,12 @@ fn explicit_timestamps_are_found_outside_of_their_block() {
 fn a_clock_that_was_far_ahead_deletes_nothing_and_keeps_no_true_row_out() {
     const JUMP: i64 = 40 * 24 * HOUR;
     let store = MemoryStore::new();
+    let options = Options {
+        retention_delay: Millis::new(24 * HOUR),
+        ..Options::default()
+    };
+    let open =
+        |store: &MemoryStore, now| Tsdb::open(Arc::new(store.clone()), options, at(now)).unwrap();
     let mut db = open(&store, 0);
     let scrape = |db: &Tsdb, slot: i64| {
         db.maintain(at(slot)).unwrap();

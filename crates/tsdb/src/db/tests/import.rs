@@ -405,7 +405,8 @@ fn rows_outside_of_retention_are_not_imported() {
     let a = Tsdb::open(Arc::new(MemoryStore::new()), options, at(now)).unwrap();
     let b = open(&MemoryStore::new(), now);
     scrape(&a, head(now), &["up"]);
-    for hour in [50, 75, 77, 100] {
+    a.maintain(at(now)).unwrap();
+    for hour in [50, 71, 72, 100] {
         scrape(&b, stamped(hour * HOUR, Outcome::Success, 2), &["up"]);
     }
     assert_eq!(import(&b, &a, TimeRange::ALL).n_rows, 1);
@@ -414,5 +415,5 @@ fn rows_outside_of_retention_are_not_imported() {
         .keys()
         .map(|(_, slot)| slot / HOUR)
         .collect();
-    assert_eq!(slots, [77, 100]);
+    assert_eq!(slots, [72, 100]);
 }
