@@ -18,6 +18,7 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
         reaches the target, and takeovers do not wait until the end of the slot
     P6  a sample that conflicts with an acknowledged one is not stored, if a running ingester has that one or covers the time since
     P7  after healing, every member has a lease, copies are in different zones, and the series of removed targets have ended
+    P8  no lease ends and no shard moves because of a time in which no leader could hear the members
 """
 import argparse
 import collections
@@ -77,6 +78,9 @@ MUTATIONS = {
     "forget-dropped": "an importer does not record that its source has dropped samples",
     "keep-zones": "shards stay where they are when an ingester changes its zone",
     "never-reopen": "a store that has met an I/O error is not opened again",
+    "claim-unwanted": "an ingester covers the time before its retention, which it does not want at the moment",
+    "keep-the-future": "coverage and watermark stay when the clock is set back",
+    "deaf-leader": "a leader that nobody reaches lets all leases expire",
     "wait-covers": "a slot whose row did not arrive in time is no hole",
 }
 MUTATION = ""
@@ -228,6 +232,7 @@ class Ingester:
         self.handovers = {}  # shard that writers may still skip -> since when this member knows that it receives it
         self.down_until = self.paused_until = self.cut_until = self.full_until = self.blocked_until = 0
         self.importing_until, self.idle_since = 0, None
+        self.typo_until = 0  # its retention is too short until then, which deletes nothing yet
         self.start(now)
 
     def start(self, now):
@@ -304,6 +309,7 @@ class Cluster:
             member.shards = {s: 0 for s in range(N_SHARDS) if member.number in owners[s]}
             member.targets = {t: 0 for t in self.targets if shard_of(t) in member.shards}
         self.heartbeats, self.leaderless_until, self.next_number, self.newcomer = {}, 0, n, None
+        self.deaf_until = self.observing_since = 0  # nobody reaches the leader until then; it has heard members since then
         self.links, self.later = set(), {}  # pairs that are cut; tick -> what happens then
         self.writers = {w: [self.state, 0, {}] for w in (-1, -2)}  # -> state, cut until, pushes -> the current attempt
         # Rows; pushed samples -> when they were acknowledged; what was deleted -> by which deletion.
@@ -341,7 +347,7 @@ class Cluster:
         """Owners that can stay stay; vacancies go to the least loaded; a newcomer takes its share; copies avoid sharing a zone."""
         members, newcomer, self.newcomer = self.state.members, self.newcomer, None
         active = self.state.active()
-        present = [n for n in active if members[n].is_healthy or self.now < members[n].since + LONG]
+        present = [n for n in active if members[n].is_healthy or self.now < max(members[n].since, self.observing_since) + LONG]
         active = present if len(present) >= self.state.rf else active
         owners = [[n for n in o if n in active] for o in self.state.owners]
         for shard in owners:
@@ -357,10 +363,14 @@ class Cluster:
 
     def lead(self):
         """Leases and placement."""
+        if self.deaf_until > self.now and MUTATION != "deaf-leader":
+            self.heartbeats, self.observing_since = {n: at + 1 for n, at in self.heartbeats.items()}, self.now
         for number, member in self.state.members.items():
             if member.status not in ("active", "leaving"):
                 continue
             is_heard = self.now < self.heartbeats.get(number, 0) + LEASE
+            if member.is_healthy and not is_heard and {e[1] for e in self.schedule["events"]} == {"deaf"}:
+                raise Violation(f"P8: {number} has lost its lease, only because nobody reached the leader")
             if is_heard != member.is_healthy:
                 self.commit(members=self.with_member(number, is_healthy=is_heard, since=self.now))
         if (owners := self.place()) != self.state.owners:
@@ -368,7 +378,7 @@ class Cluster:
 
     def watch(self, member):
         """A heartbeat, and what the discoverers say: the state and the targets."""
-        if max(self.leaderless_until, member.cut_until) > self.now:
+        if max(self.leaderless_until, self.deaf_until, member.cut_until) > self.now:
             return
         if has_heartbeat := member.full_until <= self.now or MUTATION == "full-heartbeat":
             self.heartbeats[member.number] = self.now
@@ -538,9 +548,12 @@ class Cluster:
         """Imports what is missing for the shards of the map: from the peer that has most of it, newest first. What nobody has
         is complete when every member was asked."""
         state, disk, peers, wanted = member.state, member.disk, self.reachable(member), {}
+        unwanted = until(self.now - RECENT) if member.typo_until > self.now else 0
+        if MUTATION == "claim-unwanted":
+            disk.has = [has | unwanted for has in disk.has]
         for shard in [s for s in range(N_SHARDS) if member.number in state.owners[s]]:
             others = [p.coverage(p.synced)[shard] for p in peers if p.number in state.active()]
-            wanted[shard] = closed = member.settled() & ~disk.has[shard] & ~at_least(state.rf, others)
+            wanted[shard] = closed = member.settled() & ~unwanted & ~disk.has[shard] & ~at_least(state.rf, others)
             for peer in state.current() - {member.number}:
                 closed &= member.heard.get(peer, [0] * N_SHARDS)[shard]
             disk.has[shard] |= closed & ~state.lost()
@@ -750,6 +763,17 @@ class Cluster:
             self.later.setdefault(end, []).append(lambda: setattr(member, "down_until", max(member.down_until, end + 1)))
         elif what == "shrink" and self.is_running(member) and member.full_until <= self.now:
             self.drop_oldest(member)
+        elif what == "typo":
+            member.typo_until = end
+        elif what == "ahead":
+            for other in self.members.values():
+                self.visit_future(other, 2 * length) if self.is_running(other) else None
+        elif what == "shutdown":  # All are off, and this member returns last.
+            for other in self.members.values():
+                other.down_until = max(other.down_until, end + (2 * LEASE if other is member else 0))
+            self.disturb("leaderless", who, length)
+        elif what == "deaf":
+            self.deaf_until = max(self.deaf_until, end)
         elif what == "lose":
             self.replace_disk(member, end)
         elif what == "restore":  # The disk becomes what it is now.
@@ -817,6 +841,16 @@ class Cluster:
             self.heartbeats[member.number] = self.now - LEASE
         member.down_until = until_tick
 
+    def visit_future(self, member, distance):
+        """All clocks jump ahead and return. In between, the owners have closed the skipped time, of which nobody had rows."""
+        clock, disk = self.now + member.skew, member.disk
+        for shard in member.shards:
+            disk.has[shard] |= span(clock, clock + distance)
+        if MUTATION != "keep-the-future":
+            for shard in range(N_SHARDS):
+                disk.remove(shard, ~until(clock))
+            member.shards, member.handovers = dict.fromkeys(member.shards, NEVER), dict.fromkeys(member.shards, clock)
+
     def drop_oldest(self, member):
         """Applies a size limit. The coverage stays, so that the samples are not imported again."""
         disk = member.disk
@@ -852,7 +886,7 @@ class Cluster:
     def elect(self):
         """A new leader has heard from nobody, and does not know since when targets exist."""
         if self.leaderless_until <= self.now:
-            self.heartbeats = dict.fromkeys(self.state.members, self.now)
+            self.heartbeats, self.observing_since = dict.fromkeys(self.state.members, self.now), self.now
             self.targets = dict.fromkeys(self.targets, self.now if MUTATION == "new-leader" else 0)
 
     def join(self, members, owner=None, disk=None, **changes):
@@ -884,7 +918,7 @@ class Cluster:
             self.later.setdefault(at, []).append(lambda event=event: self.disturb(*event))
         events = self.schedule["events"]
         failures = [event for event in events if not is_routine(*event)] if "kill" in [e[1] for e in events] else events
-        is_alone = len(failures) == 1 and self.state.rf > 1
+        is_alone = len(failures) == 1 and self.state.rf > 1 and failures[0][1] != "shutdown"
         while self.now < END:
             self.now += 1
             for what in self.later.pop(self.now, ()):
@@ -983,17 +1017,19 @@ class Cluster:
 
 
 KINDS = """kill kill pause cut cut lose restore full lonely lonely blind leaderless join scale_in scale_in roll delete
-    target target remove blocked stale stop rivals amnesia broken shrink move""".split()
+    target target remove blocked stale stop rivals amnesia broken shrink move typo ahead shutdown deaf""".split()
 THEMES = (
     *("lonely blind", "blind join scale_in", "cut lonely", "lonely leaderless target", "kill cut join delete", "roll"),
     *("scale_in join kill", "scale_in join lonely lose", "full", "kill restore lose", "blocked", "stale lonely kill join"),
     *("stop stop cut", "rivals join kill", "amnesia delete kill"),
     *("shrink join scale_in", "move kill", "broken cut", "history scale_in cut"),
+    *("typo lose kill", "ahead pause kill", "shutdown deaf"),
 )
 # Schedules that random ones rarely hit. Every tenth seed runs one of them with three members and two replicas.
 SCENARIOS = (
     [(20, "blind", 0, 60)],
     [(23, "kill", 0, 30)],
+    [(20, "deaf", 0, 40)],
     [event for at in range(20, 140, 24) for event in ((at, "stop", 0, 1), (at, "lonely", 0, 8))],
     [(20, "lonely", 2, 6), (20, "scale_in", 2, 0), (25, "join", 0, 0)],
     [*((20, "target", 0, 0),) * 6, (60, "kill", 0, 60), (62, "remove", 0, 0)],
