@@ -15,7 +15,8 @@ use std::{
     time::Duration,
 };
 
-use coverage::{Tick, Tracker};
+use cluster::Cluster;
+use coverage::{Beginning, Tick, Tracker};
 use model::{Exemplar, GroupKey, Labels, Millis, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge, histogram::Histogram};
@@ -169,7 +170,18 @@ impl Storage {
         let open_exemplars = || Exemplars::open(Arc::clone(&store), MAX_EXEMPLARS);
         let exemplars = settings.features.exemplars.then(open_exemplars).transpose();
         let (coverage, shards) = (saved.coverage.clone(), saved.shards.clone());
-        let tracker = Tracker::new(coverage, saved.checkpoint, shards, components.clock.now());
+        let lifetimes = saved
+            .cluster
+            .as_ref()
+            .map(Cluster::lifetimes_in)
+            .unwrap_or_default();
+        let tracker = Tracker::new(
+            coverage,
+            saved.checkpoint,
+            shards,
+            lifetimes,
+            components.clock.now(),
+        );
         let storage = Self {
             db,
             state,
@@ -198,7 +210,7 @@ impl Storage {
 
     /// Returns the age of the oldest samples that are kept now; `None` if there is no limit.
     pub(crate) fn kept_for(&self) -> Option<Millis> {
-        let first = Some(self.db.first_kept()).filter(|first| *first > Timestamp::MIN)?;
+        let first = self.first_kept()?;
         Some(
             self.db
                 .retention()
@@ -261,11 +273,23 @@ impl Storage {
 
     /// Records in the coverage where the samples begin.
     fn record_beginning(&self) {
-        let (first_day, dropped_until) = (self.db.first_day(), self.db.dropped_until());
-        self.coverage().update(self.components.clock.now(), |own| {
-            own.beginning.first_day = first_day;
-            own.beginning.dropped_until = own.beginning.dropped_until.max(dropped_until);
-        });
+        // Under the lock, so that an older beginning never follows a newer one.
+        let mut coverage = self.coverage();
+        let beginning = Beginning {
+            first_day: self.db.first_day(),
+            dropped_until: self.db.dropped_until(),
+            first_kept: self.first_kept(),
+        };
+        coverage.set_beginning(beginning, self.components.clock.now());
+    }
+
+    fn first_kept(&self) -> Option<Timestamp> {
+        Some(self.db.first_kept()).filter(|first| *first > Timestamp::MIN)
+    }
+
+    /// Returns true while samples beyond the retention wait for their deletion.
+    pub(crate) fn delays_deletion(&self) -> bool {
+        self.metrics.delayed_seconds.get() > 0.0
     }
 
     /// Stores exemplars if exemplar storage is enabled. Failures are only counted: samples matter more.

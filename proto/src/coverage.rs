@@ -1,5 +1,5 @@
 //! Converts the coverage of an ingester to and from its message.
-use coverage::{Beginning, Coverage, DecodeError, ShardTimes};
+use coverage::{Beginning, Coverage, DecodeError, ShardSet, ShardTimes};
 use model::{NodeId, Timestamp};
 
 use crate::v1;
@@ -8,7 +8,7 @@ impl From<&Coverage> for v1::Coverage {
     fn from(coverage: &Coverage) -> Self {
         let heard = coverage.heard.iter();
         Self {
-            rows: coverage.rows.encode(),
+            rows: coverage.rows.union(&expired(coverage.beginning)).encode(),
             missed_slots: encode_optional(&coverage.missed_slots),
             late_targets: encode_optional(&coverage.late_targets),
             heard: heard
@@ -16,6 +16,7 @@ impl From<&Coverage> for v1::Coverage {
                 .collect(),
             watermark_millis: coverage.watermark.as_millis(),
             first_day_millis: coverage.beginning.first_day.map(Timestamp::as_millis),
+            first_kept_millis: coverage.beginning.first_kept.map(Timestamp::as_millis),
             dropped_until_millis: coverage.beginning.dropped_until.as_millis(),
         }
     }
@@ -28,21 +29,27 @@ impl TryFrom<v1::Coverage> for Coverage {
         let heard = message.heard.into_iter();
         let decode =
             |(node, pairs): (u32, Vec<u8>)| Ok((NodeId(node), ShardTimes::decode(&pairs)?));
+        let beginning = Beginning {
+            first_day: message.first_day_millis.map(Timestamp::from_millis),
+            first_kept: message.first_kept_millis.map(Timestamp::from_millis),
+            dropped_until: Timestamp::from_millis(message.dropped_until_millis),
+        };
         Ok(Self {
-            rows: ShardTimes::decode(&message.rows)?,
+            rows: ShardTimes::decode(&message.rows)?.difference(&expired(beginning)),
             missed_slots: decode_optional(&message.missed_slots)?,
             late_targets: decode_optional(&message.late_targets)?,
             heard: heard.map(decode).collect::<Result<_, _>>()?,
             watermark: Timestamp::from_millis(message.watermark_millis),
-            beginning: Beginning {
-                first_day: message.first_day_millis.map(Timestamp::from_millis),
-                dropped_until: Timestamp::from_millis(message.dropped_until_millis),
-            },
+            beginning,
         })
     }
 }
 
 /// An empty set is an absent field.
+fn expired(beginning: Beginning) -> ShardTimes {
+    ShardTimes::of(ShardSet::ALL, beginning.expired())
+}
+
 fn encode_optional(pairs: &ShardTimes) -> Vec<u8> {
     if pairs.is_empty() {
         Vec::new()
@@ -71,6 +78,7 @@ mod tests {
             |shards, from| ShardTimes::of(shards, Timestamp::from_millis(from)..Timestamp::MAX);
         let coverage = Coverage {
             beginning: Beginning {
+                first_kept: Some(Timestamp::from_millis(-5)),
                 first_day: Some(Timestamp::from_millis(-1)),
                 dropped_until: Timestamp::from_millis(2),
             },

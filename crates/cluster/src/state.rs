@@ -185,6 +185,11 @@ impl Cluster {
         Ok(Arc::new(all.collect::<Result<_, _>>()?))
     }
 
+    /// Returns the lifetimes of the ingesters in a saved state.
+    pub fn lifetimes_in(state: &v1::ClusterState) -> Vec<Lifetime> {
+        Self::default().updated_lifetimes(state)
+    }
+
     /// Returns the lifetimes after `message`, which may leave out the members that have ended.
     fn updated_lifetimes(&self, message: &v1::ClusterState) -> Vec<Lifetime> {
         let at = Timestamp::from_millis;

@@ -195,7 +195,10 @@ impl CatchUp {
         }
         self.idle = (import.is_some() || !is_early).then_some((holdings.version, now));
 
-        let lost = missing(holdings.kept(), &[(me, own)], holdings.lifetimes).lost;
+        let mut lost = missing(holdings.kept(), &[(me, own)], holdings.lifetimes).lost;
+        for peer in peers.answered.iter().filter(|_| is_hopeless) {
+            lost.insert(&ShardSet::ALL, peer.coverage.beginning.expired());
+        }
         let open = ShardTimes::of(own.rows.at(own.watermark), Timestamp::MIN..Timestamp::MAX);
         let growing = holdings.lacking().difference(&open);
         (import, wanted.difference(&lost).union(&growing))

@@ -52,9 +52,16 @@ pub struct Beginning {
     pub first_day: Option<Timestamp>,
     /// Earlier samples were dropped here or where they were imported from, whatever the coverage says; 0 if there are none.
     pub dropped_until: Timestamp,
+    /// The start of the first day that its retention by time keeps at the moment. It covers no earlier time, and wants none.
+    pub first_kept: Option<Timestamp>,
 }
 
 impl Beginning {
+    /// Returns the time that is not kept.
+    pub fn expired(self) -> Range<Timestamp> {
+        Timestamp::MIN..self.first_kept.unwrap_or(Timestamp::MIN)
+    }
+
     /// Returns the time that some ingesters of `answers` have dropped and others still have, so that answers about it are partial.
     pub fn ragged(answers: &[(NodeId, &Coverage)]) -> Range<Timestamp> {
         let all = answers.iter().map(|(_, coverage)| coverage.beginning);
@@ -118,7 +125,8 @@ impl Coverage {
     /// Returns the shards of which samples that were pushed in `range` may be missing.
     pub fn lacking_pushes(&self, range: Range<Timestamp>) -> ShardSet {
         let held = [&self.rows, &self.late_targets, &self.missed_slots];
-        let all = ShardTimes::of(ShardSet::ALL, range);
+        let mut all = ShardTimes::of(ShardSet::ALL, range);
+        all.remove(&ShardSet::ALL, self.beginning.expired());
         held.into_iter()
             .fold(all, |lacking, pairs| lacking.difference(pairs))
             .shards()
@@ -166,6 +174,7 @@ impl Coverage {
                     .beginning
                     .dropped_until
                     .max(other.beginning.dropped_until),
+                first_kept: self.beginning.first_kept.max(other.beginning.first_kept),
             },
         }
     }
@@ -196,6 +205,7 @@ impl Coverage {
         shards: &ShardSet,
         range: Range<Timestamp>,
     ) {
+        let range = range.start.max(self.beginning.expired().end)..range.end;
         let part = ShardTimes::of(shards.clone(), range.clone());
         let until = theirs.watermark + Millis::new(1);
         let passed = range.start..range.end.min(until);
@@ -211,19 +221,42 @@ impl Coverage {
         self.drop_redundant();
     }
 
-    /// Adds the pairs up to `until` for which `me` has heard every ingester that was a member then: nobody has more rows.
+    /// Adds the pairs up to `until` for which `me` has heard every member, and every former one of that time: nobody has more rows.
     /// All members that joined up to `until` must be in `lifetimes`.
     pub fn close(&mut self, me: NodeId, lifetimes: &[Lifetime], until: Timestamp) {
         let until = until.min(self.watermark);
-        let mut closed = ShardTimes::of(ShardSet::ALL, Timestamp::MIN..until);
+        let mut closed = ShardTimes::of(ShardSet::ALL, self.beginning.expired().end..until);
         for member in lifetimes.iter().filter(|member| member.node != me) {
-            let mut open = member.pairs();
+            // A member may have rows from before it joined: imported history, or rows by a clock that was set back since.
+            let mut open = member
+                .ended
+                .map_or_else(|| closed.clone(), |_| member.pairs());
             if let Some(heard) = self.heard.get(&member.node) {
                 open = open.difference(heard);
             }
             closed = closed.difference(&open.difference(&self.rows));
         }
         self.rows = self.rows.union(&closed);
+        self.drop_redundant();
+    }
+
+    /// Follows the retention by time, which keeps the days from `first_kept` on. Days that are kept again become holes.
+    pub fn keep_from(&mut self, first_kept: Option<Timestamp>, lifetimes: &[Lifetime]) {
+        if first_kept == self.beginning.first_kept {
+            return;
+        }
+        let before = self.beginning.expired().end;
+        self.beginning.first_kept = first_kept;
+        let expired = ShardTimes::of(ShardSet::ALL, self.beginning.expired());
+        self.subtract(&expired);
+        for pairs in self.heard.values_mut() {
+            *pairs = pairs.difference(&expired);
+        }
+        // What former members had of these days has expired, and is not missing.
+        for member in lifetimes.iter().filter(|member| member.ended.is_some()) {
+            let heard = self.heard.entry(member.node).or_default();
+            *heard = heard.union(&member.pairs().within(self.beginning.expired().end..before));
+        }
         self.drop_redundant();
     }
 

@@ -30,7 +30,7 @@ impl ImportSizes {
             range,
         };
         let (limit, first_day) = (self.of(peer.node), peer.coverage.beginning.first_day);
-        let is_empty = first_day.is_some_and(|first_day| import.range.end <= first_day);
+        let is_empty = first_day.is_none_or(|first_day| import.range.end <= first_day);
         if is_empty || size(shards, &import.range) <= limit {
             return import;
         }
@@ -149,7 +149,13 @@ mod tests {
     fn a_short_hole_around_midnight_takes_one_import() {
         let peer = Peer {
             node: NodeId(2),
-            coverage: Coverage::default(),
+            coverage: Coverage {
+                beginning: Beginning {
+                    first_day: Some(day(0)),
+                    ..Beginning::default()
+                },
+                ..Coverage::default()
+            },
             is_staying: true,
             zone: String::new(),
         };

@@ -12,6 +12,8 @@ pub struct Leave<'a> {
     pub own: &'a Coverage,
     /// The time from which on it stores no new rows.
     pub until: Timestamp,
+    /// Whether it delays a deletion. Others that do not keep these days may have a mistyped retention.
+    pub doubts_retention: bool,
     /// The number of copies that must remain.
     pub n_copies: usize,
     /// The other ingesters that answer.
@@ -30,14 +32,17 @@ impl Leave<'_> {
     pub fn uncopied(&self) -> ShardTimes {
         let staying = self.peers.iter().filter(|peer| peer.is_staying);
         let copies = staying.map(|peer| self.copied_by(peer));
-        let all = ShardTimes::of(ShardSet::ALL, Timestamp::MIN..self.until);
+        let all = ShardTimes::of(ShardSet::ALL, self.own.beginning.expired().end..self.until);
         all.difference(&ShardTimes::at_least(self.n_copies, copies))
     }
 
     /// Returns the pairs of which `peer` has all that this ingester has.
     fn copied_by(&self, peer: &Peer) -> ShardTimes {
         let theirs = &peer.coverage;
-        let copied = theirs.includes(peer.node, self.own, self.me);
+        let mut copied = theirs.includes(peer.node, self.own, self.me);
+        if !self.doubts_retention {
+            copied.insert(&ShardSet::ALL, theirs.beginning.expired());
+        }
         copied.within(Timestamp::MIN..theirs.watermark + Millis::new(1))
     }
 }
@@ -87,6 +92,7 @@ mod tests {
             me: ME,
             own,
             until: at(100),
+            doubts_retention: false,
             n_copies: 2,
             peers: &peers.collect::<Vec<_>>(),
         };
@@ -115,6 +121,7 @@ mod tests {
     fn a_hole_after_the_copied_time_is_closed_without_the_ingester() {
         let mut other = coverage(0..100, &[]);
         let leave = Leave {
+            doubts_retention: false,
             me: GONE,
             own: &other,
             until: at(100),

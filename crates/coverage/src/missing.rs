@@ -42,14 +42,21 @@ impl From<Range<Timestamp>> for Arrivals {
 /// Returns what is missing of `arrivals` if only the ingesters of `answers` answered.
 ///
 /// A pair is complete if an answer covers it, or if every ingester that was a member then has answered or was heard by one that
-/// did.
+/// did. Nothing is missing of the time that no answering ingester keeps.
 pub fn missing(
     arrivals: impl Into<Arrivals>,
     answers: &[(NodeId, &Coverage)],
     lifetimes: &[Lifetime],
 ) -> Missing {
     let Arrivals { pushes, slots } = arrivals.into();
-    let mut uncovered = ShardTimes::of(ShardSet::ALL, pushes);
+    // The retention of an ingester without samples has no beginning.
+    let beginnings = answers.iter().map(|(_, coverage)| coverage.beginning);
+    let first_kept = beginnings
+        .filter(|one| one.first_day.or(one.first_kept).is_some())
+        .map(|one| one.expired().end);
+    let [kept_by_any, kept_by_all] =
+        [first_kept.clone().min(), first_kept.max()].map(|at| at.unwrap_or(Timestamp::MIN));
+    let mut uncovered = ShardTimes::of(ShardSet::ALL, pushes.start.max(kept_by_any)..pushes.end);
     for (_, coverage) in answers {
         if uncovered.is_empty() {
             return Missing::default();
@@ -65,6 +72,10 @@ pub fn missing(
     let has_answered = |node| answers.iter().any(|(answered, _)| *answered == node);
     for member in lifetimes.iter().filter(|member| !has_answered(member.node)) {
         let mut unheard = uncovered.intersection(&member.pairs());
+        if member.ended.is_some() {
+            // Its rows may have gone to an ingester with a shorter retention.
+            unheard = unheard.within(kept_by_all..Timestamp::MAX);
+        }
         for heard in answers
             .iter()
             .filter_map(|(_, c)| c.heard.get(&member.node))

@@ -15,7 +15,7 @@ use model::{
     protocol::{CERTAIN_LEASE, PUSH_SPREAD},
 };
 
-use crate::{Coverage, Handovers, ShardSet, ShardTimes};
+use crate::{Beginning, Coverage, Handovers, Lifetime, ShardSet, ShardTimes};
 
 /// How often [`Tracker::tick`] must be called.
 pub const TICK: Millis = Millis::from_seconds(1);
@@ -75,6 +75,8 @@ pub struct Tracker {
     handovers: Handovers,
     /// What is known of the cluster. The watermark is that of the last tick.
     known: Checkpoint,
+    /// All present and former ingesters.
+    lifetimes: Vec<Lifetime>,
     last_tick: Timestamp,
     /// A short pause that the watermark has not passed yet. Until then, nothing is claimed from its start on.
     stall: Option<Range<Timestamp>>,
@@ -96,7 +98,13 @@ struct SinceTick {
 impl Tracker {
     /// Continues the coverage that the previous process saved. It scraped the targets of the shards `scraped`, and so does this
     /// one from `now` on.
-    pub fn new(saved: Coverage, checkpoint: Checkpoint, scraped: ShardSet, now: Timestamp) -> Self {
+    pub fn new(
+        saved: Coverage,
+        checkpoint: Checkpoint,
+        scraped: ShardSet,
+        lifetimes: Vec<Lifetime>,
+        now: Timestamp,
+    ) -> Self {
         let resumed = now + START_DELAY;
         let mut own = saved.restarted(resumed);
         let open = own.rows.at(Timestamp::MAX - Millis::new(1));
@@ -115,6 +123,7 @@ impl Tracker {
             scraped,
             handovers: Handovers::default(),
             known: checkpoint,
+            lifetimes,
             last_tick: now,
             stall: None,
             missed: None,
@@ -173,6 +182,21 @@ impl Tracker {
         // The next process could not tell which shards have moved away since the last confirmation.
         let future = self.known.confirmed.min(now - TICK)..Timestamp::MAX;
         self.update(now, |own| own.remove(&ShardSet::ALL, future));
+    }
+
+    /// Sets the present and former ingesters.
+    pub fn set_lifetimes(&mut self, lifetimes: &[Lifetime]) {
+        lifetimes.clone_into(&mut self.lifetimes);
+    }
+
+    /// Records where the stored samples begin.
+    pub fn set_beginning(&mut self, beginning: Beginning, now: Timestamp) {
+        let lifetimes = self.lifetimes.clone();
+        self.update(now, |own| {
+            own.keep_from(beginning.first_kept, &lifetimes);
+            own.beginning.first_day = beginning.first_day;
+            own.beginning.dropped_until = own.beginning.dropped_until.max(beginning.dropped_until);
+        });
     }
 
     /// Sets the shards whose targets are scraped from `now` on.

@@ -48,6 +48,7 @@ fn follow(replica: &Replica, membership: &Membership, cluster: &Cluster, known: 
     if cluster.member(node).is_none() {
         return;
     }
+    replica.storage.coverage().set_lifetimes(&cluster.lifetimes);
     if node != known.node {
         // Writers may have skipped the previous number.
         replica

@@ -51,6 +51,8 @@ pub(crate) async fn run(
     let (mut n_stored_bytes, mut n_samples) = (0, 0);
     let (mut sealed, mut entries) = (Vec::new(), Vec::new());
     let (mut begun, mut theirs) = (Instant::now(), None);
+    // Earlier rows may be skipped, even if the retention grows again before the import ends.
+    let mut first_kept = import.range.start.max(replica.storage.db.first_kept());
     while let Some(message) = messages.message().await? {
         n_bytes += message.encoded_len();
         groups.extend(joiner.plain(&message.groups)?);
@@ -68,6 +70,7 @@ pub(crate) async fn run(
             let arrivals = arrivals.collect::<Result<Vec<_>, WireError>>()?;
             let (groups, sealed) = (std::mem::take(&mut groups), std::mem::take(&mut sealed));
             n_samples += store(replica, groups, sealed, arrivals, deletion).await?;
+            first_kept = first_kept.max(replica.storage.db.first_kept());
             let least = Duration::from_secs_f64(n_bytes as f64 / MAX_RATE);
             tokio::time::sleep_until(begun + least).await;
             n_stored_bytes += n_bytes as u64;
@@ -81,7 +84,12 @@ pub(crate) async fn run(
         .storage
         .coverage()
         .update(replica.node.now(), |own| {
-            own.add_import(import.from, &theirs, &import.shards, import.range.clone());
+            own.add_import(
+                import.from,
+                &theirs,
+                &import.shards,
+                first_kept..import.range.end,
+            );
         });
     let (n_shards, from) = (import.shards.len(), import.from.0);
     info!(from, n_shards, range = ?import.range, n_samples, "rows imported");

@@ -83,6 +83,7 @@ impl Leaver {
             me,
             own: &own,
             until,
+            doubts_retention: self.replica.storage.delays_deletion(),
             n_copies: n_staying.count().min(cluster.replication_factor),
             peers: &peers::ask(&self.replica.node, cluster).await.answered,
         };

@@ -107,8 +107,7 @@ impl Repairer {
         }
         let owned = self.owned.of(me, cluster.replicas.map());
         self.lose_damaged(&cluster, &owned);
-        let since = self.oldest_kept();
-        self.close(&cluster, me, since, confirmed);
+        self.close(&cluster, me, confirmed);
         let Replica {
             node,
             storage,
@@ -125,7 +124,7 @@ impl Repairer {
             owned: &owned,
             is_leaving: cluster.member(me).map(v1::Member::state) == Some(v1::MemberState::Leaving),
             handovers: &handovers,
-            since,
+            since: own.beginning.expired().end,
             n_copies: cluster.replication_factor,
             lifetimes: &cluster.lifetimes,
         };
@@ -143,24 +142,12 @@ impl Repairer {
         Some((import, address))
     }
 
-    /// Returns the earliest time within retention, to the hour: each change is a new version of the coverage.
-    fn oldest_kept(&self) -> Timestamp {
-        match self.replica.storage.db.retention().time {
-            Some(retention) => {
-                let oldest = (self.replica.node.now() - retention).as_millis();
-                Timestamp::from_millis(oldest - oldest.rem_euclid(3_600_000))
-            }
-            None => Timestamp::MIN,
-        }
-    }
-
-    /// Adds what needs no import: the times before `since`, and those up to `confirmed` for which every other member was heard.
-    fn close(&self, cluster: &Cluster, me: NodeId, since: Timestamp, confirmed: Timestamp) {
+    /// Adds what needs no import: the times up to `confirmed` for which every other member was heard.
+    fn close(&self, cluster: &Cluster, me: NodeId, confirmed: Timestamp) {
         self.replica
             .storage
             .coverage()
             .update(self.replica.node.now(), |own| {
-                own.rows.insert(&ShardSet::ALL, Timestamp::MIN..since);
                 own.close(me, &cluster.lifetimes, confirmed);
             });
     }
@@ -187,7 +174,10 @@ impl Repairer {
 
     /// Removes damaged data from the database that was replaced by the rows of `imported`.
     async fn replace_damage(&mut self, imported: &ShardTimes) {
-        let expired = ShardTimes::of(ShardSet::ALL, Timestamp::MIN..self.oldest_kept());
+        let expired = ShardTimes::of(
+            ShardSet::ALL,
+            Timestamp::MIN..self.replica.storage.db.first_kept(),
+        );
         for damaged in self.damage.replace(&imported.union(&expired)) {
             match self
                 .replica

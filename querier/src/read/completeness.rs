@@ -150,6 +150,7 @@ mod tests {
             let [one, other] = beginnings.map(|(first, dropped)| Coverage {
                 rows: ShardTimes::of(ShardSet::ALL, Timestamp::MIN..Timestamp::MAX),
                 beginning: Beginning {
+                    first_kept: None,
                     first_day: Some(at(first * HOUR)),
                     dropped_until: at(dropped * HOUR),
                 },

@@ -18,7 +18,7 @@ fn tracker(scraped: &[u16]) -> Tracker {
         rows: ShardTimes::of(shards(scraped), at(1)..Timestamp::MAX),
         ..Coverage::default()
     };
-    Tracker::new(saved, checkpoint, shards(scraped), at(1))
+    Tracker::new(saved, checkpoint, shards(scraped), Vec::new(), at(1))
 }
 
 /// Finishes the handovers as the only member of a cluster does.
@@ -75,7 +75,7 @@ fn a_shard_that_has_moved_away_before_a_restart_is_covered_until_the_last_confir
         }
         let Tick { checkpoint, .. } = tracker.tick(at(8), at(9));
         let saved = tracker.own.clone();
-        let mut tracker = Tracker::new(saved, checkpoint, ShardSet::EMPTY, at(10));
+        let mut tracker = Tracker::new(saved, checkpoint, ShardSet::EMPTY, Vec::new(), at(10));
         assert_eq!(covered(&mut tracker, 1, 10), "2..5");
     }
 }
@@ -90,7 +90,13 @@ fn a_restart_does_not_finish_a_handover() {
         changed: saved,
         ..
     } = tracker.tick(at(1), at(2));
-    let mut tracker = Tracker::new(saved.unwrap(), checkpoint, shards(&[1, 2]), at(3));
+    let mut tracker = Tracker::new(
+        saved.unwrap(),
+        checkpoint,
+        shards(&[1, 2]),
+        Vec::new(),
+        at(3),
+    );
     tracker.set_owned(1, shards(&[1, 2]), at(3));
     finish_handovers(&mut tracker, 4);
     assert_eq!(covered(&mut tracker, 1, 4), "4..1000");
@@ -129,7 +135,7 @@ fn a_restart_a_pause_and_lost_rows_leave_holes() {
         watermark: checkpoint.watermark,
         ..tracker.own.clone()
     };
-    let mut tracker = Tracker::new(saved, checkpoint, shards(&[1]), at(10));
+    let mut tracker = Tracker::new(saved, checkpoint, shards(&[1]), Vec::new(), at(10));
     pass(&mut tracker, 10..12);
     assert_eq!(covered(&mut tracker, 1, 11), "2..4, 11..1000");
     tracker.confirm(1, at(20), Timestamp::default(), at(20));
@@ -195,4 +201,38 @@ fn queries_see_the_version_that_was_valid_before_they_read() {
     assert_eq!(tracker.version(version), Some(coverage));
     assert_eq!(tracker.version(version + 2), None);
     assert_eq!(tracker.version(version - 1), None);
+}
+
+/// A member that was lost at second 8.
+const LOST: Lifetime = Lifetime {
+    node: model::NodeId(9),
+    joined: Timestamp::from_millis(0),
+    ended: Some(Timestamp::from_millis(8000)),
+    is_lost: true,
+};
+
+/// Returns true if the answer of this ingester alone needs a warning of [`LOST`] for shard 1 since second 2.
+fn misses_the_lost(tracker: &mut Tracker, now: i64) -> bool {
+    let (_, coverage) = tracker.current(at(now));
+    let missing = crate::missing(at(2)..at(now), &[(model::NodeId(1), &coverage)], &[LOST]);
+    missing.lost.shards().contains(Shard(1))
+}
+
+#[test]
+fn expired_time_is_neither_covered_nor_missing_and_becomes_a_hole_when_the_retention_grows() {
+    let mut tracker = tracker(&[1]);
+    tracker.set_lifetimes(&[LOST]);
+    pass(&mut tracker, 2..20);
+    for first_kept in [Some(at(10)), Some(at(5)), None] {
+        tracker.set_beginning(
+            Beginning {
+                first_kept,
+                ..Beginning::default()
+            },
+            at(20),
+        );
+        assert_eq!(covered(&mut tracker, 1, 20), "10..1000");
+        assert_eq!(covered(&mut tracker, 2, 20), "");
+        assert!(!misses_the_lost(&mut tracker, 20));
+    }
 }
