@@ -113,7 +113,13 @@ pub fn run(
             offload,
             membership.cluster(),
         );
-        let node = Arc::new(Node::new(components, cluster, saved.disk.node, saved.epoch));
+        let node = Arc::new(Node::new(
+            components,
+            cluster,
+            saved.disk.node,
+            saved.epoch,
+            saved.checkpoint.watermark,
+        ));
 
         let shipping = Arc::new(Shipping {
             node: Arc::clone(&node),

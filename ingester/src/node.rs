@@ -1,4 +1,6 @@
 //! The place of this ingester in the cluster.
+mod steadiness;
+
 use std::sync::{
     Arc,
     atomic::{AtomicU32, Ordering},
@@ -7,8 +9,11 @@ use std::sync::{
 use cluster::Cluster;
 use hashring::Replicas;
 use model::{GroupKey, NodeId, Outcome, Stamp, Timestamp};
+use parking_lot::Mutex;
 use runtime::{Components, Offload};
 use tokio::sync::watch;
+
+use self::steadiness::Steadiness;
 
 /// This ingester as a member of the cluster.
 pub(crate) struct Node {
@@ -20,6 +25,7 @@ pub(crate) struct Node {
     id: AtomicU32,
     /// The newest epoch that the previous process knew.
     saved_epoch: u64,
+    steadiness: Mutex<Steadiness>,
 }
 
 impl Node {
@@ -28,9 +34,11 @@ impl Node {
         cluster: watch::Receiver<Arc<Cluster>>,
         id: NodeId,
         saved_epoch: u64,
+        last_seen: Timestamp,
     ) -> Self {
         Self {
             started_at: components.clock.now(),
+            steadiness: Mutex::new(Steadiness::new(last_seen, components.clock.now())),
             components,
             cluster,
             id: AtomicU32::new(id.0),
@@ -68,6 +76,16 @@ impl Node {
             node: self.id(),
             timestamps: model::TimestampRules::NONE,
         }
+    }
+
+    /// Returns the stamp of a row that this node scrapes now. After a jump of the clock, the row yields to any other one of its slot:
+    /// the right time has had one, or will have one.
+    pub(crate) fn scrape_stamp(&self, outcome: Outcome, rank: u8) -> Stamp {
+        let mut stamp = self.stamp(outcome, rank);
+        if !self.steadiness.lock().admits(self.now()) {
+            stamp.epoch = 0;
+        }
+        stamp
     }
 
     /// Returns this node's rank among the current replicas of a group; 0 if it has none.

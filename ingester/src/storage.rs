@@ -167,6 +167,9 @@ impl Storage {
             ..Options::default()
         };
         let db = Tsdb::open(Arc::clone(&store), options, now).map_err(Error::Open)?;
+        // The clock may have been set back since the previous process.
+        db.set_clock(saved.checkpoint.watermark.max(now));
+        db.set_clock(components.clock.now());
         let open_exemplars = || Exemplars::open(Arc::clone(&store), MAX_EXEMPLARS);
         let exemplars = settings.features.exemplars.then(open_exemplars).transpose();
         let (coverage, shards) = (saved.coverage.clone(), saved.shards.clone());
@@ -254,6 +257,7 @@ impl Storage {
         let _saving = self.saving_coverage.lock().await;
         self.record_beginning();
         let now = self.components.clock.now();
+        self.db.set_clock(now);
         let watermark = watermark(now);
         let Tick {
             checkpoint,

@@ -80,7 +80,9 @@ impl Evaluator {
             let retry = retry.filter(|retry| *retry + MIN_RETRY < next);
             sleep((retry.unwrap_or(next) - now).min(group.interval).to_std()).await;
             is_late = retry.is_some();
-            if !is_late {
+            if slot.is_ahead_of(self.now()) {
+                (slot, is_late) = (group.slot_at_or_before(self.now()), false);
+            } else if !is_late {
                 // The timer may be ahead of the clock by a moment, and the clock may have been set.
                 slot = group.slot_at_or_before(
                     self.now()
@@ -212,7 +214,11 @@ impl Sink for Committer<'_> {
             let state = &mut states[evaluation.index];
             let is_overtaken = !state.progress.is_due(group, self.slot)
                 || evaluation.state.progress.waiting.is_some()
-                    && state.progress.evaluated_at > evaluation.state.progress.evaluated_at;
+                    && state
+                        .progress
+                        .evaluated_at
+                        .filter(|at| !at.is_ahead_of(evaluator.now()))
+                        > evaluation.state.progress.evaluated_at;
             if is_overtaken || evaluator.stop.is_cancelled() || !evaluator.pulse.is_steady() {
                 return false;
             }

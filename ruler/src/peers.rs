@@ -7,7 +7,7 @@ use proto::{
     MAX_MESSAGE_BYTES,
     v1::{self, ruler_client::RulerClient},
 };
-use runtime::Channels;
+use runtime::{Channels, Clock};
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
@@ -36,6 +36,7 @@ pub(crate) struct Follower {
     pub(crate) id: String,
     pub(crate) cluster: watch::Receiver<Arc<Cluster>>,
     pub(crate) channels: Channels,
+    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) states: Arc<States>,
     pub(crate) peers: watch::Sender<Peers>,
 }
@@ -103,7 +104,7 @@ impl Follower {
                 .await
                 .map_err(silent)??;
             let update = update.ok_or_else(|| Status::unavailable("it has stopped"))?;
-            self.states.adopt(update.rules);
+            self.states.adopt(update.rules, self.clock.now());
             self.record(&member.id, update.presence);
         }
     }

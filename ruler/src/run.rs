@@ -105,6 +105,7 @@ pub fn run(
             id,
             cluster,
             channels: components.channels.clone(),
+            clock: Arc::clone(&components.clock),
             states,
             peers,
         };

@@ -83,14 +83,14 @@ impl States {
     }
 
     /// Takes the states of another ruler that are later than those here.
-    pub(crate) fn adopt(&self, messages: Vec<v1::RuleState>) {
+    pub(crate) fn adopt(&self, messages: Vec<v1::RuleState>, now: Timestamp) {
         let rules = &mut *self.rules.lock();
         for message in messages {
             if let Some((key, index)) = rules.positions.get(&message.id)
                 && let Some(current) = rules.set.groups.get_mut(key)
             {
                 let group = &current.group;
-                current.rules[*index].adopt(group, &group.rules[*index], wire::state(message));
+                current.rules[*index].adopt(group, &group.rules[*index], wire::state(message), now);
             }
         }
     }

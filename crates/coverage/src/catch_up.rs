@@ -97,7 +97,11 @@ impl CatchUp {
     /// Begins at `now`. The previous process stored rows up to `last_seen`, which is 0 for an empty disk.
     pub fn new(last_seen: Timestamp, now: Timestamp) -> Self {
         let is_empty = last_seen == Timestamp::default();
-        let first = if is_empty { Timestamp::MIN } else { last_seen };
+        let first = if is_empty {
+            Timestamp::MIN
+        } else {
+            last_seen.min(now)
+        };
         Self {
             missed: first..now + START_DELAY,
             is_growing: true,
@@ -133,6 +137,9 @@ impl CatchUp {
     /// Compares what the ingester has with what it should have.
     pub fn check(&mut self, holdings: &Holdings<'_>, now: Timestamp) -> Check {
         let watermark = holdings.own.watermark;
+        if !self.missed.is_empty() && self.missed.end.is_ahead_of(now) {
+            self.missed = self.missed.start.min(watermark)..now;
+        }
         // With one copy, nobody has rows of the first second, so it is not awaited.
         let ignored = match holdings.n_copies {
             1 => START_DELAY,

@@ -36,8 +36,10 @@ impl Handovers {
     /// its watermark. That suffices if it receives every push of a shard, or if all others know the state, too.
     pub fn finish(&mut self, peers: &[Peer], n_others: usize, asked_at: Timestamp) -> ShardSet {
         let coverages = peers.iter().map(|peer| &peer.coverage);
+        // An ingester whose clock is behind would claim the slots that the others scrape now.
+        let coverages = coverages.filter(|coverage| !coverage.watermark.is_ahead_of(asked_at));
         let mut finished = ShardSet::EMPTY;
-        if peers.len() == n_others {
+        if coverages.clone().count() == n_others {
             let watermarks = coverages.clone().map(|coverage| coverage.watermark);
             finished = self.0.at(watermarks.fold(asked_at, Timestamp::min));
         }

@@ -276,11 +276,25 @@ impl Coverage {
         self.drop_redundant();
     }
 
+    /// Returns to the time `since`, after which members may store more rows. Former members stay heard.
+    pub(crate) fn set_back(&mut self, since: Timestamp, lifetimes: &[Lifetime]) {
+        self.remove(&ShardSet::ALL, self.watermark.max(since)..Timestamp::MAX);
+        self.watermark = self.watermark.min(since);
+        self.lose(
+            &ShardTimes::of(ShardSet::ALL, since..Timestamp::MAX),
+            lifetimes,
+        );
+    }
+
     fn drop_redundant(&mut self) {
         self.missed_slots = self.missed_slots.difference(&self.rows);
         self.late_targets = self.late_targets.difference(&self.rows);
         self.heard.retain(|_, pairs| {
-            *pairs = pairs.difference(&self.rows);
+            // While the clock is behind, `rows` claims a time that becomes a hole when it returns.
+            let last = pairs.pieces().next_back();
+            if last.is_some_and(|(time, _)| !time.end.is_ahead_of(self.watermark)) {
+                *pairs = pairs.difference(&self.rows);
+            }
             !pairs.is_empty()
         });
     }

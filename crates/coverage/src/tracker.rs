@@ -99,12 +99,16 @@ impl Tracker {
     /// Continues the coverage that the previous process saved. It scraped the targets of the shards `scraped`, and so does this
     /// one from `now` on.
     pub fn new(
-        saved: Coverage,
-        checkpoint: Checkpoint,
+        mut saved: Coverage,
+        mut checkpoint: Checkpoint,
         scraped: ShardSet,
         lifetimes: Vec<Lifetime>,
         now: Timestamp,
     ) -> Self {
+        if now + MAX_STALL < saved.watermark {
+            saved.set_back(now, &lifetimes);
+            checkpoint.confirmed = checkpoint.confirmed.min(now);
+        }
         let resumed = now + START_DELAY;
         let mut own = saved.restarted(resumed);
         let open = own.rows.at(Timestamp::MAX - Millis::new(1));
@@ -223,6 +227,7 @@ impl Tracker {
         expired: Timestamp,
         now: Timestamp,
     ) {
+        self.record_step_back(now);
         if expired != self.known.expired {
             let skipped = self.known.confirmed + CERTAIN_LEASE..Timestamp::MAX;
             self.known.expired = expired;
@@ -366,8 +371,23 @@ impl Tracker {
         }
     }
 
+    /// Gives up all claims from `now` on if the clock was set back: that time passes again, and brings other rows.
+    fn record_step_back(&mut self, now: Timestamp) {
+        if now + MAX_STALL < self.last_tick.max(self.own.watermark) {
+            let since = now - MAX_STALL;
+            self.own.set_back(since, &self.lifetimes);
+            self.known.confirmed = self.known.confirmed.min(since);
+            (self.last_tick, self.stall, self.missed) = (now, None, None);
+            self.handovers
+                .begin(&self.scraped.intersection(&self.owned), now);
+            self.save_again();
+            self.report(now);
+        }
+    }
+
     /// Records a hole or a stall if there was no tick for long.
     fn record_pause(&mut self, now: Timestamp) {
+        self.record_step_back(now);
         if now - self.last_tick > MAX_SILENCE {
             let pause = self.last_tick..now;
             self.since_tick.pause = Some(now - self.last_tick);

@@ -8,6 +8,8 @@ pub const MAX_VOLUME_DAYS: i64 = 16;
 
 /// The greatest difference between the clocks of two members.
 pub const CLOCK_MARGIN: Millis = Millis::new(500);
+/// A member waits out a smaller step back of its clock. After a larger one, it continues at the new time.
+pub const MAX_CLOCK_STEP: Millis = Millis::from_seconds(10);
 /// How often a member renews its lease.
 pub const HEARTBEAT: Duration = Duration::from_secs(2);
 /// How long a member counts as healthy after its last heartbeat.

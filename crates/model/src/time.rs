@@ -30,6 +30,11 @@ impl Timestamp {
         self.0 as f64 / 1000.0
     }
 
+    /// Returns true if this reading of a clock is so far after `now` that the clock must have been set back.
+    pub fn is_ahead_of(self, now: Self) -> bool {
+        self > now + crate::protocol::MAX_CLOCK_STEP
+    }
+
     /// Returns the last multiple of `step` up to this time.
     #[must_use]
     pub fn floor(self, step: Millis) -> Self {

@@ -230,6 +230,26 @@ impl Alerts {
         }
     }
 
+    /// Moves the times after `now` back by `step`, as the clock was. All alerts are sent again.
+    pub(crate) fn set_back(&mut self, now: Timestamp, step: Millis) {
+        for alert in self.0.values_mut() {
+            let others = [
+                &mut alert.fired_at,
+                &mut alert.resolved_at,
+                &mut alert.keep_firing_since,
+            ];
+            for time in others
+                .into_iter()
+                .flatten()
+                .chain([&mut alert.active_at])
+                .filter(|time| **time > now)
+            {
+                *time = *time - step;
+            }
+            alert.last_sent_at = None;
+        }
+    }
+
     /// Resolves all alerts of a rule that was removed. Returns their notifications.
     pub(crate) fn resolve(self, now: Timestamp) -> Vec<Notification> {
         let active = self.0.into_values().filter(|a| a.resolved_at.is_none());

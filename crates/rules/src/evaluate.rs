@@ -179,6 +179,7 @@ impl<'a, S: Source> Attempt<'a, S> {
     /// Evaluates the rule. Returns why it is not healthy.
     async fn run(&mut self, state: &mut RuleState) -> Option<EvaluationError> {
         let began = self.source.now();
+        state.follow_clock(self.at, began);
         let outcome = match (self.query(state).await, &self.rule.alerting) {
             (Ok(answer), None) => self.record(answer, state).await,
             (Ok(answer), Some(alerting)) => self.alert(alerting, answer, state).await,

@@ -84,9 +84,14 @@ impl RuleState {
         }
     }
 
-    /// Continues with the state that another evaluator of `rule` has reached, unless this one is further.
-    pub fn adopt(&mut self, group: &Group, rule: &Rule, other: Handover) {
-        if other.progress.version() > self.progress.version() {
+    /// Continues with the state that another evaluator of `rule` has reached, unless this one is further. A state
+    /// from a clock that is ahead of `now` counts as the older one.
+    pub fn adopt(&mut self, group: &Group, rule: &Rule, other: Handover, now: Timestamp) {
+        let order = |progress: &Progress| {
+            let is_current = progress.attempted_at.map(|at| !at.is_ahead_of(now));
+            (is_current, progress.version())
+        };
+        if order(&other.progress) > order(&self.progress) {
             let at = other.progress.attempted_at.unwrap_or_default();
             if rule.alerting.is_some() {
                 self.written = WrittenSeries::of(&other.alerts.samples(at));
@@ -109,6 +114,23 @@ impl RuleState {
             .origins
             .into_iter()
             .for_each(|origin| self.written.add(origin));
+    }
+
+    /// Moves the times that have not come yet to before the evaluation for `at`, if the clock was set back since the last attempt.
+    pub(crate) fn follow_clock(&mut self, at: Timestamp, now: Timestamp) {
+        let Some(last) = self
+            .progress
+            .attempted_at
+            .filter(|last| last.is_ahead_of(now))
+        else {
+            return;
+        };
+        let step = last.max(self.progress.evaluated_at.unwrap_or(last)) - at;
+        self.alerts.set_back(at, step);
+        self.progress = Progress {
+            known_at: self.progress.known_at.map(|known| known.min(at)),
+            ..Progress::default()
+        };
     }
 
     /// Takes over the alerts and series of a rule that no longer exists. The next evaluation continues or ends them.

@@ -108,7 +108,7 @@ pub const FORMAT: u64 = 5;
 const OLDEST_FORMAT: u64 = 2;
 
 /// Rows further ahead of the clock are rejected: a single wrong clock must not advance retention.
-pub(crate) const MAX_AHEAD: Millis = Millis::from_seconds(3600);
+pub const MAX_AHEAD: Millis = Millis::from_seconds(3600);
 /// The largest distance between a row's time and its slot.
 pub(crate) const MAX_SLOT_DISTANCE: Millis = Millis::from_seconds(3600);
 /// Explicit timestamps may be this much older than their row's slot …

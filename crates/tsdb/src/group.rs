@@ -2,6 +2,7 @@
 use model::{GroupKey, Labels, Millis, RowHeader, Timestamp};
 
 use crate::{
+    db::MAX_AHEAD,
     dictionary::Dictionary,
     error::TsdbError,
     row::{DictionaryId, Ordinal, PackedRow},
@@ -136,7 +137,8 @@ impl Group {
     pub(crate) fn is_inactive(&self, now: Timestamp) -> bool {
         let interval = self.interval.unwrap_or(MIN_INACTIVE).as_millis();
         let wait = Millis::new(interval.saturating_mul(INACTIVE_INTERVALS)).max(MIN_INACTIVE);
-        self.last_slot.is_some_and(|last| last + wait < now)
+        self.last_slot
+            .is_some_and(|last| last + wait < now || last > now + MAX_AHEAD)
     }
 
     /// Returns the dictionaries that no row of the head uses and no later row is expected to use.

@@ -53,8 +53,12 @@ impl Forwarding {
         .await;
         let lacks_any = answers.iter().any(Option::is_none);
         let mut all = Vec::from_iter(answers.into_iter().flatten());
-        all.iter()
-            .for_each(|report| queue.position.lock().merge(&report.position));
+        all.iter().for_each(|report| {
+            queue
+                .position
+                .lock()
+                .merge(&report.position, self.node.now())
+        });
         all.push(self.report(queue));
         all.sort_by_key(|report| report.node);
         let lacks_healthy = (cluster.replicas.healthy_members())
@@ -125,7 +129,7 @@ impl forwarding_server::Forwarding for Service {
         let queue = queue.ok_or_else(|| Status::not_found("this ingester has no such queue"))?;
         let theirs = Position::of_message(&message)
             .ok_or_else(|| Status::invalid_argument("invalid position"))?;
-        queue.position.lock().merge(&theirs);
+        queue.position.lock().merge(&theirs, self.0.node.now());
         let report = self.0.report(&queue);
         Ok(Response::new(v1::ExchangeResponse {
             position: Some(report.position.message(&queue.name)),

@@ -2,9 +2,11 @@
 use std::collections::BTreeMap;
 
 use coverage::{ShardSet, ShardTimes};
-use model::{GroupKey, Millis, TimeRange, Timestamp};
+use model::{GroupKey, Millis, TimeRange, Timestamp, protocol::MAX_CLOCK_STEP};
 use proto::v1;
 
+/// The first scrapes may be dated a moment before a queue learns of its configuration, or of a step of the clock.
+pub(super) const HEAD_START: Millis = Millis::from_seconds(2);
 /// Records of late samples reach this far ahead, so that few pushes change them.
 const RESERVE: Millis = Millis::from_seconds(60);
 
@@ -14,6 +16,8 @@ pub(super) struct Position {
     /// When the queue was first configured. Earlier rows are not sent.
     pub(super) since: Timestamp,
     pub(super) sent: ShardTimes,
+    /// The time that was sent before the clock was set back, and has not passed again.
+    repeated: Option<TimeRange>,
     /// At most two records for each group: the first one expires while the second one grows.
     late: BTreeMap<GroupKey, Vec<LateSamples>>,
 }
@@ -51,9 +55,46 @@ impl Position {
         });
     }
 
-    /// Adds what another ingester knows.
-    pub(super) fn merge(&mut self, other: &Self) {
-        self.since = self.since.min(other.since);
+    /// Returns true if this position was reached by a clock that is ahead of `now`.
+    fn is_ahead_of(&self, now: Timestamp) -> bool {
+        let last = self.sent.pieces().next_back();
+        last.map_or(self.since, |(time, _)| time.end.max(self.since))
+            .is_ahead_of(now)
+    }
+
+    /// Returns to `now` if the clock was set back, so that new rows are sent. If it jumps forward again, what lies between is not sent
+    /// twice. Must be called every second. Returns true if the position has changed.
+    pub(super) fn follow_clock(&mut self, now: Timestamp) -> bool {
+        let end = match self.repeated.take() {
+            repeated if self.is_ahead_of(now) => {
+                let end = repeated.map_or(self.first_unsent(), TimeRange::end);
+                self.since = self.since.min(now - HEAD_START);
+                self.sent
+                    .remove(&ShardSet::ALL, now - HEAD_START..Timestamp::MAX);
+                end
+            }
+            Some(skipped) if skipped.end() <= now => {
+                self.add_sent(&ShardTimes::of(
+                    ShardSet::ALL,
+                    skipped.start()..skipped.end(),
+                ));
+                return true;
+            }
+            Some(repeated) => repeated.end(),
+            None => return false,
+        };
+        self.repeated = TimeRange::new(now + MAX_CLOCK_STEP, end).ok();
+        true
+    }
+
+    /// Adds what another ingester knows, unless its clock is ahead of `now`.
+    pub(super) fn merge(&mut self, other: &Self, now: Timestamp) {
+        if other.is_ahead_of(now) {
+            return;
+        }
+        if other.repeated.is_none() {
+            self.since = self.since.min(other.since);
+        }
         self.add_sent(&other.sent);
     }
 
@@ -100,12 +141,14 @@ impl Position {
             since_millis: self.since.as_millis(),
             sent: self.sent.encode(),
             late: late.collect(),
+            repeated: self.repeated.map(Into::into),
         }
     }
 
     pub(super) fn of_message(message: &v1::QueuePosition) -> Option<Self> {
         let mut position = Self::new(Timestamp::from_millis(message.since_millis));
         position.sent = ShardTimes::decode(&message.sent).ok()?;
+        position.repeated = message.repeated.and_then(|time| time.try_into().ok());
         for late in &message.late {
             position
                 .late
@@ -132,8 +175,8 @@ mod tests {
     fn a_new_member_does_not_erase_the_backlog() {
         let (mut old, mut new) = (Position::new(at(10)), Position::new(at(500)));
         old.add_sent(&ShardTimes::of(ShardSet::ALL, at(10)..at(20)));
-        old.merge(&new);
-        new.merge(&old);
+        old.merge(&new, Timestamp::MAX);
+        new.merge(&old, Timestamp::MAX);
         assert_eq!([old.first_unsent(), new.first_unsent()], [at(20); 2]);
     }
 
@@ -148,5 +191,29 @@ mod tests {
         let oldest = position.late().map(|(_, range)| range.start()).min();
         assert_eq!((n_changes, oldest), (10, Some(at(640))));
         assert_eq!(Position::of_message(&position.message("a")), Some(position));
+    }
+
+    #[test]
+    fn a_time_is_sent_again_only_if_it_passes_again() {
+        let second = |n: i64| Timestamp::from_millis(n * 1000);
+        let mut ahead = Position::new(second(0));
+        ahead.add_sent(&ShardTimes::of(ShardSet::ALL, second(0)..second(900)));
+        let mut returned = ahead.clone();
+        assert!(!returned.follow_clock(second(901)) && returned.follow_clock(second(100)));
+        returned.merge(&ahead, second(100));
+        assert_eq!(returned.first_unsent(), second(98));
+
+        let mut behind = Position::of_message(&returned.message("queue")).unwrap();
+        behind.follow_clock(second(905));
+        behind.add_sent(&ShardTimes::of(ShardSet::ALL, second(98)..second(110)));
+        assert_eq!(behind.first_unsent(), second(900));
+
+        for now in 101..1000 {
+            returned.follow_clock(second(now));
+        }
+        assert_eq!(
+            returned.sent,
+            ShardTimes::of(ShardSet::ALL, second(0)..second(98))
+        );
     }
 }

@@ -1,17 +1,14 @@
 //! The state of a queue that outlasts edits of its settings.
 use std::collections::BTreeMap;
 
-use model::{GroupKey, Millis, TimeRange, Timestamp};
+use model::{GroupKey, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use runtime::Chain;
 use store::StoreError;
 use tracing::warn;
 
-use super::position::Position;
+use super::position::{HEAD_START, Position};
 use crate::storage::state::StateStore;
-
-/// The first scrapes may be dated a moment before their configuration is applied.
-const HEAD_START: Millis = Millis::from_seconds(2);
 
 /// The time range of some samples of each group.
 pub(super) type GroupTimes = BTreeMap<GroupKey, TimeRange>;
@@ -40,10 +37,11 @@ impl Queue {
     /// Continues at the saved position, or begins `now`.
     pub(super) fn open(name: &str, store: &StateStore, now: Timestamp) -> Self {
         let saved = logged(store.queue_position(name)).flatten();
-        let position = saved
+        let mut position = saved
             .as_ref()
             .and_then(Position::of_message)
             .unwrap_or_else(|| Position::new(now - HEAD_START));
+        position.follow_clock(now);
         let queue = Self {
             name: name.to_owned(),
             sent_until: Mutex::new(position.first_unsent()),

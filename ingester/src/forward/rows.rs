@@ -29,6 +29,14 @@ pub(super) struct Marks {
 }
 
 impl Marks {
+    /// Lets the samples from `now` on pass, after the clock was set back.
+    pub(super) fn set_back(&self, now: Timestamp) {
+        *self.expired_at.lock() = Timestamp::MIN;
+        for marks in self.groups.lock().values_mut() {
+            marks.retain(|_, at| *at <= now);
+        }
+    }
+
     pub(super) fn expire(&self, position: Timestamp) {
         let mut expired_at = self.expired_at.lock();
         if *expired_at + MARK_LIFETIME < position {

@@ -46,6 +46,8 @@ pub(super) struct Sender {
     ranks: (Arc<Replicas>, Vec<(NodeId, ShardSet)>),
     /// Since when any member, and since when one with a lease, has not answered.
     silences: [Option<Instant>; 2],
+    /// The time on the clock at which it has last looked for a round.
+    looked_at: Timestamp,
     step: Millis,
     n_requests: usize,
 }
@@ -64,6 +66,7 @@ impl Sender {
             marks: Arc::default(),
             ranks: Default::default(),
             silences: [None; 2],
+            looked_at: Timestamp::MIN,
             n_requests: 0,
         }
     }
@@ -72,8 +75,17 @@ impl Sender {
     pub(super) async fn run(self, stop: CancellationToken) {
         let (forwarding, endpoint) = (Arc::clone(&self.forwarding), self.endpoint.clone());
         let _exposed = forwarding.metrics.removal_of(&endpoint.metrics);
-        let report_lag = async {
+        let follow_clock = async {
             loop {
+                if endpoint
+                    .queue
+                    .position
+                    .lock()
+                    .follow_clock(forwarding.node.now())
+                {
+                    let queue = Arc::clone(&endpoint.queue);
+                    forwarding.node.offload().run(move || queue.save()).await;
+                }
                 endpoint
                     .metrics
                     .set_times(forwarding.node.now(), *endpoint.queue.sent_until.lock());
@@ -82,7 +94,7 @@ impl Sender {
         };
         tokio::select! {
             () = self.send_rounds(stop) => {}
-            _ = futures::future::join(report_lag, metadata::send_periodically(&forwarding, &endpoint)) => {}
+            _ = futures::future::join(follow_clock, metadata::send_periodically(&forwarding, &endpoint)) => {}
         }
     }
 
@@ -143,6 +155,10 @@ impl Sender {
             self.ranks = (Arc::clone(&cluster.replicas), ranks(&cluster.replicas));
         }
         let own = reports.all.iter().find(|report| report.node == node.id())?;
+        if std::mem::replace(&mut self.looked_at, node.now()).is_ahead_of(node.now()) {
+            self.continued = ShardTimes::new();
+            self.marks.set_back(node.now());
+        }
         self.continued = self.continued.difference(&own.position.sent);
         let continued = self.continued.shards();
         queue
@@ -239,6 +255,10 @@ impl Sender {
         let length = (range.end - range.start).as_millis();
         self.step = Millis::new(if is_small { length * 2 } else { length / 2 })
             .clamp(settings.period(), MAX_STEP);
+        if range.end.is_ahead_of(self.forwarding.node.now()) {
+            // The clock was set back during the round, whose time will have other rows.
+            return Ok(());
+        }
         self.continued
             .insert(shards, range.end..range.end + Millis::new(1));
         self.endpoint

@@ -84,12 +84,9 @@ pub(crate) async fn run(
         .storage
         .coverage()
         .update(replica.node.now(), |own| {
-            own.add_import(
-                import.from,
-                &theirs,
-                &import.shards,
-                first_kept..import.range.end,
-            );
+            // The clock may have been set back meanwhile.
+            let end = import.range.end.min(own.watermark + Millis::new(1));
+            own.add_import(import.from, &theirs, &import.shards, first_kept..end);
         });
     let (n_shards, from) = (import.shards.len(), import.from.0);
     info!(from, n_shards, range = ?import.range, n_samples, "rows imported");

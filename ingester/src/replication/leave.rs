@@ -72,6 +72,7 @@ impl Leaver {
             self.idle_since = None;
             return None;
         }
+        self.idle_since.take_if(|since| since.is_ahead_of(now));
         let until = *self.idle_since.get_or_insert(now) + DRAIN_TIME;
         if now < until {
             return None;

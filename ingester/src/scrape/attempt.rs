@@ -132,7 +132,7 @@ impl Attempt {
             at: self.row_time,
             stamp: Stamp {
                 timestamps: cycle.timestamp_rules(),
-                ..scraping.node.stamp(observation.outcome, rank)
+                ..scraping.node.scrape_stamp(observation.outcome, rank)
             },
         };
         let peers = self.receivers(observation.outcome);

@@ -43,7 +43,11 @@ impl Ends {
             return;
         }
         let (key, interval) = (state.key, state.target.settings.interval);
-        let last = state.last_scrape().started_at.map_or(now, |at| at.max(now));
+        let last = state
+            .last_scrape()
+            .started_at
+            .filter(|at| !at.is_ahead_of(now));
+        let last = last.map_or(now, |at| at.max(now));
         let at = key.slot_at_or_after(last + Millis::new(1), interval);
         let slot = at + end_delay(interval);
         let end = PendingEnd { at, slot };
@@ -69,7 +73,13 @@ impl Ends {
         let Some((PendingEnd { at, slot }, _)) = self.pending.remove(&key) else {
             return;
         };
-        let scraping = &self.scraping;
+        let (scraping, now) = (&self.scraping, self.scraping.node.now());
+        // The timer does not know that the clock was set back.
+        let (at, slot) = if slot.is_ahead_of(now) {
+            (now, now + LEAD)
+        } else {
+            (at, slot)
+        };
         let stamp = scraping.node.stamp(Outcome::End, scraping.node.rank(key));
         let append =
             move |db: &Tsdb| db.append(key, RowHeader { slot, at, stamp }, &RowValues::default());

@@ -30,6 +30,15 @@ pub(crate) async fn scrape_target(
     loop {
         let (key, now) = (plan.state.key, scraping.node.now());
         let interval = plan.state.target.settings.interval;
+        if last_slot
+            .take_if(|last: &mut Timestamp| last.is_ahead_of(now))
+            .is_some()
+        {
+            // The clock was set back, and a slot may have passed during the last sleep.
+            scraping.storage.coverage().miss(key, now - interval..now);
+            *plan.state.slots() = Default::default();
+            scraper = Scraper::new(&plan);
+        }
         let slot = next_slot(key, interval, now, last_slot);
         if let Some(skipped) = skipped_slots(key, interval, last_slot, slot) {
             scraping.storage.coverage().miss(key, skipped);
@@ -113,6 +122,7 @@ impl Scraper {
             scraping.storage.coverage().miss(state.key, hole);
             return;
         }
+        scraping.storage.db.set_clock(scraping.node.now());
         let span = debug_span!("scrape", group = %state.key, job = state.target.job);
         self.scrape(scraping, plan, slot).instrument(span).await;
         if !ahead.is_empty() {

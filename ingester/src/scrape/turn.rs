@@ -46,7 +46,9 @@ pub(super) async fn wait(
         return;
     }
     let limit = limit(state.target.settings.interval);
-    let time_left = (slot + (limit - RESERVE) - scraping.node.now()).to_std();
+    let time_left = (slot + (limit - RESERVE) - scraping.node.now())
+        .min(limit)
+        .to_std();
     state.slots().is_waiting = true;
     let _ = timeout(time_left, async {
         while_busy(scraping, state, slot, ahead).await;

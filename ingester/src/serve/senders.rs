@@ -27,7 +27,7 @@ impl<T> Table<T> {
     fn get(&self, key: Fingerprint, now: Timestamp) -> Option<&T> {
         self.entries
             .get(&key)
-            .filter(|(_, expiry, _)| now < *expiry)
+            .filter(|(_, expiry, _)| now < *expiry && !self.swept_at.is_ahead_of(now))
             .map(|(value, ..)| value)
     }
 
@@ -43,6 +43,11 @@ impl<T> Table<T> {
     /// Drops what has expired, and fails if the rest is too much.
     fn make_room(&mut self, components: &Components, what: &str) -> Result<(), Status> {
         let now = components.clock.now();
+        if self.swept_at.is_ahead_of(now) {
+            // The clock was set back, and these entries would keep current samples out.
+            self.entries.clear();
+            self.swept_at = Timestamp::MIN;
+        }
         if self.swept_at + Millis::from_seconds(30) < now {
             self.entries.retain(|_, (_, expiry, _)| now < *expiry);
             (self.swept_at, self.n_bytes) = (now, self.entries.values().map(|entry| entry.2).sum());

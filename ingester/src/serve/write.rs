@@ -75,6 +75,14 @@ pub(crate) async fn write(
     }
     let may_decline = request.may_decline;
     let mut push = Push::try_from(request)?;
+    let now = serving.node.now();
+    serving.storage.db.set_clock(now);
+    if !push.backfill && push.times().any(|at| at > now + tsdb::MAX_AHEAD) {
+        // The querier has checked the samples by its own clock. Refusing them would make their sender drop them.
+        let status =
+            Status::unavailable("the clock of this ingester is behind that of the querier");
+        return Err(skip(serving, status));
+    }
     let n_stored_by_id = push.by_id.iter().len() as u64;
     let (declined, conflicts) = if may_decline {
         push.decline(serving).await
@@ -151,7 +159,7 @@ fn check_disk<T>(serving: &Serving, stored: Result<T, TsdbError>) -> Result<T, S
     })
 }
 
-/// Records a hole for a push that the disk did not accept, and allows the writer to go on without this replica.
+/// Records a hole for a push that is not stored here, and allows the writer to go on without this replica.
 fn skip(serving: &Serving, mut status: Status) -> Status {
     serving.storage.coverage().lose_push(serving.node.now());
     status.metadata_mut().insert(SKIP_KEY, 1.into());
@@ -189,6 +197,14 @@ fn reject_new_series(serving: &Serving, push: &mut Push) -> Rejected {
 }
 
 impl Push {
+    /// Returns the times of all samples.
+    fn times(&self) -> impl Iterator<Item = model::Timestamp> {
+        let floats = self.by_id.iter().flat_map(|(_, samples)| samples);
+        let floats = floats.chain(self.series.iter().flat_map(|series| &series.samples));
+        let histograms = self.series.iter().flat_map(|series| &series.histograms);
+        floats.map(|s| s.at).chain(histograms.map(|s| s.at))
+    }
+
     fn samples(&self) -> impl Iterator<Item = PushedSamples<'_>> {
         let by_id = self.by_id.iter();
         let by_id = by_id.map(|(id, samples)| PushedSamples::floats(id, samples));

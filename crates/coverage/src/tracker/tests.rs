@@ -236,3 +236,34 @@ fn expired_time_is_neither_covered_nor_missing_and_becomes_a_hole_when_the_reten
         assert!(!misses_the_lost(&mut tracker, 20));
     }
 }
+
+#[test]
+fn the_time_after_the_return_of_a_clock_is_covered_anew() {
+    for restarts in [false, true] {
+        let mut tracker = tracker(&[1]);
+        pass(&mut tracker, 2..10);
+        pass(&mut tracker, 500..505);
+        tracker.update(at(505), |own| own.close(model::NodeId(1), &[], at(504)));
+        if restarts {
+            tracker = Tracker::new(tracker.own, tracker.known, shards(&[1]), Vec::new(), at(18));
+            tracker.set_owned(1, shards(&[1]), at(18));
+        }
+        pass(&mut tracker, 20..22);
+        assert_eq!(tracker.known().watermark, at(20));
+        finish_handovers(&mut tracker, 21);
+        assert_eq!(covered(&mut tracker, 1, 21), "0..18, 28..1000");
+        assert_eq!(covered(&mut tracker, 2, 21), "0..18");
+    }
+}
+
+#[test]
+fn a_clock_that_was_behind_does_not_make_a_lost_disk_missed() {
+    let mut tracker = tracker(&[1]);
+    tracker.set_lifetimes(&[LOST]);
+    pass(&mut tracker, 2..20);
+    pass(&mut tracker, -100..-98);
+    finish_handovers(&mut tracker, -98);
+    tracker.update(at(-98), |own| own.close(model::NodeId(1), &[LOST], at(-99)));
+    pass(&mut tracker, 25..27);
+    assert!(!misses_the_lost(&mut tracker, 26));
+}

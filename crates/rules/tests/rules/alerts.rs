@@ -163,3 +163,15 @@ fn any_text_is_a_name() {
         assert_eq!(ruler.query(&format!("count({shown})")), ["{} 2"], "{name}");
     }
 }
+
+#[test]
+fn an_alert_keeps_firing_and_is_sent_again_when_the_clock_is_set_back() {
+    let mut ruler = down("for: 30s");
+    ruler.step_clock(7200);
+    ruler.run(50);
+    assert_eq!(ruler.sent().len(), 1);
+    ruler.step_clock(-7200);
+    ruler.run(10);
+    assert_eq!(ruler.summary(), ["firing a"]);
+    assert!(ruler.notifications()[0].starts_at < ruler.now());
+}

@@ -248,7 +248,7 @@ impl Ruler {
         for state in self.rules.groups.values_mut() {
             for (rule, own) in state.group.rules.iter().zip(&mut state.rules) {
                 let sent = std::mem::take(own).handover();
-                own.adopt(&state.group, rule, sent);
+                own.adopt(&state.group, rule, sent, Timestamp::MAX);
             }
         }
     }
@@ -271,6 +271,10 @@ impl Ruler {
     /// Stops all scrapes without staleness markers.
     pub(crate) fn stop_scraping(&mut self) {
         self.scraped.clear();
+    }
+
+    pub(crate) fn step_clock(&mut self, seconds: i64) {
+        self.now += seconds;
     }
 
     /// Lets time pass.

@@ -1,5 +1,5 @@
 //! Flushing: the oldest rows of a group's head become segments.
-use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::atomic::Ordering::Relaxed};
 
 use model::{GroupKey, RowHeader, Timestamp};
 use store::Batch;
@@ -73,14 +73,17 @@ impl<'d> Flusher<'d> {
         self.flush(&mut group, n_rows)
     }
 
-    /// Flushes the rows whose record belongs to `generation` or an older one.
-    pub(super) fn flush_generations_until(&self, generation: i64) -> Result<usize, TsdbError> {
+    /// Flushes the rows whose record belongs to none of the `recent` generations.
+    pub(super) fn flush_generations_except(
+        &self,
+        recent: RangeInclusive<i64>,
+    ) -> Result<usize, TsdbError> {
         let n_segments = self.flush_all(|group| {
             let mut rows = group.rows.iter();
-            let last = rows.rposition(|row| row.generation <= generation);
+            let last = rows.rposition(|row| !recent.contains(&row.generation));
             last.map_or(0, |last| last + 1)
         })?;
-        let is_old = |page: &Page| page.records.keys().next().is_some_and(|g| *g <= generation);
+        let is_old = |page: &Page| page.records.keys().any(|g| !recent.contains(g));
         Ok(n_segments + self.flush_all_pushed(is_old)?)
     }
 

@@ -3,6 +3,7 @@ use std::collections::BTreeMap;
 
 use model::Timestamp;
 
+use super::maintain::MAX_GENERATION_AGE;
 use crate::keys::FamilyKind;
 
 /// Counts the records of each generation that are not flushed. New records belong to the current generation, whatever
@@ -26,9 +27,12 @@ impl Generations {
         self.current
     }
 
-    /// Begins the generation of `now`, unless it is older than the current one.
+    /// Begins the generation of `now`, unless it is a little older than the current one and may still have its records.
     pub(crate) fn advance(&mut self, now: Timestamp) {
-        self.current = self.current.max(FamilyKind::Rows.span_at(now));
+        let generation = FamilyKind::Rows.span_at(now);
+        if !(self.current - MAX_GENERATION_AGE..self.current).contains(&generation) {
+            self.current = generation;
+        }
     }
 
     /// Begins the next generation early, so that the current one can finish.
@@ -61,11 +65,14 @@ impl Generations {
     /// A generation must not be dropped before an older one: its flush marks tell a start which records of the older
     /// one to skip.
     pub(crate) fn finished(&self) -> Vec<i64> {
-        self.n_records
-            .iter()
-            .take_while(|(generation, n)| **generation < self.current && **n == 0)
-            .map(|(generation, _)| *generation)
-            .collect()
+        // Higher numbers are from before the clock was set back.
+        (self
+            .n_records
+            .range(self.current + 1..)
+            .chain(self.n_records.range(..self.current)))
+        .take_while(|(_, n)| **n == 0)
+        .map(|(generation, _)| *generation)
+        .collect()
     }
 
     /// Returns true if all records are flushed, and only the current generation is left.
@@ -98,5 +105,15 @@ mod tests {
         generations.forget(1);
         generations.advance(at(0));
         assert_eq!(generations.current(), 3);
+    }
+
+    #[test]
+    fn generations_from_the_future_finish_when_the_clock_returns() {
+        let mut generations = Generations::new(FamilyKind::Rows.start(900));
+        generations.add(1);
+        generations.advance(FamilyKind::Rows.start(7));
+        assert_eq!((generations.add(1), generations.finished()), (7, vec![]));
+        generations.remove(900, 1);
+        assert_eq!(generations.finished(), [900]);
     }
 }

@@ -24,7 +24,7 @@ use crate::{error::TsdbError, keys::FamilyKind, volume::IndexId};
 
 /// Rows whose record is this many generations old are flushed even if there are few, so that the generation can be
 /// dropped.
-const MAX_GENERATION_AGE: i64 = 4;
+pub(super) const MAX_GENERATION_AGE: i64 = 4;
 /// How long after its end a period of two hours is compacted, so that late rows can arrive.
 const COMPACTION_DELAY: Millis = Millis::from_seconds(15 * 60);
 
@@ -40,8 +40,8 @@ const EVICTION_INTERVAL: Millis = Millis::from_seconds(5 * 60);
 /// The state of maintenance between two calls.
 #[derive(Debug, Default)]
 pub(super) struct Maintenance {
-    /// The generation in which data was last compacted and dropped.
-    last_generation: Option<i64>,
+    /// The generation and the quarter of an hour in which data was last compacted and dropped. They differ after the clock was set back.
+    last_round: Option<(i64, i64)>,
     /// When idle series were last evicted, or the first call if they never were.
     last_eviction: Option<Timestamp>,
     horizon: Horizon,
@@ -109,8 +109,9 @@ impl<'d> Maintainer<'d> {
     }
 
     pub(super) fn maintain(&self, now: Timestamp) -> Result<MaintenanceStats, TsdbError> {
+        self.times.set_clock(now);
         let mut maintenance = self.maintenance.lock();
-        let mut stats = self.maintain_recent(&mut maintenance, now)?;
+        let mut stats = self.maintain_recent(&mut maintenance)?;
         stats.has_more = self.seal(&mut maintenance.sealing, Urgency::Background)?;
         Ok(stats)
     }
@@ -119,9 +120,7 @@ impl<'d> Maintainer<'d> {
     fn maintain_recent(
         &self,
         maintenance: &mut Maintenance,
-        now: Timestamp,
     ) -> Result<MaintenanceStats, TsdbError> {
-        self.times.set_clock(now);
         self.head
             .dictionary_ids
             .lock()
@@ -137,6 +136,12 @@ impl<'d> Maintainer<'d> {
             n_segments: self.flusher.flush_due()?,
             ..MaintenanceStats::default()
         };
+        if self.times.was_set_back.load(Relaxed) {
+            stats.n_segments += self.flusher.leave_pushed_future()?;
+            maintenance.sealing.forget_times();
+            maintenance.last_eviction = None;
+            self.times.was_set_back.store(false, Relaxed);
+        }
         for index in self.blocks.damage.damaged_indexes() {
             match index {
                 IndexId::Volume(volume) if !self.families.contains(&volume.family()) => {
@@ -161,7 +166,8 @@ impl<'d> Maintainer<'d> {
             let finish = |sealing: &Sealing| self.finish_backfill(sealing, &mut stats);
             self.sealer.silently(&mut maintenance.sealing, finish)?;
         }
-        if maintenance.last_generation == Some(generation) {
+        let round = (generation, FamilyKind::Rows.span_at(now));
+        if maintenance.last_round == Some(round) {
             // A start reads all records that are left.
             stats.n_dropped += self.drop_generations()?;
             let mut periods = self.families.spans(FamilyKind::Segments);
@@ -173,13 +179,13 @@ impl<'d> Maintainer<'d> {
         }
         stats.n_segments += self
             .flusher
-            .flush_generations_until(generation - MAX_GENERATION_AGE)?;
+            .flush_generations_except(generation + 1 - MAX_GENERATION_AGE..=generation)?;
         stats.n_dropped += self.drop_generations()?;
         self.compact_due(now, &maintenance.sealing, &mut stats)?;
         dormant::mark(self.head, self.blocks)?;
         stats.n_dropped += self.expirer.apply_retention(&mut maintenance.sealing)?;
         store_time_range(&*self.families.store, self.times)?;
-        maintenance.last_generation = Some(generation);
+        maintenance.last_round = Some(round);
         Ok(stats)
     }
 
@@ -195,8 +201,13 @@ impl<'d> Maintainer<'d> {
             Some(seen) => horizon.follow(seen, *retention_delay),
             None => *horizon = Horizon::default(),
         }
-        if horizon.first_kept() > self.times.first_kept() {
-            maintenance.last_generation = None;
+        if horizon.first_kept() > self.times.first_kept()
+            && self
+                .times
+                .range()
+                .is_some_and(|stored| stored.start() < horizon.first_kept())
+        {
+            maintenance.last_round = None;
         }
         self.times.set_horizon(horizon);
         // A full disk must not keep retention from making room. The next call saves again.
@@ -225,8 +236,9 @@ impl<'d> Maintainer<'d> {
     }
 
     pub(super) fn compact(&self, now: Timestamp) -> Result<MaintenanceStats, TsdbError> {
+        self.times.set_clock(now);
         let mut maintenance = self.maintenance.lock();
-        let mut stats = self.maintain_recent(&mut maintenance, now)?;
+        let mut stats = self.maintain_recent(&mut maintenance)?;
         stats.n_segments += self.flusher.flush_all(|group| group.rows.len())?;
         stats.n_segments += self.flusher.flush_all_pushed(|_| true)?;
         self.head.generations.lock().start_next();

@@ -94,6 +94,12 @@ impl Sealing {
         has_ended(day, now) && !self.damaged.contains_key(&day)
     }
 
+    /// Forgets what waits for a time on the clock, which was set back.
+    pub(super) fn forget_times(&mut self) {
+        self.writes.clear();
+        self.paused_until = None;
+    }
+
     /// Returns true while a volume is being trimmed or waits for that.
     pub(super) fn is_trimming(&self) -> bool {
         self.trim_until.is_some() || self.job.as_ref().is_some_and(|job| job.since.is_some())

@@ -311,6 +311,7 @@ fn earlier_formats_are_read_and_closed_to_their_releases() {
 }
 
 mod churn;
+mod clock;
 mod concurrent;
 mod damage;
 mod deletes;

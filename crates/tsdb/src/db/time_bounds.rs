@@ -1,6 +1,6 @@
 //! The clock of the database, the times of its samples, and the times that it accepts.
 use std::sync::atomic::{
-    AtomicI64,
+    AtomicBool, AtomicI64,
     Ordering::{Relaxed, SeqCst},
 };
 
@@ -17,6 +17,8 @@ pub(super) struct TimeBounds {
     pub(super) out_of_order_window: AtomicI64,
     /// The latest `now` that was passed to the database.
     pub(super) clock: AtomicI64,
+    /// Whether the clock was set back since the last maintenance.
+    pub(super) was_set_back: AtomicBool,
     /// The earliest and latest time of any stored sample; `min > max` if there is none.
     pub(super) min_time: AtomicI64,
     max_time: AtomicI64,
@@ -43,6 +45,7 @@ impl TimeBounds {
             }),
             out_of_order_window: AtomicI64::new(options.out_of_order_window.as_millis()),
             clock: AtomicI64::new(now.as_millis()),
+            was_set_back: AtomicBool::new(false),
             min_time: AtomicI64::new(i64::MAX),
             max_time: AtomicI64::new(i64::MIN),
             active_since: AtomicI64::new(i64::MAX),
@@ -64,8 +67,9 @@ impl TimeBounds {
 
     /// Sets the current time. Small steps back are ignored.
     pub(super) fn set_clock(&self, now: Timestamp) {
-        if now + MAX_AHEAD < self.now() {
+        if self.now().is_ahead_of(now) {
             self.clock.store(now.as_millis(), Relaxed);
+            self.was_set_back.store(true, Relaxed);
         } else {
             self.clock.fetch_max(now.as_millis(), Relaxed);
         }

@@ -25,12 +25,8 @@ impl Push {
     /// Removes the groups of which this ingester may lack samples as new as the pushed ones, and returns them with their samples
     /// that conflict with what it has. The replica that decides may lack that.
     pub(super) async fn decline(&mut self, serving: &Serving) -> (BTreeSet<GroupKey>, Rejected) {
-        let floats = self.by_id.iter().flat_map(|(_, samples)| samples);
-        let floats = floats.chain(self.series.iter().flat_map(|series| &series.samples));
-        let histograms = self.series.iter().flat_map(|series| &series.histograms);
-        let times = floats.map(|s| s.at).chain(histograms.map(|s| s.at));
         let now = serving.node.now();
-        let oldest = times.fold(now, Ord::min);
+        let oldest = self.times().fold(now, Ord::min);
         let (_, coverage) = serving.storage.coverage().current(now);
         let lacking = coverage.lacking_pushes(oldest - MAX_AHEAD..now + Millis::new(1));
         let groups = self.series.iter().map(|s| GroupKey::for_pushed(&s.labels));

@@ -39,6 +39,11 @@ impl Tsdb {
         Maintainer::new(&self.inner).maintain(now)
     }
 
+    /// Tells the database the time between two calls of [`Tsdb::maintain`], so that it accepts rows right after a jump of the clock.
+    pub fn set_clock(&self, now: Timestamp) {
+        self.inner.times.set_clock(now);
+    }
+
     /// Flushes all pushed samples and syncs, before the process ends. The next one need not read their log records, whose encoding
     /// an earlier release may not know.
     ///

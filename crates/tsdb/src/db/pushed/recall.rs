@@ -6,7 +6,11 @@ use std::collections::HashMap;
 
 use model::{Fingerprint, GroupKey, Millis, Sample, TimeRange};
 
-use crate::{db::pushed::Pusher, error::TsdbError, pushed::Hidden};
+use crate::{
+    db::{MAX_AHEAD, pushed::Pusher},
+    error::TsdbError,
+    pushed::Hidden,
+};
 
 /// A series that was silent for this long after a pushed sample is treated like a new one.
 const LOOK_AHEAD: Millis = Millis::from_seconds(2 * 3600);
@@ -35,6 +39,9 @@ impl Pusher<'_> {
         hidden: Hidden,
     ) -> Result<Recalled, TsdbError> {
         let range = pushed.union(TimeRange::at(pushed.end() + LOOK_AHEAD));
+        // Samples from before the clock was set back keep no current ones out.
+        let now = self.times.now();
+        let is_current = !pushed.end().is_ahead_of(now) && range.end() >= now + MAX_AHEAD;
         let on_damage = &mut |error| self.damage.report(&error);
         let slice =
             self.reader
@@ -54,9 +61,10 @@ impl Pusher<'_> {
                 at,
                 value: values[i],
             }));
+            samples.retain(|sample| !(is_current && sample.at.is_ahead_of(now)));
             until = samples.last().map_or(until, |last| until.max(last.at));
         }
-        recalled.hidden = (hidden.until <= range.end()).then_some(Hidden {
+        recalled.hidden = (is_current || hidden.until <= range.end()).then_some(Hidden {
             until: until.min(hidden.until),
             ..hidden
         });
