@@ -3,7 +3,6 @@ use std::{sync::Arc, time::Duration};
 
 use hashring::{ShardMap, Topology, rebalance};
 use model::ReplicationFactor;
-use parking_lot::Mutex;
 use runtime::{Chain, Components};
 use tokio::{
     sync::watch,
@@ -14,7 +13,7 @@ use tracing::{info, warn};
 use crate::{
     discovery,
     generated::{self, Generator},
-    lease::Leases,
+    lease::LeaseTable,
     raft::{Group, Leadership, WriteError},
     reconcile::{member_state_commands, shard_map_command, topology_to_place},
     state::{Command, Outcome, State},
@@ -28,28 +27,6 @@ const TICK: Duration = Duration::from_millis(500);
 const BALANCE_INTERVAL: Duration = Duration::from_secs(60);
 /// Consecutive checks that must find the load unbalanced before a shard moves.
 const UNBALANCED_CHECKS: u32 = 10;
-
-/// The leases of the current leadership and its start, shared with the gRPC service. Clones share one table.
-#[derive(Clone)]
-pub(crate) struct LeaseTable(Arc<Mutex<(Instant, Leases)>>);
-
-impl LeaseTable {
-    /// Returns an empty table of a leadership that starts now.
-    pub(crate) fn new() -> Self {
-        Self(Arc::new(Mutex::new((Instant::now(), Leases::default()))))
-    }
-
-    /// Clears the table, as if a new leadership started.
-    pub(crate) fn clear(&self) {
-        *self.0.lock() = (Instant::now(), Leases::default());
-    }
-
-    /// Calls `work` with the leases and the time since the leadership started.
-    pub(crate) fn with<T>(&self, work: impl FnOnce(&mut Leases, Duration) -> T) -> T {
-        let (start, leases) = &mut *self.0.lock();
-        work(leases, start.elapsed())
-    }
-}
 
 /// Everything that the leader needs.
 pub(crate) struct Leader {
@@ -91,7 +68,18 @@ impl Leader {
                 () = self.manage_members() => {}
                 () = discovery => {}
                 () = self.generate() => {}
+                () = self.until_unreachable() => {
+                    warn!("no member reaches this leader, which lets another discoverer lead");
+                    self.group.step_aside().await;
+                }
             }
+        }
+    }
+
+    /// Returns when nobody reaches this leader, and another one could be elected.
+    async fn until_unreachable(&self) {
+        while !(self.leases.is_unreachable() && self.group.n_voters() > 2) {
+            tokio::time::sleep(TICK).await;
         }
     }
 
@@ -136,8 +124,7 @@ impl Leader {
             }
             self.leases.with(|leases, _| leases.is_committing = false);
             let state = self.group.current();
-            let topology =
-                (self.leases).with(|leases, now| topology_to_place(&state, leases, at, now));
+            let topology = (self.leases).with(|leases, now| topology_to_place(&state, leases, now));
             let Some(topology) = topology else { continue };
             let is_placed = placed
                 .as_ref()

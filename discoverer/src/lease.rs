@@ -1,10 +1,14 @@
 //! Leases of members, renewed by heartbeats to the leader.
 //!
-//! They exist only in the memory of the leader. Times are relative to the start of its leadership: a new leader has not
+//! They exist only in the memory of the leader. Times count what its leadership has observed: a new leader has not
 //! heard from anybody, and treats no member as unhealthy before a full lease has passed.
+mod table;
+
 use std::{collections::BTreeMap, time::Duration};
 
 use model::{Millis, N_SHARDS, NodeId, Shard, protocol::LEASE};
+
+pub(crate) use self::table::LeaseTable;
 
 /// All leases since the start of a leadership.
 #[derive(Clone, Debug, Default)]
@@ -77,6 +81,12 @@ impl Leases {
             None if now < LEASE => LeaseStatus::Unknown,
             _ => LeaseStatus::Expired,
         }
+    }
+
+    /// Returns for how long this leader has seen `node` without a lease.
+    pub fn absence(&self, node: NodeId, now: Duration) -> Millis {
+        let expired = self.by_node.get(&node).map_or(LEASE, |lease| lease.expires);
+        now.saturating_sub(expired).into()
     }
 
     /// Returns the last reported load of each member.

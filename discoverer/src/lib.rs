@@ -62,7 +62,8 @@ use tracing::warn;
 use crate::{
     configuration::{ConfigSource, Reloader},
     generated::{Generator, Intervals, Manifest},
-    leader::{Leader, LeaseTable},
+    leader::Leader,
+    lease::LeaseTable,
     metrics::Metrics,
     raft::{Group, GroupError, Leadership},
     service::Service,

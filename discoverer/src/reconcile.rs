@@ -28,9 +28,9 @@ pub fn member_state_commands(
         match (member.away_since(), leases.status(node, now)) {
             (None, LeaseStatus::Expired) => Some(set(false)),
             (Some(_), LeaseStatus::Valid) => Some(set(true)),
-            (Some(since), LeaseStatus::Expired) => {
+            (Some(_), LeaseStatus::Expired) => {
                 let has_no_shards = !map.members().contains(&node);
-                (has_no_shards && since + retention(member) <= at)
+                (has_no_shards && leases.absence(node, now) >= retention(member))
                     .then_some(Command::RemoveMember { node, at })
             }
             _ => None,
@@ -50,20 +50,15 @@ fn retention(member: &Member) -> Millis {
 /// rows of its first seconds would have no second replica.
 const FIRST_MAP_WAIT: Duration = Duration::from_secs(10);
 
-/// Returns the members to place shards on at `at`. `None` if no ingester can store a shard, or while the health of an
+/// Returns the members to place shards on. `None` if no ingester can store a shard, or while the health of an
 /// ingester is unknown.
 ///
 /// After a change of leader, placement waits until every ingester has sent a heartbeat or its lease has expired.
-pub fn topology_to_place(
-    state: &State,
-    leases: &Leases,
-    at: Timestamp,
-    now: Duration,
-) -> Option<Topology> {
+pub fn topology_to_place(state: &State, leases: &Leases, now: Duration) -> Option<Topology> {
     let is_unknown = state.ingesters().any(|(node, member)| {
         member.away_since().is_none() && leases.status(node, now) == LeaseStatus::Unknown
     });
-    let topology = state.topology(at)?;
+    let topology = state.topology(|node| leases.absence(node, now))?;
     let copies = state.replication.map_or(1, ReplicationFactor::get);
     let lacks_replicas = topology.members().len() < copies && now < FIRST_MAP_WAIT;
     // A first map would begin another cluster, which refuses the ingesters that offer their state.
@@ -113,7 +108,7 @@ mod tests {
         let factor = ReplicationFactor::new(2).unwrap();
         state.apply(Command::SetReplication(factor));
         let at = Timestamp::from_millis(0);
-        let topology = state.topology(at).unwrap();
+        let topology = state.topology(|_| Millis::ZERO).unwrap();
         let command = shard_map_command(&state, &topology, at).unwrap();
         state.apply(command);
         state
@@ -134,7 +129,7 @@ mod tests {
             let now = Duration::from_secs(second);
             leases.renew(NodeId(1), now, Load::default());
             leases.offers = offered.map(|first| (Duration::from_secs(first), 7));
-            topology_to_place(&state, &leases, Timestamp::from_millis(0), now).is_some()
+            topology_to_place(&state, &leases, now).is_some()
         };
         assert!(is_placed(20, None));
         assert!(!is_placed(22, Some(20)));
@@ -144,11 +139,11 @@ mod tests {
     #[test]
     fn a_new_leader_places_nothing_before_the_first_heartbeats() {
         let (state, mut leases) = (state(), Leases::default());
-        let (at, second) = (Timestamp::from_millis(0), Duration::from_secs(1));
+        let second = Duration::from_secs(1);
         check(&state, &leases, 100, 9, expect!["[]"]);
-        assert!(topology_to_place(&state, &leases, at, second).is_none());
+        assert!(topology_to_place(&state, &leases, second).is_none());
         leases.renew(NodeId(1), second, Load::default());
-        assert!(topology_to_place(&state, &leases, at, second).is_some());
+        assert!(topology_to_place(&state, &leases, second).is_some());
     }
 
     #[test]
@@ -220,11 +215,18 @@ mod tests {
             state.apply(command);
         }
         assert!(state.members[&NodeId(3)].is_leaving);
+        for node in [1, 2] {
+            leases.renew(
+                NodeId(node),
+                Duration::from_secs(2 * day + 10),
+                Load::default(),
+            );
+        }
         check(
             &state,
             &leases,
             2 * day as i64,
-            2 * day,
+            2 * day + 10,
             expect!["[RemoveMember { node: NodeId(3), at: Timestamp(172800000) }]"],
         );
     }
@@ -233,16 +235,33 @@ mod tests {
     fn the_shard_map_changes_when_an_ingester_joins() {
         let mut state = state();
         let at = Timestamp::from_millis(5);
-        let topology = state.topology(at).unwrap();
+        let topology = state.topology(|_| Millis::ZERO).unwrap();
         assert_eq!(shard_map_command(&state, &topology, at), None);
         let mut second = state.members[&NodeId(1)].clone();
         second.id = "j".to_owned();
         state.apply(Command::Join(second));
-        let topology = state.topology(at).unwrap();
+        let topology = state.topology(|_| Millis::ZERO).unwrap();
         let due = shard_map_command(&state, &topology, at).unwrap();
         state.apply(due);
         assert_eq!(state.epoch(), 2);
         assert_eq!(state.map().n_replicas(), 2);
         assert_eq!(shard_map_command(&state, &topology, at), None);
+    }
+
+    #[test]
+    fn the_time_in_which_no_leader_ran_does_not_count() {
+        let (mut state, leases) = (state(), Leases::default());
+        let (friday, started) = (Timestamp::from_millis(0), Duration::from_secs(20));
+        for command in member_state_commands(&state, &leases, friday, started) {
+            state.apply(command);
+        }
+        check(&state, &leases, 60 * 3600, 20, expect!["[]"]);
+        assert_eq!(
+            topology_to_place(&state, &leases, started)
+                .unwrap()
+                .members()
+                .len(),
+            1
+        );
     }
 }

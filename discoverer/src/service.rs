@@ -34,7 +34,7 @@ use crate::{
     access,
     configuration::{ReloadError, Reloader},
     discovery::kube::Pods,
-    leader::LeaseTable,
+    lease::LeaseTable,
     metrics::Metrics,
     raft::{Group, Leadership, Peer, WriteError},
     state::{Command, Outcome},
@@ -105,6 +105,13 @@ impl Service {
         }
     }
 
+    /// Records a call of the member `id`. That this discoverer reaches itself proves nothing.
+    fn record_contact(&self, id: &str) {
+        if id != self.id {
+            self.leases.record_contact();
+        }
+    }
+
     /// Commits `command`. A rejection fails with the code `rejected`.
     async fn execute(&self, command: Command, rejected: Code) -> Result<(), Status> {
         match self.group.write(&command).await? {
@@ -124,6 +131,7 @@ impl cluster_server::Cluster for Service {
     async fn join(&self, request: Request<v1::JoinRequest>) -> Reply<v1::JoinResponse> {
         self.check_leader()?;
         cluster::check_role(&request, request.get_ref().role())?;
+        self.record_contact(&request.get_ref().id);
         Ok(Response::new(self.add_member(request.into_inner()).await?))
     }
 
@@ -132,6 +140,7 @@ impl cluster_server::Cluster for Service {
         request: Request<v1::HeartbeatRequest>,
     ) -> Reply<v1::HeartbeatResponse> {
         self.check_leader()?;
+        self.record_contact(&request.get_ref().id);
         self.renew_lease(request.get_ref()).map(Response::new)
     }
 
@@ -192,6 +201,7 @@ impl cluster_server::Cluster for Service {
         cluster::check_role(&request, role)?;
         if request.get_ref().leader_only {
             self.check_leader()?;
+            self.leases.record_contact();
         }
         Ok(StateUpdates::new(self, request.into_inner()).into_response())
     }

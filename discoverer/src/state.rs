@@ -111,21 +111,27 @@ impl State {
             .map(|(node, _)| *node)
     }
 
-    /// Returns the ingesters to place shards on at `now`. `None` before the replication factor is set.
+    /// Returns the ingesters to place shards on. `None` before the replication factor is set.
     ///
-    /// An ingester that has been without a lease for [`UNHEALTHY_TIMEOUT`] counts as leaving.
-    pub fn topology(&self, now: Timestamp) -> Option<hashring::Topology> {
-        let health = |member: &Member| match member.away_since() {
+    /// An ingester without a lease counts as leaving when its `absence` has reached [`UNHEALTHY_TIMEOUT`], or its shards have moved.
+    pub fn topology(&self, absence: impl Fn(NodeId) -> Millis) -> Option<hashring::Topology> {
+        let map = self.map();
+        let health = |node, member: &Member| match member.away_since() {
             _ if member.is_leaving => Health::Leaving,
             None => Health::Active,
-            Some(since) if now < since + UNHEALTHY_TIMEOUT => Health::Unhealthy,
+            Some(_)
+                if absence(node) < UNHEALTHY_TIMEOUT
+                    && (map.members().is_empty() || map.members().contains(&node)) =>
+            {
+                Health::Unhealthy
+            }
             Some(_) => Health::Leaving,
         };
         let ingesters = self.ingesters().map(|(node, member)| hashring::Member {
             node,
             weight: std::num::NonZeroU16::MIN,
             zone: member.zone.clone(),
-            health: health(member),
+            health: health(node, member),
         });
         Some(hashring::Topology::new(self.replication?, ingesters))
     }

@@ -35,6 +35,8 @@ const HEARTBEAT_MILLIS: u64 = 200;
 const ELECTION_TIMEOUT_MILLIS: (u64, u64) = (480, 550);
 /// A leader steps down if no quorum has acknowledged it for this long, in milliseconds.
 const LEADER_TIMEOUT_MILLIS: u64 = 1500;
+/// How long a leader that steps aside leaves the others for their election.
+const TIME_ASIDE: Duration = Duration::from_secs(3);
 /// Log entries between two snapshots, and the number kept for followers that lag behind.
 const SNAPSHOT_INTERVAL: u64 = 64;
 /// How often the leader checks the voters of the group.
@@ -212,6 +214,25 @@ impl Group {
             }
             Err(error) => Err(WriteError::Stopped(Box::new(error))),
         }
+    }
+
+    pub(crate) fn n_voters(&self) -> usize {
+        self.raft
+            .metrics()
+            .borrow()
+            .membership_config
+            .voter_ids()
+            .count()
+    }
+
+    /// Sends no heartbeats until the others have elected a leader. Openraft cannot hand the lead over.
+    pub(crate) async fn step_aside(&self) {
+        self.raft.runtime_config().heartbeat(false);
+        let mut leadership = self.leadership();
+        let is_replaced = leadership.wait_for(|leader| matches!(leader, Leadership::Other(_)));
+        // The new leader may not reach this discoverer either.
+        let _ = tokio::time::timeout(TIME_ASIDE, is_replaced).await;
+        self.raft.runtime_config().heartbeat(true);
     }
 
     /// Updates the voters of the group while this discoverer leads.

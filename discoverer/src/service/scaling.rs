@@ -76,7 +76,10 @@ impl Service {
             Status::invalid_argument("a replication factor is a whole number from 1 to 255")
         })?;
 
-        let topology = self.group.current().topology(self.clock.now());
+        let state = self.group.current();
+        let topology = self
+            .leases
+            .with(|leases, now| state.topology(|node| leases.absence(node, now)));
         let n_ingesters = topology.map_or(0, |topology| topology.members().len());
         if n_ingesters < copies.get() {
             return Err(Status::invalid_argument(format!(

@@ -289,7 +289,7 @@ fn as_many_healthy_ingesters_as_replicas_stay() {
             v8 e0 Changed
         "#]],
     );
-    let topology = state.topology(at(100)).unwrap();
+    let topology = state.topology(|_| Millis::ZERO).unwrap();
     let nodes: Vec<u32> = topology.members().iter().map(|m| m.node.0).collect();
     assert_eq!(nodes, [2, 3]);
 }
@@ -428,7 +428,7 @@ fn an_ingester_without_a_lease_leaves_the_topology_after_an_hour() {
     state.apply(joining(Role::Querier, "q", "x:2"));
     state.apply(set_lease(1, false, 0));
     let n_members = |millis| {
-        let topology = state.topology(at(millis)).unwrap();
+        let topology = state.topology(|_| Millis::new(millis)).unwrap();
         topology.members().len()
     };
     assert_eq!(

@@ -186,7 +186,10 @@ impl Leader {
 
     fn place(&mut self) {
         let start = Instant::now();
-        let topology = self.state.topology(now()).expect("the factor is set");
+        let topology = self
+            .state
+            .topology(|_| model::Millis::ZERO)
+            .expect("the factor is set");
         if let Some(command) = shard_map_command(&self.state, &topology, now()) {
             self.commit(command);
         }
