@@ -6,6 +6,7 @@
 
 mod allocations;
 mod args;
+mod backoff;
 mod build_info;
 mod cancel;
 mod chain;

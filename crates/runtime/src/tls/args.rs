@@ -4,7 +4,7 @@ use std::{net::IpAddr, path::PathBuf, sync::Arc};
 use clap::Args;
 
 use super::{CertificateError, CertificateFiles, MutualTls};
-use crate::{Components, Tcp};
+use crate::{Components, Tcp, backoff::Backoff};
 
 /// The flags for TLS between members. Without certificates, gRPC works only over loopback.
 #[derive(Clone, Debug, Default, Args)]
@@ -78,7 +78,7 @@ impl ClusterTlsArgs {
         &self,
         addresses: impl IntoIterator<Item = &'a str>,
     ) -> Result<Components, TlsArgsError> {
-        let components = Components::system();
+        let (components, tcp) = (Components::system(), Arc::new(Backoff::new(Arc::new(Tcp))));
         if let (Some(certificate), Some(key), Some(authority)) =
             (&self.tls_cert_file, &self.tls_key_file, &self.tls_ca_file)
         {
@@ -87,13 +87,13 @@ impl ClusterTlsArgs {
                 key: key.clone(),
                 authority: authority.clone(),
             };
-            let network = MutualTls::new(Arc::new(Tcp), files)?;
+            let network = MutualTls::new(tcp, files)?;
             return Ok(components.with_cluster_network(Arc::new(network)));
         }
         let exposed = addresses.into_iter().find(|address| !is_loopback(address));
         match exposed {
             Some(address) if !self.insecure => Err(TlsArgsError::Exposed(address.to_owned())),
-            _ => Ok(components),
+            _ => Ok(components.with_cluster_network(tcp)),
         }
     }
 }
