@@ -93,6 +93,29 @@ tests:
           - exp_labels: {job: pleiades, pod: ingester-0, severity: warning}
             exp_annotations: {summary: "The database of ingester-0 has errors"}
       - {alertname: PleiadesStorageFailures, eval_time: 45m}
+  - name: PleiadesClockWrong
+    input_series:
+      - {series: 'pleiades_discoverer_clock_offset_seconds{member="ruler-1"}', values: -90+0x10 -0.1+0x5}
+    alert_rule_test:
+      - {alertname: PleiadesClockWrong, eval_time: 4m}
+      - alertname: PleiadesClockWrong
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {member: ruler-1, severity: warning}
+            exp_annotations: {summary: "The clock of ruler-1 differs from that of most members by 1m 30s"}
+      - {alertname: PleiadesClockWrong, eval_time: 15m}
+  - name: PleiadesDeletionDelayed
+    input_series:
+      - {series: 'pleiades_ingester_retention_delayed_seconds{instance="a:9090", pod="ingester-0"}', values: 0 2592000+0x5 0}
+      - {series: 'pleiades_ingester_retention_deletion_timestamp_seconds{instance="a:9090", pod="ingester-0"}', values: 0 86460+0x5 0}
+    alert_rule_test:
+      - {alertname: PleiadesDeletionDelayed, eval_time: 1m}
+      - alertname: PleiadesDeletionDelayed
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {instance: "a:9090", pod: ingester-0, severity: warning}
+            exp_annotations: {summary: "ingester-0 will delete its oldest 30d 0h 0m 0s of samples at 1970-01-02 00:01:00 +0000 UTC"}
+      - {alertname: PleiadesDeletionDelayed, eval_time: 7m}
   - name: PleiadesSeriesRefused
     input_series:
       - {series: 'pleiades_ingester_refused_series_total{job="pleiades", pod="ingester-0", reason="series"}', values: 0+1x20 20+0x9}

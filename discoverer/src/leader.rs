@@ -60,6 +60,7 @@ impl Leader {
                 &self.metrics,
                 &self.targets,
             );
+            let mut is_unreachable = false;
             tokio::select! {
                 biased;
                 ended = leadership.wait_for(|now| *now != current) => if ended.is_err() {
@@ -68,10 +69,11 @@ impl Leader {
                 () = self.manage_members() => {}
                 () = discovery => {}
                 () = self.generate() => {}
-                () = self.until_unreachable() => {
-                    warn!("no member reaches this leader, which lets another discoverer lead");
-                    self.group.step_aside().await;
-                }
+                () = self.until_unreachable() => is_unreachable = true,
+            }
+            if is_unreachable {
+                warn!("no member reaches this leader, which lets another discoverer lead");
+                self.group.step_aside().await;
             }
         }
     }
@@ -115,6 +117,11 @@ impl Leader {
             let at = self.components.clock.now();
             let state = self.group.current();
             let commands = self.leases.with(|leases, now| {
+                let leased = state
+                    .members
+                    .values()
+                    .filter(|member| member.away_since().is_none());
+                leases.clocks.count_votes(leased.count(), now);
                 let commands = member_state_commands(&state, leases, at, now);
                 leases.is_committing = !commands.is_empty();
                 commands

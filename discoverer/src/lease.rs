@@ -2,12 +2,14 @@
 //!
 //! They exist only in the memory of the leader. Times count what its leadership has observed: a new leader has not
 //! heard from anybody, and treats no member as unhealthy before a full lease has passed.
+mod clocks;
 mod table;
 
 use std::{collections::BTreeMap, time::Duration};
 
 use model::{Millis, N_SHARDS, NodeId, Shard, protocol::LEASE};
 
+use self::clocks::Clocks;
 pub(crate) use self::table::LeaseTable;
 
 /// All leases since the start of a leadership.
@@ -19,6 +21,7 @@ pub struct Leases {
     pub is_committing: bool,
     /// When the first ingester offered a state to restore, and the newest version of all offers.
     pub offers: Option<(Duration, u64)>,
+    pub(crate) clocks: Clocks,
 }
 
 #[derive(Clone, Debug)]

@@ -1,6 +1,7 @@
 //! Metrics of a discoverer.
 use std::sync::{Arc, atomic::AtomicU64};
 
+use model::Millis;
 use operator::{Generated, Kind};
 use prometheus_client::{
     encoding::EncodeLabelSet,
@@ -30,6 +31,11 @@ impl From<Kind> for KindLabel {
     }
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct MemberLabel {
+    member: String,
+}
+
 /// The discoverer's own metrics.
 #[derive(Debug, Default)]
 pub(crate) struct Metrics {
@@ -38,6 +44,7 @@ pub(crate) struct Metrics {
     missing_ingesters: Gauge,
     underreplicated_shards: Gauge,
     crowded_shards: Gauge,
+    clock_offsets: Family<MemberLabel, Gauge<f64, AtomicU64>>,
     epoch: Gauge,
     config_version: Gauge,
     targets: Gauge,
@@ -60,6 +67,7 @@ members: r.add("pleiades_discoverer_members", "Members of the cluster, whatever 
 missing_ingesters: r.add("pleiades_discoverer_missing_ingesters", "Ingesters that did not leave the cluster and have no lease"),
 underreplicated_shards: r.add("pleiades_discoverer_underreplicated_shards", "Shards with fewer complete copies than the replication factor; 0 unless this discoverer leads"),
 crowded_shards: r.add("pleiades_discoverer_crowded_shards", "Shards whose copies share a zone although there are enough zones; 0 unless this discoverer leads"),
+clock_offsets: r.add("pleiades_discoverer_clock_offset_seconds", "How far the clock of a member is ahead of that of most members; only the leader knows"),
 epoch: r.add("pleiades_discoverer_epoch", "The epoch of the current shard map"),
 config_version: r.add("pleiades_discoverer_config_version", "The version of the current configuration"),
 targets: r.add("pleiades_discoverer_targets", "Targets to scrape that the leader has discovered"),
@@ -104,6 +112,16 @@ discovery: Arc::new(discovery::Metrics::new(r)),
     pub(crate) fn copies(&self, n_underreplicated: usize, n_crowded: usize) {
         self.underreplicated_shards.set(n_underreplicated as i64);
         self.crowded_shards.set(n_crowded as i64);
+    }
+
+    /// Records how far the clock of each member is ahead.
+    pub(crate) fn clocks(&self, errors: impl IntoIterator<Item = (String, Millis)>) {
+        self.clock_offsets.clear();
+        for (member, error) in errors {
+            self.clock_offsets
+                .get_or_create(&MemberLabel { member })
+                .set(error.as_seconds());
+        }
     }
 
     pub(crate) fn has_reload_failed(&self) -> bool {

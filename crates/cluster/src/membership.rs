@@ -93,6 +93,7 @@ impl Membership {
         let holder = Holder {
             discoverers: discoverers.clone(),
             identity: settings.identity.clone(),
+            clock: Arc::clone(&components.clock),
             past,
             cluster: cluster.clone(),
             node: node_to,

@@ -7,6 +7,14 @@ use model::{Millis, Timestamp};
 pub trait Clock: Send + Sync {
     /// Returns the current time.
     fn now(&self) -> Timestamp;
+
+    /// Returns the time by the machine's clock, which [`Clock::now`] may distrust.
+    fn machine_time(&self) -> Timestamp {
+        self.now()
+    }
+
+    /// Tells the clock the current time of most members of the cluster.
+    fn compare(&self, _majority: Timestamp) {}
 }
 
 /// The machine's clock.

@@ -22,6 +22,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The discoverers of Pleiades have no leader. Targets and configuration do not change"
+      - alert: PleiadesClockWrong
+        expr: max by (member) (abs(pleiades_discoverer_clock_offset_seconds)) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.member }} differs from that of most members by {{ $value | humanizeDuration }}"
       - alert: PleiadesSamplesLackCopies
         expr: pleiades_ingester_lacking_shards > 0
         for: 30m

@@ -10,16 +10,23 @@ use super::Service;
 const PERIOD: Duration = Duration::from_secs(5);
 
 impl Service {
-    /// Keeps the metrics about copies current.
+    /// Keeps the metrics about copies and clocks current.
     pub(crate) async fn count_copies(self) {
         let (mut counted, mut n_crowded) = (Arc::<Replicas>::default(), 0);
         loop {
             tokio::time::sleep(PERIOD).await;
             if self.check_leader().is_err() {
                 self.metrics.copies(0, 0);
+                self.metrics.clocks([]);
                 continue;
             }
             let state = self.group.current();
+            self.leases.with(|leases, _| {
+                let errors = leases.clocks.errors();
+                self.metrics.clocks(errors.filter_map(|(node, error)| {
+                    Some((state.members.get(&node)?.id.clone(), error))
+                }));
+            });
             let replicas = self.streams.replicas(&state);
             if !Arc::ptr_eq(&counted, &replicas) {
                 (n_crowded, counted) = (replicas.n_crowded(), replicas);

@@ -1,5 +1,5 @@
 //! Members join and renew their leases.
-use model::{Millis, NodeId, Shard};
+use model::{Millis, NodeId, Shard, Timestamp};
 use proto::v1;
 use runtime::Chain;
 use tonic::Status;
@@ -78,7 +78,11 @@ impl Service {
         let is_of_cluster = request.seen.is_none_or(|seen| seen.cluster != 0);
         if is_of_cluster && state.has_left(node) {
             let (has_left, version) = (true, u64::MAX);
-            return Ok(v1::HeartbeatResponse { has_left, version });
+            return Ok(v1::HeartbeatResponse {
+                has_left,
+                version,
+                majority_time_millis: None,
+            });
         }
         let member = state.members.get(&node).ok_or_else(join_again)?;
         let is_same = member.id == request.id && member.disk_version == request.disk_version;
@@ -97,18 +101,28 @@ impl Service {
             retention: request.retention_millis.map(Millis::new),
             usage: request.usage.clone(),
         };
-        let is_committing = self.leases.with(|leases, now| {
+        let time = self.clock.machine_time();
+        let (is_committing, majority) = self.leases.with(|leases, now| {
+            if let Some(theirs) = request.time_millis {
+                leases
+                    .clocks
+                    .record(node, Timestamp::from_millis(theirs) - time, now);
+            }
             leases.renew(node, now, load);
             if request.is_stopping {
                 leases.end(node, now);
             }
-            leases.is_committing || request.is_stopping
+            (
+                leases.is_committing || request.is_stopping,
+                leases.clocks.majority(),
+            )
         });
         let state = self.group.current();
         let member = state.members.get(&node);
         let has_lease = !is_committing && member.is_some_and(|m| m.away_since().is_none());
         Ok(v1::HeartbeatResponse {
             has_left: false,
+            majority_time_millis: majority.map(|offset| (time + offset).as_millis()),
             version: if has_lease { state.version } else { u64::MAX },
         })
     }

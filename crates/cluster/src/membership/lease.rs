@@ -1,9 +1,12 @@
 //! Joins the cluster and renews the lease.
 use std::{sync::Arc, time::Duration};
 
-use model::{Millis, NodeId, protocol::HEARTBEAT};
+use model::{
+    Millis, NodeId, Timestamp,
+    protocol::{CLOCK_MARGIN, HEARTBEAT},
+};
 use proto::v1;
-use runtime::ProcessUsage;
+use runtime::{Clock, ProcessUsage};
 use tokio::{
     sync::watch,
     time::{Instant, MissedTickBehavior},
@@ -21,6 +24,7 @@ const RETRY: Duration = Duration::from_millis(250);
 pub(super) struct Holder {
     pub(super) discoverers: Discoverers,
     pub(super) identity: Identity,
+    pub(super) clock: Arc<dyn Clock>,
     pub(super) past: Past,
     pub(super) cluster: watch::Receiver<Arc<Cluster>>,
     pub(super) node: watch::Sender<Option<NodeId>>,
@@ -78,6 +82,10 @@ impl Holder {
                         return self.node.closed().await;
                     }
                     Ok(answer) => {
+                        let is_fresh = sent_at.elapsed() < CLOCK_MARGIN.to_std();
+                        if let Some(millis) = answer.majority_time_millis.filter(|_| is_fresh) {
+                            self.clock.compare(Timestamp::from_millis(millis));
+                        }
                         let version = answer.version;
                         self.renewed
                             .send_replace(Some(Renewal { sent_at, version }));
@@ -163,9 +171,14 @@ impl Holder {
             seen: Some(self.seen()),
             is_stopping: *self.is_stopping.borrow(),
             usage: Some(usage),
+            time_millis: None,
         };
         let renewed = self.discoverers.on_leader(|mut client| {
-            let request = request.clone();
+            let time_millis = Some(self.clock.machine_time().as_millis());
+            let request = v1::HeartbeatRequest {
+                time_millis,
+                ..request.clone()
+            };
             async move { client.heartbeat(request).await }
         });
         renewed.await.map(tonic::Response::into_inner)
