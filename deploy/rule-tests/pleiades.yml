@@ -93,6 +93,17 @@ tests:
           - exp_labels: {job: pleiades, pod: ingester-0, severity: warning}
             exp_annotations: {summary: "The database of ingester-0 has errors"}
       - {alertname: PleiadesStorageFailures, eval_time: 45m}
+  - name: PleiadesCertificateExpiring
+    input_series:
+      - {series: 'pleiades_certificate_expiry_timestamp_seconds{purpose="web", subject="CN=a"}', values: 2505600+0x370 31536000}
+    alert_rule_test:
+      - {alertname: PleiadesCertificateExpiring, eval_time: 5h}
+      - alertname: PleiadesCertificateExpiring
+        eval_time: 370m
+        exp_alerts:
+          - exp_labels: {purpose: web, subject: CN=a, severity: warning}
+            exp_annotations: {summary: "The web certificate CN=a expires at 1970-01-30 00:00:00 +0000 UTC"}
+      - {alertname: PleiadesCertificateExpiring, eval_time: 371m}
   - name: PleiadesClockWrong
     input_series:
       - {series: 'pleiades_discoverer_clock_offset_seconds{member="ruler-1"}', values: -90+0x10 -0.1+0x5}

@@ -115,7 +115,10 @@ fn renewed(
     };
     for (owner, names) in owners().filter(|(owner, _)| *owner != AUTHORITY) {
         let certificate = file(owner, CERTIFICATE_FILE).unwrap_or_default();
-        if !authority.accepts(&certificate, &names, now + RENEWAL) {
+        if ![now, now + RENEWAL]
+            .into_iter()
+            .all(|at| authority.accepts(&certificate, &names, at))
+        {
             let mut files = files(&authority.issue(&names, now)?);
             files.insert(AUTHORITY_FILE.to_owned(), authority.certificate.clone());
             written.insert(owner, files);
@@ -137,6 +140,28 @@ pub(crate) fn renew_in(directory: &Path) -> anyhow::Result<Vec<&'static str>> {
             .with_context(|| format!("write certificates to {}", directory.display()))?;
     }
     Ok(written.into_keys().collect())
+}
+
+/// Renews the certificates in `directory` for ever. The clock decides when, since timers stand still while a laptop sleeps.
+pub(crate) async fn keep_renewed(directory: PathBuf) {
+    let mut checked_at = SystemTime::now();
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        if checked_at
+            .elapsed()
+            .is_ok_and(|elapsed| elapsed < CHECK_INTERVAL)
+        {
+            continue;
+        }
+        checked_at = SystemTime::now();
+        match renew_in(&directory) {
+            Ok(owners) if owners.is_empty() => {}
+            Ok(owners) => tracing::info!(owners = owners.join(", "), "certificates renewed"),
+            Err(error) => {
+                tracing::warn!(error = format!("{error:#}"), "renewing certificates failed")
+            }
+        }
+    }
 }
 
 /// Returns the flags of a process with the certificate of `role` in `directory`.
@@ -167,11 +192,14 @@ fn read_files(directory: &Path) -> anyhow::Result<PemFiles> {
 /// Replaces `directory` as a whole, so that a certificate is never beside the key of another one.
 fn replace_files(directory: &Path, files: &PemFiles) -> io::Result<()> {
     let new = directory.with_extension("new");
-    for old in [&new, directory] {
+    let remove = |old: &Path| {
         if old.exists() {
-            fs::remove_dir_all(old)?;
+            fs::remove_dir_all(old)
+        } else {
+            Ok(())
         }
-    }
+    };
+    remove(&new)?;
     fs::DirBuilder::new()
         .recursive(true)
         .mode(0o700)
@@ -181,6 +209,7 @@ fn replace_files(directory: &Path, files: &PemFiles) -> io::Result<()> {
         options.write(true).create_new(true).mode(0o600);
         options.open(new.join(name))?.write_all(text.as_bytes())?;
     }
+    remove(directory)?;
     fs::rename(&new, directory)
 }
 

@@ -4,7 +4,7 @@ use std::{io, sync::Arc, time::Duration};
 use config::{Pem, TlsConfig, TlsVersion};
 use model::quote::quote;
 use pki::ServerVerifier;
-use runtime::{Connection, Offload};
+use runtime::{Connection, Expiries, Offload};
 use rustls::{
     CertificateError, ClientConfig,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
@@ -80,6 +80,7 @@ struct Loaded {
     config: Arc<ClientConfig>,
     material: Material,
     read_at: Instant,
+    _expiries: Expiries,
 }
 
 /// The TLS client of a scrape job.
@@ -143,9 +144,13 @@ impl Tls {
             .run(move || (build(&settings, &material), material));
         let (config, material) = built.await;
         let (config, read_at) = (Arc::new(config?), Instant::now());
+        let [authorities, chain, _] = material
+            .each_ref()
+            .map(|pem| pem.as_deref().unwrap_or_default());
         Ok(Arc::clone(
             &loaded
                 .insert(Loaded {
+                    _expiries: Expiries::expose("client", chain, authorities),
                     config,
                     material,
                     read_at,

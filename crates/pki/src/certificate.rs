@@ -3,7 +3,10 @@ use std::time::Duration;
 
 use rustls::{
     CertificateError, Error,
-    pki_types::{SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer, UnixTime},
+    pki_types::{
+        CertificateDer, SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer, UnixTime,
+        pem::PemObject as _,
+    },
 };
 use x509_cert::{
     certificate::{CertificateInner, Raw, TbsCertificateInner, Version},
@@ -16,6 +19,20 @@ use x509_cert::{
 };
 
 pub(crate) type Algorithms = [&'static dyn SignatureVerificationAlgorithm];
+
+/// Returns the subject of each certificate in `pem`, and the time since 1970 at which it expires. Invalid ones are left out.
+pub fn expiries(pem: &[u8]) -> Vec<(String, Duration)> {
+    let all = CertificateDer::pem_slice_iter(pem).map_while(Result::ok);
+    let parsed = all.filter_map(|der| Certificate::parse(&der).ok());
+    parsed
+        .map(|one| {
+            (
+                one.fields().subject().to_string(),
+                one.fields().validity().not_after.to_unix_duration(),
+            )
+        })
+        .collect()
+}
 
 /// A parsed certificate.
 #[derive(Debug)]

@@ -23,8 +23,6 @@ use rustls::{
 
 /// How long an issued certificate is valid.
 pub const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
-/// How far the clocks of two machines may differ.
-const CLOCK_SKEW: Duration = Duration::from_secs(3600);
 
 /// A certificate and its private key, as PEM.
 #[derive(Clone, PartialEq, Eq)]
@@ -63,7 +61,8 @@ impl Identity {
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
         let now = date_time_ymd(1970, 1, 1) + since_epoch(now);
-        (params.not_before, params.not_after) = (now - CLOCK_SKEW, now + VALIDITY);
+        // The clock of the issuer may be ahead, and that of a member behind.
+        (params.not_before, params.not_after) = (date_time_ymd(1970, 1, 1), now + VALIDITY);
         let authority_key = KeyPair::from_pem(&self.key)?;
         let issuer = Issuer::new(authority_params(&authority_key), authority_key);
         let key = KeyPair::generate()?;

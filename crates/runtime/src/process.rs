@@ -15,6 +15,7 @@ use crate::{BuildInfo, PROMETHEUS_VERSION};
 pub(crate) fn registry() -> Registry {
     let mut registry = Registry::default();
     registry.register_collector(Box::new(Process));
+    registry.register_collector(Box::new(crate::expiry::ExpiryCollector));
     let build = BuildInfo::current();
     let version = Info::new(vec![
         ("version", build.version),

@@ -31,6 +31,8 @@ use crate::{CLUSTER_NAME, Connection, Listener, Network};
 
 /// How long a handshake may take.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often the files are read without a handshake, so that the metric of their expiry shows a renewal.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 /// A handshake is aborted when this many newer ones have begun, so that silent connections keep no member out.
 const MAX_HANDSHAKES: usize = 256;
 
@@ -66,6 +68,7 @@ impl Network for MutualTls {
                 certificates,
                 handshakes: FuturesUnordered::new(),
                 newest: VecDeque::new(),
+                reloads: tokio::time::interval(RELOAD_INTERVAL),
             }) as Box<dyn Listener>)
         })
     }
@@ -98,6 +101,7 @@ struct TlsListener {
     handshakes: FuturesUnordered<Abortable<BoxFuture<'static, Option<Connection>>>>,
     /// The handles of the last handshakes that have begun, oldest first.
     newest: VecDeque<AbortHandle>,
+    reloads: tokio::time::Interval,
 }
 
 impl TlsListener {
@@ -120,6 +124,7 @@ impl Listener for TlsListener {
             loop {
                 tokio::select! {
                     connection = self.listener.accept() => self.begin_handshake(connection),
+                    _ = self.reloads.tick() => drop(self.certificates.current().await),
                     Some(done) = self.handshakes.next() => if let Ok(Some(connection)) = done {
                         return connection;
                     },

@@ -77,14 +77,16 @@ pub(crate) struct Configuration {
     pub(crate) file: WebConfig,
     pub(crate) tls: Option<Arc<ServerConfig>>,
     pub(crate) logins: Logins,
+    _expiries: runtime::Expiries,
 }
 
 impl Configuration {
-    fn new(file: WebConfig, tls: Option<ServerConfig>) -> Arc<Self> {
+    fn new(file: WebConfig, tls: Option<ServerConfig>, pems: &Pems) -> Arc<Self> {
         Arc::new(Self {
             logins: Logins::new(&file),
             file,
             tls: tls.map(Arc::new),
+            _expiries: runtime::Expiries::expose("web", &pems.certificate, &pems.client_authority),
         })
     }
 }
@@ -122,7 +124,7 @@ impl Configurations {
             }
             None => (
                 Content::default(),
-                Configuration::new(WebConfig::default(), None),
+                Configuration::new(WebConfig::default(), None, &Pems::default()),
             ),
         };
         Ok(Self {
@@ -241,7 +243,7 @@ fn build(path: &Path, content: &Content) -> Result<Arc<Configuration>, Configura
             path: path.to_owned(),
             source: source.into(),
         })?;
-    Ok(Configuration::new(file, tls))
+    Ok(Configuration::new(file, tls, &content.pems))
 }
 
 #[cfg(test)]

@@ -28,6 +28,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.member }} differs from that of most members by {{ $value | humanizeDuration }}"
+      - alert: PleiadesCertificateExpiring
+        expr: min by (purpose, subject) (pleiades_certificate_expiry_timestamp_seconds) < time() + 30 * 86400
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.purpose }} certificate {{ $labels.subject }} expires at {{ $value | humanizeTimestamp }}"
       - alert: PleiadesSamplesLackCopies
         expr: pleiades_ingester_lacking_shards > 0
         for: 30m

@@ -158,6 +158,9 @@ impl Cluster {
             None => write_default_config(&data_dir)?,
         };
         certificates::renew_in(&layout::certificates_dir(&data_dir))?;
+        tokio::spawn(certificates::keep_renewed(layout::certificates_dir(
+            &data_dir,
+        )));
         let settings = ClusterSettings {
             data_dir,
             config_file,

@@ -13,7 +13,7 @@ use rustls::{
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::{Chain, Offload};
+use crate::{Chain, Expiries, Offload};
 
 /// How often the same failure is logged, since peers try again several times a second.
 const LOG_INTERVAL: Duration = Duration::from_secs(30);
@@ -71,6 +71,7 @@ pub enum CertificateError {
 pub(super) struct TlsConfigs {
     pub(super) server: Arc<ServerConfig>,
     pub(super) client: Arc<ClientConfig>,
+    _expiries: Expiries,
 }
 
 /// The content of the files.
@@ -209,6 +210,7 @@ impl CertificateFiles {
         Ok(TlsConfigs {
             server: Arc::new(server),
             client: Arc::new(client),
+            _expiries: Expiries::expose("cluster", &pem.certificate, &pem.authority),
         })
     }
 }
