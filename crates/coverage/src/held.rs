@@ -5,6 +5,9 @@ use model::{Millis, NodeId, Timestamp, protocol::CLOCK_MARGIN};
 
 use crate::{ShardSet, ShardTimes};
 
+/// The number of changes over time from which on a set of a coverage is coarsened. Each may take 8 KiB.
+const MAX_STEPS: usize = 256;
+
 /// The time during which an ingester was a member of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lifetime {
@@ -274,6 +277,29 @@ impl Coverage {
         }
         self.subtract(lost);
         self.drop_redundant();
+    }
+
+    /// Joins holes that are close to each other if there are many. Former members cannot be asked again, so their time stays as it is.
+    pub(crate) fn coarsen(&mut self, lifetimes: &[Lifetime]) {
+        let last_end = lifetimes.iter().filter_map(|member| member.ended).max();
+        let range = last_end.map_or(Timestamp::MIN, |end| end + CLOCK_MARGIN)..self.watermark;
+        let sets = [&self.rows, &self.missed_slots, &self.late_targets]
+            .into_iter()
+            .chain(self.heard.values());
+        if sets
+            .map(|pairs| pairs.n_steps_in(&range))
+            .all(|n_steps| n_steps <= MAX_STEPS)
+        {
+            return;
+        }
+        let coarsened = |pairs: &ShardTimes| pairs.coarsened(&range, MAX_STEPS / 4);
+        let rows = coarsened(&self.rows);
+        let for_answers = coarsened(&self.for_answers()).union(&rows);
+        self.missed_slots = coarsened(&self.with_pushes()).difference(&for_answers);
+        (self.late_targets, self.rows) = (for_answers.difference(&rows), rows);
+        self.heard
+            .values_mut()
+            .for_each(|pairs| *pairs = coarsened(pairs));
     }
 
     /// Returns to the time `since`, after which members may store more rows. Former members stay heard.

@@ -58,6 +58,11 @@ impl ImportSizes {
         self.0.insert(import.from, next);
     }
 
+    /// Returns true if one import from `source` may have `shards` in `range`.
+    pub(crate) fn fits(&self, source: NodeId, shards: &ShardSet, range: &Range<Timestamp>) -> bool {
+        size(shards, range) <= self.of(source)
+    }
+
     fn of(&self, source: NodeId) -> u128 {
         self.0.get(&source).copied().unwrap_or(MIN_SIZE)
     }

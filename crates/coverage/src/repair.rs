@@ -5,6 +5,9 @@ use model::{Millis, NodeId, Timestamp};
 
 use crate::{Coverage, ImportSizes, ShardSet, ShardTimes, import_size};
 
+/// More holes than this are imported together, with the rows between them.
+const FEW_PIECES: usize = 8;
+
 /// Another ingester.
 #[derive(Clone, Debug)]
 pub struct Peer {
@@ -89,8 +92,20 @@ impl Repair<'_> {
             Some(((rank, size(&best)), peer, best))
         });
         let (_, peer, pairs) = offers.max_by_key(|(rank, peer, _)| (*rank, peer.node))?;
-        let (range, shards) = pairs.pieces().next_back()?;
-        Some(sizes.cut(peer, shards, range))
+        let mut pieces = pairs.pieces().rev();
+        let (mut range, mut shards) = pieces
+            .next()
+            .map(|(range, shards)| (range, shards.clone()))?;
+        if pairs.pieces().count() > FEW_PIECES {
+            for (earlier, others) in pieces {
+                let all = shards.union(others);
+                if !sizes.fits(peer.node, &all, &(earlier.start..range.end)) {
+                    break;
+                }
+                (range.start, shards) = (earlier.start, all);
+            }
+        }
+        Some(sizes.cut(peer, &shards, range))
     }
 
     /// Returns the wanted pairs for which `peer` can add something.
@@ -297,44 +312,45 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn after_repair_one_ingester_may_leave_and_another_one_fail_without_a_hole(
-            mut cluster in cluster(),
-            before in proptest::collection::vec((1..5_u32, 1..5_u32), 0..6),
-        ) {
-            for me in [1, 2, 3] {
-                let own = cluster.get_mut(&NodeId(me)).unwrap();
-                own.close(NodeId(me), &lifetimes(), at(NOW));
-            }
-            for (me, silent) in before {
-                repair(&mut cluster, NodeId(me), Some(NodeId(silent)));
-            }
-            for _ in 0..2 {
+            #[test]
+            fn after_repair_one_ingester_may_leave_and_another_one_fail_without_a_hole(
+                mut cluster in cluster(),
+                before in proptest::collection::vec((1..5_u32, 1..5_u32), 0..6),
+            ) {
                 for me in [1, 2, 3] {
-                    repair(&mut cluster, NodeId(me), None);
+                    let own = cluster.get_mut(&NodeId(me)).unwrap();
+                    own.close(NodeId(me), &lifetimes(), at(NOW));
+                }
+                for (me, silent) in before {
+                    repair(&mut cluster, NodeId(me), Some(NodeId(silent)));
+                }
+                for _ in 0..2 {
+                    for me in [1, 2, 3] {
+                        repair(&mut cluster, NodeId(me), None);
+                    }
+                }
+                let leave = Leave {
+    doubts_retention: false,
+                    me: LEAVING,
+                    own: &cluster[&LEAVING],
+                    until: at(NOW),
+                    n_copies: N_COPIES,
+                    peers: &peers_of(LEAVING, &cluster),
+                };
+                let stored: ShardSet = (0..4).map(Shard).collect();
+                let stored = ShardTimes::of(stored, Timestamp::MIN..at(NOW));
+                let uncopied = leave.uncopied().intersection(&stored);
+                prop_assert!(uncopied.is_empty(), "{uncopied:?}");
+                cluster.remove(&LEAVING);
+                for failed in [1, 2, 3] {
+                    let others = cluster.iter().filter(|(node, _)| node.0 != failed);
+                    let answers: Vec<_> = others.map(|(node, coverage)| (*node, coverage)).collect();
+                    let missing = missing(Timestamp::MIN..at(NOW), &answers, &lifetimes());
+                    let holes = missing.silent.intersection(&stored);
+                    prop_assert!(holes.is_empty(), "without {failed}: {holes:?}");
                 }
             }
-            let leave = Leave {
-                me: LEAVING,
-                own: &cluster[&LEAVING],
-                until: at(NOW),
-                n_copies: N_COPIES,
-                peers: &peers_of(LEAVING, &cluster),
-            };
-            let stored: ShardSet = (0..4).map(Shard).collect();
-            let stored = ShardTimes::of(stored, Timestamp::MIN..at(NOW));
-            let uncopied = leave.uncopied().intersection(&stored);
-            prop_assert!(uncopied.is_empty(), "{uncopied:?}");
-            cluster.remove(&LEAVING);
-            for failed in [1, 2, 3] {
-                let others = cluster.iter().filter(|(node, _)| node.0 != failed);
-                let answers: Vec<_> = others.map(|(node, coverage)| (*node, coverage)).collect();
-                let missing = missing(Timestamp::MIN..at(NOW), &answers, &lifetimes());
-                let holes = missing.silent.intersection(&stored);
-                prop_assert!(holes.is_empty(), "without {failed}: {holes:?}");
-            }
         }
-    }
 
     #[test]
     fn a_new_ingester_imports_the_newest_rows_first_and_history_that_others_hold_twice_stays() {

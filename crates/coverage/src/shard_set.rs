@@ -123,8 +123,13 @@ impl ShardSet {
         }
     }
 
-    fn combine(a: &Bitmap, b: &Bitmap, op: impl Fn(u64, u64) -> u64) -> Self {
-        Self::from_bitmap(std::array::from_fn(|index| op(a[index], b[index])))
+    /// A result that equals an operand shares its memory, and so do the versions of a coverage.
+    fn combine(a: &Arc<Bitmap>, b: &Arc<Bitmap>, op: impl Fn(u64, u64) -> u64) -> Self {
+        let bits: Bitmap = std::array::from_fn(|index| op(a[index], b[index]));
+        match [a, b].into_iter().find(|operand| ***operand == bits) {
+            Some(equal) => Self(Content::Some(Arc::clone(equal))),
+            None => Self::from_bitmap(bits),
+        }
     }
 
     /// Returns 64 shards as bits, the lowest first.

@@ -1,7 +1,7 @@
 //! A set of pairs of shard and time.
 use std::{fmt, ops::Range};
 
-use model::Timestamp;
+use model::{Millis, Timestamp};
 
 use crate::ShardSet;
 
@@ -107,6 +107,40 @@ impl ShardTimes {
         counted.pop().unwrap_or_default()
     }
 
+    /// Returns a subset with at most `max_steps` changes in `range`, which must be 4 or more. Holes that are close to each other become one.
+    #[must_use]
+    pub(crate) fn coarsened(&self, range: &Range<Timestamp>, max_steps: usize) -> Self {
+        let (mut coarse, mut width) = (self.clone(), Millis::from_seconds(1));
+        while coarse.n_steps_in(range) > max_steps {
+            let cell = |from: Timestamp| range.contains(&from).then(|| from.floor(width));
+            let fine = std::mem::take(&mut coarse);
+            for close in fine
+                .steps
+                .chunk_by(|a, b| cell(a.0).is_some() && cell(a.0) == cell(b.0))
+            {
+                let ((end, after), between) = close.split_last().expect("a chunk is not empty");
+                if let Some((start, _)) = between.first() {
+                    coarse.push(
+                        *start,
+                        between.iter().fold(ShardSet::ALL, |common, (_, shards)| {
+                            common.intersection(shards)
+                        }),
+                    );
+                }
+                coarse.push(*end, after.clone());
+            }
+            width = width + width;
+        }
+        coarse
+    }
+
+    pub(crate) fn n_steps_in(&self, range: &Range<Timestamp>) -> usize {
+        self.steps
+            .iter()
+            .filter(|(from, _)| range.contains(from))
+            .count()
+    }
+
     /// Returns the shards that occur at any time.
     pub fn shards(&self) -> ShardSet {
         let sets = self.steps.iter().map(|(_, shards)| shards);
@@ -206,6 +240,13 @@ pub(crate) mod tests {
     }
 
     proptest! {
+        #[test]
+        fn coarsening_adds_nothing_and_keeps_to_its_range(fine in shard_times()) {
+            let coarse = fine.coarsened(&(at(1)..at(7)), 4);
+            prop_assert!(coarse.difference(&fine).is_empty() && coarse.n_steps_in(&(at(1)..at(7))) <= 4);
+            prop_assert_eq!([coarse.at(at(0)), coarse.at(at(7))], [fine.at(at(0)), fine.at(at(7))]);
+        }
+
         #[test]
         fn pairs_are_counted(sets in proptest::collection::vec(shard_times(), 0..5), n in 1..4_usize) {
             let in_enough = |pair: &(u16, i64)| sets.iter().filter(|set| pairs(set).contains(pair)).count() >= n;

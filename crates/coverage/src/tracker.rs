@@ -27,10 +27,6 @@ const MAX_SILENCE: Millis = Millis::from_seconds(5);
 const MAX_STALL: Millis = Millis::from_seconds(2);
 /// A target that this ingester learns of within this time begins, for queries, when it does. An election fits into it.
 const MAX_DISCOVERY_DELAY: Millis = Millis::from_seconds(30);
-/// Holes are extended to whole hours while the coverage has more pieces than this, so that it stays small on an ingester that is
-/// overloaded for days.
-const MAX_PIECES: usize = 500;
-const HOUR: i64 = 3_600_000;
 /// The number of versions that are kept for queries in progress.
 const N_VERSIONS: usize = 64;
 
@@ -91,6 +87,7 @@ pub struct Tracker {
 #[derive(Debug, Default)]
 struct SinceTick {
     has_changed: bool,
+    has_new_holes: bool,
     has_lost_rows: bool,
     pause: Option<Millis>,
 }
@@ -250,7 +247,7 @@ impl Tracker {
 
     /// Records that new targets of `shards` have no rows here from their `first` slot until `now`.
     pub fn miss_first_slots(&mut self, shards: ShardSet, first: Timestamp, now: Timestamp) {
-        let hole = self.hole(shards, first..now);
+        let hole = ShardTimes::of(shards, first..now);
         self.update(now, |own| {
             if now - first <= MAX_DISCOVERY_DELAY {
                 own.miss_first_slots(&hole);
@@ -276,6 +273,7 @@ impl Tracker {
         let before = self.own.clone();
         change(&mut self.own);
         if self.own != before {
+            self.since_tick.has_new_holes |= !before.rows.difference(&self.own.rows).is_empty();
             self.since_tick.has_changed = true;
             self.report(now);
         }
@@ -293,6 +291,10 @@ impl Tracker {
         self.last_tick = now;
         self.own.watermark = self.own.watermark.max(watermark);
         self.known.watermark = self.own.watermark;
+        // Not after imports, which would fetch again what this gives up.
+        if self.since_tick.has_new_holes {
+            self.own.coarsen(&self.lifetimes);
+        }
         self.stall.take_if(|stall| stall.end <= watermark);
         self.report(now);
         let events = take(&mut self.since_tick);
@@ -312,20 +314,9 @@ impl Tracker {
     /// all of them keeps the coverage small.
     fn apply_missed(&mut self, now: Timestamp) {
         if let Some((shards, range)) = self.missed.take() {
-            let hole = self.hole(shards.into_iter().collect(), range);
+            let hole = ShardTimes::of(shards.into_iter().collect(), range);
             self.update(now, |own| own.miss_slots(&hole));
         }
-    }
-
-    /// Returns the pairs to remove for a hole of `shards` in `range`; see [`MAX_PIECES`].
-    fn hole(&self, shards: ShardSet, mut range: Range<Timestamp>) -> ShardTimes {
-        if self.own.rows.pieces().count() > MAX_PIECES {
-            let (start, end) = (range.start.as_millis(), range.end.as_millis() - 1);
-            let hours = [start.div_euclid(HOUR), end.div_euclid(HOUR) + 1];
-            let [start, end] = hours.map(|hour| Timestamp::from_millis(hour * HOUR));
-            range = start..end;
-        }
-        ShardTimes::of(shards, range)
     }
 
     /// Changes the shards whose new rows are stored: those that are both scraped and owned.

@@ -267,3 +267,67 @@ fn a_clock_that_was_behind_does_not_make_a_lost_disk_missed() {
     pass(&mut tracker, 25..27);
     assert!(!misses_the_lost(&mut tracker, 26));
 }
+
+#[test]
+fn thousands_of_holes_stay_small_and_are_repaired_in_few_imports() {
+    let owned = Vec::from_iter((0..=u16::MAX).step_by(2));
+    let (mut tracker, end) = (tracker(&owned), 10_000);
+    let shard_of = |second: i64| Shard((second * 26) as u16);
+    for second in (2..end).step_by(2) {
+        tracker.miss(
+            GroupKey(u64::from(shard_of(second).0) << 48),
+            at(second)..at(second + 1),
+        );
+        pass(&mut tracker, second..second + 2);
+    }
+    pass(&mut tracker, end..end + 2);
+    let mut own = Coverage::clone(&tracker.current(at(end + 1)).1);
+    assert!(
+        (2..end)
+            .step_by(2)
+            .all(|second| !own.rows.at(at(second)).contains(shard_of(second)))
+    );
+    assert!(own.rows.encode().len() + own.missed_slots.encode().len() < 3 << 20);
+    assert!(!own.lacking_pushes(at(2)..at(end)).contains(Shard(0)));
+
+    let (owned, mut sizes, mut n_imports) = (shards(&owned), crate::ImportSizes::default(), 0);
+    let whole = ShardTimes::of(owned.clone(), at(2)..Timestamp::MAX);
+    let beginning = Beginning {
+        first_day: Some(at(0)),
+        ..Beginning::default()
+    };
+    let coverage = Coverage {
+        rows: whole.clone(),
+        watermark: own.watermark,
+        beginning,
+        ..Coverage::default()
+    };
+    let peers = [crate::Peer {
+        node: model::NodeId(2),
+        coverage,
+        is_staying: true,
+        zone: String::new(),
+    }];
+    while own.rows != whole {
+        let repair = crate::Repair {
+            me: model::NodeId(1),
+            zone: "",
+            own: &own,
+            shards: &owned,
+            postponed: &ShardTimes::new(),
+            since: at(2),
+            n_copies: 2,
+            peers: &peers,
+        };
+        let import = repair.next(&sizes).unwrap();
+        sizes.adapt(&import, 1 << 20);
+        own.add_import(
+            import.from,
+            &peers[0].coverage.part(&import.shards, import.range.clone()),
+            &import.shards,
+            import.range,
+        );
+        n_imports += 1;
+        assert!(n_imports < 12);
+    }
+}
