@@ -2,7 +2,6 @@
 use std::path::PathBuf;
 
 use cluster::{FeatureArgs, MemberArgs};
-use model::{Millis, parse_duration};
 use proto::v1::Role;
 
 use crate::{
@@ -25,9 +24,6 @@ pub struct Args {
     /// How long samples are kept, and when they are synced to disk.
     #[command(flatten)]
     pub storage: StorageSettings,
-    /// How often two hours of samples are verified and compared with other replicas; 0s turns this off.
-    #[arg(long = "storage.scrub-interval", env = "PLEIADES_STORAGE_SCRUB_INTERVAL", default_value = "1h", value_parser = parse_duration)]
-    pub scrub_interval: Millis,
     /// Limits for pages.
     #[command(flatten)]
     pub scrape: ScrapeLimits,
@@ -44,7 +40,6 @@ impl From<Args> for Settings {
         Self {
             member: args.member.settings(Role::Ingester),
             storage: args.storage,
-            scrub_interval: Some(args.scrub_interval.to_std()).filter(|time| !time.is_zero()),
             scrape: args.scrape,
             limits: args.limits,
             features: (&args.features).into(),
@@ -59,6 +54,8 @@ impl From<Args> for Settings {
 #[cfg(test)]
 mod tests {
     use clap::Parser;
+
+    use model::Millis;
 
     use super::*;
 

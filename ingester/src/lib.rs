@@ -150,7 +150,11 @@ pub fn run(
         });
         let (readiness, previous) = (
             pages.enable(&serving),
-            (saved.disk.node, saved.checkpoint.watermark),
+            (
+                saved.disk.node,
+                saved.checkpoint.watermark,
+                saved.scrubbing.clone(),
+            ),
         );
         // Scraping comes first: it applies the retention of the saved configuration, by which the others drop and import.
         scrape::start(

@@ -41,6 +41,8 @@ pub(crate) struct RepairMetrics {
     imported_samples: Counter,
     import_failures: Counter,
     digest_mismatches: Counter,
+    scrub_passes: Counter,
+    scrub_failures: Counter,
     pub(crate) lacking_shards: Gauge,
     lacking_since: Gauge<f64, AtomicU64>,
 }
@@ -56,6 +58,14 @@ impl RepairMetrics {
             digest_mismatches: r.add(
                 "digest_mismatches",
                 "Shards whose rows differed from those of another replica during scrubbing",
+            ),
+            scrub_passes: r.add(
+                "scrub_passes",
+                "Times that scrubbing has visited all stored samples",
+            ),
+            scrub_failures: r.add(
+                "scrub_failures",
+                "Hours of samples that scrubbing could not read or compare",
             ),
             lacking_shards: r.add(
                 "lacking_shards",
@@ -84,7 +94,7 @@ pub(crate) fn start(
     settings: &Settings,
     membership: &Membership,
     readiness: Readiness,
-    (saved_id, last_seen): (NodeId, Timestamp),
+    (saved_id, last_seen, scrubbing): (NodeId, Timestamp, Vec<u8>),
 ) {
     let replica = Arc::new(replica);
     let track = coverage::track(Arc::clone(&replica), membership.clone(), saved_id);
@@ -93,8 +103,13 @@ pub(crate) fn start(
     if !settings.is_only_ingester {
         tasks.spawn_until_stopped("cluster state", past::remember(Arc::clone(&replica)));
     }
-    if let Some(interval) = settings.scrub_interval {
-        tasks.spawn_until_stopped("scrub", scrub::run(Arc::clone(&replica), interval));
+    let interval = settings.storage.scrub_interval.to_std();
+    if !interval.is_zero() {
+        let has_history = last_seen != Timestamp::default() && !settings.is_only_ingester;
+        tasks.spawn_until_stopped(
+            "scrub",
+            scrub::run(Arc::clone(&replica), interval, scrubbing, has_history),
+        );
     }
     let copied = OptionFuture::from(
         (!settings.is_only_ingester).then(|| history::copy(Arc::clone(&replica))),

@@ -1,5 +1,5 @@
 //! The settings of an ingester.
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
 
 use cluster::{Feature, FeatureArgs, MemberSettings};
 use config::parse_size;
@@ -19,8 +19,6 @@ pub struct Settings {
     pub adopt_disk: bool,
     /// How long samples are kept, and when they are synced to disk.
     pub storage: StorageSettings,
-    /// How often two hours of rows are compared with other replicas; `None` never compares them.
-    pub scrub_interval: Option<Duration>,
     /// The limits for pages.
     pub scrape: ScrapeLimits,
     /// The limits for new series.
@@ -50,6 +48,9 @@ pub struct StorageSettings {
     /// scrape. Pushed samples are always synced before they are acknowledged.
     #[arg(long = "storage.sync-interval", env = "PLEIADES_STORAGE_SYNC_INTERVAL", default_value = "1s", value_parser = parse_duration)]
     pub sync_interval: Millis,
+    /// Two hours of samples are verified and compared with other replicas in this time, or more if all would take over a week; 0s turns this off.
+    #[arg(long = "storage.scrub-interval", env = "PLEIADES_STORAGE_SCRUB_INTERVAL", default_value = "1h", value_parser = parse_duration)]
+    pub scrub_interval: Millis,
 }
 
 impl StorageSettings {

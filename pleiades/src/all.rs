@@ -105,7 +105,6 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
     let ingester = ingester::Settings {
         member: member("ingester", Role::Ingester),
         storage: args.storage,
-        scrub_interval: None,
         scrape: args.scrape,
         limits: args.limits,
         features: (&args.query.features).into(),

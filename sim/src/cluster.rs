@@ -396,12 +396,13 @@ fn ingester_settings(host: Host) -> ingester::Settings {
     ingester::Settings {
         member: member(host, Role::Ingester),
         storage: ingester::StorageSettings {
+            scrub_interval: Millis::ZERO,
             retention_delay: Millis::from_seconds(86_400),
             retention_time: Millis::ZERO,
             retention_size: 0,
             sync_interval: Millis::from_seconds(1),
         },
-        scrub_interval: None,
+
         scrape: ingester::ScrapeLimits {
             max_body_size: 1 << 20,
             max_scrape_memory: None,

@@ -837,6 +837,18 @@ data:
             labels: {severity: critical}
             annotations:
               summary: "The discoverers of Pleiades have no leader. Targets and configuration do not change"
+          - alert: PleiadesClockWrong
+            expr: max by (member) (abs(pleiades_discoverer_clock_offset_seconds)) > 0.5
+            for: 5m
+            labels: {severity: warning}
+            annotations:
+              summary: "The clock of {{ "{{" }} $labels.member }} differs from that of most members by {{ "{{" }} $value | humanizeDuration }}"
+          - alert: PleiadesCertificateExpiring
+            expr: min by (purpose, subject) (pleiades_certificate_expiry_timestamp_seconds) < time() + 30 * 86400
+            for: 6h
+            labels: {severity: warning}
+            annotations:
+              summary: "The {{ "{{" }} $labels.purpose }} certificate {{ "{{" }} $labels.subject }} expires at {{ "{{" }} $value | humanizeTimestamp }}"
           - alert: PleiadesSamplesLackCopies
             expr: pleiades_ingester_lacking_shards > 0
             for: 30m
@@ -867,6 +879,14 @@ data:
             labels: {severity: warning}
             annotations:
               summary: "The database of {{ "{{" }} $labels.pod }} has errors"
+          - alert: PleiadesDeletionDelayed
+            expr: pleiades_ingester_retention_delayed_seconds > 0
+            for: 1m
+            labels: {severity: warning}
+            annotations:
+              summary: >-
+                {{ "{{" }} $labels.pod }} will delete its oldest {{ "{{" }} $value | humanizeDuration }} of samples at
+                {{ "{{" }} range printf "pleiades_ingester_retention_deletion_timestamp_seconds{instance=%q}" $labels.instance | query }}{{ "{{" }} .Value | humanizeTimestamp }}{{ "{{" }} end }}
           - alert: PleiadesSeriesRefused
             expr: sum by (pod, reason) (increase(pleiades_ingester_refused_series_total[5m])) > 0
             for: 10m

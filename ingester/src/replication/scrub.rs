@@ -1,113 +1,207 @@
-//! Scrubbing: compares the stored rows with those of other replicas, by a digest for each shard and two hours.
+//! Scrubbing: reads all stored rows, hour by hour, and compares them with those of other ingesters by a digest for each shard.
 //!
 //! This is a second check, on which correctness does not depend. It finds what coverage cannot know: corrupt blocks that no query has
 //! read yet, changed data directories, and bugs.
+mod pass;
+
 use std::{ops::Range, sync::Arc, time::Duration};
 
-use coverage::{Coverage, Import, ShardSet, ShardTimes};
+use cluster::Cluster;
+use coverage::{Coverage, Import, Peer, ShardSet, ShardTimes};
 use model::{Millis, Shard, TimeRange, Timestamp};
 use proto::v1;
+use tokio::time::{Instant, sleep};
 use tonic::Status;
-use tracing::warn;
-use xxhash_rust::xxh3::xxh3_64;
+use tracing::{info, warn};
 
+use self::pass::Pass;
 use super::{
     Replica, import,
     peers::{self, rpc},
 };
 use crate::{error::status, storage::Storage};
 
-/// The time that one digest covers, in milliseconds.
-const PERIOD: i64 = 2 * 3_600_000;
-/// How long after its end a period is compared. Pushed samples may be on their way until then.
+/// How long after its end an hour is compared. Pushed samples may be on their way until then.
 const DELAY: Millis = Millis::from_seconds(600);
-/// The number of shards that are compared at once.
-const BATCH: usize = 4096;
+/// The number of shards that are read at once.
+const BATCH: usize = 8192;
+/// The pause before an urgent pass asks an ingester again.
+const RETRY: Duration = Duration::from_secs(2);
 
-/// Compares one period with all other ingesters after each `interval`.
-pub(crate) async fn run(replica: Arc<Replica>, interval: Duration) {
-    for is_newest in [true, false].into_iter().cycle() {
-        tokio::time::sleep(interval).await;
-        let now = replica.node.now();
-        let stored = replica.storage.with_db(|db| db.stats().time_range).await;
-        let oldest = stored.filter(|_| !is_newest).map_or(now, TimeRange::start);
-        scrub(&replica, choose_period(oldest, now)).await;
+/// Continues the `saved` pass, and begins the next one at its end. A disk that `has_history` and no such pass is one of 0.1.0.
+pub(crate) async fn run(
+    replica: Arc<Replica>,
+    interval: Duration,
+    saved: Vec<u8>,
+    has_history: bool,
+) {
+    let mut pass = Pass::decode(&saved).unwrap_or(Pass::new(has_history));
+    let mut pause = if pass.is_urgent {
+        RETRY
+    } else {
+        DELAY.to_std().min(interval)
+    };
+    loop {
+        replica
+            .storage
+            .save("scrubbing", move |state| {
+                state.save_scrubbing(pass.encode())
+            })
+            .await;
+        sleep(pause).await;
+        pause = step(&replica, &mut pass, interval).await.unwrap_or(RETRY);
     }
 }
 
-/// Returns a random one of the finished periods that begin after `oldest`, or the newest one if there is none.
-fn choose_period(oldest: Timestamp, now: Timestamp) -> Range<Timestamp> {
-    let number = |at: Timestamp| at.as_millis().div_euclid(PERIOD);
-    let newest = number(now - DELAY) - 1;
-    let n_periods = (newest - number(oldest)).max(1).unsigned_abs();
-    let age = xxh3_64(&now.as_millis().to_le_bytes()) % n_periods;
-    let start = Timestamp::from_millis((newest - age as i64) * PERIOD);
-    start..start + Millis::new(PERIOD)
-}
-
-/// Compares the shards that this ingester owns with each other ingester, as far as both cover them during all of `period`.
-async fn scrub(replica: &Replica, period: Range<Timestamp>) {
-    let covered = |shards: &ShardSet, coverage: &Coverage| {
-        let holes = ShardTimes::of(shards.clone(), period.clone()).difference(&coverage.rows);
-        shards.difference(&holes.shards())
+/// Scrubs the next hour. Returns the pause after it, or `None` if it has to be repeated.
+async fn step(replica: &Replica, pass: &mut Pass, interval: Duration) -> Option<Duration> {
+    let Replica {
+        node,
+        storage,
+        metrics,
+        ..
+    } = replica;
+    let cluster = Arc::clone(&node.cluster.borrow());
+    cluster.member(node.id())?;
+    let peers = peers::ask(node, &cluster).await;
+    if pass.is_urgent && peers.answered.len() < peers.n_asked {
+        return None;
+    }
+    let (now, began) = (node.now(), Instant::now());
+    let first_days = peers
+        .answered
+        .iter()
+        .filter_map(|peer| peer.coverage.beginning.first_day);
+    let first_day = first_days
+        .chain(storage.db.first_day())
+        .min()
+        .unwrap_or(now);
+    let stored = first_day
+        .max(storage.db.first_kept())
+        .max(storage.db.dropped_until())..now - DELAY;
+    let Some(hour) = pass.next(&stored) else {
+        info!("scrubbing has visited all samples");
+        metrics.scrub_passes.inc();
+        *pass = Pass::new(false);
+        return Some(interval);
     };
-    let cluster = Arc::clone(&replica.node.cluster.borrow());
-    let (_, coverage) = replica.storage.coverage().current(replica.node.now());
-    let owned = cluster.replicas.shards_of(replica.node.id()).collect();
-    let own = covered(&owned, &coverage);
-    for peer in peers::ask(&replica.node, &cluster).await.answered {
-        let Some(address) = cluster.member(peer.node).map(|member| &member.grpc) else {
-            continue;
-        };
-        let common: Vec<Shard> = covered(&own, &peer.coverage).iter().collect();
-        for shards in common.chunks(BATCH) {
-            let part = Import {
-                from: peer.node,
-                shards: shards.iter().copied().collect(),
-                range: period.clone(),
-            };
-            if let Err(status) = import_differences(replica, part, address).await {
-                warn!(peer = address, error = status.message(), "scrubbing failed");
-                break;
-            }
+    let owned = cluster.replicas.shards_of(node.id()).collect();
+    let scrubber = Scrubber {
+        replica,
+        cluster: &cluster,
+        hour: &hour,
+        owned,
+    };
+    if let Err(status) = scrubber.run(&peers.answered).await {
+        warn!(hour = %hour.start, error = status.message(), "scrubbing failed");
+        metrics.scrub_failures.inc();
+        if pass.is_urgent {
+            return None;
         }
     }
+    pass.finish(&hour);
+    Some(pass.pause(&stored, began.elapsed(), interval))
 }
 
-/// Imports those shards of `part` for which the ingester at `address` has another digest. What it lacks, it imports in its own turn.
-async fn import_differences(replica: &Replica, part: Import, address: &str) -> Result<(), Status> {
-    let last = TimeRange::at(part.range.end - Millis::new(1));
-    let range = TimeRange::at(part.range.start).union(last);
-    let request = v1::ExportRequest {
-        shards: part.shards.encode(),
-        range: Some(range.into()),
-        ..Default::default()
-    };
-    let theirs = rpc(&replica.node, address)?
-        .digests(request)
-        .await?
-        .into_inner();
-    let own = digests(&replica.storage, part.shards.clone(), range).await?;
-    let differs = |shard: &Shard| {
-        let [theirs, own] = [&theirs, &own].map(|all| all.by_shard.get(&u32::from(shard.0)));
-        theirs.is_some() && theirs != own
-    };
-    let shards: ShardSet = part.shards.iter().filter(differs).collect();
-    if shards.is_empty() {
-        return Ok(());
+/// Scrubs one hour.
+struct Scrubber<'a> {
+    replica: &'a Replica,
+    cluster: &'a Cluster,
+    hour: &'a Range<Timestamp>,
+    owned: ShardSet,
+}
+
+impl Scrubber<'_> {
+    fn range(&self) -> TimeRange {
+        TimeRange::at(self.hour.start).union(TimeRange::at(self.hour.end - Millis::new(1)))
     }
-    let n_shards = shards.len() as u64;
-    let imported = import::run(replica, &Import { shards, ..part }, address).await?;
-    replica.metrics.digest_mismatches.inc_by(n_shards);
-    let n_samples = imported.n_samples;
-    warn!(
-        peer = address,
-        n_shards,
-        ?range,
-        n_samples,
-        "digest mismatch"
-    );
-    Ok(())
+
+    /// Returns those of `shards` that `coverage` has for the whole hour.
+    fn covered(&self, shards: &ShardSet, coverage: &Coverage) -> ShardSet {
+        let holes = ShardTimes::of(shards.clone(), self.hour.clone()).difference(&coverage.rows);
+        shards.difference(&holes.shards())
+    }
+
+    /// Reads all own rows, which reports corrupt ones, and compares the shards that a peer covers, too.
+    async fn run(&self, peers: &[Peer]) -> Result<(), Status> {
+        let Replica { node, storage, .. } = self.replica;
+        let mut outcome = Ok(());
+        for batch in Vec::from_iter(Shard::all()).chunks(BATCH) {
+            let batch: ShardSet = batch.iter().copied().collect();
+            let covered = self.covered(&batch, &storage.coverage().current(node.now()).1);
+            let own = digests(storage, batch, self.range()).await?;
+            for peer in peers {
+                let common = self.covered(&covered, &peer.coverage);
+                outcome = outcome.and(self.compare(peer, &common, &own).await);
+            }
+        }
+        outcome
+    }
+
+    /// Imports those of `shards` for which `peer` has another digest. What it lacks, it imports in its own turn.
+    async fn compare(
+        &self,
+        peer: &Peer,
+        shards: &ShardSet,
+        own: &v1::DigestsResponse,
+    ) -> Result<(), Status> {
+        let Replica {
+            node,
+            storage,
+            metrics,
+            ..
+        } = self.replica;
+        let Some(member) = self
+            .cluster
+            .member(peer.node)
+            .filter(|_| !shards.is_empty())
+        else {
+            return Ok(());
+        };
+        let request = v1::ExportRequest {
+            shards: shards.encode(),
+            range: Some(self.range().into()),
+            ..Default::default()
+        };
+        let theirs = rpc(node, &member.grpc)?
+            .digests(request)
+            .await?
+            .into_inner()
+            .by_shard;
+        let differing = theirs
+            .iter()
+            .filter(|(shard, digest)| own.by_shard.get(shard) != Some(digest));
+        let differing: ShardSet = differing.map(|(shard, _)| Shard(*shard as u16)).collect();
+        if differing.is_empty() {
+            return Ok(());
+        }
+        metrics.digest_mismatches.inc_by(differing.len() as u64);
+        let stored = own
+            .by_shard
+            .keys()
+            .map(|shard| Shard(*shard as u16))
+            .collect();
+        let foreign = shards.difference(&self.owned.union(&stored));
+        if !differing.intersection(&foreign).is_empty() {
+            // This ingester has never had these shards, and importing them would only add copies.
+            storage
+                .coverage()
+                .update(node.now(), |own| own.remove(&foreign, self.hour.clone()));
+        }
+        let part = Import {
+            from: peer.node,
+            shards: differing.difference(&foreign),
+            range: self.hour.clone(),
+        };
+        let mut n_samples = 0;
+        if !part.shards.is_empty() {
+            n_samples = import::run(self.replica, &part, &member.grpc)
+                .await?
+                .n_samples;
+        }
+        warn!(peer = member.grpc, n_shards = differing.len(), hour = %self.hour.start, n_samples, "digest mismatch");
+        Ok(())
+    }
 }
 
 /// Returns the digests of the own rows.
@@ -124,23 +218,4 @@ pub(crate) async fn digests(
     Ok(v1::DigestsResponse {
         by_shard: by_shard.collect(),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn every_finished_period_is_chosen_in_time() {
-        let chosen = |oldest: i64| -> BTreeSet<i64> {
-            let times = (0..100).map(|millis| Timestamp::from_millis(10 * PERIOD + millis));
-            let oldest = Timestamp::from_millis(oldest * PERIOD + 1);
-            let periods = times.map(|now| choose_period(oldest, now));
-            periods.map(|p| p.start.as_millis() / PERIOD).collect()
-        };
-        assert_eq!(chosen(5), [6, 7, 8].into());
-        assert_eq!(chosen(10), [8].into());
-    }
 }

@@ -24,6 +24,7 @@ const IDENTITY: &[u8] = b"cluster identity";
 const SHARDS: &[u8] = b"shards";
 const COVERAGE: &[u8] = b"coverage";
 const CHECKPOINT: &[u8] = b"checkpoint";
+const SCRUBBING: &[u8] = b"scrubbing";
 /// The prefix of the keys of targets.
 const TARGET: &[u8] = b"target/";
 /// The prefix of the keys of pending ends.
@@ -62,6 +63,8 @@ pub(crate) struct SavedState {
     /// What the process had, up to the watermark of the checkpoint.
     pub(crate) coverage: Coverage,
     pub(crate) checkpoint: Checkpoint,
+    /// The encoded progress of scrubbing, or nothing.
+    pub(crate) scrubbing: Vec<u8>,
     /// An upsert for each target.
     pub(crate) targets: Vec<TargetChange>,
     pub(crate) ends: Vec<(GroupKey, PendingEnd)>,
@@ -103,6 +106,7 @@ impl StateStore {
                 ..coverage.unwrap_or_default()
             },
             checkpoint,
+            scrubbing: store.get(FAMILY, SCRUBBING)?.unwrap_or_default(),
             targets: Vec::new(),
             ends: Vec::new(),
         };
@@ -154,6 +158,10 @@ impl StateStore {
         }
         batch.delete_range(FAMILY, KeyRange::prefix(TARGET));
         self.store.write_synced(batch)
+    }
+
+    pub(crate) fn save_scrubbing(&self, progress: Vec<u8>) -> Result<(), StoreError> {
+        self.put(SCRUBBING, progress)
     }
 
     /// Saves the configuration.

@@ -182,12 +182,13 @@ impl Harness {
         let settings = Settings {
             member: MemberSettings::in_process("ingester", v1::Role::Ingester, DISCOVERER),
             storage: ingester::StorageSettings {
+                scrub_interval: Millis::ZERO,
                 retention_delay: Millis::from_seconds(86_400),
                 retention_time: Millis::ZERO,
                 retention_size: 0,
                 sync_interval: Millis::from_seconds(1),
             },
-            scrub_interval: None,
+
             scrape: ingester::ScrapeLimits {
                 max_body_size: 1 << 20,
                 max_scrape_memory: self.max_scrape_memory,
