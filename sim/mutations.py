@@ -149,6 +149,21 @@ OF_PROTOCOL = {
     ),
     "keep-zones": ("zone-change", skip("crates/hashring/src/place.rs", "placement.vacate_crowded_zones()")),
     "never-reopen": ("failing-disk", instead("ingester/src/ending.rs", "storage.disk.keeps_failing()", "false")),
+    "claim-unwanted": (
+        "retention-typo",
+        instead(
+            "ingester/src/replication/repair.rs",
+            "own.close(me, &cluster.lifetimes, confirmed)",
+            "if let Some(time) = self.replica.storage.db.retention().time { own.rows.insert(&ShardSet::ALL, Timestamp::MIN..confirmed - time) }"
+            "own.close(me, &cluster.lifetimes, confirmed)",
+        ),
+    ),
+    "keep-the-future": ("clock-returns", never(TRACKER, "now + MAX_STALL < self.last_tick.max(self.own.watermark)")),
+    "deaf-leader": (
+        "unreachable-leader",
+        instead("discoverer/src/lease/table.rs", "self.silence().min(MAX_SILENCE)", "self.silence()"),
+        instead("discoverer/src/leader.rs", "self.leases.is_unreachable()", "false"),
+    ),
     "wait-covers": ("unnoticed-pause", skip(SCRAPE_LOOP, "scraping.storage.coverage().miss(state.key, hole)")),
 }
 

@@ -7,7 +7,7 @@ use fastrand::Rng;
 use model::{Millis, ReplicationFactor, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use proto::v1::Role;
-use runtime::{Chain, Components, Offload, TokioClock};
+use runtime::{Chain, Clock, Components, Offload, TokioClock};
 use store::{MemoryStore, Store};
 use tokio_util::sync::CancellationToken;
 
@@ -53,14 +53,29 @@ struct Machine {
     store: MemoryStore,
     /// The difference of its clock to the true time.
     skew: Millis,
+    /// What a fault adds to its clock.
+    clock_error: Arc<Mutex<Millis>>,
     has_power: bool,
     flags: Flags,
+}
+
+/// The wall clock of a host.
+struct HostClock {
+    steady: TokioClock,
+    error: Arc<Mutex<Millis>>,
+}
+
+impl Clock for HostClock {
+    fn now(&self) -> Timestamp {
+        self.steady.now() + *self.error.lock()
+    }
 }
 
 /// The flags of an ingester that may change with a restart.
 #[derive(Clone, Copy)]
 pub(crate) struct Flags {
     zone: Option<usize>,
+    pub(crate) retention: Millis,
     pub(crate) retention_bytes: Option<u64>,
 }
 
@@ -132,6 +147,11 @@ impl Cluster {
         self.machines[&host].skew
     }
 
+    /// Steps the clock of `host`, so that it is wrong by `error`. Its timers keep their pace.
+    pub(crate) fn set_clock_error(&self, host: Host, error: Millis) {
+        *self.machines[&host].clock_error.lock() = error;
+    }
+
     /// Lets `time` pass on all hosts.
     ///
     /// # Errors
@@ -169,9 +189,11 @@ impl Cluster {
             stop: CancellationToken::new(),
             store: MemoryStore::new(),
             skew: Millis::new(skew),
+            clock_error: Arc::default(),
             has_power: true,
             flags: Flags {
                 zone: host.zone().filter(|_| self.has_zones),
+                retention: Millis::ZERO,
                 retention_bytes: None,
             },
         };
@@ -201,12 +223,15 @@ impl Cluster {
         let store: Arc<dyn Store> = Arc::new(machine.store.clone());
         let now = EPOCH + Millis::from(self.now) + machine.skew;
         let network = self.network.of(host);
-        let flags = machine.flags;
+        let (flags, error) = (machine.flags, Arc::clone(&machine.clock_error));
         let main: Main = match host {
             Host::Exporter => Box::pin(exporter::run(network, seed, Arc::clone(&self.fleet))),
             Host::User => Box::pin(self.user.clone().run(self.network.clone(), seed)),
             _ => Box::pin(async move {
-                let clock = TokioClock::starting_at(now);
+                let clock = HostClock {
+                    steady: TokioClock::starting_at(now),
+                    error,
+                };
                 let components = Components {
                     usage: || None,
                     ..Components::new(Arc::new(clock), Arc::new(network), Offload::Inline)
@@ -314,6 +339,7 @@ async fn run_role(
             let mut settings = ingester_settings(host);
             settings.member.identity.zone =
                 flags.zone.map_or_else(String::new, |n| format!("zone-{n}"));
+            settings.storage.retention_time = flags.retention;
             settings.storage.retention_size = flags.retention_bytes.unwrap_or(0);
             let ended = ingester::run(settings, components, store, stop);
             ended.await.map_err(|error| match error {

@@ -48,6 +48,12 @@ pub(crate) enum Kind {
     ZoneChange,
     /// The process is told to stop, and starts again with a `retention.size` that leaves only the newest day.
     SizeLimit,
+    /// The process is told to stop, and starts again with a retention of so many seconds; 0 keeps everything.
+    Retention(i64),
+    /// The clock of the host is wrong by so many hours, and then returns.
+    WrongClock(i64),
+    /// The process is killed, and starts again at an address that nobody knows. It reaches the others.
+    NewAddress,
     /// The process is killed, and starts again with history that was imported into its disk.
     OfflineImport,
     /// All discoverers lose their disks, and return with empty ones.
@@ -103,6 +109,7 @@ impl Kind {
             || matches!(
                 self,
                 Kill | Self::OfflineImport
+                    | Self::WrongClock(_)
                     | PowerFailure
                     | LostDisk
                     | FullDisk
@@ -114,7 +121,10 @@ impl Kind {
 
     /// Returns true if the victim is told to stop, and starts again.
     pub(crate) fn is_graceful(self) -> bool {
-        matches!(self, Self::Stop | Self::ZoneChange | Self::SizeLimit)
+        matches!(
+            self,
+            Self::Stop | Self::ZoneChange | Self::SizeLimit | Self::Retention(_)
+        )
     }
 }
 

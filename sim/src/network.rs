@@ -81,6 +81,8 @@ struct State {
     partitions: Vec<Partition>,
     /// Two hosts between which connections fail at once.
     refusal: Option<[Host; 2]>,
+    /// A host to which others cannot connect.
+    hidden: Option<Host>,
     listeners: BTreeMap<(Host, u16), mpsc::Sender<(Host, End)>>,
     pipes: BTreeMap<PipeId, Pipe>,
     last_pipe: PipeId,
@@ -103,6 +105,7 @@ impl Network {
             trace,
             partitions: Vec::new(),
             refusal: None,
+            hidden: None,
             listeners: BTreeMap::new(),
             pipes: BTreeMap::new(),
             last_pipe: 0,
@@ -159,6 +162,11 @@ impl Network {
         wakers.into_iter().for_each(Waker::wake);
     }
 
+    /// Refuses new connections to `host`, which can still open its own. `None` ends that.
+    pub(crate) fn hide(&self, host: Option<Host>) {
+        self.0.lock().hidden = host;
+    }
+
     /// Tries to connect two hosts.
     fn open(&self, from: Host, to: Host, port: u16) -> Attempt {
         let mut state = self.0.lock();
@@ -166,7 +174,8 @@ impl Network {
             return Attempt::Lost;
         }
         let listener = state.listeners.get(&(to, port)).cloned();
-        let is_refused = state.refusal == Some([from, to]);
+        let is_refused =
+            state.refusal == Some([from, to]) || (state.hidden == Some(to) && from != to);
         let Some(listener) = listener.filter(|_| !is_refused) else {
             return Attempt::Refused;
         };

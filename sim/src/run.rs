@@ -1,6 +1,7 @@
 //! Runs one simulation: starts a cluster, injects faults while it is used, and checks the answers.
 use std::{collections::BTreeMap, time::Duration};
 
+use model::Millis;
 use store::MemoryStore;
 use tracing::info;
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -271,6 +272,20 @@ impl Run {
                 cluster.stop(host);
                 cluster.reconfigure(host, |flags| flags.retention_bytes = Some(1));
             }
+            Kind::Retention(seconds) => {
+                cluster.stop(host);
+                cluster.reconfigure(host, |flags| {
+                    flags.retention = Millis::from_seconds(seconds)
+                });
+            }
+            Kind::WrongClock(hours) => {
+                cluster.set_clock_error(host, Millis::from_seconds(hours * 3600))
+            }
+            Kind::NewAddress => {
+                cluster.kill(host);
+                cluster.network().hide(Some(host));
+                cluster.restart(host);
+            }
             Kind::LostDiscoverers => {
                 (0..N_DISCOVERERS).for_each(|i| cluster.lose_disk(Host::Discoverer(i)))
             }
@@ -333,6 +348,7 @@ impl Run {
             | Kind::Stop
             | Kind::ZoneChange
             | Kind::SizeLimit
+            | Kind::Retention(_)
             | Kind::PowerFailure
             | Kind::LostDisk => self.cluster.restart(host),
             Kind::LostDiscoverers => {
@@ -340,6 +356,8 @@ impl Run {
             }
             Kind::RivalPushes => self.user.with(|seen| seen.orders.push_rivals = false),
             Kind::FullDisk | Kind::FailingDisk => self.set_disk(host, kind, false),
+            Kind::WrongClock(_) => self.cluster.set_clock_error(host, Millis::ZERO),
+            Kind::NewAddress => self.cluster.network().hide(None),
             Kind::Pause => self.cluster.resume(host),
             Kind::Partition(scope) => self.cluster.network().heal(Partition { host, scope }),
             Kind::SlowTargets => self.cluster.fleet().slow_for = None,

@@ -248,6 +248,20 @@ pub const SCENARIOS: &[Scenario] = &[
         during(36, 38, Ruler(0), Kill),
         during(36, 38, Ruler(1), Kill),
     ]),
+    scenario("retention-typo", &[
+        during(10, 23, Cluster, OldPushes),
+        during(44, 45, Ingester(0), Retention(5)),
+        during(58, 59, Ingester(0), Retention(0)),
+    ]),
+    scenario("clock-returns", &[
+        during(20, 26, Ingester(0), WrongClock(6)),
+        during(30, 42, Ingester(0), Kill),
+    ]),
+    scenario("clock-catches-up", &[
+        during(20, 26, Ingester(0), WrongClock(-6)),
+        during(20, 40, Leader, WrongClock(60)),
+    ]),
+    scenario("unreachable-leader", &[during(20, 50, Leader, NewAddress)]),
     scenario("paused-ruler", &[
         during(33, 42, Ruler(0), Pause),
         during(53, 62, Ruler(1), Pause),

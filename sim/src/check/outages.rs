@@ -21,6 +21,8 @@ const RENEW_LEASE: i64 = 8_000;
 const RETURN: i64 = 4_000;
 /// The time in which every target is scraped again after disks were replaced.
 const RESCRAPE: i64 = 10_000;
+/// The time until a leader that nobody reaches is replaced, and the next one has confirmed the coverage.
+const STEP_ASIDE: i64 = 12_000;
 /// The time for which a querier hardly waits for an ingester that has failed.
 const SUSPECTED: i64 = 10_000;
 
@@ -182,6 +184,9 @@ fn silences_ingester(fault: &Fault, faults: &[Fault]) -> bool {
 
 /// Returns the time in which `fault`, which is one of `faults`, may leave holes in the coverage of an ingester.
 fn degradation(fault: &Fault, faults: &[Fault]) -> Option<Range<i64>> {
+    if fault.kind == Kind::NewAddress {
+        return Some(millis(fault.from)..millis(fault.from) + STEP_ASIDE);
+    }
     let degrades = match fault.victim {
         Victim::Ingester(_) => true,
         Victim::Cluster => matches!(
