@@ -8,6 +8,7 @@
 # kills         Repeat kill -9 under load and during sealing, and verify the stored data each time. KILLS=n
 # soak          Check that memory stays flat during half an hour of series churn.
 # chaos         Inject faults into a local cluster under load and check that nothing is lost. CHAOS="flags"
+# age           Let a local cluster live through 400 days with accidents, by a stepped clock. AGE="flags"
 # twin          Compare scrapes, rules and alerts with those of Prometheus in random operation. PROMETHEUS=binary, TWIN="flags"
 # upgrade       Check a rolling upgrade of a local cluster under load from an earlier binary to this build. FROM=binary
 # attack        Attack a local cluster under load and check that only the attacker suffers. ATTACK="flags"
@@ -25,7 +26,7 @@
 # screenshots   Take screenshots of every page of the web UI into ui/screenshots.
 # verify        Check formatting, lints and types, and run cargo-deny if it is installed.
 # fix           Format the code and apply clippy's suggestions.
-.PHONY: setup build package run test long-test conformance kills soak chaos twin upgrade attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
+.PHONY: setup build package run test long-test conformance kills soak chaos age twin upgrade attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
 
 PROFILE ?= release
 DATA ?= data
@@ -92,6 +93,10 @@ chaos:
 	@scripts/setup prometheus
 	cargo build --release --locked -p pleiades -p loadtest
 	"$$(scripts/target-dir)/release/loadtest" chaos $(CHAOS)
+
+age: setup
+	cargo build --release --locked -p pleiades -p loadtest
+	"$$(scripts/target-dir)/release/loadtest" age $(AGE)
 
 twin:
 	@scripts/setup $(TEST_PACKAGES)

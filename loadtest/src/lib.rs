@@ -6,12 +6,14 @@
 //! soak     runs a server under series churn and reports its memory
 //! compare  sends the same queries to two Prometheus APIs and reports differences
 //! chaos    injects faults into a local cluster under load and checks that no sample is lost
+//! age      lets a local cluster live through months of operation and accidents, by a stepped clock
 //! twin     puts Prometheus and Pleiades through the same edits and failures, and compares series, alerts and notifications
 //! simulate measures the work of the leading discoverer in a very large cluster
 //! attack   sends hostile input to a local cluster under load and checks that only the sender suffers
 //! bench    gives several systems the same work in turn and compares their costs
 //! ```
 
+pub mod age;
 pub mod attack;
 pub mod bench;
 pub mod chaos;

@@ -2,7 +2,7 @@
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use loadtest::{attack, bench, chaos, compare, fleet, hostile, simulate, soak, twin};
+use loadtest::{age, attack, bench, chaos, compare, fleet, hostile, simulate, soak, twin};
 
 /// Tools for tests and benchmarks of monitoring systems.
 #[derive(Debug, Parser)]
@@ -22,6 +22,8 @@ enum Command {
     Soak(soak::Args),
     /// Inject faults into a local cluster under load. The exit code is 1 if samples are lost or answers are wrong.
     Chaos(chaos::Args),
+    /// Let a local cluster live through months of operation and accidents. The exit code is 1 if samples are wrong or missing.
+    Age(age::Args),
     /// Attack a local cluster under load. The exit code is 1 if an attack succeeds or harms other users.
     Attack(attack::Args),
     /// Send the same queries to two Prometheus APIs. The exit code is 1 if the results differ.
@@ -42,6 +44,7 @@ async fn main() -> anyhow::Result<ExitCode> {
         Command::Hostile(args) => hostile::run(args).await.map(|()| true)?,
         Command::Soak(args) => soak::run(args).await?,
         Command::Chaos(args) => chaos::run(args).await?,
+        Command::Age(args) => age::run(args).await.map(|()| true)?,
         Command::Attack(args) => attack::run(args).await?,
         Command::Compare(args) => compare::run(args).await?,
         Command::Twin(args) => twin::run(args).await?,

@@ -1,4 +1,7 @@
 //! Lets the same code run against one process and against a cluster.
+use std::{fs, path::Path};
+
+use anyhow::Context as _;
 use harness::{Cluster, Process};
 
 /// The processes of a running system.
@@ -23,4 +26,11 @@ impl Processes {
             Self::Cluster(cluster) => cluster.pids(),
         }
     }
+}
+
+/// Replaces `program` by a copy of `binary`. Running processes keep the old one.
+pub(crate) fn install(binary: &Path, program: &Path) -> anyhow::Result<()> {
+    let new = program.with_extension("new");
+    fs::copy(binary, &new).with_context(|| format!("copy {}", binary.display()))?;
+    fs::rename(&new, program).with_context(|| format!("replace {}", program.display()))
 }

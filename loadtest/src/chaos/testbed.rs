@@ -13,6 +13,7 @@ use serde_json::Value;
 use tokio::{process::Command, time::timeout};
 
 use super::relay::Relays;
+use crate::processes::install;
 
 /// How long a querier may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -116,13 +117,6 @@ impl Testbed {
         }
         Err(last.context("there is no querier")?)
     }
-}
-
-/// Replaces `program` by a copy of `binary`. Running processes keep the old one.
-fn install(binary: &Path, program: &Path) -> anyhow::Result<()> {
-    let new = program.with_extension("new");
-    fs::copy(binary, &new).with_context(|| format!("copy {}", binary.display()))?;
-    fs::rename(&new, program).with_context(|| format!("replace {}", program.display()))
 }
 
 /// Returns all members at the start, with free addresses.

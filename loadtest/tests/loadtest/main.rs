@@ -1,4 +1,5 @@
 //! The load generators, and Pleiades beside a real Prometheus.
+mod age;
 mod fleet;
 mod hostile;
 mod node_exporter;

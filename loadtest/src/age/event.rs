@@ -1,0 +1,148 @@
+//! The accidents and chores of a year.
+use std::{fs, time::Duration};
+
+use anyhow::Context as _;
+use fastrand::Rng;
+use harness::{Cluster, TIMEOUT, command, run};
+use tokio::time::sleep;
+
+use super::{
+    DAY, HOUR, audit,
+    installation::{Installation, PUSHED},
+};
+
+/// How long a mistake lasts. Ingesters apply their retention twice in this time.
+const MISTAKE: Duration = Duration::from_secs(11);
+
+/// Something that must neither lose a sample nor cause a warning.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Event {
+    /// The retention is 30 minutes for some seconds.
+    Typo,
+    /// All clocks are some hours ahead for some seconds.
+    Ahead,
+    /// All clocks are some hours behind for some seconds.
+    Behind,
+    /// The cluster boots with clocks that are two months ahead, and again with the right time.
+    WrongBoot,
+    /// The cluster is off for 60 hours, and one ingester boots long after the others.
+    Weekend,
+    /// An ingester is killed, and the others must have everything.
+    Crash,
+    /// Two ingesters lose their disks, one after the other.
+    LostDisks,
+    /// An ingester joins, and leaves a day later.
+    Scale,
+    /// The pushed samples of some days are deleted.
+    Delete,
+    /// The disk of an ingester is replaced by a backup of the day before.
+    Restore,
+}
+
+impl Event {
+    pub(super) async fn happen(
+        self,
+        installation: &mut Installation,
+        rng: &mut Rng,
+    ) -> anyhow::Result<()> {
+        let first = rng.usize(..3);
+        let [victim, second] =
+            [first, (first + 1) % 3].map(|ordinal| format!("ingester-{ordinal}"));
+        installation.wait_for_repair().await?;
+        match self {
+            Self::Typo => {
+                installation.set_retention(HOUR / 2).await?;
+                sleep(MISTAKE).await;
+                installation.set_retention(installation.retention).await
+            }
+            Self::Ahead | Self::Behind => {
+                let error =
+                    rng.i64(1800..20 * 3600) * if self == Self::Ahead { 1000 } else { -1000 };
+                installation.step_clock(error)?;
+                sleep(MISTAKE).await;
+                installation.step_clock(-error)
+            }
+            Self::WrongBoot => {
+                reboot(installation, 60 * DAY).await?;
+                reboot(installation, -60 * DAY).await
+            }
+            Self::Weekend => reboot(installation, 60 * HOUR).await,
+            Self::Crash => {
+                installation.cluster.local(&["kill", &victim]).await?;
+                audit::stored(installation)
+                    .await
+                    .with_context(|| format!("without {victim}"))?;
+                installation.cluster.start_member(&victim, TIMEOUT).await
+            }
+            Self::LostDisks => {
+                for id in [victim, second] {
+                    lose_disk(&installation.cluster, &id).await?;
+                    installation.cluster.start_member(&id, TIMEOUT).await?;
+                    installation.wait_for_repair().await?;
+                }
+                Ok(())
+            }
+            Self::Scale => {
+                installation
+                    .cluster
+                    .local(&["scale", "--ingesters=4"])
+                    .await?;
+                installation.next_day(rng).await?;
+                installation
+                    .cluster
+                    .local(&["scale", "--ingesters=3"])
+                    .await
+                    .map(drop)
+            }
+            Self::Delete => {
+                let [start, end] = [5 * DAY, DAY].map(|age| (installation.now() - age) / 1000);
+                installation
+                    .pushes
+                    .retain(|at| !(start * 1000..=end * 1000).contains(at));
+                let path = format!(
+                    "/api/v1/admin/tsdb/delete_series?match[]={PUSHED}&start={start}&end={end}"
+                );
+                installation.cluster.api().post(&path).await.map(drop)
+            }
+            Self::Restore => {
+                let (data, backup) = (
+                    installation.cluster.data(&victim),
+                    installation.dir.join("backup"),
+                );
+                installation.cluster.local(&["stop", &victim]).await?;
+                run(command("cp").arg("-a").arg(&data).arg(&backup)).await?;
+                installation.cluster.start_member(&victim, TIMEOUT).await?;
+                installation.next_day(rng).await?;
+                installation.wait_for_repair().await?;
+                lose_disk(&installation.cluster, &victim).await?;
+                fs::rename(backup, data)?;
+                installation.cluster.start_member(&victim, TIMEOUT).await
+            }
+        }
+    }
+}
+
+async fn lose_disk(cluster: &Cluster, id: &str) -> anyhow::Result<()> {
+    cluster.local(&["kill", id]).await?;
+    Ok(fs::remove_dir_all(cluster.data(id))?)
+}
+
+/// Stops all members, steps the clock, and starts them. Each start waits for some time, so that the last ingester comes late.
+async fn reboot(installation: &mut Installation, step: i64) -> anyhow::Result<()> {
+    let mut members = installation.cluster.members()?;
+    members.retain(harness::Member::is_running);
+    for member in members.iter().rev() {
+        installation.cluster.local(&["stop", &member.id]).await?;
+    }
+    installation.step_clock(step)?;
+    for member in &members {
+        installation.cluster.local(&["start", &member.id]).await?;
+    }
+    for member in &members {
+        installation
+            .cluster
+            .wait_until_ready(&member.id, TIMEOUT)
+            .await?;
+    }
+    Ok(())
+}
