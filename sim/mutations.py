@@ -219,18 +219,17 @@ def copy_sources(source: pathlib.Path, mutated: dict[str, str]) -> None:
 
 
 def build(mutated: dict[str, str]) -> pathlib.Path:
-    """Compiles a mutated copy of the workspace with the dependencies that `make test` has compiled, and returns the path of `sim`."""
+    """Compiles a mutated copy of the workspace with the dependencies that `make sim` has compiled, and returns the path of `sim`."""
     metadata = json.loads(subprocess.check_output(["cargo", "metadata", "--no-deps", "--format-version=1"], cwd=ROOT))
     directory = pathlib.Path(metadata["target_directory"]) / "mutations"
     copy_sources(directory / "source", mutated)
     # Intermediate artifacts are shared, and programs are not. `--locked` fails if a crate has not taken the version.
     directories = {"CARGO_BUILD_BUILD_DIR": metadata["build_directory"], "CARGO_TARGET_DIR": str(directory)}
-    # Only the tests of the whole workspace select the same features as `make test`.
-    command = ["cargo", "test", "--locked", "--workspace", "--test", "seeds", "--no-run"]
+    command = ["cargo", "build", "--locked", "--release", "-p", "sim"]
     built = subprocess.run(command, cwd=directory / "source", env=os.environ | directories, stderr=subprocess.PIPE, text=True)
     if built.returncode:
         sys.exit(built.stderr)
-    return directory / "debug/sim"
+    return directory / "release/sim"
 
 
 @functools.cache
