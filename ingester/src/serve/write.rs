@@ -74,10 +74,11 @@ pub(crate) async fn write(
         return write_history(serving, request).await;
     }
     let may_decline = request.may_decline;
+    let is_from_querier = !request.backfill || request.is_decided;
     let mut push = Push::try_from(request)?;
     let now = serving.node.now();
     serving.storage.db.set_clock(now);
-    if !push.backfill && push.times().any(|at| at > now + tsdb::MAX_AHEAD) {
+    if is_from_querier && push.times().any(|at| at > now + tsdb::MAX_AHEAD) {
         // The querier has checked the samples by its own clock. Refusing them would make their sender drop them.
         let status =
             Status::unavailable("the clock of this ingester is behind that of the querier");
@@ -198,7 +199,7 @@ fn reject_new_series(serving: &Serving, push: &mut Push) -> Rejected {
 
 impl Push {
     /// Returns the times of all samples.
-    fn times(&self) -> impl Iterator<Item = model::Timestamp> {
+    fn times(&self) -> impl Iterator<Item = Timestamp> {
         let floats = self.by_id.iter().flat_map(|(_, samples)| samples);
         let floats = floats.chain(self.series.iter().flat_map(|series| &series.samples));
         let histograms = self.series.iter().flat_map(|series| &series.histograms);

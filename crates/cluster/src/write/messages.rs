@@ -27,7 +27,7 @@ pub(super) struct Messages<'a> {
     rest: Option<(&'a PushedSeries, &'a [Sample], &'a [HistogramSample])>,
     /// Whether known series are named by their IDs.
     uses_ids: bool,
-    backfill: bool,
+    is_decided: bool,
     may_decline: bool,
 }
 
@@ -46,7 +46,7 @@ impl<'a> Messages<'a> {
             metadata: route.metadata.iter(),
             rest: None,
             uses_ids: true,
-            backfill: push.backfill || is_decided,
+            is_decided,
             may_decline,
         }
     }
@@ -157,7 +157,8 @@ impl Iterator for Messages<'_> {
                 .by_ref()
                 .map(|i| push.metadata[*i].clone())
                 .collect(),
-            backfill: self.backfill,
+            backfill: push.backfill || self.is_decided,
+            is_decided: self.is_decided && !push.backfill,
             may_decline: self.may_decline,
             is_history: push.is_history,
             ..v1::WriteRequest::default()
