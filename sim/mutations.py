@@ -99,7 +99,7 @@ OF_PROTOCOL = {
     "same-number": ("two-lost-disks", instead(MEMBERSHIP, "known == disk", "return self.join_again(known, member)")),
     "forget-the-lost": ("two-lost-disks", instead(MEMBERSHIP, "member.role == Role::Ingester", "!is_lost")),
     "leave-unchecked": ("unnoticed-stay", instead(MEMBERSHIP, "self.has_left(node)", "return self.end(node, at, false)")),
-    "leave-early": ("leave-during-partition", instead("crates/coverage/src/leave.rs", "self.n_copies", "1")),
+    "leave-early": ("partition-during-leave", instead("crates/coverage/src/leave.rs", "self.n_copies", "1")),
     "leave-with-history": (
         "leave-after-import",
         (
@@ -158,7 +158,7 @@ OF_PROTOCOL = {
             "own.close(me, &cluster.lifetimes, confirmed)",
         ),
     ),
-    "keep-the-future": ("clock-returns", never(TRACKER, "now + MAX_STALL < self.last_tick.max(self.own.watermark)")),
+    "keep-the-future": ("clock-catches-up", never(TRACKER, "now + MAX_STALL < self.last_tick.max(self.own.watermark)")),
     "deaf-leader": (
         "unreachable-leader",
         instead("discoverer/src/lease/table.rs", "self.silence().min(MAX_SILENCE)", "self.silence()"),

@@ -13,7 +13,7 @@ use crate::{
     faults::{Fault, Kind, Signal, Victim, faults, single},
     history,
     host::Host,
-    network::Partition,
+    network::{Partition, Scope},
     scenarios::Scenario,
     trace::Trace,
     user::{User, millis},
@@ -23,6 +23,8 @@ use crate::{
 const TICK: Duration = Duration::from_millis(5);
 /// The time from the last fault until all data must be repaired.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(90);
+/// The least time for which an ingester that was told to leave stores rows.
+const DRAIN_TIME: Duration = Duration::from_secs(11);
 /// The time from the last fault until all members have noticed it.
 const NOTICE_TIME: Duration = Duration::from_secs(8);
 /// The time within which all faults must be over. A rolling restart waits for readiness.
@@ -69,6 +71,7 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
             disturbances: Vec::new(),
             skews: BTreeMap::new(),
             moved: Vec::new(),
+            first_leave: None,
         };
         run.inject_faults()?;
         let outages = Outages::new(&faults, &run.restarts);
@@ -118,6 +121,8 @@ struct Run {
     skews: BTreeMap<Host, i64>,
     /// The ingesters that have changed their zones.
     moved: Vec<Host>,
+    /// When an ingester was first told to leave.
+    first_leave: Option<Duration>,
 }
 
 /// A rolling restart in progress.
@@ -321,6 +326,7 @@ impl Run {
                 self.record_skews();
             }
             Kind::Leave => self.user.with(|seen| {
+                self.first_leave.get_or_insert(fault.from);
                 let mut staying = cluster.ingesters();
                 staying.retain(|host| !seen.orders.unwanted.contains(host));
                 // The leader refuses if there would be fewer copies.
@@ -401,10 +407,23 @@ impl Run {
         self.rollout.take_if(|rollout| rollout.n_remaining == 0);
     }
 
+    /// Returns the number of ingesters that `leaver` may have reached since it stored its last row.
+    fn n_witnesses(&self, leaver: Host) -> usize {
+        let drained = self.first_leave.unwrap_or_default() + DRAIN_TIME;
+        let mut others = self.cluster.ingesters();
+        others.retain(|other| *other != leaver);
+        for (fault, victim) in &self.active {
+            if fault.kind == Kind::Partition(Scope::Ingesters) && fault.from < drained {
+                others.retain(|other| other != victim);
+            }
+        }
+        others.len()
+    }
+
     /// Removes the hosts of the ingesters that have left the cluster.
     ///
     /// # Errors
-    /// If one has left that should stay.
+    /// If one has left that should stay, or before enough others could confirm their copies.
     fn remove_former_members(&mut self) -> Result<(), String> {
         while let Some(host) = self.user.with(|seen| seen.departures.pop()) {
             self.user.with(|seen| {
@@ -414,6 +433,11 @@ impl Run {
                 seen.orders.unwanted.retain(|other| *other != host);
                 Ok::<_, String>(())
             })?;
+            if self.n_witnesses(host) < REPLICATION_FACTOR.get() {
+                return Err(format!(
+                    "{host} left, but too few others had confirmed their copies"
+                ));
+            }
             info!(%host, "removed");
             self.disturbances.push(Disturbance {
                 host,

@@ -207,6 +207,10 @@ pub const SCENARIOS: &[Scenario] = &[
         during(18, 65, Ingester(0), Partition(Scope::Ingesters)),
         at(18, Leave),
     ]),
+    scenario("partition-during-leave", &[
+        at(18, Leave),
+        during(28, 55, Ingester(0), Partition(Scope::Ingesters)),
+    ]),
     scenario("leave-after-import", &[
         during(18, 20, Ingester(2), OfflineImport),
         at(20, Leave),
