@@ -100,7 +100,10 @@ impl<'p> Placement<'p> {
                         .candidates(shard, rank)
                         .take_while(|&c| !only_preferred || c != owner)
                         .find(|&c| {
-                            is_new[c] && self.has_capacity(rank, c) && self.fits(shard, rank, c)
+                            is_new[c]
+                                && self.has_capacity(rank, c)
+                                && self.fits(shard, rank, c)
+                                && !(self.fits(shard, rank, owner) && self.can_relieve(shard, c))
                         });
                     if let Some(receiver) = receiver {
                         self.set(shard, rank, receiver);
@@ -109,6 +112,14 @@ impl<'p> Placement<'p> {
                 }
             }
         }
+    }
+
+    /// Returns true if `member` can replace an owner whose zone has too many replicas of `shard`.
+    fn can_relieve(&self, shard: Shard, member: usize) -> bool {
+        (0..self.n_replicas).any(|rank| {
+            let is_crowded = |owner| !self.fits(shard, rank, owner);
+            self.owner(shard, rank).is_some_and(is_crowded) && self.fits(shard, rank, member)
+        })
     }
 
     /// Takes pairs from owners whose zone has too many replicas of the shard, if a member of another zone can have them. That
