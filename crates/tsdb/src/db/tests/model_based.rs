@@ -104,17 +104,26 @@ fn run(steps: Vec<Step>) {
                     .iter()
                     .map(|(name, pod)| super::series(&name.to_string(), &pod.to_string()))
                     .collect();
-                let defined = db.define(group, &labels);
-                let (mut values, mut samples) =
-                    (RowValues::new(defined.dictionary), BTreeMap::new());
-                for (i, ordinal) in defined.ordinals.iter().enumerate() {
-                    let value = slot as f64 / 7.0 + i as f64;
-                    if values.set(*ordinal, value, None) {
-                        samples.insert(labels[i].clone(), value.to_bits());
+                let append = || {
+                    let defined = db.define(group, &labels);
+                    let (mut values, mut samples) =
+                        (RowValues::new(defined.dictionary), BTreeMap::new());
+                    for (i, ordinal) in defined.ordinals.iter().enumerate() {
+                        let value = slot as f64 / 7.0 + i as f64;
+                        if values.set(*ordinal, value, None) {
+                            samples.insert(labels[i].clone(), value.to_bits());
+                        }
                     }
+                    (db.append(group, row, &values), samples)
+                };
+                let (mut appended, samples) = append();
+                // A group that leaves the future gets a new dictionary, with which a scrape loop appends again.
+                if matches!(appended, Err(TsdbError::ReplacedDictionary { .. })) {
+                    assert!(last.is_some_and(|((_, last), _)| at(*last).is_ahead_of(at(now))));
+                    appended = append().0;
                 }
                 let held = rows.get(&(group, slot));
-                match db.append(group, row, &values) {
+                match appended {
                     // A group that was evicted accepts an old row again; readers then choose the better one.
                     Ok(_) if held.is_some_and(|held| !row.stamp.supersedes(&held.0.stamp)) => {
                         continue;
