@@ -302,7 +302,7 @@ impl Storage {
             return;
         };
         let metrics = &self.metrics;
-        match exemplars.add(new) {
+        match exemplars.add(self.components.clock.now(), new) {
             Ok(added) => {
                 metrics.exemplars.inc_by(added.n_stored);
                 metrics.out_of_order_exemplars.inc_by(added.n_out_of_order);

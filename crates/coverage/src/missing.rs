@@ -71,7 +71,12 @@ pub fn missing(
     let mut missing = Missing::default();
     let has_answered = |node| answers.iter().any(|(answered, _)| *answered == node);
     for member in lifetimes.iter().filter(|member| !has_answered(member.node)) {
-        let mut unheard = uncovered.intersection(&member.pairs());
+        // A join that lies in the future was stamped by a wrong clock, and does not say since when the member has rows.
+        let mut unheard = if member.ended.is_none() && member.joined.is_ahead_of(pushes.end) {
+            uncovered.clone()
+        } else {
+            uncovered.intersection(&member.pairs())
+        };
         if member.ended.is_some() {
             // Its rows may have gone to an ingester with a shorter retention.
             unheard = unheard.within(kept_by_all..Timestamp::MAX);
@@ -174,5 +179,21 @@ mod tests {
         let lost = missing(at(0)..at(50_000), &[(NodeId(1), &hole)], &members).lost;
         assert!(!lost.at(at(15_000)).contains(Shard(1)));
         assert!(lost.at(at(15_000)).contains(Shard(2)));
+    }
+
+    #[test]
+    fn a_silent_member_counts_although_it_joined_while_the_clocks_were_ahead() {
+        let members = [
+            member(1, false),
+            Lifetime {
+                joined: at(9_000_000),
+                ..member(2, false)
+            },
+        ];
+        let found = missing(at(0)..at(80_000), &[(NodeId(1), &with_hole())], &members);
+        assert_eq!(
+            found.silent,
+            ShardTimes::of(ShardSet::ALL, at(10_000)..at(20_000))
+        );
     }
 }

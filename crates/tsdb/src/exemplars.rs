@@ -124,6 +124,7 @@ impl Exemplars {
     /// An error of the store; it is unspecified which exemplars are then stored.
     pub fn add(
         &self,
+        now: Timestamp,
         exemplars: impl IntoIterator<Item = (Labels, Exemplar)>,
     ) -> Result<ExemplarOutcome, TsdbError> {
         let mut ring = self.ring.lock();
@@ -138,7 +139,13 @@ impl Exemplars {
             }
             match ring.newest.get(&series).map(|newest| &newest.exemplar) {
                 Some(newest) if *newest == exemplar => outcome.n_duplicates += 1,
-                Some(newest) if is_before(&exemplar, newest) => outcome.n_out_of_order += 1,
+                // An exemplar from a clock that was ahead must not block its series.
+                Some(newest)
+                    if is_before(&exemplar, newest)
+                        && (exemplar.at.is_ahead_of(now) || !newest.at.is_ahead_of(now)) =>
+                {
+                    outcome.n_out_of_order += 1
+                }
                 _ => {
                     let number = ring.first + ring.entries.len() as u64;
                     batch.put(FAMILY, number.to_be_bytes(), encode(&series, &exemplar));
@@ -176,7 +183,10 @@ impl Exemplars {
                 }
             }
         }
-        found.retain(|_, exemplars| !exemplars.is_empty());
+        found.retain(|_, exemplars| {
+            exemplars.sort_by_key(|exemplar| exemplar.at);
+            !exemplars.is_empty()
+        });
         found
     }
 
@@ -346,7 +356,10 @@ mod tests {
             ("a", exemplar(&"x".repeat(127), 11, 2.0)),
         ];
         let outcome = exemplars
-            .add(added.map(|(name, e)| (series(name), e)))
+            .add(
+                Timestamp::default(),
+                added.map(|(name, e)| (series(name), e)),
+            )
             .unwrap();
         let expected = ExemplarOutcome {
             n_stored: 3,
@@ -361,7 +374,13 @@ mod tests {
             ..exemplar("6", at, 3.0)
         };
         let added = [untimed(12), untimed(13)].map(|e| (series("a"), e));
-        assert_eq!(exemplars.add(added).unwrap().n_duplicates, 1);
+        assert_eq!(
+            exemplars
+                .add(Timestamp::default(), added)
+                .unwrap()
+                .n_duplicates,
+            1
+        );
         let range = TimeRange::new(Timestamp::from_millis(10), Timestamp::from_millis(11)).unwrap();
         let b = vec![vec![Matcher::equal("__name__", "b")]];
         assert!(exemplars.select(&b, range).is_empty());
@@ -375,7 +394,10 @@ mod tests {
         for i in 0..5 {
             let name = ["a", "b"][i as usize % 2];
             exemplars
-                .add([(series(name), exemplar("x", i, 1.0))])
+                .add(
+                    Timestamp::default(),
+                    [(series(name), exemplar("x", i, 1.0))],
+                )
                 .unwrap();
         }
         let expected = "a: x@2 x@4\nb: x@3\n";
@@ -386,7 +408,7 @@ mod tests {
         let reopened = Exemplars::open(Arc::clone(&store), 3).unwrap();
         assert_eq!(text(&reopened), "a: x@4\n");
         reopened
-            .add([(series("b"), exemplar("y", 9, 1.0))])
+            .add(Timestamp::default(), [(series("b"), exemplar("y", 9, 1.0))])
             .unwrap();
 
         // A corrupt entry is skipped, and later ones are still found.
@@ -396,7 +418,7 @@ mod tests {
         store.write(batch).unwrap();
         let reopened = Exemplars::open(Arc::clone(&store), 3).unwrap();
         reopened
-            .add([(series("c"), exemplar("z", 9, 1.0))])
+            .add(Timestamp::default(), [(series("c"), exemplar("z", 9, 1.0))])
             .unwrap();
         let reopened = Exemplars::open(store, 3).unwrap();
         assert_eq!(text(&reopened), "a: x@4\nc: z@9\n");
@@ -415,5 +437,14 @@ mod tests {
             let _ = decode(&bytes);
             let _ = decode(&seal(bytes));
         }
+    }
+
+    #[test]
+    fn an_exemplar_from_the_future_does_not_block_its_series() {
+        let exemplars = Exemplars::open(Arc::new(MemoryStore::default()), 10).unwrap();
+        let added =
+            [9_000_000, 8_000_000, 10, 9, 11].map(|at| (series("a"), exemplar("x", at, 1.0)));
+        let outcome = exemplars.add(Timestamp::default(), added).unwrap();
+        assert_eq!((outcome.n_stored, outcome.n_out_of_order), (3, 2));
     }
 }

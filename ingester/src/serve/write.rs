@@ -78,11 +78,15 @@ pub(crate) async fn write(
     let mut push = Push::try_from(request)?;
     let now = serving.node.now();
     serving.storage.db.set_clock(now);
-    if is_from_querier && push.times().any(|at| at > now + tsdb::MAX_AHEAD) {
-        // The querier has checked the samples by its own clock. Refusing them would make their sender drop them.
-        let status =
-            Status::unavailable("the clock of this ingester is behind that of the querier");
-        return Err(skip(serving, status));
+    if push.times().any(|at| at > now + tsdb::MAX_AHEAD) {
+        if is_from_querier {
+            // The querier has checked the samples by its own clock. Refusing them would make their sender drop them.
+            let status =
+                Status::unavailable("the clock of this ingester is behind that of the querier");
+            return Err(skip(serving, status));
+        }
+        // A ruler would repeat its samples for ever, so they are refused. A replica with another clock may store them.
+        serving.storage.coverage().lose_push(now);
     }
     let n_stored_by_id = push.by_id.iter().len() as u64;
     let (declined, conflicts) = if may_decline {
