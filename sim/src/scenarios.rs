@@ -265,6 +265,16 @@ pub const SCENARIOS: &[Scenario] = &[
         during(20, 26, Ingester(0), WrongClock(-6)),
         during(20, 40, Leader, WrongClock(60)),
     ]),
+    scenario("long-shutdown", &[
+        during(20, 375, Ingester(0), Stop),
+        during(35, 355, Ingester(1), Stop),
+        during(35, 355, Ingester(2), Stop),
+        during(38, 352, Discoverer(0), Kill),
+        during(38, 352, Discoverer(1), Kill),
+        during(38, 352, Discoverer(2), Kill),
+        during(34, 358, Ruler(0), Kill),
+        during(34, 358, Ruler(1), Kill),
+    ]),
     scenario("unreachable-leader", &[during(20, 50, Leader, NewAddress)]),
     scenario("paused-ruler", &[
         during(33, 42, Ruler(0), Pause),

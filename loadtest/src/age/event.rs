@@ -1,9 +1,9 @@
 //! The accidents and chores of a year.
-use std::{fs, time::Duration};
+use std::{collections::BTreeSet, fs, time::Duration};
 
 use anyhow::Context as _;
 use fastrand::Rng;
-use harness::{Cluster, TIMEOUT, command, run};
+use harness::{Cluster, Process, ServerCommand, TIMEOUT, command, equal, free_address, run};
 use tokio::time::sleep;
 
 use super::{
@@ -37,6 +37,10 @@ pub enum Event {
     Delete,
     /// The disk of an ingester is replaced by a backup of the day before.
     Restore,
+    /// The leader restarts at an address that nobody knows, and stays there for a day.
+    NewAddress,
+    /// `pleiades all` opens the snapshot of an ingester with the default retention.
+    Snapshot,
 }
 
 impl Event {
@@ -104,6 +108,8 @@ impl Event {
                 );
                 installation.cluster.api().post(&path).await.map(drop)
             }
+            Self::NewAddress => move_leader(installation, rng).await,
+            Self::Snapshot => open_snapshot(installation, &victim).await,
             Self::Restore => {
                 let (data, backup) = (
                     installation.cluster.data(&victim),
@@ -120,6 +126,57 @@ impl Event {
             }
         }
     }
+}
+
+async fn move_leader(installation: &mut Installation, rng: &mut Rng) -> anyhow::Result<()> {
+    let cluster = &installation.cluster;
+    let leader = cluster.member(&cluster.ring(&[]).await?.leader)?;
+    let line = fs::read_to_string(format!("/proc/{}/cmdline", leader.pid))?;
+    let flags = line.split_terminator('\0').skip(1);
+    let mut command = installation.command();
+    command.args(flags.filter(|flag| !flag.starts_with("--grpc.")));
+    command.arg(format!("--grpc.listen-address={}", free_address()));
+    command.arg(format!("--grpc.advertise-address={}", leader.grpc));
+    cluster.local(&["kill", &leader.id]).await?;
+    let moved = Process::start(&mut command, &installation.dir.join("moved.log"))?;
+    // Leases would have ended by then.
+    sleep(2 * MISTAKE).await;
+    installation.next_day(rng).await?;
+    moved.kill().await?;
+    installation.cluster.start_member(&leader.id, TIMEOUT).await
+}
+
+/// Checks that a snapshot of the ingester `id` keeps the pushes of all days.
+async fn open_snapshot(installation: &Installation, id: &str) -> anyhow::Result<()> {
+    let cluster = &installation.cluster;
+    let answer = cluster.api().post("/api/v1/admin/tsdb/snapshot").await?;
+    let answer: serde_json::Value = serde_json::from_slice(&answer)?;
+    let name = answer["data"]["name"]
+        .as_str()
+        .context("the snapshot has no name")?;
+    let [data, config] = [name, "empty.yml"].map(|name| installation.dir.join(name));
+    fs::write(&config, "")?;
+    fs::create_dir(&data)?;
+    let snapshot = cluster.data(id).join("snapshots").join(name);
+    run(command("cp")
+        .arg("-r")
+        .arg(snapshot)
+        .arg(data.join("ingester")))
+    .await?;
+    let (process, api) = ServerCommand::pleiades(installation.command(), &config, &data)
+        .start()
+        .await?;
+    sleep(MISTAKE).await;
+    let all = api.query(&format!("{PUSHED}[10y]"), None).await?;
+    let samples = all.iter().flat_map(|series| &series.samples);
+    let times = BTreeSet::from_iter(samples.map(|(seconds, _)| (seconds * 1000.0).round() as i64));
+    let since = installation.now() - installation.retention;
+    let lost = installation
+        .pushes
+        .iter()
+        .find(|at| **at > since && !times.contains(at));
+    equal(lost, None).context("the snapshot lacks a push")?;
+    process.stop().await
 }
 
 async fn lose_disk(cluster: &Cluster, id: &str) -> anyhow::Result<()> {

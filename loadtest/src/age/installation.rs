@@ -12,9 +12,9 @@ use fastrand::Rng;
 use harness::{Cluster, ShiftedClock, TIMEOUT, Wait, write_request};
 use model::Labels;
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::{process::Command, time::sleep};
 
-use super::{Args, DAY, HOUR, outside::Outside};
+use super::{Args, DAY, Event, HOUR, outside::Outside};
 use crate::processes::install;
 
 pub(super) const PUSHED: &str = "age_pushed";
@@ -70,8 +70,13 @@ impl Installation {
         let mut command = clock.command(dir.join("pleiades"));
         // Longer than any accident. An earlier release ignores the variable.
         command.env("PLEIADES_STORAGE_TSDB_RETENTION_DELAY", "5m");
+        let moves_leader = args.events.is_empty() || args.events.contains(&Event::NewAddress);
         let flags = [
-            "--discoverers=1",
+            if moves_leader {
+                "--discoverers=3"
+            } else {
+                "--discoverers=1"
+            },
             "--ingesters=3",
             "--queriers=1",
             "--rulers=1",
@@ -94,6 +99,11 @@ impl Installation {
         };
         installation.work().await?;
         Ok(installation)
+    }
+
+    /// Returns a command that runs the installed binary with the clock of the cluster.
+    pub(super) fn command(&self) -> Command {
+        self.clock.command(self.dir.join("pleiades"))
     }
 
     /// Returns how far the clock is ahead of the real one.

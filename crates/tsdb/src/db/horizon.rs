@@ -1,7 +1,7 @@
 //! The horizon: the time before which retention deletes.
 //!
-//! A wrong clock or a mistyped retention must delete nothing. The horizon therefore follows them by about a day at once, and further only
-//! after the database has run for [`Options::retention_delay`](super::Options::retention_delay).
+//! A wrong clock or a mistyped retention must delete nothing. The horizon therefore advances by at most 25 hours at once. A larger step is taken
+//! only after the database has run for [`Options::retention_delay`](super::Options::retention_delay).
 use std::ops::Range;
 
 use model::{Millis, Timestamp};
@@ -45,9 +45,9 @@ pub(super) struct Observation {
 pub(super) struct Horizon {
     /// Earlier samples may be deleted without a delay.
     approved: Timestamp,
-    /// The retention by which that was decided.
+    /// The retention that was in force when `approved` was set.
     retention: Millis,
-    /// The horizon by the last observation.
+    /// The newest sample minus the retention, at the last observation.
     wanted: Timestamp,
     /// For how long `wanted` has been far from `approved`.
     waited: Millis,
@@ -73,14 +73,14 @@ impl Horizon {
         let is_near = |a: Timestamp, b: Timestamp| a.max(b) - a.min(b) <= USUAL_STEP;
         let wanted = seen.newest - seen.retention;
         let before = self.observed_at.replace(seen.now).unwrap_or(seen.now);
-        // A further leap gets a delay of its own.
+        // Another jump starts the delay again.
         self.waited = if is_near(wanted, self.wanted) {
             self.waited + (seen.now - before).clamp(Millis::ZERO, MAX_TICK)
         } else {
             Millis::ZERO
         };
         self.wanted = wanted;
-        // A clock that is behind does not take an approval back, or its return would count as a leap.
+        // A clock that is behind does not move `approved` back, or its return would count as a jump.
         let is_harmless = if wanted < self.approved {
             seen.retention > self.retention
         } else {
