@@ -22,6 +22,7 @@ fuzz_target!(|text: &str| {
         now,
         external_url: "http://localhost:9090",
         query: &query,
+        budget: &template::Budget::default(),
     };
     let _ = template.execute(&Value::Float(3.0), &context);
 });

@@ -189,6 +189,10 @@ impl Source for Queriers {
         Ok(samples.collect())
     }
 
+    async fn pause(&self) {
+        tokio::task::yield_now().await;
+    }
+
     fn now(&self) -> Timestamp {
         self.components.clock.now()
     }

@@ -14,6 +14,7 @@ mod shape;
 mod template;
 #[cfg(test)]
 mod tests;
+mod unanchored;
 
 use std::{fmt, sync::LazyLock};
 
@@ -22,6 +23,7 @@ use regex_automata::{Anchored, Input, meta, nfa::thompson::WhichCaptures};
 use regex_syntax::hir::{Hir, Look};
 
 use self::shape::Shape;
+pub use self::unanchored::Unanchored;
 
 /// The maximum size of an automaton in bytes.
 const SIZE_LIMIT: usize = 32 << 20;
@@ -193,6 +195,14 @@ impl fmt::Debug for Regex {
 /// Compiles the automaton of `^hir$`, which finds `n_groups`.
 fn compile(pattern: &str, hir: Hir, n_groups: usize) -> Result<meta::Regex, RegexError> {
     let whole = Hir::concat(vec![Hir::look(Look::Start), hir, Hir::look(Look::End)]);
+    compile_unanchored(pattern, &whole, n_groups)
+}
+
+fn compile_unanchored(
+    pattern: &str,
+    hir: &Hir,
+    n_groups: usize,
+) -> Result<meta::Regex, RegexError> {
     let groups = match n_groups {
         0 => WhichCaptures::Implicit,
         _ => WhichCaptures::All,
@@ -202,9 +212,7 @@ fn compile(pattern: &str, hir: Hir, n_groups: usize) -> Result<meta::Regex, Rege
         .dfa(false)
         .nfa_size_limit(Some(SIZE_LIMIT))
         .which_captures(groups);
-    let automaton = meta::Builder::new()
-        .configure(config)
-        .build_from_hir(&whole);
+    let automaton = meta::Builder::new().configure(config).build_from_hir(hir);
     automaton
         .ok()
         .filter(|automaton| automaton.memory_usage() * n_groups <= MAX_BYTES_FOR_GROUPS)

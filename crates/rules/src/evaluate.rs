@@ -63,6 +63,9 @@ pub enum EvaluationError {
     /// A query in a template failed. The alerts were updated nevertheless.
     #[error("a query in a template failed: {0}")]
     TemplateQuery(String),
+    /// The templates of all alerts together exceed a limit.
+    #[error("the templates of this rule {0}; simplify them, or make the rule return fewer series")]
+    Templates(String),
     /// Two series have the same labels after those of the rule are applied.
     #[error("vector contains metrics with the same labelset after applying {0} labels")]
     SameLabels(&'static str),

@@ -8,7 +8,7 @@ use std::{
 
 use futures::{StreamExt as _, stream};
 use model::{Labels, METRIC_NAME, Millis, Sample, Timestamp, Value};
-use template::{Context, QueryResult, Template, TemplateError};
+use template::{Budget, Context, QueryResult, Template, TemplateError};
 
 use crate::{
     ALERT_NAME, Alert, Alerting, Completeness, Environment, EvaluationError, QueryError, Rule,
@@ -19,7 +19,13 @@ use crate::{
 const MAX_TIME: Millis = Millis::from_seconds(60);
 /// How large their results may be together.
 const MAX_BYTES: usize = 64 << 20;
-/// The number of such queries that run at once.
+/// How long these templates may take with their queries.
+const MAX_TOTAL_TIME: Millis = Millis::from_seconds(300);
+/// How large the labels and annotations of all alerts may be together.
+const MAX_OUTPUT: usize = 256 << 20;
+/// After templates have used this share of a [`Budget`], other work gets its turn.
+const SHARE_PER_TURN: f64 = 0.02;
+/// The number of queries that run at once.
 const CONCURRENCY: usize = 8;
 
 /// The alerts of a result.
@@ -31,6 +37,10 @@ pub(crate) struct Expansion {
     pub(crate) failed_query: Option<EvaluationError>,
     /// The first template that failed. Its text is the error.
     pub(crate) template_error: Option<TemplateError>,
+    /// The texts of the templates that have exceeded a limit, with their errors. They do not run again for other alerts.
+    pub(crate) excessive: BTreeMap<String, TemplateError>,
+    /// The size of the labels, annotations and texts of queries so far.
+    n_bytes: usize,
 }
 
 pub(crate) struct ExpandedAlert {
@@ -57,7 +67,7 @@ impl Expander<'_> {
     /// Returns the alerts of `result`.
     ///
     /// # Errors
-    /// [`EvaluationError::Waiting`] if nobody answers the query of a template.
+    /// [`EvaluationError::Waiting`] if nobody answers the query of a template, or [`EvaluationError::Templates`].
     pub(crate) async fn expand(
         &self,
         result: &[(Labels, Value)],
@@ -65,18 +75,28 @@ impl Expander<'_> {
     ) -> Result<Expansion, EvaluationError> {
         let (mut expansion, mut responses) = (Expansion::default(), BTreeMap::new());
         let (mut remaining, mut n_bytes): (Vec<_>, _) = (result.iter().collect(), 0);
-        let deadline = source.now() + MAX_TIME;
+        let began = source.now();
         loop {
-            let mut wanted = BTreeSet::new();
-            remaining.retain(|series| {
-                let tried = self.try_alert(series, &responses, &mut expansion);
-                tried.map_err(|query| wanted.insert(query)).is_err()
-            });
+            let (mut wanted, mut share) = (BTreeSet::new(), 0.0);
+            for series in std::mem::take(&mut remaining) {
+                let budget = Budget::default();
+                if let Err(query) = self.try_alert(series, &responses, &budget, &mut expansion) {
+                    expansion.n_bytes += query.len();
+                    wanted.insert(query);
+                    remaining.push(series);
+                }
+                share += budget.share();
+                if share > SHARE_PER_TURN {
+                    share = 0.0;
+                    source.pause().await;
+                }
+                expansion.check(source.now() - began)?;
+            }
             if wanted.is_empty() {
                 return Ok(expansion);
             }
             let exceeded = |n_bytes| {
-                if source.now() > deadline {
+                if source.now() > began + MAX_TIME {
                     Some(format!("take more than {} s", MAX_TIME.as_seconds()))
                 } else {
                     (n_bytes > MAX_BYTES).then(|| format!("return over {} MiB", MAX_BYTES >> 20))
@@ -131,6 +151,7 @@ impl Expander<'_> {
         &self,
         (series, value): &(Labels, Value),
         responses: &BTreeMap<String, Response>,
+        budget: &Budget,
         expansion: &mut Expansion,
     ) -> Result<(), String> {
         let (wanted, is_doubtful) = (RefCell::new(None), Cell::new(false));
@@ -146,10 +167,23 @@ impl Expander<'_> {
             now: self.at,
             external_url: self.environment.external_url,
             query: &query,
+            budget,
         };
         let data = self.data(series, value);
         let mut text = |template: &Template| {
-            let text = template.execute(&data, &context);
+            let was_exceeded = budget.is_exceeded();
+            let text = match expansion.excessive.get(template.source()) {
+                Some(error) => Err(error.clone()),
+                None => template.execute(&data, &context),
+            };
+            if let Err(error) = &text
+                && budget.is_exceeded()
+                && !was_exceeded
+            {
+                expansion
+                    .excessive
+                    .insert(template.source().to_owned(), error.clone());
+            }
             if let Some(query) = wanted.take() {
                 return Err(query);
             }
@@ -174,6 +208,7 @@ impl Expander<'_> {
             value: float(value),
             ..Alert::pending(labels, annotations, self.at)
         };
+        expansion.n_bytes += alert.labels.n_bytes() + alert.annotations.n_bytes();
         expansion.alerts.push(ExpandedAlert {
             alert,
             has_doubtful_labels,
@@ -202,6 +237,18 @@ impl Expander<'_> {
 }
 
 impl Expansion {
+    /// Fails if the expansion is too large, or has taken too long. Queries end earlier, and leave the alerts valid.
+    fn check(&self, took: Millis) -> Result<(), EvaluationError> {
+        let exceeded = if self.n_bytes > MAX_OUTPUT {
+            format!("return over {} MiB", MAX_OUTPUT >> 20)
+        } else if took > MAX_TOTAL_TIME {
+            format!("take more than {} s", MAX_TOTAL_TIME.as_seconds())
+        } else {
+            return Ok(());
+        };
+        Err(EvaluationError::Templates(exceeded))
+    }
+
     /// Records that a query failed with `error`, and returns its response.
     fn failure(&mut self, error: String) -> Response {
         let failed = || EvaluationError::TemplateQuery(error.clone());

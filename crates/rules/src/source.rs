@@ -27,6 +27,11 @@ pub trait Source: Sync {
         range: TimeRange,
     ) -> impl Future<Output = Result<Vec<(Labels, Sample)>, QueryError>> + Send;
 
+    /// Lets other work run. It is called between alerts whose templates take long.
+    fn pause(&self) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
     /// Returns the current time, which is later than that of an evaluation.
     fn now(&self) -> Timestamp;
 }

@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 use model::quote::quote;
 
 use super::{
-    Context, functions,
+    Budget, Context, functions,
     parse::{Block, Command, Node, Operand, Pipeline, Term},
+    patterns::Patterns,
     value::Value,
 };
 
-/// The maximum length of the output in bytes. Labels and annotations are meant for people.
-const MAX_BYTES: usize = 1 << 20;
-/// The maximum depth of nested `{{template}}` calls.
-const MAX_CALLS: usize = 100;
+/// So many comparisons of names count as a step.
+const LOOKUPS_PER_STEP: usize = 8;
 
 /// Executes `nodes` with `data` as `.` and returns the output.
 pub(super) fn execute(
@@ -23,11 +22,19 @@ pub(super) fn execute(
     let mut executor = Executor {
         context,
         output: String::new(),
-        variables: vec![("$".to_owned(), data.clone())],
-        defined: BTreeMap::new(),
-        n_calls: 0,
+        variables: vec![("$".to_owned(), data.copy(context.budget)?)],
+        defined: nodes
+            .iter()
+            .filter_map(|node| match node {
+                Node::Define { name, body } => Some((name.as_str(), &body[..])),
+                _ => None,
+            })
+            .collect(),
+        patterns: Patterns::default(),
+        depth: 0,
     };
     executor.nodes(nodes, data)?;
+    context.budget.spend_bytes(executor.output.len())?;
     Ok(executor.output)
 }
 
@@ -45,21 +52,26 @@ struct Executor<'a> {
     /// The variables in the order of their declaration. A block removes its own at its end.
     variables: Vec<(String, Value)>,
     defined: BTreeMap<&'a str, &'a [Node]>,
-    n_calls: usize,
+    patterns: Patterns,
+    /// The number of blocks and calls that have begun and not ended.
+    depth: usize,
 }
 
 impl<'a> Executor<'a> {
     fn nodes<'n: 'a>(&mut self, nodes: &'n [Node], dot: &Value) -> Result<Flow, String> {
+        let (budget, mut flow) = (self.context.budget, Flow::Next);
+        self.depth += 1;
+        budget.check_depth(self.depth)?;
+        budget.spend_steps(1 + nodes.len())?;
         for node in nodes {
-            let flow = self.node(node, dot)?;
-            if self.output.len() > MAX_BYTES {
-                return Err(format!("the text is longer than {MAX_BYTES} bytes"));
-            }
+            flow = self.node(node, dot)?;
+            budget.check_text(self.output.len())?;
             if flow != Flow::Next {
-                return Ok(flow);
+                break;
             }
         }
-        Ok(Flow::Next)
+        self.depth -= 1;
+        Ok(flow)
     }
 
     /// Executes `nodes` in a new scope of variables.
@@ -103,15 +115,12 @@ impl<'a> Executor<'a> {
                     Some(pipeline) => self.pipeline(pipeline, dot)?,
                     None => Value::Nil,
                 };
-                self.n_calls += 1;
-                if self.n_calls > MAX_CALLS {
-                    return Err("exceeded maximum template depth".to_owned());
-                }
-                let outer =
-                    std::mem::replace(&mut self.variables, vec![("$".to_owned(), data.clone())]);
+                let outer = std::mem::replace(
+                    &mut self.variables,
+                    vec![("$".to_owned(), data.copy(self.context.budget)?)],
+                );
                 self.nodes(body, &data)?;
                 self.variables = outer;
-                self.n_calls -= 1;
             }
             Node::Break => return Ok(Flow::Break),
             Node::Continue => return Ok(Flow::Continue),
@@ -122,19 +131,18 @@ impl<'a> Executor<'a> {
     fn range<'n: 'a>(&mut self, block: &'n Block, dot: &Value) -> Result<Flow, String> {
         let list = &block.pipeline;
         let n_outer = self.variables.len();
-        let entries: Vec<(Value, Value)> = match self.commands(list, dot)? {
-            Value::List(list) => (0..).map(Value::Int).zip(list).collect(),
-            Value::Map(map) => map
-                .into_iter()
-                .map(|(name, value)| (Value::Text(name), value))
-                .collect(),
-            Value::Int(n) => (0..n.clamp(0, MAX_BYTES as i64))
-                .map(|i| (Value::Int(i), Value::Int(i)))
-                .collect(),
-            Value::Nil => Vec::new(),
+        let entries: Box<dyn Iterator<Item = (Value, Value)>> = match self.commands(list, dot)? {
+            Value::List(list) => Box::new((0..).map(Value::Int).zip(list)),
+            Value::Map(map) => Box::new(
+                map.into_iter()
+                    .map(|(name, value)| (Value::Text(name), value)),
+            ),
+            Value::Int(n) => Box::new((0..n).map(|i| (Value::Int(i), Value::Int(i)))),
+            Value::Nil => Box::new(std::iter::empty()),
             other => return Err(format!("range can't iterate over {}", other.print())),
         };
-        if entries.is_empty() {
+        let mut entries = entries.peekable();
+        if entries.peek().is_none() {
             return self.block(&block.otherwise, dot);
         }
         for (key, value) in entries {
@@ -158,6 +166,9 @@ impl<'a> Executor<'a> {
     /// Declares the variable `name`, or assigns to the existing one.
     fn set(&mut self, name: &str, value: Value, declares: bool) -> Result<(), String> {
         if declares {
+            self.context
+                .budget
+                .spend_bytes(name.len() + size_of::<(String, Value)>())?;
             self.variables.push((name.to_owned(), value));
             return Ok(());
         }
@@ -167,6 +178,9 @@ impl<'a> Executor<'a> {
 
     /// Returns the innermost variable with `name`.
     fn variable(&mut self, name: &str) -> Result<&mut Value, String> {
+        self.context
+            .budget
+            .spend_steps(self.variables.len() * name.len().div_ceil(64) / LOOKUPS_PER_STEP)?;
         let mut innermost_first = self.variables.iter_mut().rev();
         let value =
             innermost_first.find_map(|(declared, value)| (declared == name).then_some(value));
@@ -177,7 +191,7 @@ impl<'a> Executor<'a> {
     fn pipeline(&mut self, pipeline: &Pipeline, dot: &Value) -> Result<Value, String> {
         let value = self.commands(pipeline, dot)?;
         for name in &pipeline.variables {
-            self.set(name, value.clone(), pipeline.declares)?;
+            self.set(name, value.copy(self.context.budget)?, pipeline.declares)?;
         }
         Ok(value)
     }
@@ -218,31 +232,52 @@ impl<'a> Executor<'a> {
         let args = rest.iter().map(|term| self.term(term, dot));
         let mut args = args.collect::<Result<Vec<_>, _>>()?;
         args.extend(piped);
-        let value = functions::call(name, args, self.context)?;
-        select_fields(value, &first.fields)
+        self.call(name, args, &first.fields)
+    }
+
+    fn call(&mut self, name: &str, args: Vec<Value>, fields: &[String]) -> Result<Value, String> {
+        self.context.budget.spend_steps(1)?;
+        let value = functions::call(name, args, self.context, &mut self.patterns)?;
+        self.fields_of(value, fields)
     }
 
     fn term(&mut self, term: &Term, dot: &Value) -> Result<Value, String> {
+        let budget = self.context.budget;
+        budget.spend_steps(1)?;
         let value = match &term.operand {
-            Operand::Dot => dot.clone(),
-            Operand::Constant(value) => value.clone(),
-            Operand::Variable(name) => self.variable(name)?.clone(),
-            Operand::Function(name) => functions::call(name, Vec::new(), self.context)?,
-            Operand::Pipeline(pipeline) => self.pipeline(pipeline, dot)?,
+            Operand::Dot => dot,
+            Operand::Constant(value) => value,
+            Operand::Variable(name) => self.variable(name)?,
+            Operand::Function(name) => return self.call(name, Vec::new(), &term.fields),
+            Operand::Pipeline(pipeline) => {
+                let value = self.pipeline(pipeline, dot)?;
+                return self.fields_of(value, &term.fields);
+            }
         };
-        select_fields(value, &term.fields)
+        select_fields(value, &term.fields, budget)
+    }
+
+    /// Like [`select_fields`], for a value that is not needed afterwards.
+    fn fields_of(&self, value: Value, fields: &[String]) -> Result<Value, String> {
+        if fields.is_empty() {
+            Ok(value)
+        } else {
+            select_fields(&value, fields, self.context.budget)
+        }
     }
 }
 
-/// Returns the value at the path `fields` in `value`.
-fn select_fields(value: Value, fields: &[String]) -> Result<Value, String> {
-    fields.iter().try_fold(value, |value, field| match value {
-        // An absent label is equivalent to the empty string.
-        Value::Map(mut map) => Ok(map.remove(field).unwrap_or(Value::Text(String::new()))),
+/// Returns a copy of the value at the path `fields` in `value`.
+fn select_fields(value: &Value, fields: &[String], budget: &Budget) -> Result<Value, String> {
+    // An absent label is equivalent to the empty string.
+    let absent = Value::Text(String::new());
+    let selected = fields.iter().try_fold(value, |value, field| match value {
+        Value::Map(map) => Ok(map.get(field).unwrap_or(&absent)),
         Value::Nil => Err(format!("nil data; no entry for key {}", quote(field))),
         other => Err(format!(
             "can't evaluate field {field} in type {}",
             other.type_name()
         )),
-    })
+    });
+    selected?.copy(budget)
 }

@@ -1,10 +1,10 @@
 //! The functions that templates can call: those of Go, then those of Prometheus.
 use std::cmp::Ordering;
 
-use model::{parse_duration, quote::quote, regex::Regex};
+use model::{parse_duration, quote::quote};
 use url::form_urlencoded::byte_serialize;
 
-use super::{Context, humanize, printf::printf, value::Value};
+use super::{Context, humanize, patterns::Patterns, printf::printf, value::Value};
 
 /// The names of all functions. `and` and `or` evaluate their arguments lazily, in [`super::execute`].
 const NAMES: &[&str] = &[
@@ -13,6 +13,9 @@ const NAMES: &[&str] = &[
     "not",
     "len",
     "index",
+    "slice",
+    "html",
+    "js",
     "print",
     "printf",
     "println",
@@ -60,10 +63,18 @@ pub(super) fn is_function(name: &str) -> bool {
 }
 
 /// Calls the function `name`.
-pub(super) fn call(name: &str, args: Vec<Value>, context: &Context<'_>) -> Result<Value, String> {
+pub(super) fn call(
+    name: &str,
+    args: Vec<Value>,
+    context: &Context<'_>,
+    patterns: &mut Patterns,
+) -> Result<Value, String> {
     let fail = |what: String| format!("error calling {name}: {what}");
+    if let ("query", [Value::Text(text)]) = (name, &args[..]) {
+        return query(text, context).map_err(fail);
+    }
     go_function(name, &args)
-        .or_else(|| prometheus_function(name, &args, context))
+        .or_else(|| prometheus_function(name, &args, context, patterns))
         .unwrap_or_else(|| {
             let types: Vec<&str> = args.iter().map(Value::type_name).collect();
             Err(format!(
@@ -71,7 +82,17 @@ pub(super) fn call(name: &str, args: Vec<Value>, context: &Context<'_>) -> Resul
                 types.join(", ")
             ))
         })
+        .and_then(|value| value.charge(context.budget, 0).map(|()| value))
         .map_err(fail)
+}
+
+/// Runs a query. Each series is paid for before the next one is converted.
+fn query(text: &str, context: &Context<'_>) -> Result<Value, String> {
+    let samples = (context.query)(text)?.into_iter().map(|(labels, sample)| {
+        let value = Value::from_sample(&labels, sample);
+        value.charge(context.budget, 1).map(|()| value)
+    });
+    samples.collect::<Result<_, _>>().map(Value::List)
 }
 
 /// `None` if the function does not exist or does not accept the arguments.
@@ -93,6 +114,9 @@ fn go_function(name: &str, args: &[Value]) -> CallResult {
         ("len", [V::List(list)]) => ok(V::Int(list.len() as i64)),
         ("len", [V::Map(map)]) => ok(V::Int(map.len() as i64)),
         ("index", [value, keys @ ..]) => Some(keys.iter().try_fold(value.clone(), index)),
+        ("slice", [value, bounds @ ..]) => slice(value, bounds),
+        ("html", args) => ok(V::Text(print(args).chars().map(html_escaped).collect())),
+        ("js", args) => ok(V::Text(print(args).chars().map(js_escaped).collect())),
         ("print", args) => ok(V::Text(print(args))),
         ("println", args) => {
             let parts: Vec<String> = args.iter().map(V::print).collect();
@@ -114,18 +138,15 @@ fn go_function(name: &str, args: &[Value]) -> CallResult {
 }
 
 /// Calls a function of Prometheus.
-fn prometheus_function(name: &str, args: &[Value], context: &Context<'_>) -> CallResult {
+fn prometheus_function(
+    name: &str,
+    args: &[Value],
+    context: &Context<'_>,
+    patterns: &mut Patterns,
+) -> CallResult {
     use Value as V;
     let text = |text: String| ok(V::Text(text));
     match (name, args) {
-        ("query", [V::Text(query)]) => Some((context.query)(query).map(|samples| {
-            V::List(
-                samples
-                    .iter()
-                    .map(|(labels, sample)| V::from_sample(labels, *sample))
-                    .collect(),
-            )
-        })),
         ("first", [V::List(list)]) => Some(
             list.first()
                 .cloned()
@@ -148,13 +169,19 @@ fn prometheus_function(name: &str, args: &[Value], context: &Context<'_>) -> Cal
                 _ => String::new(),
             };
             let mut list = list.clone();
-            list.sort_by_key(key);
+            list.sort_by_cached_key(key);
             ok(V::List(list))
         }
-        ("reReplaceAll", [V::Text(pattern), V::Text(to), V::Text(text)]) => {
-            Some(replace_all(pattern, to, text).map(V::Text))
-        }
-        ("match", [V::Text(pattern), V::Text(text)]) => Some(is_match(pattern, text).map(V::Bool)),
+        ("reReplaceAll", [V::Text(pattern), V::Text(to), V::Text(text)]) => Some(
+            patterns
+                .replace_all(pattern, to, text, context.budget)
+                .map(V::Text),
+        ),
+        ("match", [V::Text(pattern), V::Text(text)]) => Some(
+            patterns
+                .is_match(pattern, text, context.budget)
+                .map(V::Bool),
+        ),
         ("safeHtml", [V::Text(html)]) => text(html.clone()),
         ("title", [V::Text(words)]) => text(title(words)),
         ("toUpper", [V::Text(word)]) => text(word.to_uppercase()),
@@ -255,19 +282,47 @@ fn label_value(labels: Option<&Value>, name: &str) -> String {
     }
 }
 
-/// Compiles a pattern that may match anywhere in a text, unlike [`Regex`].
-fn unanchored(pattern: &str) -> Result<regex::Regex, String> {
-    // Validates the pattern by Go's syntax first, for its error messages.
-    let checked = Regex::new(pattern).map_err(|error| error.to_string())?;
-    regex::Regex::new(checked.as_str()).map_err(|error| error.to_string())
+/// Returns the part of a text or list from the first of `bounds` to the second. The bounds of a text count bytes.
+fn slice(value: &Value, bounds: &[Value]) -> CallResult {
+    let (start, end) = match *bounds {
+        [] => (0, None),
+        [Value::Int(start)] => (start, None),
+        [Value::Int(start), Value::Int(end)] => (start, Some(end)),
+        _ => return None,
+    };
+    let range = |len: usize| start as usize..end.map_or(len, |end| end as usize);
+    let part = match value {
+        Value::Text(text) => text
+            .as_bytes()
+            .get(range(text.len()))
+            .map(|part| Value::Text(String::from_utf8_lossy(part).into_owned())),
+        Value::List(list) => list
+            .get(range(list.len()))
+            .map(|part| Value::List(part.to_vec())),
+        _ => return None,
+    };
+    Some(part.ok_or_else(|| format!("index out of range: {}", end.unwrap_or(start))))
 }
 
-fn replace_all(pattern: &str, to: &str, text: &str) -> Result<String, String> {
-    Ok(unanchored(pattern)?.replace_all(text, to).into_owned())
+fn html_escaped(c: char) -> String {
+    match c {
+        '<' => "&lt;".to_owned(),
+        '>' => "&gt;".to_owned(),
+        '&' => "&amp;".to_owned(),
+        '"' | '\'' => format!("&#{};", u32::from(c)),
+        '\0' => char::REPLACEMENT_CHARACTER.into(),
+        _ => c.into(),
+    }
 }
 
-fn is_match(pattern: &str, text: &str) -> Result<bool, String> {
-    Ok(unanchored(pattern)?.is_match(text))
+fn js_escaped(c: char) -> String {
+    match c {
+        '\\' | '"' | '\'' => format!("\\{c}"),
+        '<' | '>' | '&' | '=' | ..' ' | '\u{80}'..='\u{a0}' | '\u{2028}' | '\u{2029}' => {
+            format!("\\u{:04X}", u32::from(c))
+        }
+        _ => c.into(),
+    }
 }
 
 /// Capitalizes each word.
@@ -278,9 +333,10 @@ fn title(words: &str) -> String {
         if is_word_start {
             text.extend(c.to_uppercase())
         } else {
-            text.extend(c.to_lowercase())
+            text.push(c)
         }
-        is_word_start = !c.is_alphanumeric();
+        // By the rules of Unicode, these characters do not end a word.
+        is_word_start = !c.is_alphanumeric() && (is_word_start || !"_'.:".contains(c));
     }
     text
 }
@@ -289,26 +345,27 @@ fn escape(text: &str) -> String {
     byte_serialize(text.as_bytes()).collect()
 }
 
-fn strip_port(address: &str) -> &str {
-    match address.rsplit_once(':') {
-        Some((host, _)) => host.trim_start_matches('[').trim_end_matches(']'),
-        None => address,
+/// Splits an address into host and port. An address of IPv6 has a port only if it is in brackets.
+fn host_and_port(address: &str) -> Option<(&str, &str)> {
+    match address.strip_prefix('[') {
+        Some(rest) => rest.split_once("]:"),
+        None => address.split_once(':'),
     }
+    .filter(|(_, port)| !port.contains(':'))
+}
+
+fn strip_port(address: &str) -> &str {
+    host_and_port(address).map_or(address, |(host, _)| host)
 }
 
 fn strip_domain(address: &str) -> String {
-    let (host, port) = match address.rsplit_once(':') {
-        Some((host, port)) => (host, Some(port)),
-        None => (address, None),
-    };
-    // An IP address has no domain.
-    let short = match host.parse::<std::net::IpAddr>() {
-        Ok(_) => host,
-        Err(_) => host.split('.').next().unwrap_or(host),
-    };
-    match port {
-        Some(port) => format!("{short}:{port}"),
-        None => short.to_owned(),
+    let (host, port) = host_and_port(address).unwrap_or((address, ""));
+    match host.split_once('.') {
+        // An IP address has no domain.
+        Some((name, _)) if host.parse::<std::net::IpAddr>().is_err() => {
+            format!("{name}:{port}").trim_end_matches(':').to_owned()
+        }
+        _ => address.to_owned(),
     }
 }
 

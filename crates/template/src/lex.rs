@@ -192,10 +192,16 @@ fn tokens(action: &str) -> Result<Vec<Token>, String> {
 /// Parses a decimal or hexadecimal integer or a float.
 fn number(text: &str) -> Result<Token, String> {
     let plain = text.replace('_', "");
-    let int = match plain.strip_prefix("0x") {
-        Some(hex) => i64::from_str_radix(hex, 16),
-        None => plain.parse(),
-    };
+    let digits = plain.trim_start_matches(['+', '-']).to_ascii_lowercase();
+    let sign = &plain[..plain.len() - digits.len()];
+    let prefixes = [("0x", 16), ("0o", 8), ("0b", 2), ("0", 8)];
+    let based = prefixes
+        .into_iter()
+        .find_map(|(prefix, radix)| Some((digits.strip_prefix(prefix)?, radix)));
+    let (digits, radix) = based
+        .filter(|(rest, _)| !rest.is_empty())
+        .unwrap_or((&digits, 10));
+    let int = i64::from_str_radix(&format!("{sign}{digits}"), radix);
     if let Ok(int) = int {
         return Ok(Token::Int(int));
     }

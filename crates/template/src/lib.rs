@@ -6,14 +6,17 @@
 //!
 //! Source: Go's `text/template` documentation; Prometheus, `template/template.go`.
 
+mod budget;
 mod execute;
 mod functions;
 mod humanize;
 mod lex;
 mod parse;
+mod patterns;
 mod printf;
 mod value;
 
+pub use budget::Budget;
 use model::{Labels, Sample, Timestamp};
 pub use value::Value;
 
@@ -51,6 +54,8 @@ pub struct Context<'a> {
     pub external_url: &'a str,
     /// Runs an instant query at `now`.
     pub query: &'a dyn Fn(&str) -> Result<QueryResult, String>,
+    /// Counts the steps and the memory of the execution.
+    pub budget: &'a Budget,
 }
 
 /// A parsed template.
@@ -92,7 +97,7 @@ impl Template {
     /// Executes the template with `data` as `.` and returns the resulting text.
     ///
     /// # Errors
-    /// [`TemplateError::Execute`] if a function or query fails.
+    /// [`TemplateError::Execute`] if a function or query fails, or the budget is exceeded.
     pub fn execute(&self, data: &Value, context: &Context<'_>) -> Result<String, TemplateError> {
         execute::execute(&self.nodes, data, context).map_err(|what| TemplateError::Execute {
             name: self.name.clone(),
@@ -146,6 +151,7 @@ mod tests {
             now: Timestamp::from_millis(1_435_065_584_128),
             external_url: "http://pleiades",
             query: &query,
+            budget: &Budget::default(),
         };
         let result = Template::parse("t", &format!("{ALERT_DEFINITIONS}{text}"))
             .and_then(|template| template.execute(&data, &context));
@@ -301,7 +307,7 @@ mod tests {
         );
         check(
             "{{ toUpper \"ab\" }} {{ toLower \"AB\" }} {{ title \"aa bB\" }}",
-            Ok("AB ab Aa Bb"),
+            Ok("AB ab Aa BB"),
         );
         check(
             "{{ reReplaceAll \"(a)b\" \"$1-\" \"ab ab\" }} {{ match \"a+\" \"aa\" }}",
@@ -319,6 +325,73 @@ mod tests {
         check(
             "{{ tableLink \"up{a=\\\"b\\\"}\" }}",
             Ok("/graph?g0.expr=up%7Ba%3D%22b%22%7D&g0.tab=1"),
+        );
+    }
+
+    #[test]
+    fn patterns_numbers_and_functions_are_those_of_go() {
+        for (text, expected) in [
+            (
+                r#"{{ reReplaceAll " {[a-z0-9 ]+}" "" "uplink {rack 4}" }}"#,
+                "uplink",
+            ),
+            (
+                r#"{{ reReplaceAll `\Qa.\E(?P<n>\d)` "${n}$1x" "a.1 ab2 a.٣" }}"#,
+                "1 ab2 a.٣",
+            ),
+            (r#"{{ reReplaceAll "x*" "-" "äxb" }}"#, "-ä-b-"),
+            (
+                r#"{{ match "a.b" "a\nb" }} {{ match `^\w$` "ä" }} {{ match "[a&&b]" "x&" }}"#,
+                "false false true",
+            ),
+            (
+                "{{ 0X1F }} {{ -0x10 }} {{ 0b11 }} {{ 0o17 }} {{ 017 }} {{ 0 }} {{ 0.5 }}",
+                "31 -16 3 15 15 0 0.5",
+            ),
+            (r#"{{ slice "abcdef" 1 3 }} {{ slice "abc" 2 }}"#, "bc c"),
+            (
+                r#"{{ html "<a b='c'>" }} {{ js "a='b'" }}"#,
+                r"&lt;a b=&#39;c&#39;&gt; a\u003D\'b\'",
+            ),
+            (
+                r#"{{ title "high CPU on kube-proxy's node_pool" }}"#,
+                "High CPU On Kube-Proxy's Node_pool",
+            ),
+            (
+                r#"{{ stripPort "fd00::1" }} {{ stripPort "[fd00::1]:80" }} {{ stripDomain "a.b:1" }}"#,
+                "fd00::1 fd00::1 a:1",
+            ),
+            (
+                r#"{{ template "later" 1 }}{{ define "later" }}{{ . }}{{ end }}"#,
+                "1",
+            ),
+        ] {
+            check(text, Ok(expected));
+        }
+    }
+
+    #[test]
+    fn each_way_to_take_time_or_memory_meets_a_limit() {
+        let large = r#"{{$a := "abcdefgh"}}{{range 16}}{{$a = print $a $a}}{{end}}"#;
+        let nested = format!(
+            r#"{{{{define "a"}}}}{}{{{{template "a"}}}}{}{{{{template "a"}}}}"#,
+            "{{if 1}}".repeat(90),
+            "{{end}}".repeat(91)
+        );
+        for (text, error) in [
+            ("{{range 9000}}{{range 9000}}{{end}}{{end}}", "steps"),
+            ("{{$a = print $a $a $a}}", "longer than"),
+            ("{{range 30}}{{$a = args $a $a}}{{end}}", "MiB"),
+            ("{{range 9000}}{{$value = args $value}}{{end}}", "depth"),
+            (r#"{{reReplaceAll "a" $a $a}}"#, "longer than"),
+            (r#"{{reReplaceAll ".*z|[a-h]" "" $a}}"#, "steps"),
+            (&nested, "depth"),
+        ] {
+            check(&format!("{large}{text}"), Err(error));
+        }
+        check(
+            r#"{{range 5000}}{{range query "two"}}{{reReplaceAll "(.*)" "" .Labels.job}}{{end}}{{end}}"#,
+            Ok(""),
         );
     }
 }

@@ -3,7 +3,7 @@ use std::{iter::Peekable, str::Chars};
 
 use model::{number::general, quote::quote};
 
-use super::value::Value;
+use super::{budget::MAX_TEXT, value::Value};
 
 /// The flags, width and precision of a directive such as `%-08.2f`.
 #[derive(Default)]
@@ -31,7 +31,10 @@ fn number(chars: &mut Peekable<Chars<'_>>) -> Option<usize> {
 /// Formats `args` like Go's `fmt.Sprintf`, which reports wrong arguments in its result.
 pub(super) fn printf(format: &str, args: &[Value]) -> String {
     let (mut text, mut chars, mut args) = (String::new(), format.chars().peekable(), args.iter());
-    while let Some(c) = chars.next() {
+    // The caller refuses a longer text.
+    while text.len() <= MAX_TEXT
+        && let Some(c) = chars.next()
+    {
         if c != '%' {
             text.push(c);
             continue;

@@ -3,6 +3,11 @@ use std::collections::BTreeMap;
 
 use model::{Labels, Sample, number::general};
 
+use super::Budget;
+
+/// The size of a node of a map, which has room for 11 entries.
+const NODE_BYTES: usize = 11 * size_of::<(String, Value)>();
+
 /// A dynamically typed value.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
@@ -41,6 +46,35 @@ impl Value {
             ("Labels", Self::from_labels(labels)),
             ("Value", Self::Float(sample.value)),
         ])
+    }
+
+    /// Counts the memory of a copy of this value, which lies within `depth` others.
+    pub(super) fn charge(&self, budget: &Budget, depth: usize) -> Result<(), String> {
+        budget.check_depth(depth)?;
+        match self {
+            Self::Nil | Self::Bool(_) | Self::Int(_) | Self::Float(_) => Ok(()),
+            Self::Text(text) => budget
+                .check_text(text.len())
+                .and_then(|()| budget.spend_bytes(text.len())),
+            Self::List(list) => {
+                budget.spend_bytes(size_of_val(&list[..]))?;
+                list.iter()
+                    .try_for_each(|item| item.charge(budget, depth + 1))
+            }
+            Self::Map(map) => {
+                budget.spend_bytes(
+                    map.len().div_ceil(11) * NODE_BYTES
+                        + map.keys().map(String::len).sum::<usize>(),
+                )?;
+                map.values()
+                    .try_for_each(|item| item.charge(budget, depth + 1))
+            }
+        }
+    }
+
+    /// Returns a copy, for which `budget` pays.
+    pub(super) fn copy(&self, budget: &Budget) -> Result<Self, String> {
+        self.charge(budget, 0).map(|()| self.clone())
     }
 
     /// Returns false if the value is Go's zero value of its type.

@@ -48,13 +48,21 @@ pub(super) struct Parsed {
 
 /// Parses `pattern`.
 pub(super) fn parse(pattern: &str) -> Result<Parsed, RegexError> {
+    parse_with(pattern, true)
+}
+
+/// Like [`parse`], with the initial value of the flag `s`.
+pub(super) fn parse_with(pattern: &str, dot_matches_newline: bool) -> Result<Parsed, RegexError> {
     if pattern.len() > MAX_LENGTH {
         return fail(TOO_LARGE, pattern);
     }
     Parser {
         pattern,
         at: 0,
-        flags: Flags::default(),
+        flags: Flags {
+            dot_matches_newline,
+            ..Flags::default()
+        },
         open: Vec::new(),
         level: Level::default(),
         groups: Vec::new(),

@@ -243,12 +243,11 @@ impl<'a> Reader<'a> {
             .expand(&[(series.labels.clone(), value)], source)
             .now_or_never()
             .expect("the history blocks until it answers");
-        Ok(expansion
-            .map_err(|error| ReplayError::Stopped(error.to_string()))?
-            .alerts
-            .remove(0)
-            .alert
-            .labels)
+        let mut expansion = expansion.map_err(|error| ReplayError::Stopped(error.to_string()))?;
+        match expansion.excessive.pop_first() {
+            Some((_, error)) => Err(ReplayError::Stopped(error.to_string())),
+            None => Ok(expansion.alerts.remove(0).alert.labels),
+        }
     }
 }
 

@@ -300,6 +300,7 @@ fn the_chart_with_its_defaults_renders_the_same_objects() {
         now: Timestamp::from_millis(0),
         external_url: "",
         query: &|_| Ok(Vec::new()),
+        budget: &template::Budget::default(),
     };
     let mut rendered = String::new();
     for (name, text) in &files {
