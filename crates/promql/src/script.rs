@@ -21,7 +21,7 @@ use model::{Histogram, Labels, Millis, Steps, Timestamp, regex::Regex};
 pub use builtin::{BuiltinEngine, Fetch, answer};
 pub use read::read;
 pub use run::{Answer, Engine, Outcome, Value, Verdict, run};
-pub use series::read as read_series;
+pub use series::{read as read_series, read_first as read_first_values};
 pub use store::{Store, StoredSeries};
 
 /// The maximum number of repetitions in a series description.

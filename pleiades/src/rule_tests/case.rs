@@ -6,7 +6,7 @@ use model::{
 };
 use promql::{
     QueryOptions,
-    script::{SeriesValue, read_series},
+    script::{SeriesValue, read_first_values, read_series},
 };
 use rules::{ALERT_NAME, AlertState, Environment, Group, Memory, RuleState, replay::Overlay};
 
@@ -44,12 +44,7 @@ pub(super) fn run(
     }
     let mut expected = Vec::from_iter(&test.alert_rule_test);
     expected.sort_by_key(|one| one.eval_time);
-    let length = expected
-        .iter()
-        .map(|one| one.eval_time)
-        .chain(test.promql_expr_test.iter().map(|one| one.eval_time))
-        .max()
-        .unwrap_or_default();
+    let length = length(test);
     let interval = file.evaluation_interval.as_millis();
     if length.as_millis() / interval > MAX_STEPS {
         return Err(format!(
@@ -122,6 +117,15 @@ pub(super) fn run(
     Ok(failures)
 }
 
+/// Returns the last `eval_time` of `test`.
+fn length(test: &Test) -> Millis {
+    let of_alerts = test.alert_rule_test.iter().map(|one| one.eval_time);
+    of_alerts
+        .chain(test.promql_expr_test.iter().map(|one| one.eval_time))
+        .max()
+        .unwrap_or_default()
+}
+
 /// Returns the store with the series of `test`, and the time of their first values.
 fn load(
     file: &TestFile,
@@ -144,21 +148,25 @@ fn load(
         Memory::new(features.language(), options),
         std::collections::BTreeMap::new(),
     );
+    let interval = Some(test.interval)
+        .filter(|own| *own != Millis::ZERO)
+        .unwrap_or(file.evaluation_interval);
+    let n_wanted = (length(test).as_millis() / interval.as_millis()).min(MAX_STEPS) as usize + 2;
     for input in &test.input_series {
         let line = format!("{} {}", input.series.trim(), input.values.trim());
-        loaded.extend([read_series(&line).map_err(|error| {
+        loaded.extend([read_first_values(&line, n_wanted).map_err(|error| {
             format!(
                 "input_series {}: parse error: {error}",
                 quote(&input.series)
             )
         })?]);
     }
-    let interval = if test.interval == Millis::ZERO {
-        file.evaluation_interval
-    } else {
-        test.interval
-    };
     for (labels, values) in loaded {
+        if values.len() > MAX_STEPS as usize + 1 {
+            return Err(format!(
+                "{labels} has more than {MAX_STEPS} values up to the last eval_time: raise interval"
+            ));
+        }
         let times = std::iter::successors(Some(start), |at| Some(*at + interval));
         memory.write(
             times

@@ -6,11 +6,11 @@ use model::{
     histogram::{Buckets, CUSTOM_BUCKETS_SCHEMA},
 };
 
-use super::{HistogramLiteral, MAX_REPEATS};
+use super::{HistogramLiteral, series::times};
 use crate::parser::number_value;
 
 /// Parses `{{…}}`, `{{…}}x3`, or `{{…}}+{{…}}x3`.
-pub(super) fn item(text: &str) -> Option<Vec<HistogramLiteral>> {
+pub(super) fn item(text: &str, max_repeats: usize) -> Option<Vec<HistogramLiteral>> {
     let (first, rest) = literal(text)?;
     let (delta, rest) = match rest.strip_prefix(['+', '-']) {
         Some(delta) => {
@@ -19,10 +19,10 @@ pub(super) fn item(text: &str) -> Option<Vec<HistogramLiteral>> {
         }
         None => (None, rest),
     };
-    let n = match rest.strip_prefix('x') {
-        Some(n) => n.parse().ok().filter(|n| *n <= MAX_REPEATS)?,
-        None if rest.is_empty() && delta.is_none() => 0,
-        None => return None,
+    let n = if rest.is_empty() && delta.is_none() {
+        0
+    } else {
+        times(rest, max_repeats)?
     };
     let Some((delta, is_minus)) = delta else {
         return Some(vec![first; n + 1]);
@@ -117,7 +117,7 @@ mod tests {
 
     #[track_caller]
     fn check(text: &str, expected: &[&str]) {
-        let all = item(text).unwrap();
+        let all = item(text, 100).unwrap();
         let all: Vec<_> = all.iter().map(|w| w.histogram.literal().unwrap()).collect();
         assert_eq!(all, expected);
     }
@@ -152,7 +152,7 @@ mod tests {
             "{{schema:0}}+{{schema:-53}}x1",
             "{{}}y",
         ] {
-            assert!(item(bad).is_none(), "{bad}");
+            assert!(item(bad, 100).is_none(), "{bad}");
         }
     }
 }

@@ -17,8 +17,20 @@ type ParseResult<T> = Result<T, String>;
 /// # Errors
 /// What is wrong with it.
 pub fn read(line: &str) -> ParseResult<(Labels, Vec<SeriesValue>)> {
+    let (labels, values) = read_first(line, MAX_REPEATS + 2)?;
+    if values.len() > MAX_REPEATS + 1 {
+        return Err(format!("the series has more than {MAX_REPEATS} values"));
+    }
+    Ok((labels, values))
+}
+
+/// Like [`read`], but returns only the first `n_wanted` values. Repetitions beyond them cost nothing.
+///
+/// # Errors
+/// What is wrong with `line`.
+pub fn read_first(line: &str, n_wanted: usize) -> ParseResult<(Labels, Vec<SeriesValue>)> {
     let (labels, rest) = labels(line)?;
-    Ok((labels, values(rest)?))
+    Ok((labels, values(rest, n_wanted)?))
 }
 
 /// Parses the labels at the start of `line`, and returns them with the rest of the line.
@@ -83,7 +95,7 @@ fn unquoted(token: &Token<'_>) -> ParseResult<String> {
 }
 
 /// Parses values that are separated by white space.
-fn values(text: &str) -> ParseResult<Vec<SeriesValue>> {
+fn values(text: &str, n_wanted: usize) -> ParseResult<Vec<SeriesValue>> {
     let (mut values, mut rest) = (Vec::new(), text);
     loop {
         rest = rest.trim_start_matches([' ', '\t']);
@@ -91,8 +103,9 @@ fn values(text: &str) -> ParseResult<Vec<SeriesValue>> {
             return Ok(values);
         }
         let end = item_end(rest);
-        item(&rest[..end], &mut values)
+        item(&rest[..end], n_wanted - values.len(), &mut values)
             .ok_or_else(|| format!("bad item {} in series values", quote(&rest[..end])))?;
+        values.truncate(n_wanted);
         rest = &rest[end..];
     }
 }
@@ -112,14 +125,18 @@ fn item_end(text: &str) -> usize {
 }
 
 /// Parses `_`, `_x3`, `1`, `1x3`, `1+2x3`, `stale`, or the same with histograms.
-fn item(text: &str, values: &mut Vec<SeriesValue>) -> Option<()> {
+fn item(text: &str, max_repeats: usize, values: &mut Vec<SeriesValue>) -> Option<()> {
     if let Some(rest) = text.strip_prefix('_') {
-        let n = if rest.is_empty() { 1 } else { times(rest)? };
+        let n = if rest.is_empty() {
+            1
+        } else {
+            times(rest, max_repeats)?
+        };
         values.extend(std::iter::repeat_n(SeriesValue::Missing, n));
         return Some(());
     }
     if text.starts_with("{{") {
-        let written = histogram::item(text)?;
+        let written = histogram::item(text, max_repeats)?;
         values.extend(written.into_iter().map(SeriesValue::Histogram));
         return Some(());
     }
@@ -136,7 +153,7 @@ fn item(text: &str, values: &mut Vec<SeriesValue>) -> Option<()> {
         _ => (0.0, rest),
     };
     let is_sum = delta != 0.0;
-    for _ in 0..=times(rest)? {
+    for _ in 0..=times(rest, max_repeats)? {
         values.push(SeriesValue::Float(value));
         // Adding zero would change negative zero and staleness markers.
         if is_sum {
@@ -147,9 +164,8 @@ fn item(text: &str, values: &mut Vec<SeriesValue>) -> Option<()> {
 }
 
 /// Parses `x3`.
-fn times(text: &str) -> Option<usize> {
-    let n = text.strip_prefix('x')?.parse().ok()?;
-    (n <= MAX_REPEATS).then_some(n)
+pub(super) fn times(text: &str, max: usize) -> Option<usize> {
+    Some(max.min(text.strip_prefix('x')?.parse().ok()?))
 }
 
 /// Parses the number at the start of `text`, and returns it with the rest.
@@ -243,5 +259,18 @@ mod tests {
         ] {
             assert!(read(bad).is_err(), "{bad}");
         }
+    }
+
+    #[test]
+    fn repetitions_beyond_the_wanted_values_are_not_made() {
+        for forever in [
+            "0x10000000",
+            "_x99999999999",
+            "1+1x99999999999 2",
+            "{{count:1}}+{{count:1}}x99999999999",
+        ] {
+            assert_eq!(read_first(&format!("x 1 {forever}"), 4).unwrap().1.len(), 4);
+        }
+        assert!(read_first("x 1x9 typo", 4).is_err());
     }
 }
