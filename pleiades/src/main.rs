@@ -134,10 +134,20 @@ impl Command {
     }
 }
 
+/// Raises the soft limit to the hard one, as Go's runtime does. Each target keeps a connection, and shells and services start with 1,024.
+fn raise_open_files_limit() {
+    use rustix::process::{Resource, getrlimit, setrlimit};
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    // `process_max_fds` shows the limit in force.
+    let _ = setrlimit(Resource::Nofile, limit);
+}
+
 #[tokio::main]
 async fn main() -> ExitCode {
     allocator::disable_huge_pages();
     version::record_commit();
+    raise_open_files_limit();
     // Data directories and snapshots contain the configuration with its secrets.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
     rustls::crypto::ring::default_provider()
