@@ -1,7 +1,7 @@
 //! The targets of one ingester, sent as a full set first and as changes afterwards.
 //!
-//! No target of a job is removed before every provider of the job has reported once. A new leader, or a Kubernetes API
-//! server that does not respond, therefore never empties an ingester. Jobs do not wait for the providers of other jobs.
+//! No target is removed before the provider that has found it has reported to this leader. A new leader, or a Kubernetes API
+//! server that does not respond, therefore never empties an ingester. No target waits for another provider.
 //!
 //! A change costs one comparison for each shard of the ingester that has targets, and one for each target of a changed shard.
 use std::{
@@ -44,8 +44,8 @@ pub struct SentAssignments {
     /// See [`SentAssignments::allow_shards`].
     sends_shards: bool,
     sent_shards: Option<ShardSet>,
-    /// The targets that the ingester had before this stream, by job, until their jobs are complete.
-    inherited: BTreeMap<String, Vec<GroupKey>>,
+    /// The targets that the ingester had before this stream, by job and section, until that section has reported.
+    inherited: BTreeMap<(String, u32), Vec<GroupKey>>,
 }
 
 /// A target of one ingester.
@@ -96,10 +96,15 @@ impl SentAssignments {
         }
     }
 
-    /// Records targets of `job` that the ingester has already. It is told which of them were removed, since a complete set alone does
+    /// Records targets of `job` that the ingester has already, each with its section. It is told which of them were removed, since a complete set alone does
     /// not tell those from targets that have moved.
-    pub fn inherit(&mut self, job: &str, keys: impl IntoIterator<Item = GroupKey>) {
-        self.inherited.insert(job.to_owned(), Vec::from_iter(keys));
+    pub fn inherit(&mut self, job: &str, keys: impl IntoIterator<Item = (GroupKey, u32)>) {
+        for (key, section) in keys {
+            self.inherited
+                .entry((job.to_owned(), section))
+                .or_default()
+                .push(key);
+        }
     }
 
     /// Makes the first delta name the targets that were removed `since` the last stream. The ingester may never have heard of them,
@@ -146,7 +151,8 @@ impl SentAssignments {
         for shard in shards {
             self.update_shard(shard, targets, &mut delta);
         }
-        let complete = (self.inherited).extract_if(.., |job, _| targets.is_job_complete(job));
+        let complete =
+            (self.inherited).extract_if(.., |(job, section), _| !targets.is_pending(job, *section));
         let mut gone: BTreeSet<GroupKey> = complete.flat_map(|(_, keys)| keys).collect();
         if let Some(since) = self.resumed_at.take() {
             let removed = targets.removed_since(since);
@@ -192,23 +198,21 @@ impl SentAssignments {
 
     /// Adds the changes of `shard` to `delta` and records them as sent.
     fn update_shard(&mut self, shard: Shard, targets: &Targets, delta: &mut Delta) {
-        let (rank, mut assigned) = self.assigned(shard, targets);
+        let (rank, assigned) = self.assigned(shard, targets);
         let (sent_rank, sent) = self.targets.get(&shard).cloned().unwrap_or_default();
         let resends = delta.full || !delta.whole_jobs.is_empty();
         if !resends && rank == sent_rank && Arc::ptr_eq(&assigned, &sent) {
             return;
         }
-        for (key, active) in sent.iter() {
+        for key in sent.keys() {
             if assigned.contains_key(key) {
                 continue;
             }
             if targets.get(*key).is_some() {
                 self.moved.insert(*key);
                 delta.removes.push((*key, Reason::Moved));
-            } else if targets.is_job_complete(&active.target.job) {
-                delta.removes.push((*key, Reason::Removed));
             } else {
-                Arc::make_mut(&mut assigned).insert(*key, active.clone());
+                delta.removes.push((*key, Reason::Removed));
             }
         }
         for (key, active) in assigned.iter() {

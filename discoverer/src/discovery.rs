@@ -5,8 +5,8 @@
 //! ```
 //!
 //! Each distinct discovery section is one provider, which all jobs with that section share. A provider always publishes
-//! its complete set of groups, and keeps the last set when it fails. Nothing is removed before a provider has published
-//! once.
+//! its complete set of groups, and keeps the last set when it fails. None of its targets is removed before it has
+//! published once.
 mod api_client;
 mod consul;
 mod dns;
@@ -21,6 +21,7 @@ mod provider;
 mod publisher;
 mod refresh;
 mod resolve;
+mod sections;
 mod size;
 #[cfg(test)]
 pub(crate) mod testing;

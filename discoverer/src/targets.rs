@@ -31,8 +31,8 @@ pub type ShardTargets = Arc<BTreeMap<GroupKey, ActiveTarget>>;
 pub struct ResolvedJobs {
     /// The version of the configuration.
     pub config_version: u64,
-    /// The jobs with a provider that has not reported yet.
-    pub pending_jobs: BTreeSet<String>,
+    /// The jobs with providers that have not reported yet, each with the [`Target::section`] of those.
+    pub pending: BTreeMap<String, Vec<u32>>,
     /// The name and the targets of each job. A job with the same `Arc` as before is not indexed again.
     pub jobs: Vec<(String, Arc<ResolvedTargets>)>,
     /// The zones of the nodes.
@@ -48,8 +48,6 @@ pub struct Targets {
     shards: BTreeMap<Shard, ShardTargets>,
     /// The jobs of which an earlier leader may have discovered targets that this one has not.
     inherited_jobs: BTreeSet<String>,
-    /// The first slots of known targets that are absent while a provider has not reported.
-    absent: BTreeMap<GroupKey, Timestamp>,
     /// The keys that were removed in the last hour, by the time of their removal.
     removed: Vec<(Timestamp, Arc<[GroupKey]>)>,
     /// The Alertmanagers of each `alertmanagers` section.
@@ -66,12 +64,19 @@ impl Targets {
 
     /// Returns whether every provider has reported once.
     pub fn is_complete(&self) -> bool {
-        self.resolved.config_version > 0 && self.resolved.pending_jobs.is_empty()
+        self.resolved.config_version > 0 && self.resolved.pending.is_empty()
     }
 
     /// Returns whether every provider of `job` has reported once. Also true for a job that no longer exists.
     pub fn is_job_complete(&self, job: &str) -> bool {
-        self.resolved.config_version > 0 && !self.resolved.pending_jobs.contains(job)
+        self.resolved.config_version > 0 && !self.resolved.pending.contains_key(job)
+    }
+
+    /// Returns whether a target of `job` that an earlier leader has found by `section` may exist although this leader lacks it.
+    pub fn is_pending(&self, job: &str, section: u32) -> bool {
+        let pending = self.resolved.pending.get(job);
+        self.config_version() == 0
+            || pending.is_some_and(|all| section == 0 || all.contains(&section))
     }
 
     /// Returns the resolved targets of each job, in the order of the configuration.

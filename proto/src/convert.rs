@@ -226,6 +226,7 @@ impl From<&Target> for v1::Target {
             labels: Some((&target.labels).into()),
             discovered: Some((&target.discovered).into()),
             job: target.job.clone(),
+            section: target.section,
             scheme: settings.scheme.clone(),
             address: settings.address.clone(),
             metrics_path: settings.metrics_path.clone(),
@@ -254,6 +255,7 @@ impl TryFrom<&v1::Target> for Target {
             labels: labels(&target.labels).ok_or(WireError::Missing("a target's labels"))?,
             discovered: labels(&target.discovered).unwrap_or_default(),
             job: target.job.clone(),
+            section: target.section,
             settings: TargetSettings {
                 scheme: target.scheme.clone(),
                 address: target.address.clone(),
@@ -293,6 +295,7 @@ mod tests {
     #[test]
     fn a_target_survives_the_conversion() {
         let target = Target {
+            section: 0,
             labels: Labels::from_pairs([("job", "a"), ("instance", "b")]),
             discovered: Labels::from_pairs([("__address__", "b")]),
             job: "a".to_owned(),

@@ -70,7 +70,7 @@ pub use main_file::{Config, NotSupported, UnsupportedDiscovery};
 pub use otlp::{Otlp, PromotedAttributes, TranslationStrategy};
 pub use resolve::{
     AlertmanagerUrls, DescribedTarget, DroppedTarget, ResolvedTargets, TargetError,
-    alertmanager_urls, describe_targets, targets,
+    alertmanager_urls, describe_targets, targets, targets_by_section,
 };
 pub use rules::{
     PartialResponse, Rule, RuleError, RuleGroup, RuleKind, parse_rule_fragment, parse_rules,

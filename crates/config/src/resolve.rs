@@ -91,16 +91,24 @@ pub struct TargetError {
 
 /// Returns the targets of `job` for the discovered `groups`.
 pub fn targets(job: &ScrapeJob, groups: &[TargetGroup]) -> ResolvedTargets {
+    targets_by_section(job, groups.iter().map(|group| (0, group)))
+}
+
+/// Like [`targets`], with the [`Target::section`] of each group.
+pub fn targets_by_section<'g>(
+    job: &ScrapeJob,
+    groups: impl IntoIterator<Item = (u32, &'g TargetGroup)>,
+) -> ResolvedTargets {
     let mut resolved = ResolvedTargets::default();
     let mut seen = HashSet::new();
     let defaults = default_labels(job);
-    for group in groups {
+    for (section, group) in groups {
         for (instance, labels) in group.targets.iter().enumerate() {
             let discovered = discovered(&defaults, labels, &group.labels);
             match target(job, &discovered) {
                 Ok(Some(target)) => {
                     if seen.insert((target.labels.clone(), target.settings.clone())) {
-                        resolved.active.push(Arc::new(target));
+                        resolved.active.push(Arc::new(Target { section, ..target }));
                     }
                 }
                 Ok(None) => resolved.dropped.push(DroppedTarget {
@@ -181,6 +189,7 @@ fn merge_labels(target: &Labels, group: &Labels) -> LabelsBuilder {
 /// Relabels `discovered` and returns the target, or `None` if a rule drops it.
 fn target(job: &ScrapeJob, discovered: &Labels) -> Result<Option<Target>, String> {
     let target = populate_labels(job, discovered)?.map(|(mut labels, settings)| Target {
+        section: 0,
         labels: labels.retain(|name| !name.starts_with("__")).build(),
         discovered: discovered.clone(),
         job: job.name.clone(),

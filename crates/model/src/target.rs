@@ -12,6 +12,8 @@ pub struct Target {
     pub discovered: Labels,
     /// The name of the scrape job, whose configuration applies to the target.
     pub job: String,
+    /// Identifies the discovery section of the job that has found the target; 0 if that is unknown.
+    pub section: u32,
     /// The URL and the schedule.
     pub settings: TargetSettings,
 }
@@ -160,6 +162,7 @@ mod tests {
 
     fn target() -> Target {
         Target {
+            section: 0,
             labels: Labels::from_pairs([("job", "node"), ("instance", "a:9100")]),
             discovered: Labels::empty(),
             job: "node".to_owned(),

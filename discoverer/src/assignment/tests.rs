@@ -9,6 +9,9 @@ use model::{Labels, Millis, ReplicationFactor, TargetSettings};
 use super::*;
 use crate::targets::ResolvedJobs;
 
+/// The section that has not reported if a job is incomplete.
+const FAILING: u32 = 2;
+
 fn targets(complete: bool, instances: &[(&str, &str)]) -> Targets {
     targets_of(&[("j", complete, instances)])
 }
@@ -21,10 +24,13 @@ fn targets_of(jobs: &[Job<'_>]) -> Targets {
 }
 
 fn resolved(jobs: &[Job<'_>]) -> ResolvedJobs {
-    let pending_jobs = jobs.iter().filter(|(_, settled, _)| !settled);
-    let pending_jobs = pending_jobs.map(|(job, ..)| (*job).to_owned()).collect();
+    let pending = jobs.iter().filter(|(_, settled, _)| !settled);
+    let pending = pending
+        .map(|(job, ..)| ((*job).to_owned(), vec![FAILING]))
+        .collect();
     let resolved = jobs.iter().map(|(job, _, instances)| {
         let active = instances.iter().map(|(instance, address)| Target {
+            section: 0,
             labels: Labels::from_pairs([("job", *job), ("instance", instance)]),
             discovered: Labels::empty(),
             job: (*job).to_owned(),
@@ -46,7 +52,7 @@ fn resolved(jobs: &[Job<'_>]) -> ResolvedJobs {
     });
     ResolvedJobs {
         config_version: 1,
-        pending_jobs,
+        pending,
         jobs: resolved.collect(),
         zones: Arc::default(),
     }
@@ -136,7 +142,7 @@ fn an_ingester_without_targets_is_sent_an_empty_set() {
 }
 
 #[test]
-fn nothing_is_removed_before_all_providers_have_reported() {
+fn targets_come_and_go_while_another_provider_of_their_job_has_not_reported() {
     let (one, mut sent) = (map(1), SentAssignments::new(NodeId(1)));
     check(&mut sent, &targets(false, &[]), &one, expect!["nothing"]);
     check(
@@ -149,13 +155,13 @@ fn nothing_is_removed_before_all_providers_have_reported() {
         &mut sent,
         &targets(false, &[("b", "b:1")]),
         &one,
-        expect![[r#"full false, upserts ["b:1"], removes []"#]],
+        expect![[r#"full false, upserts ["b:1"], removes [Removed]"#]],
     );
     check(
         &mut sent,
         &targets(true, &[("b", "b:1")]),
         &one,
-        expect![[r#"full true, upserts ["b:1"], removes [Removed]"#]],
+        expect![[r#"full true, upserts ["b:1"], removes []"#]],
     );
 }
 
@@ -203,10 +209,9 @@ fn a_job_does_not_wait_for_the_providers_of_others() {
             r#"full false, whole ["a"] of ["a", "b"], upserts ["a:1", "b:1", "c:1"], removes []"#
         ]],
     );
-    // Targets are removed from a complete job, and not from an incomplete one.
     check_jobs(
         (true, &some[..1]),
-        (false, &[]),
+        (false, &[("b", "b:1")]),
         expect!["full false, upserts [], removes [Removed]"],
     );
     check_jobs(
@@ -214,8 +219,7 @@ fn a_job_does_not_wait_for_the_providers_of_others() {
         (true, &[]),
         expect![[r#"full true, upserts ["a:1"], removes [Removed]"#]],
     );
-    // A provider that is new to a job keeps the targets of the job.
-    check_jobs((false, &[]), (true, &[]), expect!["nothing"]);
+    check_jobs((false, &some[..1]), (true, &[]), expect!["nothing"]);
     check_jobs(
         (true, &[]),
         (true, &[]),
@@ -279,10 +283,10 @@ fn new_targets_are_scraped_from_two_seconds_after_their_discovery() {
     let later = complete.updated(resolved(&[("j", true, &[a, b, c])]), at(3000));
     assert_eq!(from(&later), [0, 0, 5000]);
     // After a change of the configuration, the providers of the job start again. The other job is new.
-    let (j, k): (Job<'_>, Job<'_>) = (("j", false, &[]), ("k", false, &[a]));
+    let (j, k): (Job<'_>, Job<'_>) = (("j", false, &[b]), ("k", false, &[a]));
     let changed = later.updated(resolved(&[j, k]), at(4000));
-    assert_eq!(from(&changed), [6000]);
-    let all = changed.updated(resolved(&[("j", true, &[a, b, c])]), at(5000));
+    assert_eq!(from(&changed), [6000, 0]);
+    let all = later.updated(resolved(&[("j", true, &[a, b, c])]), at(5000));
     assert_eq!(from(&all), [0, 0, 5000]);
     // A target that was removed is new when it comes back.
     let without = all.updated(resolved(&[("j", true, &[a, b])]), at(6000));
@@ -369,7 +373,14 @@ fn an_ingester_learns_which_of_its_earlier_targets_were_removed_although_it_owns
     let (both, one) = ([("a", "a:1"), ("b", "b:1")], [("a", "a:1")]);
     let first = SentAssignments::new(NodeId(1)).delta(&targets(true, &both), &map(1));
     let mut sent = SentAssignments::new(NodeId(2));
-    sent.inherit("j", first.unwrap().upserts.iter().map(|(key, _)| *key));
+    sent.inherit(
+        "j",
+        first
+            .unwrap()
+            .upserts
+            .iter()
+            .map(|(key, _)| (*key, FAILING)),
+    );
     check(
         &mut sent,
         &targets(false, &one),
@@ -422,4 +433,15 @@ fn a_former_replica_is_told_once_that_a_moved_target_was_removed() {
     assert_eq!(reasons(&with, &two), [Reason::Moved]);
     assert_eq!(reasons(&without, &two), [Reason::Removed]);
     assert_eq!(reasons(&without, &two), []);
+}
+
+#[test]
+fn a_new_leader_keeps_only_the_targets_that_a_failing_provider_may_have() {
+    let mut sent = SentAssignments::new(NodeId(1));
+    sent.inherit(
+        "j",
+        [0, 1, FAILING].map(|section| (GroupKey(section.into()), section)),
+    );
+    let delta = sent.delta(&targets(false, &[]), &map(1)).unwrap();
+    assert_eq!(delta.removes, [(GroupKey(1), Reason::Removed)]);
 }

@@ -1,13 +1,15 @@
 //! Turns target groups into targets, job by job. Jobs whose configuration and groups have not changed are skipped.
-use std::{collections::HashMap, sync::Arc, time::Instant};
-
-use config::{
-    Alerting, Config, ResolvedTargets, ScrapeJob, TargetGroup, alertmanager_urls, targets,
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+    time::Instant,
 };
+
+use config::{Alerting, Config, ResolvedTargets, ScrapeJob, alertmanager_urls, targets_by_section};
 use proto::v1;
 use tracing::warn;
 
-use super::{Groups, Metrics};
+use super::{Groups, Metrics, sections::Section};
 use crate::{targets::ResolvedJobs, zones::NodeZones};
 
 /// The last result of each job by name.
@@ -18,7 +20,7 @@ pub(crate) struct Resolver {
 
 struct ResolvedJob {
     job: ScrapeJob,
-    groups: Vec<Groups>,
+    sections: Vec<Section>,
     resolved: Arc<ResolvedTargets>,
 }
 
@@ -32,9 +34,7 @@ impl Resolver {
         zones: Arc<NodeZones>,
         metrics: &Metrics,
     ) -> ResolvedJobs {
-        let all = config.jobs.iter().zip(&found);
-        let pending_jobs = all.filter(|(_, groups)| groups.iter().any(Option::is_none));
-        let pending_jobs = pending_jobs.map(|(job, _)| job.name.clone()).collect();
+        let mut pending = BTreeMap::<String, Vec<u32>>::new();
         let mut resolved_jobs = HashMap::new();
         let mut jobs = Vec::new();
         for (job, groups) in config.jobs.iter().zip(found) {
@@ -42,15 +42,32 @@ impl Resolver {
             if before.as_ref().is_none_or(|before| before.job != *job) {
                 metrics.configured(before.is_none());
             }
-            let unchanged = before.filter(|b| b.job == *job && is_same(&b.groups, &groups));
+            let sections = Section::all(
+                &job.discovery,
+                groups,
+                before.as_ref().map_or(&[], |b| &b.sections),
+            );
+            for section in sections.iter().filter(|section| section.is_pending) {
+                pending
+                    .entry(job.name.clone())
+                    .or_default()
+                    .push(section.number);
+            }
+            let unchanged = before.filter(|b| {
+                b.job == *job
+                    && b.sections
+                        .iter()
+                        .zip(&sections)
+                        .all(|(a, b)| a.has_groups_of(b))
+            });
             let resolved = match unchanged {
                 Some(before) => before.resolved,
-                None => Arc::new(resolve(job, &groups, metrics)),
+                None => Arc::new(resolve(job, &sections, metrics)),
             };
             jobs.push((job.name.clone(), Arc::clone(&resolved)));
             let now = ResolvedJob {
                 job: job.clone(),
-                groups,
+                sections,
                 resolved,
             };
             resolved_jobs.insert(job.name.clone(), now);
@@ -59,7 +76,7 @@ impl Resolver {
         removed.keys().for_each(|job| metrics.forget(job));
         ResolvedJobs {
             config_version: version,
-            pending_jobs,
+            pending,
             jobs,
             zones,
         }
@@ -87,26 +104,16 @@ pub(crate) fn alertmanagers(
     sections.collect()
 }
 
-/// Returns whether the groups are identical. Only pointers are compared.
-fn is_same(before: &[Groups], now: &[Groups]) -> bool {
-    let same = |(before, now): (&Groups, &Groups)| match (before, now) {
-        (Some(before), Some(now)) => Arc::ptr_eq(before, now),
-        (None, None) => true,
-        _ => false,
-    };
-    before.len() == now.len() && before.iter().zip(now).all(same)
-}
-
-fn resolve(job: &ScrapeJob, groups: &[Groups], metrics: &Metrics) -> ResolvedTargets {
+fn resolve(job: &ScrapeJob, sections: &[Section], metrics: &Metrics) -> ResolvedTargets {
     let began = Instant::now();
-    let groups: Vec<&Arc<Vec<TargetGroup>>> = groups.iter().flatten().collect();
-    let resolved = match groups[..] {
-        [one] => targets(job, one),
-        _ => {
-            let all: Vec<TargetGroup> = groups.iter().flat_map(|g| g.iter().cloned()).collect();
-            targets(job, &all)
-        }
-    };
+    let groups = sections.iter().flat_map(|section| {
+        section
+            .groups
+            .iter()
+            .flat_map(|groups| groups.iter())
+            .map(|group| (section.number, group))
+    });
+    let resolved = targets_by_section(job, groups);
     let counts = (resolved.active.len(), resolved.failed.len());
     metrics.synced(job, began.elapsed(), counts);
     for error in &resolved.failed {

@@ -37,11 +37,18 @@ impl AssignmentStreams {
     }
 }
 
+fn with_sections(scraped: &v1::TargetKeys) -> impl Iterator<Item = (GroupKey, u32)> {
+    let sections = scraped.sections.iter().copied().chain(std::iter::repeat(0));
+    scraped.keys.iter().copied().map(GroupKey).zip(sections)
+}
+
 /// Returns true if no ingester with a lease scrapes a target that only an earlier leader has discovered.
 fn knows_scraped_targets(targets: &Targets, state: &State, requests: &Requests) -> bool {
     let is_known = |(job, scraped): (&String, &v1::TargetKeys)| {
-        let mut keys = scraped.keys.iter();
-        targets.is_job_complete(job) || keys.all(|key| targets.get(GroupKey(*key)).is_some())
+        targets.is_job_complete(job)
+            || with_sections(scraped).all(|(key, section)| {
+                !targets.is_pending(job, section) || targets.get(key).is_some()
+            })
     };
     let mut leased = state.ingesters().filter(|(_, m)| m.away_since().is_none());
     leased.all(|(node, _)| {
@@ -75,7 +82,7 @@ impl AssignmentUpdates {
         let mut sent = SentAssignments::new(node);
         sent.resume_at(request.complete_until_millis.map(Timestamp::from_millis));
         for (job, scraped) in &request.targets {
-            sent.inherit(job, scraped.keys.iter().copied().map(GroupKey));
+            sent.inherit(job, with_sections(scraped));
         }
         Ok(Self {
             sent,

@@ -39,20 +39,16 @@ impl Targets {
             }
         }
         let known = changed.iter().filter_map(|shard| self.shard(*shard));
-        let known = known.flat_map(|targets| targets.iter());
-        let known = known.map(|(key, target)| (*key, target.from));
-        let known = known.chain(self.absent.clone());
-        let absent: BTreeMap<_, _> = known.filter(|(key, _)| next.get(*key).is_none()).collect();
+        let known = known.flat_map(|targets| targets.keys().copied());
+        let absent: Arc<[GroupKey]> = known.filter(|key| next.get(*key).is_none()).collect();
         // An ingester that is cut off for longer is no longer a member.
         let recent = self
             .removed
             .iter()
             .filter(|(at, _)| now < *at + UNHEALTHY_TIMEOUT);
         next.removed = recent.cloned().collect();
-        if !next.is_complete() {
-            next.absent = absent;
-        } else if !absent.is_empty() {
-            next.removed.push((now, absent.into_keys().collect()));
+        if !absent.is_empty() {
+            next.removed.push((now, absent));
         }
         next
     }
@@ -106,9 +102,8 @@ impl Targets {
             let collides = targets.len() > 1;
             for target in targets {
                 let key = if collides { target.distinct_key() } else { key };
-                let known = before.get(key).map(|known| &known.from);
-                let from = if let Some(known) = known.or_else(|| before.absent.get(&key)) {
-                    *known
+                let from = if let Some(known) = before.get(key) {
+                    known.from
                 } else if self.inherited_jobs.contains(&target.job) {
                     Timestamp::from_millis(0)
                 } else {

@@ -159,7 +159,14 @@ async fn assignments_with(membership: &Membership, keys: &[u64]) -> Assignments 
             .discoverers()
             .on_leader(|mut client| async move {
                 let keys = keys.to_vec();
-                let targets = [("node".to_owned(), v1::TargetKeys { keys })].into();
+                let targets = [(
+                    "node".to_owned(),
+                    v1::TargetKeys {
+                        keys,
+                        sections: Vec::new(),
+                    },
+                )]
+                .into();
                 client
                     .assignments(v1::AssignmentsRequest {
                         node,

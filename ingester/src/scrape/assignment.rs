@@ -148,6 +148,7 @@ mod tests {
 
     fn assignment(instance: &str, rank: u32) -> v1::Assignment {
         let target = Target {
+            section: 0,
             labels: Labels::from_pairs([("instance", instance)]),
             discovered: Labels::empty(),
             job: "a".to_owned(),

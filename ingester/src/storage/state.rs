@@ -328,6 +328,7 @@ mod tests {
 
     fn upsert_of(instance: &str) -> TargetChange {
         let target = Target {
+            section: 0,
             labels: Labels::from_pairs([("instance", instance), ("job", "a")]),
             discovered: Labels::from_pairs([("__address__", instance)]),
             job: "a".to_owned(),

@@ -4,6 +4,10 @@ use proto::v1;
 
 /// A change to the assigned targets.
 #[derive(Clone, Debug, PartialEq)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "nearly all that are kept are upserts"
+)]
 pub(crate) enum TargetChange {
     /// A target is new or has changed.
     Upsert {

@@ -310,6 +310,7 @@ impl Drop for Harness {
 /// Returns a target of the exporter with an interval of 10 s and a timeout of 5 s.
 pub(crate) fn target(job: &str, path: &str) -> Target {
     Target {
+        section: 0,
         labels: Labels::from_pairs([("job", job), ("instance", "exporter:9100")]),
         discovered: Labels::from_pairs([("__address__", EXPORTER)]),
         job: job.to_owned(),

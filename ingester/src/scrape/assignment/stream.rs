@@ -25,6 +25,7 @@ pub(super) async fn open(
         if let TargetChange::Upsert { target, .. } = change {
             let job = request.targets.entry(target.job.clone()).or_default();
             job.keys.push(key.0);
+            job.sections.push(target.section);
         }
     }
     let opened = discoverers.on_leader(|mut client| {

@@ -56,6 +56,7 @@ fn state(version: u64, members: Vec<v1::Member>, map: Vec<u8>) -> v1::ClusterSta
 /// Returns the target of job `a` at `address`.
 pub(super) fn target(address: &str) -> Target {
     Target {
+        section: 0,
         labels: Labels::from_pairs([("instance", address), ("job", "a")]),
         discovered: Labels::from_pairs([("__address__", address)]),
         job: "a".to_owned(),
