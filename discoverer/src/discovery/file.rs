@@ -4,12 +4,14 @@
 use std::{
     collections::BTreeMap,
     fs,
+    os::unix::fs::MetadataExt as _,
     sync::Arc,
     time::{Duration, SystemTime},
 };
 
 use config::{FileDiscovery, TargetFileError, TargetGroup, read_target_file};
 use runtime::{Chain, Offload};
+use tokio::time::Instant;
 use tracing::error;
 
 use super::{Metrics, Publisher};
@@ -22,8 +24,13 @@ const POLL: Duration = Duration::from_secs(2);
 /// Checks the files periodically and publishes their groups.
 pub(crate) async fn run(discovery: FileDiscovery, offload: Offload, publisher: Publisher) {
     let pause = POLL.min(discovery.refresh_interval.to_std());
-    let mut files = Files::default();
+    let (mut files, mut refreshed) = (Files::default(), Instant::now());
     loop {
+        if refreshed.elapsed() >= discovery.refresh_interval.to_std() {
+            // Two writes within a tick of the file system's clock leave the same stamp.
+            files.0.values_mut().for_each(|cached| cached.stamp = None);
+            refreshed = Instant::now();
+        }
         let discovery = discovery.clone();
         let metrics = Arc::clone(publisher.metrics());
         files = offload
@@ -43,8 +50,15 @@ struct CachedFile {
     groups: Vec<TargetGroup>,
 }
 
-/// Modification time and size, which show whether a file has changed.
-type Stamp = (SystemTime, u64);
+/// Shows whether a file has changed. Reproducible builds give all files one modification time, so the inode counts, too.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Stamp {
+    modified: SystemTime,
+    len: u64,
+    inode: u64,
+    /// The seconds and nanoseconds of the last change of the inode.
+    changed: (i64, i64),
+}
 
 impl Files {
     /// Reads the files that have changed. A file that cannot be read or parsed keeps its last groups.
@@ -76,7 +90,12 @@ impl Files {
 
 fn stamp(path: &str) -> Option<Stamp> {
     let metadata = fs::metadata(path).ok()?;
-    Some((metadata.modified().ok()?, metadata.len()))
+    Some(Stamp {
+        modified: metadata.modified().ok()?,
+        len: metadata.len(),
+        inode: metadata.ino(),
+        changed: (metadata.ctime(), metadata.ctime_nsec()),
+    })
 }
 
 fn groups(path: &str) -> Result<Vec<TargetGroup>, TargetFileError> {
@@ -121,5 +140,22 @@ mod tests {
         fs::write(&paths[0], "[]").unwrap();
         let files = files.read(&paths[..1], &Metrics::default());
         assert_eq!(addresses(&files), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_file_of_the_same_size_and_time_is_read_again() {
+        let directory = tempfile::tempdir().unwrap();
+        let [next, path] = ["next", "a.yml"].map(|name| directory.path().join(name));
+        let mut files = Files::default();
+        for host in ["web-1", "web-2"] {
+            fs::write(&next, format!("- targets: [{host}]")).unwrap();
+            fs::File::open(&next)
+                .unwrap()
+                .set_modified(SystemTime::UNIX_EPOCH)
+                .unwrap();
+            fs::rename(&next, &path).unwrap();
+            files = files.read(&[path.display().to_string()], &Metrics::default());
+            assert_eq!(addresses(&files), [host]);
+        }
     }
 }
