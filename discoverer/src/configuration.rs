@@ -3,13 +3,15 @@
 //! Every discoverer watches its own copy of the files, and only the leader commits. A follower remembers that its files
 //! changed and commits them if it becomes the leader before the group has them. No change is lost when leadership
 //! changes, and a new leader does not fall back to an old copy on its disk.
+mod settling;
+
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use config::{Config, LoadError, Loader, NotSupported};
 use futures::future::OptionFuture;
 use parking_lot::Mutex;
 use runtime::{Chain, Offload};
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 use tracing::{error, info};
 
 use crate::{
@@ -133,7 +135,7 @@ impl Reloader {
         Ok(version)
     }
 
-    /// Reads the files, and again at each `interval`. Commits changes while this discoverer leads.
+    /// Reads the files, and again at each `interval`. Commits changes that have settled while this discoverer leads.
     pub(crate) async fn watch(
         &self,
         interval: Option<Duration>,
@@ -142,8 +144,9 @@ impl Reloader {
         let mut previous: Option<ConfigBundle> = None;
         // The first read counts as a change, since the files may have changed while no discoverer ran.
         let mut pending = true;
-        let mut reported_error = String::new();
+        let (mut reported_error, mut settled_at) = (String::new(), Instant::now());
         loop {
+            let read_at = Instant::now();
             let is_due = interval.is_some() || previous.is_none();
             let load = is_due.then(|| self.source.load(previous.clone()));
             match OptionFuture::from(load).await {
@@ -153,8 +156,14 @@ impl Reloader {
                         // Set even if there is nothing to commit, since the files are valid.
                         self.metrics.reloaded(true);
                     }
-                    reported_error.clear();
-                    if previous.as_ref().is_none_or(|old| !old.same_text(&loaded)) {
+                    let was_invalid = !std::mem::take(&mut reported_error).is_empty();
+                    if pending && was_invalid
+                        || previous.as_ref().is_none_or(|old| !old.same_text(&loaded))
+                    {
+                        // A start applies the files at once, as an explicit reload does.
+                        if previous.is_some() {
+                            settled_at = Instant::now() + self.time_to_settle(&loaded).await;
+                        }
                         (previous, pending) = (Some(loaded), true);
                     }
                 }
@@ -170,7 +179,7 @@ impl Reloader {
             if let Some(previous) = &previous {
                 pending &= !self.is_committed(previous);
                 let leads = matches!(*leadership.borrow_and_update(), Leadership::Own(_));
-                if pending && leads {
+                if pending && leads && read_at >= settled_at && reported_error.is_empty() {
                     match self.commit(previous.clone()).await {
                         Ok(_) => {
                             self.metrics.reloaded(true);
@@ -183,7 +192,12 @@ impl Reloader {
                 }
             }
             let pause = interval.unwrap_or(RETRY);
-            let pause = if pending { pause.min(RETRY) } else { pause };
+            let unsettled = Some(settled_at - read_at).filter(|left| !left.is_zero());
+            let pause = if pending {
+                pause.min(unsettled.unwrap_or(RETRY))
+            } else {
+                pause
+            };
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
                 changed = leadership.changed() => if changed.is_err() {
@@ -191,6 +205,20 @@ impl Reloader {
                 },
             }
         }
+    }
+
+    async fn time_to_settle(&self, loaded: &ConfigBundle) -> Duration {
+        let (committed, loaded) = (self.group.current().config.clone(), loaded.clone());
+        let loss = move || settling::loss(committed.as_ref()?, &loaded);
+        let Some(lacking) = self.source.offload.run(loss).await else {
+            return settling::SHORT;
+        };
+        info!(
+            lacking,
+            seconds = settling::LONG.as_secs(),
+            "configuration may be incomplete, it is applied if it stays the same or on a reload"
+        );
+        settling::LONG
     }
 
     fn is_committed(&self, bundle: &ConfigBundle) -> bool {

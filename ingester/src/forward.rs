@@ -21,10 +21,13 @@ mod settings;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use model::Millis;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use proto::v1;
 use runtime::TaskError;
-use tokio::sync::{Semaphore, watch};
+use tokio::{
+    sync::{Semaphore, watch},
+    time::Instant,
+};
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use tracing::{Instrument as _, info_span};
 
@@ -36,6 +39,8 @@ use crate::{node::Node, storage::Storage, targets::Targets};
 const GRACE: Duration = Duration::from_secs(3);
 /// For how long the failure of a request is reported.
 const ERROR_LIFETIME: Millis = Millis::from_seconds(60);
+/// A queue that returns within this time continues where it was removed.
+const KEPT_AFTER_REMOVAL: Duration = Duration::from_secs(300);
 
 /// The queues of an ingester.
 pub(crate) struct Forwarding {
@@ -45,6 +50,8 @@ pub(crate) struct Forwarding {
     metrics: ForwardMetrics,
     settings: watch::Sender<BTreeMap<String, QueueSettings>>,
     queues: RwLock<BTreeMap<String, Arc<Queue>>>,
+    /// The queues that reloads have removed, with the times of those.
+    removed: Mutex<BTreeMap<String, (Instant, Arc<Queue>)>>,
     open_pushes: OpenPushes,
     /// Keeps reading and encoding to one core, however far the queues are behind.
     core: Semaphore,
@@ -71,6 +78,7 @@ impl Forwarding {
             metrics,
             settings: watch::Sender::default(),
             queues: RwLock::default(),
+            removed: Mutex::default(),
             open_pushes: OpenPushes::default(),
             core: Semaphore::new(1),
         })
@@ -80,10 +88,16 @@ impl Forwarding {
     pub(crate) fn configure(&self, config: &config::Config) {
         let settings = QueueSettings::of(config);
         let mut queues = self.queues.write();
-        for (_, removed) in queues.extract_if(.., |name, _| !settings.contains_key(name)) {
-            removed.delete();
+        let mut removed = self.removed.lock();
+        removed.retain(|_, (at, _)| at.elapsed() < KEPT_AFTER_REMOVAL);
+        for (name, queue) in queues.extract_if(.., |name, _| !settings.contains_key(name)) {
+            queue.delete();
+            removed.insert(name, (Instant::now(), queue));
         }
         for name in settings.keys() {
+            if let Some((_, queue)) = removed.remove(name) {
+                queue.undelete(&self.storage.state);
+            }
             let open = || Arc::new(Queue::open(name, &self.storage.state, self.node.now()));
             queues.entry(name.clone()).or_insert_with(open);
         }

@@ -5,13 +5,18 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use model::{GroupKey, Millis, Timestamp};
 
-use crate::{Group, Notification, Rule, RuleSample, RuleState, staleness::markers};
+use crate::{Alert, Group, Notification, Rule, RuleSample, RuleState, staleness::markers};
+
+/// A rule that returns within this time continues its alerts. It may have been missing from a file that was being written.
+const KEPT_AFTER_REMOVAL: Millis = Millis::from_seconds(300);
 
 /// All groups with the states of their rules.
 #[derive(Clone, Debug, Default)]
 pub struct RuleSet {
     /// The groups by their keys.
     pub groups: BTreeMap<GroupKey, GroupState>,
+    /// The removed rules that had alerts, with the times of their removal.
+    removed: Vec<(Timestamp, Predecessor)>,
 }
 
 /// A group with the states of its rules.
@@ -37,6 +42,7 @@ pub struct Removal {
 }
 
 /// A rule of the previous configuration.
+#[derive(Clone, Debug)]
 struct Predecessor {
     group: Arc<Group>,
     index: usize,
@@ -92,10 +98,25 @@ impl RuleSet {
                 false
             });
         }
+        for (at, old) in std::mem::take(&mut self.removed) {
+            if !(at..at + KEPT_AFTER_REMOVAL).contains(&now) {
+                continue;
+            }
+            let mut namesakes = candidates.get_mut(&old.rule().name).into_iter().flatten();
+            match namesakes.find(|new| new.continues(&old, (false, true))) {
+                Some(returned) => {
+                    returned.is_taken = true;
+                    *self.state_of(returned) = old.state;
+                }
+                None => self.removed.push((at, old)),
+            }
+        }
         let removals = remaining.into_iter().filter_map(|old| {
             let namesakes = candidates.get(&old.rule().name).into_iter().flatten();
             let heirs = namesakes.filter_map(|new| Some((new.distance(&old)?, new)));
             let Some((_, heir)) = heirs.min_by_key(|(distance, _)| *distance) else {
+                self.removed
+                    .extend(old.for_its_return(now).map(|kept| (now, kept)));
                 return Some(old.remove(now));
             };
             self.state_of(heir).inherit(old.state);
@@ -160,6 +181,27 @@ impl Predecessor {
 
     fn rule(&self) -> &Rule {
         &self.group.rules[self.index]
+    }
+
+    /// Returns what the rule continues with if it returns after its removal at `now`; `None` if it has no alerts.
+    fn for_its_return(&self, now: Timestamp) -> Option<Self> {
+        self.state.alerts.active().next()?;
+        let interrupted = |alert: &Alert| Alert {
+            last_sent_at: None,
+            keep_firing_since: alert
+                .fired_at
+                .map(|_| alert.keep_firing_since.unwrap_or(now)),
+            ..alert.clone()
+        };
+        let alerts = self.state.alerts.active().map(interrupted).collect();
+        Some(Self {
+            group: Arc::clone(&self.group),
+            index: self.index,
+            state: RuleState {
+                alerts,
+                ..RuleState::default()
+            },
+        })
     }
 
     fn remove(mut self, now: Timestamp) -> Removal {

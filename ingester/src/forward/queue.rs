@@ -62,7 +62,13 @@ impl Queue {
         }
     }
 
-    /// Forgets the position.
+    /// Saves the position of a deleted queue again, so that the next queue of its name continues there.
+    pub(super) fn undelete(&self, store: &StateStore) {
+        let message = self.position.lock().message(&self.name);
+        logged(store.save_queue_position(&self.name, Some(&message)));
+    }
+
+    /// Removes the position from the store.
     pub(super) fn delete(&self) {
         if let Some(store) = self.store.lock().take() {
             logged(store.save_queue_position(&self.name, None));

@@ -25,6 +25,8 @@ pub(super) struct Installation {
     /// The names of the two groups in Pleiades.
     group_names: [u32; 2],
     has_extra_group: bool,
+    /// Makes its alerting rule a new one each time, since Pleiades continues the alerts of a rule that returns.
+    n_removals: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -150,6 +152,7 @@ impl Default for Installation {
             site: Reply::Whole,
             group_names: [0, 1],
             has_extra_group: false,
+            n_removals: 0,
         }
     }
 }
@@ -173,7 +176,10 @@ impl Installation {
                     ..new
                 });
             }
-            Event::ExtraGroup { exists } => self.has_extra_group = exists,
+            Event::ExtraGroup { exists } => {
+                self.has_extra_group = exists;
+                self.n_removals += u32::from(!exists);
+            }
             Event::Rename { group, name } => self.group_names[group] = name,
             Event::Move { lane, group } => self.lanes[lane].group = group,
             Event::Page { station, page } => self.stations[station].page = page,
@@ -211,7 +217,7 @@ impl Installation {
         let labels = json!({"lane": "extra"});
         let extra = json!({"name": "extra", "rules": [
             {"record": "lane:load", "expr": "vector(1)", "labels": labels},
-            {"alert": "Extra", "expr": "vector(1)", "labels": labels, "annotations": {"summary": "on"}},
+            {"alert": "Extra", "expr": format!("vector({})", self.n_removals), "labels": labels, "annotations": {"summary": "on"}},
         ]});
         let groups = [group(0), group(1)].into_iter();
         let groups: Vec<_> = groups

@@ -174,21 +174,22 @@ fn of_lane(rng: &mut Rng, installation: &Installation, lane: usize, step: usize)
         },
         _ => {
             let index = rng.usize(..2);
-            let rule = edited(rng, state.alerts[index]);
+            let rule = edited(rng, state.alerts[index], step);
             Event::Alert { lane, index, rule }
         }
     }
 }
 
 /// Draws what becomes of an alerting rule: it is added, removed, or changed in one field.
-fn edited(rng: &mut Rng, rule: Option<AlertRule>) -> Option<AlertRule> {
+fn edited(rng: &mut Rng, rule: Option<AlertRule>, step: usize) -> Option<AlertRule> {
     let edit = rng.usize(..7);
     let Some(mut rule) = rule else {
         return Some(AlertRule {
             threshold: 5,
             hold: pick(rng, &DURATIONS),
             keep_firing_for: pick(rng, &DURATIONS[..3]),
-            team: 0,
+            // In Pleiades, a rule that returns unchanged continues its alerts.
+            team: 100 * step as u32,
             revision: 0,
         });
     };

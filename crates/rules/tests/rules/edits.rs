@@ -165,3 +165,18 @@ fn a_process_that_starts_right_after_an_edit_ends_what_the_old_rules_have_left()
         );
     }
 }
+
+#[test]
+fn a_rule_that_returns_within_minutes_fires_again_at_once() {
+    for (absence, is_continued) in [(60, true), (310, false)] {
+        let mut ruler = running(&group(ALERT));
+        let since = ruler.alerts()[0].active_at;
+        ruler.load("[]");
+        ruler.run(absence);
+        ruler.sent();
+        ruler.load(&group(ALERT));
+        ruler.run(10);
+        assert_eq!(ruler.alerts()[0].active_at == since, is_continued);
+        assert_eq!(ruler.sent().len(), usize::from(is_continued));
+    }
+}
