@@ -119,7 +119,12 @@ pub fn run(
         let service = QuerierServer::new(grpc::Service(engine.clone()))
             .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
         let api = Arc::new(Api {
-            notifications: Notifications::start(&mut tasks, &engine, settings.limits.subscribers),
+            notifications: Notifications::start(
+                &mut tasks,
+                &engine,
+                membership.clone(),
+                settings.limits.subscribers,
+            ),
             replays: api::Replays::default(),
             remote_reads: Arc::new(Semaphore::new(match settings.limits.concurrent_reads {
                 0 => Semaphore::MAX_PERMITS,

@@ -53,9 +53,19 @@ struct Renewal {
     sent_at: Instant,
     /// The version of the cluster's state when the leader received it.
     version: u64,
+    has_reload_failed: Option<bool>,
 }
 
 impl Membership {
+    /// Returns whether the last reload of the configuration has failed. Only the leader knows of a reload that was requested.
+    pub fn has_reload_failed(&self) -> bool {
+        let of_leader = self
+            .renewed
+            .borrow()
+            .and_then(|renewal| renewal.has_reload_failed);
+        of_leader.unwrap_or_else(|| self.cluster().borrow().has_reload_failed)
+    }
+
     /// Starts the tasks that join the cluster, renew the lease with the current `load`, and follow the cluster's state.
     pub fn start(
         tasks: &mut Tasks,

@@ -81,7 +81,7 @@ impl Service {
             return Ok(v1::HeartbeatResponse {
                 has_left,
                 version,
-                majority_time_millis: None,
+                ..Default::default()
             });
         }
         let member = state.members.get(&node).ok_or_else(join_again)?;
@@ -122,6 +122,7 @@ impl Service {
         let has_lease = !is_committing && member.is_some_and(|m| m.away_since().is_none());
         Ok(v1::HeartbeatResponse {
             has_left: false,
+            has_reload_failed: Some(self.reloader.metrics.has_reload_failed()),
             majority_time_millis: majority.map(|offset| (time + offset).as_millis()),
             version: if has_lease { state.version } else { u64::MAX },
         })

@@ -1,5 +1,5 @@
 //! `/notifications` and `/notifications/live`: notices about the server itself.
-use std::{convert::Infallible, sync::Arc};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use axum::{
     extract::State,
@@ -9,6 +9,7 @@ use axum::{
         sse::{Event, KeepAlive},
     },
 };
+use cluster::Membership;
 use futures::{StreamExt as _, stream};
 use model::Timestamp;
 use runtime::Tasks;
@@ -17,6 +18,7 @@ use tokio::sync::{Semaphore, watch};
 use super::{Api, Reply};
 use crate::{json::Json, query::Engine, times::rfc3339};
 
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Clients know the notices by Prometheus' texts.
 const RELOAD_FAILED: &str = "Configuration reload has failed.";
 const SHUTTING_DOWN: &str = "Prometheus is shutting down and gracefully stopping all operations.";
@@ -29,27 +31,31 @@ pub(crate) struct Notifications {
 }
 
 impl Notifications {
-    pub(crate) fn start(tasks: &mut Tasks, engine: &Engine, max_subscribers: usize) -> Self {
+    pub(crate) fn start(
+        tasks: &mut Tasks,
+        engine: &Engine,
+        membership: Membership,
+        max_subscribers: usize,
+    ) -> Self {
         let (sender, failing_since) = watch::channel(None);
-        let (mut cluster, clock) = (
-            engine.view.cluster.clone(),
-            Arc::clone(&engine.components.clock),
-        );
+        let clock = Arc::clone(&engine.components.clock);
         tasks.spawn_until_stopped("notifications", async move {
-            let mut fails = false;
-            while cluster
-                .wait_for(|state| state.has_reload_failed != fails)
-                .await
-                .is_ok()
-            {
-                fails = !fails;
-                sender.send_replace(fails.then(|| clock.now()));
+            loop {
+                tokio::time::sleep(CHECK_INTERVAL).await;
+                let fails = membership.has_reload_failed();
+                if fails != sender.borrow().is_some() {
+                    sender.send_replace(fails.then(|| clock.now()));
+                }
             }
         });
         Self {
             failing_since,
             subscribers: Arc::new(Semaphore::new(max_subscribers)),
         }
+    }
+
+    pub(super) fn has_reload_failed(&self) -> bool {
+        self.failing_since.borrow().is_some()
     }
 }
 

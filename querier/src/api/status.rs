@@ -81,7 +81,7 @@ pub(super) async fn runtime_info(State(api): State<Arc<Api>>) -> Reply {
             .string("serverTime", &rfc3339(now));
         fields.boolean(
             "reloadConfigSuccess",
-            configuration.is_valid && !api.engine.view.cluster.borrow().has_reload_failed,
+            configuration.is_valid && !api.notifications.has_reload_failed(),
         );
         fields
             .string("lastConfigTime", &rfc3339(configuration.applied_at))

@@ -87,8 +87,11 @@ impl Holder {
                             self.clock.compare(Timestamp::from_millis(millis));
                         }
                         let version = answer.version;
-                        self.renewed
-                            .send_replace(Some(Renewal { sent_at, version }));
+                        self.renewed.send_replace(Some(Renewal {
+                            sent_at,
+                            version,
+                            has_reload_failed: answer.has_reload_failed,
+                        }));
                     }
                     Err(status) if status.code() == Code::NotFound => break,
                     Err(status) => {
