@@ -89,9 +89,7 @@ impl Evaluator {
                         .max(now.min(next - group.interval) + group.interval),
                 );
                 let n_missed = (slot - next).as_millis() / group.interval.as_millis();
-                self.metrics
-                    .iterations_missed
-                    .inc_by(n_missed.max(0) as u64);
+                self.metrics.count_missed(&group, n_missed.max(0) as u64);
             }
         }
     }
@@ -233,11 +231,11 @@ impl Sink for Committer<'_> {
             return;
         }
         let (metrics, group, rule) = (&evaluator.metrics, &group.config.name, &rule.name);
-        metrics.evaluations.inc();
+        metrics.count_evaluation(self.group);
         match (evaluation.error, evaluation.template_error) {
             (Some(EvaluationError::Waiting(_)), _) | (None, None) => {}
             (Some(error), _) => {
-                metrics.evaluation_failures.inc();
+                metrics.count_failure(self.group);
                 warn!(group, rule, %error, "rule evaluation failed");
             }
             (None, Some(error)) => warn!(group, rule, %error, "template expansion failed"),

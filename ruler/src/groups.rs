@@ -137,6 +137,8 @@ impl Scheduler {
                 .is_some_and(|owned| Arc::ptr_eq(owned, group));
             if !is_current {
                 task.abort();
+            }
+            if !owned.contains_key(key) {
                 metrics.remove_group(group);
             }
             is_current

@@ -29,6 +29,7 @@ impl From<&Group> for RuleGroup {
     }
 }
 
+type GroupCounter = Family<RuleGroup, Counter>;
 type GroupGauge = Family<RuleGroup, Gauge<f64, AtomicU64>>;
 
 /// The label with the URL of an Alertmanager.
@@ -40,10 +41,10 @@ pub(crate) struct AlertmanagerLabel {
 /// The metrics of one ruler. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct Metrics {
-    iterations: Counter,
-    pub(crate) iterations_missed: Counter,
-    pub(crate) evaluations: Counter,
-    pub(crate) evaluation_failures: Counter,
+    iterations: GroupCounter,
+    iterations_missed: GroupCounter,
+    evaluations: GroupCounter,
+    evaluation_failures: GroupCounter,
     iteration_seconds: Histogram,
     pub(crate) samples: Counter,
     pub(crate) samples_dropped: Counter,
@@ -161,6 +162,30 @@ impl Metrics {
         for gauges in [&self.last_time, &self.last_duration, &self.last_samples] {
             drop(gauges.get_or_create(&label));
         }
+        for counters in self.counters() {
+            drop(counters.get_or_create(&label));
+        }
+    }
+
+    const fn counters(&self) -> [&GroupCounter; 4] {
+        [
+            &self.iterations,
+            &self.iterations_missed,
+            &self.evaluations,
+            &self.evaluation_failures,
+        ]
+    }
+
+    pub(crate) fn count_missed(&self, group: &Group, n_missed: u64) {
+        count(&self.iterations_missed, group, n_missed);
+    }
+
+    pub(crate) fn count_evaluation(&self, group: &Group) {
+        count(&self.evaluations, group, 1);
+    }
+
+    pub(crate) fn count_failure(&self, group: &Group) {
+        count(&self.evaluation_failures, group, 1);
     }
 
     /// Records an evaluation of a group that has ended at `now`.
@@ -171,7 +196,7 @@ impl Metrics {
         took: Duration,
         n_samples: usize,
     ) {
-        self.iterations.inc();
+        count(&self.iterations, group, 1);
         self.iteration_seconds.observe(took.as_secs_f64());
         let label = RuleGroup::from(group);
         for (gauges, value) in [
@@ -190,6 +215,9 @@ impl Metrics {
     pub(crate) fn remove_group(&self, group: &Group) {
         let label = RuleGroup::from(group);
         self.rules.remove(&label);
+        for counters in self.counters() {
+            counters.remove(&label);
+        }
         for gauges in [
             &self.interval,
             &self.last_time,
@@ -198,6 +226,13 @@ impl Metrics {
         ] {
             gauges.remove(&label);
         }
+    }
+}
+
+/// Adds `n` to the counter of `group`, unless the group has moved meanwhile.
+fn count(counters: &GroupCounter, group: &Group, n: u64) {
+    if let Some(counter) = counters.get(&group.into()) {
+        counter.inc_by(n);
     }
 }
 
@@ -227,7 +262,7 @@ mod tests {
             page.matches(r#"{rule_group="/r.yml;g"}"#).count()
         };
         metrics.add_group(group);
-        assert_eq!(n_series(), 5);
+        assert_eq!(n_series(), 9);
         metrics.remove_group(group);
         metrics.observe_group(group, Timestamp::default(), Duration::ZERO, 0);
         assert_eq!(n_series(), 0);
