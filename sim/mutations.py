@@ -120,8 +120,8 @@ OF_PROTOCOL = {
         instead(INBOX, "Instant::now() + SILENCE", "Instant::now() + 3600 * SILENCE"),
     ),
     "no-watermark": ("full-disk", instead(INBOX, "progress.watermark_millis < slot.as_millis()", "true")),
-    "wait-to-the-end": ("slow-targets", instead("ingester/src/scrape/turn.rs", "limit - RESERVE", "limit")),
-    "always-wait": ("slow-targets", instead("ingester/src/targets/slots.rs", "self.failed <= self.delivered", "true")),
+    "second-request": ("slow-targets", never("ingester/src/scrape/turn.rs", "ahead.iter().any(awaits_target)")),
+    "always-wait": ("unreachable-targets", never("ingester/src/targets/slots.rs", "now > *began + TIME_TO_CONNECT")),
     "remove-at-once": (
         "removal-during-crash",
         instead("ingester/src/scrape/pool.rs", "scrape_loop.plan.send_modify(end)", "self.scraping.storage.coverage().miss(key, now - model::Millis::new(1)..now)"),

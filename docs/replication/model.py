@@ -14,8 +14,8 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
     P3  when a member leaves, others have all that it had, also of imported history
     P4  when all is well, there are no warnings and no imports; with one failure, there are no warnings, even if the leader changes
         and targets come and go meanwhile
-    P5  when all is well, a target that answers gets one request for each slot; with one failure, every slot has a request that
-        reaches the target, and takeovers do not wait until the end of the slot
+    P5  when all members are well, a target gets one request for each slot, however slowly it answers; with one failure, every slot
+        has a request that reaches the target, and takeovers do not wait until the end of the slot
     P6  a sample that conflicts with an acknowledged one is not stored, if a running ingester has that one or covers the time since
     P7  after healing, every member has a lease, copies are in different zones, and the series of removed targets have ended
     P8  no lease ends and no shard moves because of a time in which no leader could hear the members
@@ -63,8 +63,8 @@ MUTATIONS = {
     "never-wait": "every replica scrapes every slot",
     "no-takeover": "a replica waits for a scraper that is silent",
     "no-watermark": "a replica waits for a scraper that has passed the slot",
-    "wait-to-the-end": "a replica waits for a slow scraper until it has no time left itself",
-    "always-wait": "a replica waits again for a scraper that used up the last slot",
+    "second-request": "a replica scrapes a target that is slow to answer another one",
+    "always-wait": "a replica waits for a scraper that gets no connection",
     "remove-at-once": "a replica stops waiting for the last row of a removed target, which leaves a hole",
     "owe-first-slots": "queries warn of the first slots of a target, which only a silent replica may have",
     "stop-covered": "an ingester that stops gives up its lease, but keeps its coverage",
@@ -89,6 +89,7 @@ N_SHARDS = 2
 INTERVAL = 6  # between two slots of a target
 SKEW = 1  # the most by which two clocks differ
 SILENCE = 2  # a scraper that was not heard for so long is replaced
+CONNECT = 1  # a scraper that has no connection to its target after so long is replaced
 LEASE = 8  # a member that the leader has not heard for so long is away
 LAG = 2  # a role that hears the discoverers knows their state after so long
 SPREAD = 6  # so long a push takes at most to reach all receivers, by their clocks
@@ -240,7 +241,7 @@ class Ingester:
         for shard in range(N_SHARDS):
             self.disk.remove(shard, ~until(self.disk.watermark + 1))
         self.flights, self.fresh, self.synced_at = {}, set(), now
-        self.waiting, self.alone = {}, {}  # (target, slot) -> the ticks in which nobody was busy; target -> since which slot
+        self.waiting, self.deferred = {}, {}  # (target, slot) -> the ticks in which nobody was busy; target -> when it was last claimed
         self.relayed, self.progress = set(), {}  # targets; peer -> when it was heard, its clock, what it was scraping
         self.is_stored = {}  # target -> whether it was a replica at the last slot
         self.heard = {}  # peer -> the ticks for which everything that it had is here
@@ -460,19 +461,17 @@ class Cluster:
         for target, slot in list(member.waiting):
             self.take_turn(member, target, slot)
         made = {}
-        for (target, slot), (ends, value, delay) in list(member.flights.items()):
+        for (target, slot), (ends, value, delay, is_connected) in list(member.flights.items()):
             if min(ends, deadline(slot)) <= clock:
                 del member.flights[target, slot]
                 is_success = max(ends, clock) <= deadline(slot)
                 row = (is_success, member.state.version, (-(delay // SILENCE), -member.number), value if is_success else None)
-                if not is_success:
-                    member.alone[target] = slot
                 if is_full:
                     disk.remove(shard_of(target), span(slot, slot + 1))
                     continue
                 if member.is_stored[target]:
                     member.store((target, slot), row)
-                if is_success:
+                if is_success or is_connected:
                     made[target, slot] = row
         self.ship(member, made)
         member.last_tick = clock
@@ -502,37 +501,41 @@ class Cluster:
         heard = {n: p for n, p in heard.items() if self.now <= p[0] + SILENCE}
         is_busy = any(watermark < slot or target in busy or MUTATION == "no-watermark" for _, watermark, busy in heard.values())
         is_busy |= MUTATION == "no-takeover" and len(heard) < len(ahead)
-        waits = (target not in member.alone or MUTATION == "always-wait") and MUTATION != "never-wait"
-        is_late = clock >= deadline(slot) - 1 and MUTATION != "wait-to-the-end"
+        is_claimed = any(target in busy for _, _, busy in heard.values()) and MUTATION != "second-request"
+        waits = MUTATION != "never-wait"
+        is_late = clock >= deadline(slot) - 1
         if ahead and key in member.disk.rows and MUTATION != "never-wait":
             del member.waiting[key]
+        elif waits and is_claimed and clock < slot + INTERVAL:
+            member.deferred[target] = clock
         elif clock >= deadline(slot):
             del member.waiting[key]
-            if MUTATION != "wait-covers":
+            if member.deferred.get(target) == clock - 1:  # The target has used up the slot: it fails without a request.
+                member.flights[key] = (NEVER, None, clock - slot, False)
+            elif MUTATION != "wait-covers":
                 member.disk.miss_slots(shard_of(target), span(slot, slot + 1))
         elif waits and not is_late and (is_busy or member.waiting[key] < len(heard.keys() & ahead[1:])):
             member.waiting[key] += not is_busy  # Each one that also waits gets a tick to take over.
         else:
             del member.waiting[key]
-            if is_late:
-                member.alone[target] = slot
             takes = INTERVAL if member.blocked_until > self.now else self.noise.choice((0, 0, 1, 2, INTERVAL))
             has_space = member.full_until <= self.now + min(takes, deadline(slot) - clock)
             self.started.setdefault(key, []).append((member.blocked_until <= self.now and has_space, clock - slot))
-            member.flights[key] = (clock + takes, self.now + self.noise.randint(0, takes), clock - slot)
+            member.flights[key] = (clock + takes, self.now + self.noise.randint(0, takes), clock - slot, member.blocked_until <= self.now)
             self.requests.setdefault(key, []).append(clock + takes <= deadline(slot))
 
     def ship(self, member, rows):
-        """Sends successful rows, synced or not. A replica adds no row to a slot that it has passed."""
+        """Sends rows, synced or not. A replica adds no row to a slot that it has passed."""
+        clock, patience = self.now + member.skew, END if MUTATION == "always-wait" else CONNECT
+        flights = member.flights.items()
+        claimed = {target for (target, slot), (*_, delay, is_connected) in flights if is_connected or clock < slot + delay + patience}
         for peer in self.reachable(member):
-            peer.progress[member.number] = self.now, self.now + member.skew, {target for target, _ in member.flights}
+            peer.progress[member.number] = self.now, clock, claimed
             for key, row in rows.items():
                 is_open = key in peer.waiting or key in peer.flights or key[1] > peer.last_tick or key in peer.disk.rows
                 is_sent = peer.number in member.state.receivers(shard_of(key[0]))
                 if is_sent and is_open and key[0] in peer.targets and peer.full_until <= self.now:
                     peer.store(key, row)
-                    if member.number in peer.ahead(key[0]):
-                        peer.alone.pop(key[0], None)
 
     def sync(self, member):
         if member.full_until <= self.now:
@@ -786,7 +789,7 @@ class Cluster:
             pairs = {(min(number, n), max(number, n)) for n in ends} - self.links
             self.links |= pairs
             self.later.setdefault(end, []).append(lambda: self.links.difference_update(pairs))
-        elif what == "blocked":  # Its requests to targets time out.
+        elif what == "blocked":  # Its connections to targets time out.
             member.blocked_until = max(end, member.blocked_until)
         elif what == "lonely":
             member.cut_until = max(end, member.cut_until)
@@ -969,8 +972,8 @@ class Cluster:
         for target in range(N_SHARDS):
             slots = range(target + 2 * INTERVAL, END - INTERVAL, INTERVAL)
             for slot in slots:
-                requests, *before = (self.requests.get((target, slot - i * INTERVAL), []) for i in range(3))
-                if not what and len(requests) > 1 and all(sum(before, requests)):
+                requests = self.requests.get((target, slot), [])
+                if not what and len(requests) > 1:
                     raise Violation(f"P5: all is well, and slot {slot} of target {target} has {len(requests)} requests")
                 delays = [[d for ok, d in self.started.get((target, s), []) if ok] for s in (slot, slot - INTERVAL)]
                 if what in (["kill"], ["pause"], ["full"], ["blocked"]):

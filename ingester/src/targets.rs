@@ -185,9 +185,14 @@ impl Targets {
 
     /// Returns which rows other replicas can still expect from this ingester.
     pub(crate) fn progress(&self, now: Timestamp) -> v1::ScrapeProgress {
-        let scraping = self.keys_where(|slots| slots.is_due(now) && !slots.is_waiting);
+        let scraping = self.keys_where(|slots| slots.is_scraping(now));
+        let is_busy = |key: &&GroupKey| {
+            self.get(**key)
+                .is_some_and(|state| state.slots().is_target_busy())
+        };
         v1::ScrapeProgress {
             watermark_millis: now.as_millis(),
+            busy_targets: scraping.iter().filter(is_busy).map(|key| key.0).collect(),
             scraping: scraping.iter().map(|key| key.0).collect(),
         }
     }

@@ -52,13 +52,6 @@ pub(crate) struct Scrape {
     pub(crate) is_slow: bool,
 }
 
-impl Scrape {
-    /// Returns true if the page was made too late for any ingester.
-    pub(crate) fn is_overloaded(&self) -> bool {
-        self.clock - self.at.as_millis() as u64 >= OVERLOAD_DELAY.0
-    }
-}
-
 /// The labels `job` and `instance` of a target.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Target {

@@ -115,7 +115,7 @@ impl Kind {
                     | FullDisk
                     | FailingDisk
                     | Pause
-                    | Partition(Scope::Everybody)
+                    | Partition(Scope::Everybody | Scope::Targets)
             )
     }
 

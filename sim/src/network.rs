@@ -40,6 +40,8 @@ pub(crate) enum Scope {
     Rulers,
     /// All members of the cluster, but not the targets.
     Members,
+    /// The targets.
+    Targets,
     /// All hosts.
     Everybody,
 }
@@ -51,6 +53,7 @@ impl Scope {
             Self::Discoverers => matches!(host, Host::Discoverer(_)),
             Self::Rulers => matches!(host, Host::Ruler(_)),
             Self::Members => host != Host::Exporter,
+            Self::Targets => host == Host::Exporter,
             Self::Everybody => true,
         }
     }

@@ -29,6 +29,7 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario("unnoticed-pause", &[during(18, 21, Ingester(0), Pause)]),
     scenario("short-pause", &[during(18, 25, Ingester(0), Pause)]),
     scenario("full-disk", &[during(18, 55, Ingester(0), FullDisk)]),
+    scenario("unreachable-targets", &[during(18, 60, Ingester(0), Partition(Scope::Targets))]),
     scenario("slow-targets", &[during(14, 60, Ingester(0), SlowTargets)]),
     scenario("rolling-restart", &[during(25, 38, Cluster, RollingRestart(Signal::Kill))]),
     scenario("graceful-rollout", &[during(25, 27, Cluster, RollingRestart(Signal::Terminate))]),

@@ -13,6 +13,7 @@ use tokio::time::{Instant, timeout_at};
 use super::{
     body::Body,
     cloud::CloudAuth,
+    contact::Contact,
     credentials::{Credentials, is_sensitive},
     error::{DEADLINE, FetchError},
     location::{self, basic, is_same_site, login, redirect_target, without_login},
@@ -136,8 +137,22 @@ impl Client {
         buffer: Vec<u8>,
         memory: &RequestMemory,
     ) -> Result<Response, FetchError> {
+        self.get_with(request, buffer, memory, None).await
+    }
+
+    /// Like [`Self::get`], for a request that `contact` follows.
+    ///
+    /// # Errors
+    /// [`FetchError`]
+    pub async fn get_with(
+        &self,
+        request: &Request,
+        buffer: Vec<u8>,
+        memory: &RequestMemory,
+        contact: Option<&Contact>,
+    ) -> Result<Response, FetchError> {
         let deadline = Instant::now() + request.timeout;
-        let response = self.send_until(deadline, request, None).await?;
+        let response = self.send_until(deadline, request, None, contact).await?;
         if response.status() != StatusCode::OK {
             return Err(FetchError::status(&response));
         }
@@ -179,7 +194,7 @@ impl Client {
     ) -> Result<Response, FetchError> {
         let deadline = Instant::now() + request.timeout;
         let (head, mut wire) = self
-            .send_until(deadline, request, Some((content_type, body)))
+            .send_until(deadline, request, Some((content_type, body)), None)
             .await?
             .into_parts();
         let mut body = Vec::new();
@@ -206,7 +221,7 @@ impl Client {
         memory: Option<&RequestMemory>,
     ) -> Result<Response, FetchError> {
         let deadline = Instant::now() + request.timeout;
-        let response = self.send_until(deadline, request, content).await?;
+        let response = self.send_until(deadline, request, content, None).await?;
         read_until(
             deadline,
             response,
@@ -244,7 +259,7 @@ impl Client {
             Instant::now() + timeout,
         );
         let json = Some(("application/json", body.into()));
-        let response = self.send_until(deadline, &request, json).await?;
+        let response = self.send_until(deadline, &request, json, None).await?;
         if response.status().is_success() {
             Ok(())
         } else {
@@ -258,8 +273,12 @@ impl Client {
         deadline: Instant,
         request: &Request,
         content: Option<(&'static str, Bytes)>,
+        contact: Option<&Contact>,
     ) -> Result<http::Response<Incoming>, FetchError> {
         let mut message = http::Request::new(Bytes::new());
+        if let Some(contact) = contact {
+            message.extensions_mut().insert(contact.clone());
+        }
         *message.uri_mut() = location::parse(&request.url)?;
         *message.headers_mut() = request.headers.clone();
         let is_post = content.is_some();
@@ -341,6 +360,9 @@ impl Client {
             *message.method_mut() = request.method().clone();
             *message.uri_mut() = without_login(uri);
             *message.headers_mut() = headers.clone();
+            if let Some(contact) = request.extensions().get::<Contact>() {
+                contact.follow(&mut message);
+            }
             message
         };
         let response = self.transport.send(message).await;

@@ -7,6 +7,7 @@ mod body;
 mod client;
 mod cloud;
 mod connect;
+mod contact;
 mod credentials;
 mod error;
 mod location;
@@ -21,6 +22,7 @@ mod tunnel;
 
 pub use body::BodyError;
 pub use client::{Client, Request, Response};
+pub use contact::Contact;
 pub use error::FetchError;
 pub use location::without_password;
 pub use oauth2::{KeyError, TokenError};

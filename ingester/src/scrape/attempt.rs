@@ -2,7 +2,7 @@
 use std::{sync::Arc, time::Duration};
 
 use exposition::{Encoding, Format};
-use fetch::{BodyError, FetchError, Request};
+use fetch::{BodyError, Contact, FetchError, Request};
 use model::{Exemplar, Labels, NodeId, Outcome, RowHeader, Stamp, Timestamp};
 use tokio::time::Instant;
 use tracing::debug;
@@ -26,6 +26,8 @@ use crate::{
 /// The maximum size of a page that is processed on the thread that received it. That takes a few tenths of a
 /// millisecond, about as long as waking another thread.
 const SMALL_PAGE: usize = 256 << 10;
+/// How much longer than its timeout a request may last in a process that runs.
+const MAX_TIMER_DELAY: Duration = Duration::from_millis(500);
 /// The size above which a page is huge.
 const HUGE_PAGE: usize = 8 << 20;
 
@@ -43,6 +45,8 @@ pub(super) struct Attempt {
     /// How long the fetch took.
     duration: Duration,
     page: Result<Page, ScrapeError>,
+    /// Whether the request has reached the target.
+    has_contact: bool,
 }
 
 /// The result of [`Attempt::observe`].
@@ -72,7 +76,10 @@ impl Attempt {
         let interval = plan.state.target.settings.interval;
         let time_left = time_left(interval, started_at - slot, scraping.is_only_ingester);
         let request = plan.request(time_left);
-        let page = fetch_page(scraping, plan, &request, page_len).await;
+        let contact = Contact::default();
+        plan.state.slots().request = Some((started_at, contact.clone()));
+        let page = fetch_page(scraping, plan, &request, page_len, &contact).await;
+        plan.state.slots().request = None;
         let duration = started.elapsed();
         match &page {
             Ok(page) => {
@@ -89,7 +96,12 @@ impl Attempt {
             state: Arc::clone(&plan.state),
             relay,
             slot,
-            row_time: row_time(slot, started_at, interval),
+            row_time: if request.timeout.is_zero() {
+                slot
+            } else {
+                row_time(slot, started_at, interval)
+            },
+            has_contact: contact.is_made(),
             started_at,
             started,
             duration,
@@ -135,7 +147,7 @@ impl Attempt {
                 ..scraping.node.scrape_stamp(observation.outcome, rank)
             },
         };
-        let peers = self.receivers(observation.outcome);
+        let peers = self.receivers(observation);
         let mut appended = self.append(header, cycle.row(), &peers);
         if matches!(appended, Err(TsdbError::ReplacedDictionary { .. })) {
             // The group was evicted from memory since the last scrape, and has new ordinals now.
@@ -162,11 +174,17 @@ impl Attempt {
         }))
     }
 
-    /// Returns the replicas to which a row with `outcome` is shipped.
-    fn receivers(&self, outcome: Outcome) -> Vec<NodeId> {
+    /// Returns the replicas to which the row of `observation` is shipped.
+    fn receivers(&self, observation: &Observation) -> Vec<NodeId> {
         let (scraping, state) = (&self.scraping, &self.state);
-        // After a failure, the next replica tries the target itself.
-        if outcome != Outcome::Success {
+        let lacks_memory = matches!(self.page, Err(ScrapeError::Page(PageError::TooMuchMemory)))
+            || matches!(observation.error, Some(PageError::TooMuchMemory));
+        // This process may have been paused or starved while the answer was there.
+        let was_delayed = self.duration > state.target.settings.timeout.to_std() + MAX_TIMER_DELAY;
+        // If the cause of a failure may lie here, the next replica tries the target itself.
+        if observation.outcome != Outcome::Success
+            && (!self.has_contact || lacks_memory || was_delayed)
+        {
             return Vec::new();
         }
         state
@@ -300,15 +318,23 @@ async fn fetch_page(
     plan: &Plan,
     request: &Request,
     page_len: usize,
+    contact: &Contact,
 ) -> Result<Page, ScrapeError> {
     if let Some(overrides) = &plan.state.target.settings.overrides
         && !overrides.forced_error.is_empty()
     {
         return Err(ScrapeError::TargetLimit(overrides.forced_error.to_string()));
     }
+    if request.timeout.is_zero() {
+        return Err(FetchError::Deadline.into());
+    }
     let buffer = scraping.buffers.take(page_len);
     let memory = scraping.memory.new_request();
-    let response = match plan.client.get(request, buffer, &memory).await {
+    let response = match plan
+        .client
+        .get_with(request, buffer, &memory, Some(contact))
+        .await
+    {
         Err(FetchError::Body(BodyError::TooMuchMemory)) => {
             return Err(PageError::TooMuchMemory.into());
         }

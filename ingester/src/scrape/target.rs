@@ -1,7 +1,7 @@
 //! The scrape loop of one target.
 use std::sync::Arc;
 
-use model::{Millis, Timestamp};
+use model::{Millis, Timestamp, protocol::CLOCK_MARGIN};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, debug_span};
@@ -12,12 +12,9 @@ use super::{
     cycle::Cycle,
     plan::Plan,
     slot::{limit, limit_after_gap, next_slot, row_time, skipped_slots},
-    turn,
+    turn::{self, Waited},
 };
-use crate::{
-    scrape::Scraping,
-    targets::{Health, TargetState},
-};
+use crate::{scrape::Scraping, targets::TargetState};
 
 /// Scrapes a target at each of its slots until `stop`, following the latest plan.
 pub(crate) async fn scrape_target(
@@ -104,14 +101,16 @@ impl Scraper {
     async fn pass(&mut self, scraping: &Arc<Scraping>, plan: &Plan, slot: Timestamp) {
         let state = &plan.state;
         let ahead = state.scrapers_before(&scraping.node.replicas(), scraping.node.id());
-        turn::wait(scraping, state, slot, &ahead).await;
-        // The first scraper never skips a slot: replicas that have stopped waiting for it resume only when its rows arrive.
+        let waited = turn::wait(scraping, state, slot, &ahead).await;
         if !ahead.is_empty() && state.slots().has_row(slot) {
             *self = Self::new(plan);
             return;
         }
         let interval = state.target.settings.interval;
-        let latest = if state.slots().has_row(slot - interval) {
+        let latest = if waited == Waited::ForTarget {
+            // After the limit, the slot fails without a request.
+            interval + CLOCK_MARGIN
+        } else if state.slots().has_row(slot - interval) {
             limit(interval)
         } else {
             limit_after_gap(interval)
@@ -127,9 +126,6 @@ impl Scraper {
         self.scrape(scraping, plan, slot).instrument(span).await;
         if !ahead.is_empty() {
             scraping.metrics.takeovers.inc();
-            if state.last_scrape().health == Health::Down {
-                state.slots().record_failure(slot);
-            }
         }
     }
 

@@ -13,8 +13,16 @@ use crate::{
 
 /// The time that each waiting ingester gets to take over and to report it, before the next one does.
 const HEAD_START: Duration = PERIOD.saturating_mul(2);
-/// The time that is left for an own scrape, however long others take.
+/// The time that is left for an own scrape, however long other ingesters take, unless they wait for the target.
 const RESERVE: Millis = Millis::from_seconds(1);
+
+/// What has taken the time of a [`wait`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Waited {
+    ForPeers,
+    /// The target was still working on the request of another ingester when the time for a takeover had come.
+    ForTarget,
+}
 
 /// Makes `slot` the next one of a target. Returns when its loop should wake up.
 ///
@@ -26,7 +34,7 @@ pub(super) fn schedule(scraping: &Scraping, state: &TargetState, slot: Timestamp
         .any(|peer| scraping.shipping.inbox.is_alive(*peer));
     let mut slots = state.slots();
     slots.next = Some(slot);
-    slots.is_waiting = has_scraper && slots.expects_row();
+    slots.is_waiting = has_scraper;
     if slots.is_waiting {
         next_period(slot)
     } else {
@@ -40,17 +48,17 @@ pub(super) async fn wait(
     state: &TargetState,
     slot: Timestamp,
     ahead: &[NodeId],
-) {
-    if ahead.is_empty() || !state.slots().expects_row() {
+) -> Waited {
+    if ahead.is_empty() {
         state.slots().is_waiting = false;
-        return;
+        return Waited::ForPeers;
     }
     let limit = limit(state.target.settings.interval);
     let time_left = (slot + (limit - RESERVE) - scraping.node.now())
         .min(limit)
         .to_std();
     state.slots().is_waiting = true;
-    let _ = timeout(time_left, async {
+    let waited = timeout(time_left, async {
         while_busy(scraping, state, slot, ahead).await;
         // Those that wait count as having passed, so that two ingesters never wait for each other.
         for peer in &ahead[1..] {
@@ -61,11 +69,17 @@ pub(super) async fn wait(
         }
     })
     .await;
-    let mut slots = state.slots();
-    slots.is_waiting = false;
-    if !slots.has_row(slot) && scraping.node.now() - slot > Millis::new(limit.as_millis() / 2) {
-        slots.record_failure(slot);
-    }
+    // A second request would only add to the load of a slow target.
+    let awaits_target = |peer: &NodeId| scraping.shipping.inbox.awaits_target(*peer, state.key);
+    let cause = if waited.is_err() && !time_left.is_zero() && ahead.iter().any(awaits_target) {
+        let rest = state.target.settings.interval - limit + RESERVE;
+        let _ = timeout(rest.to_std(), while_busy(scraping, state, slot, ahead)).await;
+        Waited::ForTarget
+    } else {
+        Waited::ForPeers
+    };
+    state.slots().is_waiting = false;
+    cause
 }
 
 /// Waits while there is no row for `slot`, and one of `peers` may send it.

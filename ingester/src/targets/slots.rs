@@ -1,5 +1,9 @@
 //! How far the slots of one target have been scraped or received.
-use model::Timestamp;
+use fetch::Contact;
+use model::{Millis, Timestamp};
+
+/// A scraper without a connection to its target is replaced after this time, which allows for one lost packet.
+const TIME_TO_CONNECT: Millis = Millis::new(1500);
 
 /// The state that the scrape loop of a target shares with the shipping of rows.
 #[derive(Debug, Default)]
@@ -10,10 +14,8 @@ pub(crate) struct Slots {
     pub(crate) is_waiting: bool,
     /// The last slot for which a row was stored.
     stored: Option<Timestamp>,
-    /// The last slot for which an ingester that comes before this one sent a successful row.
-    delivered: Option<Timestamp>,
-    /// The last slot in which waiting for such a row was in vain.
-    failed: Option<Timestamp>,
+    /// The request that waits for the target right now, and when it began.
+    pub(crate) request: Option<(Timestamp, Contact)>,
 }
 
 impl Slots {
@@ -33,22 +35,23 @@ impl Slots {
         self.next == Some(slot) || self.has_row(slot)
     }
 
-    /// Returns true if the loop should wait for the row of another ingester. After a failure it scrapes at once, until rows arrive
-    /// again: otherwise a scraper that cannot reach the target would use up every slot.
-    pub(crate) fn expects_row(&self) -> bool {
-        self.failed <= self.delivered
+    /// Returns true if the other replicas should wait for this ingester's row at `now`.
+    pub(crate) fn is_scraping(&self, now: Timestamp) -> bool {
+        let is_cut_off = |(began, contact): &(Timestamp, Contact)| {
+            now > *began + TIME_TO_CONNECT && !contact.is_made()
+        };
+        self.is_due(now) && !self.is_waiting && !self.request.as_ref().is_some_and(is_cut_off)
+    }
+
+    /// Returns true if the target has a request of this ingester, and has not answered yet.
+    pub(crate) fn is_target_busy(&self) -> bool {
+        self.request
+            .as_ref()
+            .is_some_and(|(_, contact)| contact.is_made())
     }
 
     /// Records that a row was stored. Returns true if it is the first one of its slot.
     pub(crate) fn record_row(&mut self, slot: Timestamp) -> bool {
         self.stored.replace(slot) != Some(slot)
-    }
-
-    pub(crate) fn record_delivery(&mut self, slot: Timestamp) {
-        self.delivered = Some(slot);
-    }
-
-    pub(crate) fn record_failure(&mut self, slot: Timestamp) {
-        self.failed = Some(slot);
     }
 }

@@ -63,8 +63,13 @@ fn takeover_errors(history: &TargetHistory<'_>, fault: Fault) -> Vec<String> {
             "{name} had more than one extra request after a crash"
         ));
     }
+    if fault.kind == Kind::SlowTargets && n_extra > 0 {
+        errors.push(format!(
+            "{name} had {n_extra} extra requests because it was slow"
+        ));
+    }
     // The delay of the first request of each slot by an ingester that the fault spares.
-    let is_spared = |r: &&&Scrape| !r.is_overloaded() && !history.is_disturbed(r.by, r);
+    let is_spared = |r: &&&Scrape| !history.is_disturbed(r.by, r);
     let delay = |requests: &Vec<&Scrape>| requests.iter().find(is_spared).map(|r| history.delay(r));
     let slots = history.requests_by_slot(START..Duration::MAX);
     let delays: Vec<_> = slots.iter().map(delay).collect();
@@ -72,8 +77,7 @@ fn takeover_errors(history: &TargetHistory<'_>, fault: Fault) -> Vec<String> {
         .iter()
         .filter(|delay| **delay > Some(MAX_DELAY))
         .count();
-    let is_slow = fault.kind == Kind::SlowTargets;
-    if n_late > usize::from(is_slow) || is_slow && delays.contains(&None) {
+    if n_late > 0 {
         errors.push(format!("{name} was taken over too late: {delays:?}"));
     }
     errors

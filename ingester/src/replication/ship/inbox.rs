@@ -60,6 +60,19 @@ impl Inbox {
             .is_some_and(|report| Instant::now() < report.borrow().expires)
     }
 
+    /// Returns true if `peer` has last reported that it waits for the answer of the target `key`.
+    pub(crate) fn awaits_target(&self, peer: NodeId, key: GroupKey) -> bool {
+        let reports = self.0.lock();
+        reports.get(&peer).is_some_and(|report| {
+            report
+                .borrow()
+                .progress
+                .busy_targets
+                .binary_search(&key.0)
+                .is_ok()
+        })
+    }
+
     /// If `peer` may still send the row of the target `key` for `slot`, returns a future that waits for its next report or its silence.
     pub(crate) fn next_report(
         &self,

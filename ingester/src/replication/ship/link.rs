@@ -161,6 +161,7 @@ impl Link {
             started_millis: scrape.started_at.map_or(0, Timestamp::as_millis),
             duration_seconds: scrape.duration_seconds,
             warning: scrape.error.clone(),
+            is_down: scrape.health == crate::targets::Health::Down,
         })
     }
 

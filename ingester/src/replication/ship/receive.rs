@@ -123,7 +123,11 @@ fn store(
             }));
     }
     state.set_last_scrape(LastScrape {
-        health: Health::Up,
+        health: if row.is_down {
+            Health::Down
+        } else {
+            Health::Up
+        },
         error: row.warning,
         started_at: Some(Timestamp::from_millis(row.started_millis)),
         duration_seconds: row.duration_seconds,
@@ -132,15 +136,8 @@ fn store(
     shipping
         .limiter
         .set_target_series(state.key, &state.target.job, n_samples);
-    let is_ahead = state
-        .scrapers_before(&shipping.node.replicas(), shipping.node.id())
-        .contains(&sender.0);
-    let mut slots = state.slots();
-    if slots.record_row(slot) {
+    if state.slots().record_row(slot) {
         shipping.storage.metrics.count_scraped(n_samples);
-    }
-    if is_ahead {
-        slots.record_delivery(slot);
     }
     Ok(())
 }
