@@ -120,8 +120,8 @@ OF_PROTOCOL = {
         instead(INBOX, "Instant::now() + SILENCE", "Instant::now() + 3600 * SILENCE"),
     ),
     "no-watermark": ("full-disk", instead(INBOX, "progress.watermark_millis < slot.as_millis()", "true")),
-    "second-request": ("slow-targets", never("ingester/src/scrape/turn.rs", "ahead.iter().any(awaits_target)")),
-    "always-wait": ("unreachable-targets", never("ingester/src/targets/slots.rs", "now > *began + TIME_TO_CONNECT")),
+    "second-request": ("slow-targets", instead("ingester/src/scrape/turn.rs", "ahead.iter().any(awaits_target)", "false")),
+    "always-wait": ("unreachable-targets", instead("ingester/src/targets/slots.rs", "now > *began + TIME_TO_CONNECT", "false")),
     "remove-at-once": (
         "removal-during-crash",
         instead("ingester/src/scrape/pool.rs", "scrape_loop.plan.send_modify(end)", "self.scraping.storage.coverage().miss(key, now - model::Millis::new(1)..now)"),
@@ -131,7 +131,7 @@ OF_PROTOCOL = {
     "anyone-decides": ("rival-pushes", never("ingester/src/serve/write/turn.rs", "lacking.contains(group.shard())")),
     "decline-unchecked": (
         "rivals-without-coverage",
-        instead("ingester/src/serve/write/turn.rs", "serving.storage.db.find_conflicts(&series)", "Vec::new()"),
+        instead("ingester/src/serve/write/turn.rs", "serving.storage.db.find_conflicts(&series)?", "Vec::new()"),
     ),
     "no-witnesses": ("rivals-after-two-joins", instead("crates/cluster/src/write/routes.rs", "part.list != List::Metadata", "false")),
     "forget-moved": ("removal-during-move", instead("discoverer/src/assignment.rs", "self.moved.contains(key)", "false")),

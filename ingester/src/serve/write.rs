@@ -89,11 +89,21 @@ pub(crate) async fn write(
         serving.storage.coverage().lose_push(now);
     }
     let n_stored_by_id = push.by_id.iter().len() as u64;
-    let (declined, conflicts) = if may_decline {
-        push.decline(serving).await
+    let declined = if may_decline {
+        push.groups_to_decline(serving).await
     } else {
-        (BTreeSet::new(), Rejected::default())
+        BTreeSet::new()
     };
+    let mut conflicts = Rejected::default();
+    if !declined.is_empty() {
+        let (own, groups) = (Arc::clone(serving), declined.clone());
+        let decline = move || {
+            push.decline(&own, &groups)
+                .map(|conflicts| (conflicts, push))
+        };
+        let found = serving.node.offload().run(decline).await;
+        (conflicts, push) = found.map_err(|error| skip(serving, status(&error)))?;
+    }
     // The limits must not count new series twice, as they would if the request were repeated with labels.
     let is_limited = serving.limiter.is_enabled() && !push.series.is_empty();
     if is_limited

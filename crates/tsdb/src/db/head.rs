@@ -157,6 +157,9 @@ impl Head {
             page.periods.remove(&period);
         }
         let removed = group.remove_unused_pages(FamilyKind::Segments.start(period));
+        if !removed.is_empty() {
+            self.hide_until(group.digest.evicted_until());
+        }
         let mut index = self.index.write();
         for dictionary in removed {
             index.remove(&dictionary);

@@ -17,6 +17,7 @@
 //! in a segment already, both are stored, and readers return the first.
 mod append;
 mod check;
+mod conflicts;
 mod flush;
 mod load;
 mod recall;
@@ -206,29 +207,6 @@ impl<'d> Pusher<'d> {
             reader: SeriesReader::new(db),
             flusher: Flusher::new(db),
         }
-    }
-
-    pub(super) fn find_conflicts(&self, series: &[PushedSamples<'_>]) -> Vec<RejectedSample> {
-        let mut conflicts = Vec::new();
-        for (index, pushed) in series.iter().enumerate() {
-            let id = pushed.series.id();
-            let Some(group) = self.head.pushed_group(id.group) else {
-                continue;
-            };
-            let group = group.lock();
-            let Some(location) = group.find(id.fingerprint) else {
-                continue;
-            };
-            let page = &group.pages[location.page as usize];
-            let points = pushed.points(location.ordinal);
-            let conflicting = points.filter(|point| check::conflicts(page, point));
-            conflicts.extend(conflicting.map(|Point { at, value, .. }| RejectedSample {
-                series: index,
-                sample: Sample { at, value },
-                reason: RejectReason::Duplicate,
-            }));
-        }
-        conflicts
     }
 
     pub(super) fn has_pushed_series(&self, id: SeriesId) -> bool {

@@ -7,7 +7,7 @@ use std::{
 use model::{GroupKey, Millis, SamplesById, Shard};
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use tsdb::PushedSamples;
+use tsdb::{PushedSamples, TsdbError};
 
 use super::{Push, Rejected};
 use crate::serve::Serving;
@@ -22,9 +22,8 @@ const FORWARDING: Duration = Duration::from_millis(500);
 pub(crate) struct Declined(Mutex<HashMap<Shard, Instant>>);
 
 impl Push {
-    /// Removes the groups of which this ingester may lack samples as new as the pushed ones, and returns them with their samples
-    /// that conflict with what it has. The replica that decides may lack that.
-    pub(super) async fn decline(&mut self, serving: &Serving) -> (BTreeSet<GroupKey>, Rejected) {
+    /// Returns the groups of which this ingester may lack samples as new as the pushed ones.
+    pub(super) async fn groups_to_decline(&self, serving: &Serving) -> BTreeSet<GroupKey> {
         let now = serving.node.now();
         let oldest = self.times().fold(now, Ord::min);
         let (_, coverage) = serving.storage.coverage().current(now);
@@ -48,18 +47,24 @@ impl Push {
         if let Some(until) = forwarded_by {
             tokio::time::sleep_until(until).await;
         }
-        if declined.is_empty() {
-            return Default::default();
-        }
+        declined
+    }
+
+    /// Removes the `declined` groups, and returns their samples that conflict with stored ones, which the deciding replica may lack. Blocks.
+    pub(super) fn decline(
+        &mut self,
+        serving: &Serving,
+        declined: &BTreeSet<GroupKey>,
+    ) -> Result<Rejected, TsdbError> {
         let is_declined = |pushed: &PushedSamples<'_>| declined.contains(&pushed.series.id().group);
         let series: Vec<_> = self.samples().filter(is_declined).collect();
         let conflicts = Rejected::by_database(
             serving,
             &series,
-            &serving.storage.db.find_conflicts(&series),
+            &serving.storage.db.find_conflicts(&series)?,
         );
-        self.remove(&declined);
-        (declined, conflicts)
+        self.remove(declined);
+        Ok(conflicts)
     }
 
     fn remove(&mut self, groups: &BTreeSet<GroupKey>) {

@@ -117,8 +117,14 @@ impl Tsdb {
         Pusher::new(&self.inner).push(series, stamp, true)
     }
 
-    /// Returns the samples that conflict with a sample in the head: same series and time, but another value. Nothing is stored.
-    pub fn find_conflicts(&self, series: &[PushedSamples<'_>]) -> Vec<RejectedSample> {
+    /// Returns the samples that conflict with a stored one: same series and time, but another value. Nothing is stored.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn find_conflicts(
+        &self,
+        series: &[PushedSamples<'_>],
+    ) -> Result<Vec<RejectedSample>, TsdbError> {
         Pusher::new(&self.inner).find_conflicts(series)
     }
 

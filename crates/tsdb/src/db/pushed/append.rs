@@ -87,7 +87,7 @@ impl Pusher<'_> {
                 .pushed_group(group)
                 .ok_or(TsdbError::UnknownSeries { group }),
         };
-        let (hidden, n_out_of_bounds) = (*self.head.hidden.lock(), outcome.rejected.len());
+        let n_out_of_bounds = outcome.rejected.len();
         let mut recalled: BTreeMap<GroupKey, Recalled> = BTreeMap::new();
         loop {
             let groups = parts.iter().map(|part| group_of(part[0]));
@@ -98,6 +98,8 @@ impl Pusher<'_> {
             if guards.iter().any(|group| group.evicted) {
                 continue;
             }
+            // Read under the locks, since removing a page hides its samples.
+            let hidden = *self.head.hidden.lock();
             // All series are found before any sample is staged, since one may be unknown.
             let mut locations = Vec::with_capacity(by_group.len());
             for (group, part) in guards.iter_mut().zip(&parts) {

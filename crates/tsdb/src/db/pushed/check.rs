@@ -111,15 +111,8 @@ impl Bounds {
     }
 }
 
-/// Returns true if `page` has another value for the series and time of `point`.
-pub(super) fn conflicts(page: &Page, point: &Point) -> bool {
-    let newest = page.newest(point.ordinal);
-    newest.is_some_and(|newest| point.at <= newest.at)
-        && is_identical(page, &PageBatch::default(), point) == Some(false)
-}
-
 /// Returns whether the known sample of the same series and time is identical to `point`, or `None` if none is known.
-fn is_identical(page: &Page, batch: &PageBatch, point: &Point) -> Option<bool> {
+pub(super) fn is_identical(page: &Page, batch: &PageBatch, point: &Point) -> Option<bool> {
     // For the newest sample of a series, the value is known even if it is in a segment.
     let newest = page.newest(point.ordinal);
     let newest = newest.filter(|newest| newest.at == point.at);

@@ -558,3 +558,26 @@ fn flushed_and_imported_samples_decide_like_those_in_memory() {
     db.close().unwrap();
     check(&open(&store, 0));
 }
+
+#[test]
+fn a_second_value_is_refused_after_its_series_has_left_memory() {
+    let (db, labels) = (open(&MemoryStore::new(), 0), named("m", 0));
+    push(&db, &[(labels.clone(), 10, 1.0), (labels.clone(), 20, 2.0)]);
+    for hour in 1..12 {
+        db.maintain(at(hour * HOUR)).unwrap();
+    }
+    assert!(!db.has_pushed_series(model::SeriesId::of(&labels)));
+    let samples = [10, 20, 30].map(|time| Sample {
+        at: at(time),
+        value: 1.0,
+    });
+    let conflicts = db
+        .find_conflicts(&[PushedSamples::floats(&labels, &samples)])
+        .unwrap();
+    assert_eq!(
+        Vec::from_iter(conflicts.iter().map(|one| one.sample.at)),
+        [at(20)]
+    );
+    let outcome = push(&db, &[(labels.clone(), 20, 9.0), (labels, 30, 3.0)]);
+    assert_eq!(reasons(&outcome), [(0, RejectReason::Duplicate)]);
+}
