@@ -27,7 +27,8 @@ impl Querier for Service {
             strategy: crate::Strategy::default(),
             overlay: None,
             may_use_cache: false,
-            is_ordered: false,
+            // Only a recording rule names known series, and it needs no order.
+            is_ordered: request.known.is_empty(),
             completeness: match (request.complete, request.describe_incomplete) {
                 (false, _) => Completeness::Warn,
                 (true, false) => Completeness::Required,
@@ -66,8 +67,10 @@ fn response(answer: Answer, known: &[u64]) -> Result<v1::InstantResponse, Status
     let (samples, scalar) = match answer.value {
         QueryValue::Scalar(value) => (vec![sample(&Labels::empty(), value)], true),
         QueryValue::Vector(mut samples) => {
-            (known_indexes, known_values) = take_known(&mut samples, known);
-            samples.sort_by(|a, b| a.labels.cmp(&b.labels));
+            if !known.is_empty() {
+                (known_indexes, known_values) = take_known(&mut samples, known);
+                samples.sort_by(|a, b| a.labels.cmp(&b.labels));
+            }
             let message = |s: &VectorSample| {
                 let (value, histogram) = match &s.value {
                     Value::Float(value) => (*value, None),

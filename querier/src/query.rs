@@ -55,7 +55,7 @@ pub(crate) struct Query {
     pub(crate) strategy: Strategy,
     /// Whether steps may come from the cache.
     pub(crate) may_use_cache: bool,
-    /// Whether the order of the result matters.
+    /// Whether the result is sorted by labels, unless its operators give it an order.
     pub(crate) is_ordered: bool,
     /// The series that a replay of rules has recorded.
     pub(crate) overlay: Option<rules::replay::Overlay>,
@@ -253,23 +253,18 @@ impl Engine {
             Ok((promql::plan(&expr, steps, &options)?, expr))
         };
         let (mut plan, expr) = self.parse_by(&query.text, deadline, plan).await??;
-        if !query.is_ordered {
+        if !query.is_ordered && plan.order == ResultOrder::ByLabels {
             plan.order = ResultOrder::Unspecified;
         }
         let patterns = self.new_request();
         let reserved = patterns.reserve(plan.n_pattern_bytes);
         reserved.map_err(|_| EvalError::TooMuchMemory)?;
-        // Rules do not depend on other servers, and a query takes no place in the queue while it waits for them.
+        // A query takes no place in the queue while it waits for other servers.
         let configuration = self.configuration();
-        let sources = if query.completeness == Completeness::Warn {
-            &configuration.sources[..]
-        } else {
-            &[]
-        };
         let execution = Execution {
             foreign: self
                 .reader
-                .read_sources(sources, &plan.selections, deadline)
+                .read_sources(&configuration.sources, plan.written_selections(), deadline)
                 .await?,
             engine: self,
             query,

@@ -121,7 +121,22 @@ pub struct Plan {
     pub options: QueryOptions,
     /// The number of selectors that read each selection.
     n_selectors: Vec<usize>,
+    /// The number of matchers of each selection that the query has. Joins have implied the further ones.
+    n_written: Vec<usize>,
     pub(crate) root: Root,
+}
+
+impl Plan {
+    /// Returns the selections without the matchers that joins imply, for sources whose labels depend on the matchers.
+    pub fn written_selections(&self) -> impl Iterator<Item = Selection> {
+        self.selections
+            .iter()
+            .zip(&self.n_written)
+            .map(|(selection, n)| Selection {
+                matchers: selection.matchers[..*n].to_vec(),
+                ..*selection
+            })
+    }
 }
 
 /// Plans the evaluation of `expr`, which [`crate::parse`] has checked, at `steps`.
@@ -136,6 +151,12 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
     }
     let mut planner = Planner::new(steps, options);
     let root = planner.root(expr)?;
+    let n_written = planner
+        .selections
+        .list
+        .iter()
+        .map(|s| s.matchers.len())
+        .collect();
     planner.selections.narrow();
     if options.per_step_stats {
         (planner.selections.list.iter_mut()).for_each(|selection| selection.windows = None);
@@ -149,6 +170,7 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
         has_independent_steps: !(looks_ahead
             || planner.uses_range.get()
             || options.delayed_name_removal),
+        n_written,
         n_selectors: planner.selections.n_selectors,
         selections: planner.selections.list,
         steps,

@@ -1,4 +1,5 @@
-//! `/labels`, `/label/<name>/values` and `/series`: the union of what the ingesters return.
+//! `/labels`, `/label/<name>/values` and `/series`: the union of what the ingesters return. As in Prometheus, only `/series` also asks
+//! the servers of `remote_read`.
 use std::{collections::BTreeSet, sync::Arc};
 
 use axum::extract::{Path, State};
@@ -6,7 +7,9 @@ use cluster::{IngesterClient, IngesterError};
 use coverage::Coverage;
 use futures::TryFutureExt as _;
 use model::{Labels, SeriesQuery};
+use promql::source::Selection;
 use runtime::RequestMemory;
+use tokio::time::Instant;
 
 use super::{Answered, Api, ApiError, Params, Reply, query::TRUNCATED};
 use crate::{
@@ -52,7 +55,40 @@ pub(super) async fn series(State(api): State<Arc<Api>>, params: Params) -> Answe
     let series = |ingester: IngesterClient, query, union: Arc<Union<Labels>>| {
         ingester.series(query, move |batch| union.add(batch))
     };
-    union(&api, query, series, |json, labels| json.labels(&labels)).await
+    let (engine, limit, memory) = (&api.engine, query.limit, api.engine.new_request());
+    let selections = Vec::from_iter(query.selectors.iter().map(|matchers| Selection {
+        matchers: matchers.clone(),
+        range: query.range,
+        windows: None,
+    }));
+    let (sources, deadline) = (
+        &engine.configuration().sources,
+        Instant::now() + engine.timeout(),
+    );
+    let foreign = engine
+        .reader
+        .read_sources(sources, selections.into_iter(), deadline)
+        .await?;
+    let (mut all, mut warnings) = collect(&api, query, series, &memory).await?;
+    if let Some(foreign) = foreign {
+        let found = foreign
+            .slices
+            .into_iter()
+            .flat_map(|(_, slice)| slice.series);
+        all.extend(found.map(|series| series.labels));
+        warnings.extend(
+            limit
+                .filter(|limit| all.len() > *limit)
+                .map(|_| TRUNCATED.to_owned()),
+        );
+        warnings.extend(foreign.warnings);
+        warnings.dedup();
+    }
+    let all = all.into_iter().take(limit.unwrap_or(usize::MAX));
+    Ok(
+        Reply::streamed(["[", "]"], all, memory, |json, labels| json.labels(&labels))
+            .with_warnings(warnings),
+    )
 }
 
 /// Merges the sorted items that `read` requests from every ingester. Responds with them up to the limit of `query`.

@@ -115,7 +115,11 @@ impl Execution<'_> {
         // Asking whether a cached result still holds takes as many calls as reading small selections again.
         let is_small =
             explanation.groups.keys().eq([&Handling::SmallSelection]) && !plan.has_subquery;
-        let is_complete = incomplete.is_none();
+        let has_failed_source = self
+            .foreign
+            .as_ref()
+            .is_some_and(|foreign| !foreign.warnings.is_empty());
+        let is_complete = incomplete.is_none() && !has_failed_source;
         explanation.gaps.retain(|_| !is_complete);
         let mut warnings = annotations.warnings(&query.text);
         warnings.extend(incomplete.map(|incomplete| incomplete.text));

@@ -79,7 +79,8 @@ impl History for StoredHistory {
             is_explained: false,
             strategy: Strategy::default(),
             may_use_cache: false,
-            is_ordered: false,
+            // Templates depend on the order.
+            is_ordered: matches!(steps, Steps::Instant(_)),
             overlay: Some(overlay.clone()),
             completeness: self.completeness,
         };
@@ -94,6 +95,14 @@ impl History for StoredHistory {
                     ReplayError::Stopped(error.to_string())
                 }
             })?;
+        let failed_source = answer
+            .warnings
+            .iter()
+            .find(|warning| warning.starts_with("remote_read: "));
+        if let Some(warning) = failed_source.filter(|_| self.completeness == Completeness::Required)
+        {
+            return Err(ReplayError::Stopped(warning.clone()));
+        }
         *self.page.lock() = Some(answer.memory);
         Ok((
             answer.value.into_series(),

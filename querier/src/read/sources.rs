@@ -60,7 +60,7 @@ impl Reader {
     pub(crate) async fn read_sources(
         &self,
         sources: &[Source],
-        selections: &[Selection],
+        selections: impl Iterator<Item = Selection>,
         deadline: Instant,
     ) -> Result<Option<Foreign>, ReadError> {
         if sources.is_empty() {
@@ -71,25 +71,21 @@ impl Reader {
             deadline - deadline.saturating_duration_since(Instant::now()) / 4,
         );
         let mut reads = Vec::new();
-        for (index, selection) in selections.iter().enumerate() {
+        for (index, selection) in selections.enumerate() {
             for source in sources {
-                reads.extend(
-                    source
-                        .query(selection, own_since)
-                        .map(|(query, added)| async move {
-                            let memory = self.new_request();
-                            let read = timeout_at(
-                                deadline,
-                                source.read(query, added, Arc::clone(&memory)),
-                            )
-                            .await;
-                            let slice = read
-                                .unwrap_or_else(|_| Err("context deadline exceeded".to_owned()));
-                            slice
-                                .map(|slice| ((index, slice), memory))
-                                .map_err(|error| format!("remote_read: {source:?}: {error}"))
-                        }),
-                );
+                reads.extend(source.query(&selection, own_since).map(
+                    |(query, added)| async move {
+                        let memory = self.new_request();
+                        let read =
+                            timeout_at(deadline, source.read(query, added, Arc::clone(&memory)))
+                                .await;
+                        let slice =
+                            read.unwrap_or_else(|_| Err("context deadline exceeded".to_owned()));
+                        slice
+                            .map(|slice| ((index, slice), memory))
+                            .map_err(|error| format!("remote_read: {source:?}: {error}"))
+                    },
+                ));
             }
         }
         if reads.is_empty() {

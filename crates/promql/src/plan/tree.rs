@@ -11,7 +11,7 @@ pub(crate) use binary::{VectorScalarBinary, VectorVectorBinary};
 pub(crate) use call::{BucketFunction, InfoCall, LabelRule, RangeCall, SortKey};
 pub(crate) use selector::{InstantSelector, MatrixOp, ReferenceTime, SampleSource};
 
-use crate::ast::{Grouping, Span};
+use crate::ast::{BinaryOp, Cardinality, Grouping, Span};
 
 /// The operator of a whole query.
 #[derive(Clone, Debug)]
@@ -143,7 +143,13 @@ impl VectorOp {
             | Self::Relabel(arg, _)
             | Self::StepInvariant(arg)
             | Self::Measured(_, arg) => arg.is_ordered(),
-            Self::VectorVector(binary) => binary.sides[0].is_ordered(),
+            Self::Info(call) => call.arg.is_ordered(),
+            // A result has the order of its "many" side.
+            Self::VectorVector(binary) => match (binary.op, binary.matching.cardinality) {
+                (BinaryOp::Or, _) => binary.sides.iter().any(Self::is_ordered),
+                (_, Cardinality::OneToMany) => binary.sides[1].is_ordered(),
+                _ => binary.sides[0].is_ordered(),
+            },
             _ => false,
         }
     }
