@@ -52,7 +52,7 @@ fn status(error: QueryError) -> Status {
         // The same query may succeed on other data.
         QueryError::Eval(_) => Status::failed_precondition(text),
         QueryError::Timeout(_) => Status::deadline_exceeded(text),
-        QueryError::Unavailable(_) => Status::unavailable(text),
+        QueryError::Unavailable(_) | QueryError::QueueFull(_) => Status::unavailable(text),
     }
 }
 

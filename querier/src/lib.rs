@@ -116,7 +116,7 @@ pub fn run(
             readiness.set(false);
             Ok::<_, TaskError>(())
         });
-        let service = QuerierServer::new(grpc::Service(engine.clone()))
+        let service = QuerierServer::new(grpc::Service(engine.for_rules()))
             .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
         let api = Arc::new(Api {
             notifications: Notifications::start(

@@ -9,6 +9,7 @@ pub(crate) mod evaluate;
 mod execution;
 pub(crate) mod history;
 pub(crate) mod log;
+mod queue;
 mod select;
 
 use std::{
@@ -21,13 +22,13 @@ use cluster::Cluster;
 use model::{Labels, Matcher, Millis, Steps};
 use promql::{EvalError, ParseError, Plan, QueryOptions, ResultOrder, SampleCounts, ast::Expr};
 use runtime::{Components, RequestMemory};
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore, watch},
-    time::Instant,
-};
+use tokio::{sync::watch, time::Instant};
 use tracing::Instrument as _;
 
-use self::execution::Execution;
+use self::{
+    execution::Execution,
+    queue::{Place, Queue},
+};
 use crate::{
     QuerySettings, Strategy,
     cache::Cache,
@@ -124,6 +125,11 @@ pub(crate) enum QueryError {
     /// The query reached its timeout in the given phase.
     #[error("query timed out in {0}")]
     Timeout(&'static str),
+    /// The caller has so many queries in the queue.
+    #[error(
+        "{0} queries of this client are waiting already; send fewer at once, or raise --query.max-concurrency"
+    )]
+    QueueFull(usize),
     /// Ingesters that are needed did not answer.
     #[error("{0}")]
     Unavailable(String),
@@ -140,6 +146,8 @@ impl From<ReadError> for QueryError {
     }
 }
 
+/// The most queries of one caller that wait for a place.
+const MAX_WAITING: usize = 100;
 /// The largest default size of the cache in bytes.
 const MAX_DEFAULT_CACHE: u64 = 256 << 20;
 
@@ -163,9 +171,9 @@ pub(crate) struct Engine {
     pub(crate) reader: Reader,
     settings: QuerySettings,
     /// Limits the number of concurrent queries.
-    permits: Arc<Semaphore>,
+    permits: Arc<Queue>,
     /// Limits the number of expensive texts that are parsed at once: each can take 100 MB before its size is known.
-    parsers: Arc<Semaphore>,
+    parsers: Arc<Queue>,
     cache: Arc<Cache>,
     /// The number of threads per query.
     threads: NonZeroUsize,
@@ -191,12 +199,22 @@ impl Engine {
             components,
             view,
             settings,
-            permits: Arc::new(Semaphore::new(settings.max_concurrency)),
-            parsers: Arc::new(Semaphore::new(threads.get().div_ceil(4))),
+            permits: Queue::new(settings.max_concurrency, MAX_WAITING),
+            parsers: Queue::new(threads.get().div_ceil(4), MAX_WAITING),
             cache: Arc::new(Cache::new(cache_size)),
             threads,
             is_log_failing: Arc::default(),
             metrics,
+        }
+    }
+
+    /// Returns an engine with places and memory of its own, here and in the ingesters, so that no other query delays a rule.
+    pub(crate) fn for_rules(&self) -> Self {
+        Self {
+            reader: self.reader.for_rules(),
+            permits: Queue::new(self.settings.max_concurrency, usize::MAX),
+            parsers: Queue::new(self.threads.get().div_ceil(4), usize::MAX),
+            ..self.clone()
         }
     }
 
@@ -239,7 +257,7 @@ impl Engine {
             Err(QueryError::Parse(_)) => Outcome::Invalid,
             Err(QueryError::Eval(_)) => Outcome::Execution,
             Err(QueryError::Timeout(_)) => Outcome::Timeout,
-            Err(QueryError::Unavailable(_)) => Outcome::Unavailable,
+            Err(QueryError::Unavailable(_) | QueryError::QueueFull(_)) => Outcome::Unavailable,
         };
         answer
     }
@@ -268,7 +286,7 @@ impl Engine {
                 .await?,
             engine: self,
             query,
-            permit: Arc::new(acquire(&self.permits, deadline).await?),
+            permit: Arc::new(self.permits.enter(deadline).await?),
             queued: begun.elapsed(),
             deadline,
         };
@@ -292,8 +310,10 @@ impl Engine {
     ///
     /// # Errors
     /// [`QueryError::Timeout`]
-    pub(crate) async fn permit(&self) -> Result<OwnedSemaphorePermit, QueryError> {
-        acquire(&self.permits, Instant::now() + self.settings.timeout).await
+    pub(crate) async fn permit(&self) -> Result<Place, QueryError> {
+        self.permits
+            .enter(Instant::now() + self.settings.timeout)
+            .await
     }
 
     /// Parses a query.
@@ -331,8 +351,8 @@ impl Engine {
         if promql::parses_quickly(text) {
             return Ok(parse(text));
         }
-        let parser = acquire(&self.parsers, deadline).await?;
-        let permit = acquire(&self.permits, deadline).await?;
+        let parser = self.parsers.enter(deadline).await?;
+        let permit = self.permits.enter(deadline).await?;
         let text = text.to_owned();
         let work = move || {
             // Released when the work ends, even if the caller is gone.
@@ -357,16 +377,6 @@ impl Engine {
             subquery_step: self.configuration().evaluation_interval,
         }
     }
-}
-
-/// Waits for one of `permits`.
-async fn acquire(
-    permits: &Arc<Semaphore>,
-    deadline: Instant,
-) -> Result<OwnedSemaphorePermit, QueryError> {
-    let permit = tokio::time::timeout_at(deadline, Arc::clone(permits).acquire_owned()).await;
-    let permit = permit.map_err(|_| QueryError::Timeout("query queue"))?;
-    Ok(permit.expect("the semaphore is never closed"))
 }
 
 /// Records a query when it ends or is dropped because its client is gone.

@@ -138,6 +138,14 @@ impl Reader {
         }
     }
 
+    /// Returns a reader that uses what is set aside for rules.
+    pub(crate) fn for_rules(&self) -> Self {
+        Self {
+            memory: self.memory.with_priority(),
+            ..self.clone()
+        }
+    }
+
     /// Begins to count the memory of a request.
     pub(crate) fn new_request(&self) -> Arc<RequestMemory> {
         Arc::new(self.memory.new_request())
@@ -218,6 +226,7 @@ impl Reader {
             fetch: &fetch,
             shortcuts,
             max_small_series: self.settings.max_small_series,
+            has_priority: self.memory.has_priority(),
             max_memory: max_memory.min(self.max_total_memory),
         };
         let response = distribution.run().await;

@@ -18,6 +18,8 @@ pub struct SummaryRequest {
     pub selections: Vec<(Selection, Option<SummaryOptions>)>,
     /// The memory that summaries and aggregations may take in the ingester, in bytes.
     pub max_memory: u64,
+    /// Whether a ruler asks, whose queries have places and memory of their own.
+    pub has_priority: bool,
     /// Whether the samples in the answer may be thinned for the windows of their selections.
     pub accepts_thinned: bool,
     /// A selection of a short range with at most this many series is answered with its samples, which saves the second call.
@@ -103,6 +105,7 @@ impl From<&SummaryRequest> for v1::SummarizeRequest {
             selections: request.selections.iter().map(message).collect(),
             accepts_encoded: true,
             max_memory: request.max_memory,
+            has_priority: request.has_priority,
             accepts_thinned: request.accepts_thinned,
             max_small_series: request.max_small_series,
         }
@@ -132,6 +135,7 @@ impl TryFrom<v1::SummarizeRequest> for SummaryRequest {
         Ok(Self {
             selections: selections.collect::<Result<_, Status>>()?,
             max_memory: request.max_memory,
+            has_priority: request.has_priority,
             accepts_thinned: request.accepts_thinned,
             max_small_series: request.max_small_series,
         })

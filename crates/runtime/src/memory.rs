@@ -34,6 +34,7 @@ pub struct MemoryLimits {
     max_total: i64,
     total: AtomicI64,
     process: Arc<ProcessMemory>,
+    has_priority: bool,
 }
 
 impl MemoryLimits {
@@ -55,7 +56,23 @@ impl MemoryLimits {
             max_total: bytes(max_total),
             total: AtomicI64::new(0),
             process: Arc::clone(process),
+            has_priority: false,
         })
+    }
+
+    /// Returns limits of the same size for other requests, which may also use the room that large requests must leave in the process.
+    pub fn with_priority(&self) -> Arc<Self> {
+        Arc::new(Self {
+            total: AtomicI64::new(0),
+            process: Arc::clone(&self.process),
+            has_priority: true,
+            ..*self
+        })
+    }
+
+    /// Returns true if these limits come from [`Self::with_priority`].
+    pub const fn has_priority(&self) -> bool {
+        self.has_priority
     }
 
     /// Begins to count the memory of another request.
@@ -105,9 +122,12 @@ impl RequestMemory {
         self.used.fetch_add(n_bytes, Relaxed);
         limits.process.add(n_bytes);
         if !is_guaranteed && used.abs_diff(self.checked.load(Relaxed)) >= CHECK_STEP {
+            let fits_ahead =
+                || limits.has_priority && limits.process.has_room_for(limits.total.load(Relaxed));
             limits
                 .process
                 .check(used)
+                .or_else(|error| if fits_ahead() { Ok(()) } else { Err(error) })
                 .inspect_err(|_| self.add(-n_bytes))?;
             self.checked.store(used, Relaxed);
         }

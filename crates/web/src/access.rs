@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use runtime::{Offload, Peer};
 use tokio::{sync::Semaphore, time::Instant};
 
-use crate::configuration::Configuration;
+use crate::{Caller, configuration::Configuration};
 
 /// How many logins are remembered, since checking a password takes tens of milliseconds.
 const MAX_REMEMBERED: usize = 100;
@@ -142,6 +142,16 @@ pub(crate) async fn reject(
     }
     let basic = [(header::WWW_AUTHENTICATE, "Basic")];
     Some((StatusCode::UNAUTHORIZED, basic, "Unauthorized\n").into_response())
+}
+
+/// Returns the sender of a request that was not [rejected](reject).
+pub(crate) fn caller(config: &WebConfig, peer: &Peer, headers: &HeaderMap) -> Caller {
+    match credentials(headers).filter(|_| !config.users.is_empty()) {
+        Some((user, _)) => Caller::Login(user.into()),
+        None => peer
+            .address()
+            .map_or(Caller::Unknown, |address| Caller::Address(address.ip())),
+    }
 }
 
 /// Returns whether the client has the certificate that `tls` requires.

@@ -8,6 +8,7 @@
 //! when it changes. `/-/healthy` and `/-/ready` need neither a user nor a certificate, so that Kubernetes can always ask for them.
 mod access;
 mod body;
+mod caller;
 mod clients;
 mod configuration;
 mod external_url;
@@ -19,6 +20,7 @@ mod stall;
 mod tests;
 mod tls;
 
+pub use caller::Caller;
 pub use configuration::{ConfigurationError, check_configuration};
 pub use external_url::ExternalUrl;
 pub use server::{Server, serve};

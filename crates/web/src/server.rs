@@ -236,7 +236,12 @@ impl Site {
         let mut response = match rejected {
             Some(rejected) => rejected,
             None if path == "/metrics" => self.answer(request).await,
-            None => self.answer_within_limits(client, request).await,
+            None => {
+                let caller = access::caller(&configuration.file, peer, request.headers());
+                caller
+                    .scope(self.answer_within_limits(client, request))
+                    .await
+            }
         };
         for (name, value) in &configuration.file.headers {
             if let (Ok(name), Ok(value)) =

@@ -1,7 +1,7 @@
 //! Reads or aggregates the groups that a query has pinned.
 use std::{borrow::Cow, num::NonZeroUsize, sync::Arc, time::Duration};
 
-use cluster::{Aggregation, Pin, ReadBatch, ReadBatches, ReadMode};
+use cluster::{Aggregation, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest};
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use merge::{Groups, Parts, SliceVisitor};
 use model::{Damage, GroupKey, GroupSlice, Windows};
@@ -41,19 +41,30 @@ pub(super) type Encode<M> = fn(ReadBatch) -> Vec<M>;
 pub(crate) struct QueryResources {
     pub(super) offload: Offload,
     pub(super) threads: NonZeroUsize,
+    of_rules: Allowance,
+    of_others: Allowance,
+    remembered: Remembered,
+}
+
+/// What one class of queries may use at once.
+struct Allowance {
     memory: Arc<MemoryLimits>,
     aggregations: Arc<Semaphore>,
-    remembered: Remembered,
 }
 
 impl QueryResources {
     pub(crate) fn new(node: &Node, metrics: &ServeMetrics) -> Arc<Self> {
         let process = &node.components.memory;
+        let memory = MemoryLimits::within(process, None, process.capacity() / MEMORY_PARTS);
+        let allowance = |memory| Allowance {
+            memory,
+            aggregations: Arc::new(Semaphore::new(MAX_AGGREGATIONS)),
+        };
         Arc::new(Self {
             offload: node.offload(),
             threads: node.offload().n_threads(),
-            memory: MemoryLimits::within(process, None, process.capacity() / MEMORY_PARTS),
-            aggregations: Arc::new(Semaphore::new(MAX_AGGREGATIONS)),
+            of_rules: allowance(memory.with_priority()),
+            of_others: allowance(memory),
             remembered: Remembered::new(metrics.remembered.clone()),
         })
     }
@@ -66,6 +77,7 @@ pub(super) struct PinnedQuery {
     pub(super) windows: Vec<Option<Windows>>,
     pub(super) resources: Arc<QueryResources>,
     memory: RequestMemory,
+    aggregations: Arc<Semaphore>,
     /// The limit of the querier.
     max_memory: u64,
     n_open: Gauge,
@@ -98,14 +110,24 @@ impl SampleOptions {
 
 impl PinnedQuery {
     /// Returns a query without selections, which counts in `n_open` until it is dropped.
-    pub(super) fn new(resources: &Arc<QueryResources>, max_memory: u64, n_open: &Gauge) -> Self {
+    pub(super) fn new(
+        resources: &Arc<QueryResources>,
+        request: &SummaryRequest,
+        n_open: &Gauge,
+    ) -> Self {
+        let allowance = if request.has_priority {
+            &resources.of_rules
+        } else {
+            &resources.of_others
+        };
         n_open.inc();
         Self {
             selections: Vec::new(),
             windows: Vec::new(),
             resources: Arc::clone(resources),
-            memory: resources.memory.new_request(),
-            max_memory,
+            memory: allowance.memory.new_request(),
+            aggregations: Arc::clone(&allowance.aggregations),
+            max_memory: request.max_memory,
             n_open: n_open.clone(),
         }
     }
@@ -222,7 +244,7 @@ impl PinnedQuery {
         encode: Encode<M>,
     ) -> Messages<M> {
         let messages = async move {
-            let queue = Arc::clone(&self.resources.aggregations);
+            let queue = Arc::clone(&self.aggregations);
             let permit = timeout(MAX_QUEUED, queue.acquire_owned()).await;
             let permit = permit.map_err(|_| decline("it is busy with other queries"))?;
             let (canceled, offload) = (Canceled::default(), self.resources.offload);

@@ -34,7 +34,7 @@ pub(super) async fn summarize<M: Send + 'static>(
     encode: Encode<M>,
 ) -> Result<Summarized<M>, Status> {
     let (db, n_open) = (serving.storage.db.clone(), &serving.metrics.open_selects);
-    let mut query = PinnedQuery::new(&serving.resources, request.max_memory, n_open);
+    let mut query = PinnedQuery::new(&serving.resources, &request, n_open);
     let max_quick_series =
         request.max_small_series.min(MAX_QUICK_SERIES) / request.selections.len().max(1) as u64;
     let is_quick = request.selections.len() <= MAX_QUICK_SELECTIONS

@@ -50,6 +50,7 @@ async fn aggregate_at(
                 .map(|s| (s.clone(), Some(SummaryOptions::default()))),
         ),
         max_memory: 4 << 20,
+        has_priority: false,
         accepts_thinned: false,
     });
     let client = IngesterClient::new(

@@ -26,6 +26,8 @@ pub(crate) enum ErrorType {
     Timeout,
     /// Members of the cluster that are needed did not answer.
     Unavailable,
+    /// The client has too many queries in the queue.
+    TooManyRequests,
 }
 
 impl ErrorType {
@@ -36,6 +38,7 @@ impl ErrorType {
             Self::Canceled => "canceled",
             Self::Timeout => "timeout",
             Self::Unavailable => "unavailable",
+            Self::TooManyRequests => "too_many_requests",
         }
     }
 
@@ -44,6 +47,7 @@ impl ErrorType {
             Self::BadData => StatusCode::BAD_REQUEST,
             Self::Execution => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Canceled => StatusCode::from_u16(499).expect("499 has three digits"),
+            Self::TooManyRequests => StatusCode::TOO_MANY_REQUESTS,
             Self::Timeout | Self::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
         }
     }
@@ -91,6 +95,7 @@ impl From<QueryError> for ApiError {
             QueryError::Eval(_) => ErrorType::Execution,
             QueryError::Timeout(_) => ErrorType::Timeout,
             QueryError::Unavailable(_) => ErrorType::Unavailable,
+            QueryError::QueueFull(_) => ErrorType::TooManyRequests,
         };
         Self {
             error_type,

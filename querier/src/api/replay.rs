@@ -51,6 +51,7 @@ pub(super) async fn respond(
 ) -> Response {
     let (has_progress, (sender, progress)) =
         (params.get("progress") == "true", watch::channel(0.0));
+    let caller = web::Caller::current();
     let answer = Box::pin(async move {
         let Ok(place) = timeout(
             api.engine.timeout(),
@@ -66,7 +67,7 @@ pub(super) async fn respond(
             work(
                 &api,
                 &params,
-                StoredHistory::new(api.engine.clone(), sender),
+                StoredHistory::new(api.engine.clone(), caller, sender),
             )
         });
         answer.await.into_response()

@@ -5,13 +5,10 @@ use cluster::Aggregation;
 use promql::{EvalError, Evaluation, Plan, source::Selection};
 use rules::replay::Overlay;
 use runtime::{Canceled, RequestMemory};
-use tokio::{
-    sync::OwnedSemaphorePermit,
-    time::{Instant, timeout_at},
-};
+use tokio::time::{Instant, timeout_at};
 
 use super::{
-    Answer, Completeness, Costs, EVALUATION, Engine, Query, QueryError,
+    Answer, Completeness, Costs, EVALUATION, Engine, Place, Query, QueryError,
     evaluate::{evaluate, is_small},
 };
 use crate::{
@@ -24,7 +21,7 @@ pub(super) struct Execution<'a> {
     pub(super) engine: &'a Engine,
     pub(super) query: &'a Query,
     /// Released when all work has ended, even if the caller is gone.
-    pub(super) permit: Arc<OwnedSemaphorePermit>,
+    pub(super) permit: Arc<Place>,
     /// `None` if no other server was asked.
     pub(super) foreign: Option<Foreign>,
     pub(super) queued: Duration,

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use rules::replay::{History, Overlay, ReplayError};
 use runtime::RequestMemory;
 use tokio::{runtime::Handle, sync::watch};
+use web::Caller;
 
 use super::{Completeness, Engine, Query, QueryError};
 use crate::Strategy;
@@ -16,6 +17,7 @@ use crate::Strategy;
 /// An engine for a thread that may block.
 pub(crate) struct StoredHistory {
     engine: Engine,
+    caller: Caller,
     /// The share of the work that is done. The work ends when nobody receives it.
     progress: watch::Sender<f64>,
     /// The index of the current rule, and the number of all.
@@ -27,10 +29,11 @@ pub(crate) struct StoredHistory {
 }
 
 impl StoredHistory {
-    pub(crate) fn new(engine: Engine, progress: watch::Sender<f64>) -> Self {
+    pub(crate) fn new(engine: Engine, caller: Caller, progress: watch::Sender<f64>) -> Self {
         Self {
             built: engine.new_request(),
             engine,
+            caller,
             progress,
             rule: Default::default(),
             page: Mutex::default(),
@@ -52,7 +55,7 @@ impl StoredHistory {
     pub(crate) fn wait<T>(&self, work: impl Future<Output = T>) -> Result<T, ReplayError> {
         Handle::current().block_on(async {
             tokio::select! {
-                result = work => Ok(result),
+                result = self.caller.clone().scope(work) => Ok(result),
                 () = self.progress.closed() => Err(canceled()),
             }
         })
@@ -91,7 +94,7 @@ impl History for StoredHistory {
                 QueryError::Parse(_) | QueryError::Eval(_) => {
                     ReplayError::Failed(error.to_string())
                 }
-                QueryError::Timeout(_) | QueryError::Unavailable(_) => {
+                QueryError::Timeout(_) | QueryError::Unavailable(_) | QueryError::QueueFull(_) => {
                     ReplayError::Stopped(error.to_string())
                 }
             })?;

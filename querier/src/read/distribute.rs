@@ -59,6 +59,8 @@ pub(super) struct Distribution<'a> {
     pub(super) max_small_series: u64,
     /// The memory that the query may take in each ingester, in bytes.
     pub(super) max_memory: u64,
+    /// See [`SummaryRequest::has_priority`].
+    pub(super) has_priority: bool,
 }
 
 /// An ingester that has described its groups.
@@ -175,6 +177,7 @@ impl Distribution<'_> {
                 .map(|(i, selection)| (selection.clone(), options(i)))
                 .collect(),
             max_memory: self.max_memory,
+            has_priority: self.has_priority,
             max_small_series: self.max_small_series,
             accepts_thinned: is_alone && !is_last_strategy && self.shortcuts.thinned_samples,
         };

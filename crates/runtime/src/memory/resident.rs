@@ -52,6 +52,14 @@ impl ProcessMemory {
         self.reserved.fetch_add(n_bytes, Relaxed);
     }
 
+    /// Returns true if `n_bytes` fit beside the resident memory, whatever other requests have reserved.
+    pub(super) fn has_room_for(&self, n_bytes: i64) -> bool {
+        let limit = self.limit.and_then(|limit| i64::try_from(limit).ok());
+        limit.is_none_or(|limit| {
+            n_bytes <= limit - (self.resident_bytes)().unwrap_or(0) - limit / SMALL_PARTS
+        })
+    }
+
     /// Checks that there is room for a request that has reserved `used` bytes.
     pub(super) fn check(&self, used: i64) -> Result<(), MemoryExceeded> {
         let Some(limit) = self.limit.and_then(|limit| i64::try_from(limit).ok()) else {
@@ -134,5 +142,20 @@ mod tests {
     #[test]
     fn the_memory_of_this_machine_is_known() {
         assert!((64 << 20..u64::MAX).contains(&available_memory()));
+    }
+
+    #[test]
+    fn a_request_with_priority_fits_when_others_have_taken_all_that_they_may() {
+        let process = ProcessMemory {
+            resident_bytes: || Some(800 << 20),
+            ..ProcessMemory::limited_to(1 << 30)
+        };
+        let limits = MemoryLimits::within(&process.into(), None, 512 << 20);
+        let dashboard = limits.new_request();
+        dashboard.reserve(90 << 20).unwrap();
+        assert!(limits.new_request().reserve(80 << 20).is_err());
+        let rule = limits.with_priority().new_request();
+        assert!(rule.reserve(80 << 20).is_ok());
+        assert!(rule.reserve(120 << 20).is_err());
     }
 }
