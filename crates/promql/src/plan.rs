@@ -107,6 +107,8 @@ pub struct Plan {
     pub value_type: ValueType,
     /// True if the query has a subquery, which may have many more steps than the query.
     pub has_subquery: bool,
+    /// The sum of the steps of all subqueries. Their times are multiples of those, so at other times a selection is longer by up to this.
+    pub subquery_steps: Millis,
     /// The size of the compiled regular expressions in bytes.
     pub n_pattern_bytes: usize,
     /// The parts whose costs can be measured, each before those inside it. Empty unless the options ask for them.
@@ -176,6 +178,7 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
         steps,
         value_type,
         has_subquery: planner.has_subquery,
+        subquery_steps: planner.subquery_steps,
         n_pattern_bytes: planner.n_pattern_bytes + n_matcher_bytes,
         parts: planner.parts,
         order: match &root {

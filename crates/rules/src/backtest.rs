@@ -10,21 +10,24 @@ mod gaps;
 mod spans;
 mod tally;
 mod threshold;
+mod warm_up;
 
-use model::{Millis, TimeRange, Timestamp};
+use model::{METRIC_NAME, Matcher, Millis, TimeRange, Timestamp};
 
-use self::{courses::Courses, spans::Reader};
+use self::{courses::Courses, spans::Reader, warm_up::WarmUp};
 pub use self::{
     tally::{Firing, N_BINS, Tally},
     threshold::Threshold,
 };
 use crate::{
     Environment,
-    replay::{History, Member, Note, Replay, ReplayError},
+    replay::{History, Member, Note, Reaches, Replay, ReplayError},
 };
 
 /// The most evaluations of one rule: three years at 30 s.
 const MAX_STEPS: i64 = 3_200_000;
+/// How far back the start of a firing is searched that `keep_firing_for` may have held since.
+const MAX_SEARCH: Millis = Millis::from_seconds(7 * 86_400);
 /// So many of the last firings of each variant are listed.
 const N_LISTED_OF_VARIANT: usize = 3;
 
@@ -103,6 +106,61 @@ pub fn run(
     environment: &Environment<'_>,
     request: &Request,
 ) -> Result<Backtest, ReplayError> {
+    let mut needs = Needs::default();
+    loop {
+        let outcome = attempt(history, member, others, environment, request, &mut needs);
+        if !std::mem::take(&mut needs.have_grown) {
+            return outcome;
+        }
+    }
+}
+
+/// What a backtest finds out only while it runs. It then starts over.
+#[derive(Default)]
+struct Needs {
+    /// By how much it must begin earlier than usual.
+    search: Millis,
+    /// The recorded metrics that the queries of templates select.
+    of_templates: Reaches,
+    have_grown: bool,
+}
+
+impl Needs {
+    /// Adds the rules among `others` that a template selects by `query`.
+    fn add_query(
+        &mut self,
+        query: &str,
+        range: TimeRange,
+        others: &[Member<'_>],
+        history: &dyn History,
+    ) {
+        let expr = promql::parse_with(query, promql::Options::ALL).ok();
+        let reaches = expr
+            .and_then(|expr| Reaches::of(&expr, range, Millis::ZERO, &history.options()).ok())
+            .unwrap_or_default();
+        for Member { rule, .. } in others {
+            if let Some(reach) = reaches.of_input(rule)
+                && Some(reach) > self.of_templates.of_input(rule)
+            {
+                // With room to spare, since the text of the query may vary.
+                self.of_templates.0.push((
+                    vec![Matcher::equal(METRIC_NAME, &rule.name)],
+                    reach.max(reach + reach),
+                ));
+                self.have_grown = true;
+            }
+        }
+    }
+}
+
+fn attempt(
+    history: &dyn History,
+    member: Member<'_>,
+    others: &[Member<'_>],
+    environment: &Environment<'_>,
+    request: &Request,
+    needs: &mut Needs,
+) -> Result<Backtest, ReplayError> {
     let (Member { group, rule, .. }, range) = (member, request.range);
     let alerting = rule
         .alerting
@@ -123,9 +181,13 @@ pub fn run(
     holds.dedup();
 
     // An alert that fires at the start was pending before it.
-    let evaluated = range.union(TimeRange::at(
-        range.start() - holds[holds.len() - 1] - alerting.keep_firing_for - group.interval,
-    ));
+    let longest_hold = holds[holds.len() - 1];
+    // Both durations are rounded up to whole intervals.
+    let lead = longest_hold
+        + alerting.keep_firing_for
+        + Millis::new(group.interval.as_millis().saturating_mul(3))
+        + needs.search;
+    let evaluated = range.union(TimeRange::at(range.start() - lead));
     if (evaluated.end() - evaluated.start()).as_millis() / group.interval.as_millis() > MAX_STEPS {
         return Err(ReplayError::Stopped(format!(
             "it has more than {MAX_STEPS} evaluations; choose a shorter time"
@@ -164,6 +226,7 @@ pub fn run(
         threshold.as_ref().map_or(&rule.expr, |own| &own.query),
         others,
         evaluated,
+        &needs.of_templates,
     )?;
     let gaps = gaps::find(history, replay.queries(), others, range, group.interval)?;
     let scale = threshold
@@ -182,12 +245,28 @@ pub fn run(
         Vec::new(),
     );
     let mut cleared = Vec::new();
+    let mut warm_up = WarmUp::new(
+        grid.n_steps(range.start() - grid.origin),
+        grid.n_steps(alerting.keep_firing_for),
+        grid.n_steps(longest_hold),
+    );
     replay.run(&mut notes, |page, overlay| {
         let (steps, found) = reader.read(&page, history, overlay)?;
         if steps.len() > 1 && (1..courses.n_alerts_with(&found)).contains(&group.limit) {
             return Err(ReplayError::Failed(
                 "the limit is checked step by step".to_owned(),
             ));
+        }
+        warm_up.add(&found);
+        if needs.search < MAX_SEARCH && warm_up.is_too_short(steps.end) {
+            needs.search = Millis::new(lead.as_millis().saturating_mul(8)).min(MAX_SEARCH);
+            needs.have_grown = true;
+        }
+        for query in std::mem::take(reader.asked.get_mut()) {
+            needs.add_query(&query, range, others, history);
+        }
+        if needs.have_grown {
+            return Err(ReplayError::Stopped("it starts over".to_owned()));
         }
         courses.advance(steps.clone(), found, history)?;
         if group.limit > 0 && courses.n_active(own) > group.limit {
@@ -202,6 +281,14 @@ pub fn run(
         Ok(())
     })?;
     courses.end_all(None);
+    if warm_up.is_too_short(u32::MAX) {
+        let reason =
+            "keep_firing_for may hold an alert that began more than a week earlier".to_owned();
+        notes.push(Note {
+            range: TimeRange::at(range.start()),
+            reason,
+        });
+    }
     Ok(Backtest {
         variants,
         own,

@@ -6,16 +6,23 @@
 //! ```
 //!
 //! A page that fails is halved until the evaluations are found that the ruler would have failed. Everything here blocks.
+mod backfill;
 mod cursor;
 mod overlay;
+mod reach;
 mod recorder;
+
+use std::collections::BTreeSet;
 
 use model::{Millis, Series, Steps, TimeRange, Timestamp};
 use promql::{QueryOptions, ast::Expr};
 
-pub(crate) use self::cursor::Page;
-pub use self::overlay::{Overlaid, Overlay};
+pub use self::{
+    backfill::record,
+    overlay::{Overlaid, Overlay},
+};
 use self::{cursor::Cursor, recorder::Recorder};
+pub(crate) use self::{cursor::Page, reach::Reaches};
 use crate::{Group, Rule};
 
 /// The most recording rules that one rule may need.
@@ -36,13 +43,16 @@ pub trait History: Sync {
         overlay: &Overlay,
     ) -> Result<(Vec<Series>, Option<String>), ReplayError>;
 
-    /// Returns how far back a selector looks.
-    fn lookback(&self) -> Millis {
-        QueryOptions::default().lookback_delta
+    /// Returns the settings of queries, such as how far back a selector looks.
+    fn options(&self) -> QueryOptions {
+        QueryOptions::default()
     }
 
     /// Returns the time on the clock, by which pages get their sizes.
     fn now(&self) -> Timestamp;
+
+    /// Learns that work on the rule `index` of `n_rules` begins.
+    fn begin_rule(&self, _index: usize, _n_rules: usize) {}
 
     /// Learns which share of the rule is done.
     fn report(&self, _share: f64) {}
@@ -124,6 +134,13 @@ impl<'a> Member<'a> {
         &self.group.config.rules[self.place.1]
     }
 
+    /// Returns true if `other` is another rule of the same group that may write the same series.
+    fn is_rival_of(self, other: Self) -> bool {
+        self.place.0 == other.place.0
+            && self.place != other.place
+            && self.rule.may_continue(other.rule)
+    }
+
     /// Returns true if this rule sees all samples of `input` up to the time of its query.
     fn follows(self, input: Self) -> bool {
         if input.place.0 == self.place.0 {
@@ -144,23 +161,30 @@ pub(crate) struct Replay<'a> {
     is_stepwise: bool,
     overlay: Overlay,
     range: TimeRange,
+    /// Why the results may differ from those of a ruler.
+    doubts: BTreeSet<String>,
 }
 
 impl<'a> Replay<'a> {
-    /// Prepares to evaluate `query` at the times of `member` in `range`, with the recording rules among `others`.
+    /// Prepares to evaluate `query` at the times of `member` in `range`, with the recording rules among `others` that the query
+    /// or the queries `of_templates` select.
     pub(crate) fn new(
         history: &'a dyn History,
         member: Member<'a>,
         query: &'a str,
         others: &[Member<'a>],
         range: TimeRange,
+        of_templates: &Reaches,
     ) -> Result<Self, ReplayError> {
-        let target = Cursor::new(member, query, range.start(), history)?;
+        let mut target = Cursor::new(member, query, range, history)?;
+        target.reaches.0.extend(of_templates.0.clone());
         let mut replay = Self {
             history,
             target: target.clone(),
             inputs: Vec::new(),
-            is_stepwise: false,
+            // The queries of templates have no offset.
+            is_stepwise: !of_templates.0.is_empty(),
+            doubts: BTreeSet::new(),
             overlay: Overlay::default(),
             range,
         };
@@ -184,6 +208,9 @@ impl<'a> Replay<'a> {
         others: &[Member<'a>],
         seen: &mut Vec<(usize, usize)>,
     ) -> Result<(), ReplayError> {
+        let name = &reader.member.rule.name;
+        self.doubts
+            .extend(reader.doubt(others).map(|doubt| format!("{name} {doubt}")));
         for &input in others
             .iter()
             .filter(|other| reader.reach_into(other.rule).is_some())
@@ -195,16 +222,18 @@ impl<'a> Replay<'a> {
                         "it needs more than {MAX_INPUTS} recording rules; leave out those that are recorded"
                     )));
                 }
-                let cursor =
-                    Cursor::new(input, &input.rule.expr, self.range.start(), self.history)?;
+                let cursor = Cursor::new(input, &input.rule.expr, self.range, self.history)?;
                 self.add_inputs(&cursor, others, seen)?;
-                self.overlay.hide(input.rule.selector(&input.rule.name));
+                self.overlay.replace(input);
                 self.inputs.push((cursor, Recorder::default()));
             }
             let is_cycle = self
                 .inputs
                 .iter()
                 .all(|(done, _)| done.member.place != input.place);
+            self.doubts.extend(is_cycle.then(|| {
+                format!("{name} selects its own results, so they depend on when it began")
+            }));
             self.is_stepwise |= is_cycle || !reader.member.follows(input);
         }
         Ok(())
@@ -225,6 +254,10 @@ impl<'a> Replay<'a> {
         mut accept: impl FnMut(Page, &Overlay) -> Result<(), ReplayError>,
     ) -> Result<(), ReplayError> {
         let (history, start, end) = (self.history, self.range.start(), self.range.end());
+        notes.extend(self.doubts.iter().map(|reason| Note {
+            range: self.range,
+            reason: reason.clone(),
+        }));
         let reach = self
             .inputs
             .iter()
@@ -299,26 +332,18 @@ impl<'a> Replay<'a> {
             let recorded = input.advance(self.history, &self.overlay, times, notes, |page| {
                 recorder.record(member, page)
             })?;
-            self.overlay.add(recorded.unwrap_or_default());
+            let mut recorded = recorded.unwrap_or_default();
+            if self.is_stepwise {
+                // As in a ruler, a later rule of the group ends the series that it may continue.
+                let mut rivals = Vec::from_iter(self.inputs.iter_mut().filter(|(other, _)| {
+                    member.is_rival_of(other.member) && member.place < other.member.place
+                }));
+                rivals.sort_by_key(|(rival, _)| rival.member.place);
+                for (rival, recorder) in rivals {
+                    recorder.take_over(rival.member.rule, &mut recorded);
+                }
+            }
+            self.overlay.add(recorded);
         }
     }
-}
-
-/// Passes what the recording rule `member` would have written in `range` to `store`, oldest first. Returns the times at which it fails.
-///
-/// # Errors
-/// The first error of `store`, or why the rule cannot go on.
-pub fn record(
-    history: &dyn History,
-    member: Member<'_>,
-    others: &[Member<'_>],
-    range: TimeRange,
-    mut store: impl FnMut(Vec<Series>) -> Result<(), String>,
-) -> Result<Vec<Note>, ReplayError> {
-    let (mut recorder, mut notes) = (Recorder::default(), Vec::new());
-    let replay = Replay::new(history, member, &member.rule.expr, others, range)?;
-    replay.run(&mut notes, |page, _| {
-        store(recorder.record(member, page)?).map_err(ReplayError::Stopped)
-    })?;
-    Ok(notes)
 }

@@ -41,23 +41,27 @@ fn run(api: &Api, params: &Params, mut history: StoredHistory) -> Answered {
     members.retain(|member| member.rule.alerting.is_none());
     Ok(Reply::object(|fields| {
         replay::write_range(fields, range);
-        fields.objects("rules", history.each(members.clone()), |fields, member| {
-            let mut stored = Stored::default();
-            let outcome = record(&history, member, &members, range, |all| {
-                history
-                    .wait(stored.add(&api.engine, member.group, &all))
-                    .map_err(|error| error.to_string())?
-            });
-            replay::write_rule(fields, member);
-            fields
-                .integer("samples", stored.n_samples as i64)
-                .integer("overlapping", stored.n_overlapping as i64)
-                .boolean("beyondRetention", stored.is_beyond_retention);
-            match outcome {
-                Ok(notes) => replay::write_notes(fields, &notes),
-                Err(error) => fields.key("error").string(&error.to_string()),
-            }
-        });
+        fields.objects(
+            "rules",
+            replay::each(&history, members.clone()),
+            |fields, member| {
+                let mut stored = Stored::default();
+                let outcome = record(&history, member, &members, range, |all| {
+                    history
+                        .wait(stored.add(&api.engine, member.group, &all))
+                        .map_err(|error| error.to_string())?
+                });
+                replay::write_rule(fields, member);
+                fields
+                    .integer("samples", stored.n_samples as i64)
+                    .integer("overlapping", stored.n_overlapping as i64)
+                    .boolean("beyondRetention", stored.is_beyond_retention);
+                match outcome {
+                    Ok(notes) => replay::write_notes(fields, &notes),
+                    Err(error) => fields.key("error").string(&error.to_string()),
+                }
+            },
+        );
     }))
 }
 

@@ -80,7 +80,7 @@ fn run(api: &Api, params: &Params, history: StoredHistory) -> Answered {
         alerts = vec![chosen];
     }
     let (mut results, mut n_bytes) = (Vec::new(), 0);
-    for member in history.each(alerts) {
+    for member in replay::each(&history, alerts) {
         let outcome = backtest::run(&history, member, &members, &environment, &request);
         let result = Json::of(|json| {
             json.object(|fields| {

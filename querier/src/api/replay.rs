@@ -11,7 +11,7 @@ use futures::{StreamExt as _, stream};
 use model::TimeRange;
 use rules::{
     AlertTiming, Group,
-    replay::{Member, Note},
+    replay::{History, Member, Note},
 };
 use tokio::{
     sync::{Semaphore, watch},
@@ -157,6 +157,15 @@ pub(super) fn groups(api: &Api, params: &Params) -> Result<Vec<Group>, ApiError>
         .zip(all)
         .map(|(group, config)| Group { config, ..group })
         .collect())
+}
+
+/// Returns `rules` one by one. Progress refers to the last one.
+pub(super) fn each<T>(history: &dyn History, rules: Vec<T>) -> impl Iterator<Item = T> {
+    let n_rules = rules.len();
+    rules.into_iter().enumerate().map(move |(index, rule)| {
+        history.begin_rule(index, n_rules);
+        rule
+    })
 }
 
 /// Returns the time from `start` to `end`, and at most until now.

@@ -78,8 +78,7 @@ fn problems(api: &Api, params: &Params, history: &StoredHistory) -> Result<Strin
     };
     let members = Member::all(&groups);
     let mut checker = Checker::new(history, &labels, &members);
-    let checked = history
-        .each(members.clone())
+    let checked = replay::each(history, members.clone())
         .map(|member| Ok((member, checker.problems(member.rule)?)));
     let checked = checked
         .collect::<Result<Vec<_>, ReplayError>>()

@@ -4,8 +4,9 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering::Relaxed},
 };
 
-use model::{Millis, Series, Steps, Timestamp};
+use model::{Series, Steps, Timestamp};
 use parking_lot::Mutex;
+use promql::QueryOptions;
 use rules::replay::{History, Overlay, ReplayError};
 use runtime::RequestMemory;
 use tokio::{runtime::Handle, sync::watch};
@@ -39,16 +40,6 @@ impl StoredHistory {
             page: Mutex::default(),
             completeness: Completeness::Described,
         }
-    }
-
-    /// Returns `rules` while they are wanted. Progress refers to the last one.
-    pub(crate) fn each<T>(&self, rules: Vec<T>) -> impl Iterator<Item = T> {
-        self.rule[1].store(rules.len(), Relaxed);
-        rules.into_iter().enumerate().map_while(|(index, rule)| {
-            self.rule[0].store(index, Relaxed);
-            self.report(0.0);
-            (!self.progress.is_closed()).then_some(rule)
-        })
     }
 
     /// Waits for `work`, or until the client is gone.
@@ -113,8 +104,18 @@ impl History for StoredHistory {
         ))
     }
 
-    fn lookback(&self) -> Millis {
-        self.engine.settings.lookback_delta
+    fn options(&self) -> QueryOptions {
+        QueryOptions {
+            lookback_delta: self.engine.settings.lookback_delta,
+            subquery_step: self.engine.configuration().evaluation_interval,
+            ..QueryOptions::default()
+        }
+    }
+
+    fn begin_rule(&self, index: usize, n_rules: usize) {
+        self.rule[0].store(index, Relaxed);
+        self.rule[1].store(n_rules, Relaxed);
+        self.report(0.0);
     }
 
     fn now(&self) -> Timestamp {

@@ -27,6 +27,7 @@ pub(crate) struct Planner<'a> {
     pub(super) options: &'a QueryOptions,
     pub(super) selections: Selections,
     pub(super) has_subquery: bool,
+    pub(super) subquery_steps: Millis,
     /// The size of the regular expressions of `label_replace` so far, in bytes.
     pub(super) n_pattern_bytes: usize,
     /// The parts whose costs are measured, each before those inside it.
@@ -45,6 +46,7 @@ impl<'a> Planner<'a> {
             options,
             selections: Selections::default(),
             has_subquery: false,
+            subquery_steps: Millis::ZERO,
             n_pattern_bytes: 0,
             parts: Vec::new(),
             depth: 0,

@@ -114,6 +114,7 @@ impl Planner<'_> {
             Some(step) => self.positive(step)?,
             None => self.options.subquery_step,
         };
+        self.subquery_steps = self.subquery_steps + step;
         let step = step.as_millis().max(1);
         let range = self.positive(&subquery.range)?;
         let times = context.bounds.shifted(reference);

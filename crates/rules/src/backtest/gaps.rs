@@ -23,7 +23,7 @@ pub(super) fn find<'e>(
             .any(|other| other.rule.is_named_by(&selector.matchers))
     });
     let distance = Millis::new((range.end() - range.start()).as_millis() / N_STEPS)
-        .min(history.lookback())
+        .min(history.options().lookback_delta)
         .max(interval);
     let (step, mut notes) = (
         NonZeroU64::MIN.saturating_add(distance.as_millis() as u64 - 1),

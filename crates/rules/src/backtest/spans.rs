@@ -1,10 +1,14 @@
 //! Turns the series of a page into alerts, with the steps at which their condition holds.
-use std::{collections::BTreeMap, ops::Range};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use futures::FutureExt as _;
 use model::{
     Fingerprint, Labels, Matcher, Millis, Sample, Series, Steps, TimeRange, Timestamp, Value,
 };
+use parking_lot::Mutex;
 
 use super::{Grid, N_BINS, threshold::Scale};
 use crate::{
@@ -24,6 +28,8 @@ pub(super) type Found = BTreeMap<Labels, Vec<Span>>;
 
 /// Reads the pages of one rule.
 pub(super) struct Reader<'a> {
+    /// The queries that templates have asked since these were last taken.
+    pub(super) asked: Mutex<BTreeSet<String>>,
     member: Member<'a>,
     /// Without annotations.
     alerting: Alerting,
@@ -58,6 +64,7 @@ impl<'a> Reader<'a> {
         own_level: usize,
     ) -> Self {
         Self {
+            asked: Mutex::default(),
             member,
             environment,
             grid,
@@ -100,7 +107,11 @@ impl<'a> Reader<'a> {
         let (mut found, mut peaks, source) = (
             Found::new(),
             vec![f64::NAN; steps.len()],
-            Queries(history, overlay),
+            Queries {
+                history,
+                overlay,
+                asked: &self.asked,
+            },
         );
         let mut n_bytes = 0;
         let mut add = |labels: Labels, spans: Vec<Span>| {
@@ -252,7 +263,11 @@ impl<'a> Reader<'a> {
 }
 
 /// Answers the queries of templates.
-struct Queries<'a>(&'a dyn History, &'a Overlay);
+struct Queries<'a> {
+    history: &'a dyn History,
+    overlay: &'a Overlay,
+    asked: &'a Mutex<BTreeSet<String>>,
+}
 
 impl Source for Queries<'_> {
     async fn instant(
@@ -262,7 +277,16 @@ impl Source for Queries<'_> {
         _: Completeness,
         _: &[Fingerprint],
     ) -> Result<Answer, QueryError> {
-        match self.0.query(expr, Steps::Instant(at), self.1) {
+        let n_asked = {
+            let mut asked = self.asked.lock();
+            asked.insert(expr.to_owned());
+            asked.len()
+        };
+        match self
+            .history
+            .check(n_asked * expr.len())
+            .and_then(|()| self.history.query(expr, Steps::Instant(at), self.overlay))
+        {
             Ok((series, _)) => Ok(series.into()),
             Err(ReplayError::Failed(why)) => Err(QueryError::Failed(why)),
             Err(ReplayError::Stopped(why)) => Err(QueryError::Unreachable(why)),
@@ -280,6 +304,6 @@ impl Source for Queries<'_> {
     }
 
     fn now(&self) -> Timestamp {
-        self.0.now()
+        self.history.now()
     }
 }

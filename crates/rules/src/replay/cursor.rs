@@ -1,14 +1,14 @@
 //! Walks through the evaluation times of one rule, a page at a time.
 use std::num::NonZeroU64;
 
-use model::{Matcher, Millis, Series, Steps, TimeRange, Timestamp};
-use promql::{
-    QueryOptions,
-    ast::{Expr, ValueType},
-};
+use model::{METRIC_NAME, Matcher, Millis, Series, Steps, TimeRange, Timestamp};
+use promql::ast::{Expr, ValueType};
 
-use super::{History, Member, Note, Overlay, ReplayError, note};
-use crate::Rule;
+use super::{History, Member, Note, Overlay, Reaches, ReplayError, note};
+use crate::{
+    Rule,
+    alert::{ALERTS, ALERTS_FOR_STATE},
+};
 
 /// Pages double from this many steps, up to what the API allows for a range query.
 const FIRST_STEPS: i64 = 40;
@@ -18,8 +18,6 @@ const PAGE_TIME: Millis = Millis::new(400);
 const PAGE_POINTS: usize = 2_000_000;
 /// Each failing evaluation takes a query of its own.
 const MAX_FAILURES: usize = 2000;
-/// An input is evaluated for at most this time before its reader.
-const MAX_REACH: Millis = Millis::from_seconds(400 * 86_400);
 
 /// The results of consecutive evaluations.
 pub(crate) struct Page {
@@ -36,8 +34,9 @@ pub(super) struct Cursor<'a> {
     /// The time of the next evaluation.
     pub(super) next: Timestamp,
     query: &'a str,
-    /// The selectors, each with how long before an evaluation it begins to read.
-    reaches: Vec<(Vec<Matcher>, Millis)>,
+    pub(super) reaches: Reaches,
+    /// Whether the query selects samples after the time of its evaluation.
+    looks_ahead: bool,
     /// Whether a range query would differ from instant ones.
     is_instant: bool,
     n_steps: i64,
@@ -48,7 +47,7 @@ impl<'a> Cursor<'a> {
     pub(super) fn new(
         member: Member<'a>,
         query: &'a str,
-        start: Timestamp,
+        range: TimeRange,
         history: &dyn History,
     ) -> Result<Self, ReplayError> {
         let (group, stopped) = (member.group, |error: &dyn ToString| {
@@ -59,23 +58,21 @@ impl<'a> Cursor<'a> {
         if !matches!(expr.value_type(), ValueType::Scalar | ValueType::Vector) {
             return Err(stopped(&"rule result is not a vector or scalar"));
         }
-        let options = QueryOptions {
-            lookback_delta: history.lookback(),
-            ..QueryOptions::default()
-        };
+        let (options, start) = (history.options(), range.start());
         let plan = promql::plan(&expr, Steps::Instant(start - group.query_offset), &options)
             .map_err(|error| stopped(&error))?;
         Ok(Self {
+            reaches: Reaches::of(&expr, range, group.query_offset, &options)
+                .map_err(|error| stopped(&error))?,
             member,
             expr,
             query,
             next: group.key.slot_at_or_after(start, group.interval),
             is_instant: !plan.has_independent_steps,
-            reaches: plan
+            looks_ahead: plan
                 .selections
-                .into_iter()
-                .map(|one| (one.matchers, (start - one.range.start()).min(MAX_REACH)))
-                .collect(),
+                .iter()
+                .any(|one| one.range.end() > start - group.query_offset),
             n_steps: FIRST_STEPS,
             n_failures: 0,
         })
@@ -83,11 +80,32 @@ impl<'a> Cursor<'a> {
 
     /// Returns how far back the query reads the series of `input`, if it does.
     pub(super) fn reach_into(&self, input: &Rule) -> Option<Millis> {
-        self.reaches
-            .iter()
-            .filter(|(selector, _)| input.is_named_by(selector))
-            .map(|(_, reach)| *reach)
-            .max()
+        self.reaches.of_input(input)
+    }
+
+    /// Returns why a ruler may have got other results than a replay with the rules `others` does, whatever is stored.
+    pub(super) fn doubt(&self, others: &[Member<'_>]) -> Option<&'static str> {
+        let selectors = || self.reaches.0.iter().map(|(selector, _)| selector);
+        let names = |selector: &[Matcher]| {
+            Vec::from_iter(selector.iter().filter(|m| m.name() == METRIC_NAME).cloned())
+        };
+        let is_of_alerts = |names: Vec<Matcher>| {
+            !names.is_empty()
+                && [ALERTS, ALERTS_FOR_STATE]
+                    .iter()
+                    .any(|metric| names.iter().all(|m| m.matches(metric)))
+        };
+        if self.looks_ahead {
+            Some("selects later samples, which a ruler may not have had yet")
+        } else if selectors().any(|selector| is_of_alerts(names(selector))) {
+            Some("selects the stored alerts, not those of these rules")
+        } else if selectors().any(|selector| names(selector).is_empty())
+            && others.iter().any(|other| other.rule.alerting.is_none())
+        {
+            Some("has a selector without a metric name, which may lack the results of these rules")
+        } else {
+            None
+        }
     }
 
     /// Moves back so far that `reader` finds all samples that it selects.
@@ -140,7 +158,9 @@ impl<'a> Cursor<'a> {
             });
         let accepted = match outcome {
             Ok((accepted, n_points, lacking)) => {
-                lacking.inspect(|reason| note(notes, range, group.interval, reason));
+                for reason in lacking.into_iter().chain(overlay.take_doubts()) {
+                    note(notes, range, group.interval, &reason);
+                }
                 if n_points < PAGE_POINTS && history.now() - begun < PAGE_TIME {
                     self.n_steps = self.n_steps.max(2 * steps.count() as i64).min(MAX_STEPS);
                 } else if n_points > 3 * PAGE_POINTS {

@@ -1,18 +1,46 @@
 //! Series that recording rules would have written, which queries see in place of the stored ones.
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use model::{Labels, Matcher, Series, Timestamp, is_stale_nan};
+use model::{GroupKey, Labels, Matcher, Millis, Series, Timestamp, is_stale_nan};
+use parking_lot::Mutex;
 use promql::{
     EvalError, Plan,
     partial::Partial,
     source::{MemorySource, Selection, SelectionSize, SeriesVisitor, Source},
 };
 
+use super::Member;
+
 /// The series, and the selectors of the stored ones that they replace. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub struct Overlay {
     series: Arc<BTreeMap<Labels, Arc<Series>>>,
-    hidden: Vec<Vec<Matcher>>,
+    replaced: Vec<Replaced>,
+    /// What queries could not decide about stored series.
+    doubts: Arc<Mutex<BTreeSet<String>>>,
+}
+
+/// The stored series that a ruler may have recorded for one rule.
+#[derive(Clone, Debug)]
+struct Replaced {
+    name: String,
+    /// Has only matchers for equality.
+    selector: Vec<Matcher>,
+    group: GroupKey,
+    interval: Millis,
+    query_offset: Millis,
+}
+
+impl Replaced {
+    /// Returns true if a ruler writes samples for exactly this time.
+    fn is_recorded_at(&self, at: Timestamp) -> bool {
+        self.group
+            .slot_at_or_after(at + self.query_offset, self.interval)
+            == at + self.query_offset
+    }
 }
 
 impl Overlay {
@@ -24,11 +52,14 @@ impl Overlay {
                 .iter()
                 .all(|matcher| matcher.name() != label.name() || matcher.matches(label.value()))
         };
-        self.hidden.iter().any(|labels| {
-            plan.selections
-                .iter()
-                .any(|selection| labels.iter().all(|label| allows(selection, label)))
-        })
+        self.replaced
+            .iter()
+            .map(|rule| &rule.selector)
+            .any(|labels| {
+                plan.selections
+                    .iter()
+                    .any(|selection| labels.iter().all(|label| allows(selection, label)))
+            })
     }
 
     pub(super) fn n_bytes(&self) -> usize {
@@ -46,9 +77,49 @@ impl Overlay {
             .sum()
     }
 
-    /// Hides the stored series that have the labels of these matchers for equality.
-    pub(super) fn hide(&mut self, selector: Vec<Matcher>) {
-        self.hidden.push(selector);
+    /// Makes the overlay stand for what a ruler has stored for a rule.
+    pub(super) fn replace(&mut self, Member { group, rule, .. }: Member<'_>) {
+        self.replaced.push(Replaced {
+            name: rule.name.clone(),
+            selector: rule.selector(&rule.name),
+            group: group.key,
+            interval: group.interval,
+            query_offset: group.query_offset,
+        });
+    }
+
+    /// Returns true if a query up to the time `last` must not see the series `stored`.
+    ///
+    /// Exporters may have the name of a rule, too. By convention, only recorded metrics have a colon in their names.
+    fn hides(&self, stored: &Series, last: Timestamp) -> bool {
+        let rules = self
+            .replaced
+            .iter()
+            .filter(|rule| Matcher::all_match(&rule.selector, &stored.labels));
+        let Some(Replaced { name, .. }) = rules.clone().next() else {
+            return false;
+        };
+        let values = stored.values();
+        let mut samples = values
+            .iter()
+            .filter(|sample| sample.at <= last && !is_stale_nan(sample.value));
+        if samples.all(|sample| rules.clone().any(|rule| rule.is_recorded_at(sample.at))) {
+            return true;
+        }
+        let (is_hidden, verdict) =
+            match (name.contains(':'), self.series.contains_key(&stored.labels)) {
+                (true, true) => return true,
+                (false, false) => (false, "are used beside its results"),
+                _ => (true, "are left out"),
+            };
+        self.doubts.lock().insert(format!(
+            "stored series of {name} that its rule has not recorded {verdict}"
+        ));
+        is_hidden
+    }
+
+    pub(super) fn take_doubts(&self) -> BTreeSet<String> {
+        std::mem::take(&mut self.doubts.lock())
     }
 
     pub(super) fn add(&mut self, recorded: Vec<Series>) {
@@ -84,7 +155,9 @@ impl Overlay {
 pub struct Overlaid<'a> {
     stored: &'a dyn Source,
     sizes: Vec<SelectionSize>,
-    hidden: &'a [Vec<Matcher>],
+    overlay: &'a Overlay,
+    /// The time of the last step.
+    last: Timestamp,
     own: MemorySource,
 }
 
@@ -105,7 +178,8 @@ impl<'a> Overlaid<'a> {
         Self {
             stored,
             sizes,
-            hidden: &overlay.hidden,
+            overlay,
+            last: plan.steps.last(),
             own: MemorySource {
                 selections: plan.selections.iter().map(select).collect(),
             },
@@ -129,15 +203,10 @@ impl Source for Overlaid<'_> {
         part: usize,
         visit: &mut SeriesVisitor<'_>,
     ) -> Result<(), EvalError> {
-        let is_hidden = |series: &Series| {
-            self.hidden
-                .iter()
-                .any(|selector| Matcher::all_match(selector, &series.labels))
-        };
         match part.checked_sub(self.sizes[selection].n_parts) {
             Some(part) => self.own.visit_part(selection, part, visit),
             None => self.stored.visit_part(selection, part, &mut |series| {
-                if is_hidden(series) {
+                if self.overlay.hides(series, self.last) {
                     Ok(())
                 } else {
                     visit(series)

@@ -1,10 +1,10 @@
 //! Turns the pages of a recording rule into the series that it writes.
 use std::collections::BTreeMap;
 
-use model::{Labels, STALE_NAN, Series, Value};
+use model::{Labels, STALE_NAN, Series, Value, is_stale_nan};
 
 use super::{Member, Page, ReplayError};
-use crate::EvaluationError;
+use crate::{EvaluationError, Rule};
 
 /// The series of the last evaluation that has succeeded.
 #[derive(Default)]
@@ -17,6 +17,19 @@ impl From<EvaluationError> for ReplayError {
 }
 
 impl Recorder {
+    /// Takes the series out of `step` that have ended in it and that `rule` may continue. Its next evaluation continues or ends them.
+    pub(super) fn take_over(&mut self, rule: &Rule, step: &mut Vec<Series>) {
+        let is_taken = |series: &mut Series| {
+            series
+                .samples
+                .iter()
+                .any(|sample| is_stale_nan(sample.value))
+                && rule.may_produce(&series.labels)
+        };
+        self.0
+            .extend(step.extract_if(.., is_taken).map(|series| series.labels));
+    }
+
     /// Returns the samples and staleness markers of `page`.
     pub(super) fn record(
         &mut self,

@@ -21,6 +21,8 @@ const QUERIES: &[&str] = &[
     "r > LIMIT",
     "max_over_time(r[45s]) < LIMIT",
     "deep > LIMIT",
+    "sum_over_time(r[15m:7m]) > LIMIT",
+    "min_over_time(max_over_time(r[1m:6m])[9m:]) > LIMIT",
     "x @ end() > LIMIT",
     // Two series on the right are an error.
     "x * on () group_left () (x > 3) > LIMIT",
@@ -28,6 +30,8 @@ const QUERIES: &[&str] = &[
 const RECORDED: &[&str] = &[
     "expr: x * 2 > 1",
     "expr: x > 3, labels: {i: same}",
+    "expr: x > 2}, {record: r, expr: 4 - (x < 4)",
+    "expr: x > 2}, {record: between, expr: r}, {record: r, expr: x < 2",
     "expr: (r + x) % 5 or x",
 ];
 const LABELS: &[&str] = &[
@@ -35,6 +39,7 @@ const LABELS: &[&str] = &[
     "of: '{{ $labels.i }}'",
     "size: '{{ if gt $value 3.0 }}large{{ end }}'",
     "i: same",
+    r#"top: '{{ with query "sort_desc(r)" }}{{ first . | label "i" }}{{ end }}'"#,
 ];
 
 struct Stored(Memory);
@@ -204,6 +209,19 @@ proptest! {
         let groups = file(&alert(query, 2.0, 5 * hold, 5 * kept, labels), recorded, layout, settings);
         let backtest = backtested(&groups, &stored(&courses), range(), &[], &[]);
         let (wanted, _) = evaluated(&groups, &courses);
+        prop_assume!(!recorded.contains("record: r") || !backtest.notes.iter().any(|note| note.reason.starts_with("r fails")));
+        prop_assert_eq!(backtest.variants[backtest.own].tally.firings(), Vec::from_iter(&wanted));
+    }
+
+    #[test]
+    fn a_backtest_that_begins_later_has_the_rest_of_the_firings(
+        courses in courses(), query in select(&QUERIES[..9]), hold in 0..12_i64, kept in 0..20_i64, start in 100..900_i64,
+    ) {
+        let groups = file(&alert(query, 2.0, 5 * hold, 5 * kept, ""), RECORDED[3], 0, "");
+        let backtest = backtested(&groups, &stored(&courses), TimeRange::new(at(start), at(END)).unwrap(), &[], &[]);
+        let rest = evaluated(&groups, &courses).0.into_iter().filter(|one| one.end.is_none_or(|end| end > at(start)));
+        let mut wanted = Vec::from_iter(rest.map(|one| Firing { start: one.start.max(at(start)), ..one }));
+        wanted.sort();
         prop_assert_eq!(backtest.variants[backtest.own].tally.firings(), Vec::from_iter(&wanted));
     }
 
@@ -224,14 +242,18 @@ proptest! {
     fn a_backfill_has_the_series_of_the_ruler(courses in courses(), recorded in select(RECORDED), settings in settings()) {
         let groups = file("{alert: A, expr: none}", recorded, 0, settings);
         let (members, Stored(written)) = (Member::all(&groups), stored(&Courses::new()));
-        for member in &members[..2] {
+        let mut notes = Vec::new();
+        for member in members.iter().rev().skip(1) {
             let store = |all: Vec<Series>| {
                 written.write(all.iter().flat_map(|series| series.points().map(|(at, value)| (series.labels.clone(), at, value))));
                 Ok(())
             };
-            replay::record(&stored(&courses), *member, &members, range(), store).unwrap();
+            notes.extend(replay::record(&stored(&courses), *member, &members, range(), store).unwrap());
         }
-        let read = |memory: &Memory| memory.query("{__name__=~'r|deep'}[30m:5s]", Steps::Instant(at(END)), &Overlay::default()).unwrap();
+        // If one of two rules with the same name fails, the times of staleness markers may differ, and a note says so.
+        let has_failing_rival = recorded.contains("record: r") && !notes.is_empty();
+        let query = if has_failing_rival { "{__name__=~'r|deep'}[30m]" } else { "{__name__=~'r|deep|between'}[30m:5s]" };
+        let read = |memory: &Memory| memory.query(query, Steps::Instant(at(END)), &Overlay::default()).unwrap();
         prop_assert_eq!(read(&written), read(&evaluated(&groups, &courses).1));
     }
 }
@@ -239,12 +261,14 @@ proptest! {
 #[test]
 fn an_edited_recording_rule_hides_its_stored_series_and_times_without_samples_are_named() {
     let history = stored(&vec![vec![(4, 100), (5, 20), (4, 20), (0, 99)]]);
-    history
-        .0
-        .write([(labels("r{i='stored'}"), at(500), Value::Float(9.0))]);
     let groups = parse_groups(&group(
         "{record: r, expr: x}, {alert: A, expr: r > 1, for: 1m}",
     ));
+    history.0.write([(
+        labels("r{i='stored'}"),
+        groups[0].slot_at_or_before(at(500)),
+        Value::Float(9.0),
+    )]);
     let Backtest {
         variants, notes, ..
     } = backtested(
@@ -287,4 +311,42 @@ fn a_threshold_is_a_number_that_filters_the_whole_result() {
         .map(found),
         [const { None }; 5]
     );
+}
+
+#[test]
+fn a_backtest_names_what_it_cannot_know() {
+    let history = stored(&vec![vec![(4, 220)]]);
+    history
+        .0
+        .write([(labels("job:x"), at(500) + Millis::new(1), Value::Float(9.0))]);
+    for (recorded, query, n_firings, reason) in [
+        (
+            "x, expr: vector(0)",
+            "x > 1",
+            1,
+            "are used beside its results",
+        ),
+        ("'job:x', expr: x", "job:x > 5", 0, "are left out"),
+        ("r, expr: x or r", "r", 1, "r selects its own results"),
+        ("r, expr: x", "x offset -1m", 1, "A selects later samples"),
+        (
+            "r, expr: x",
+            "count(ALERTS)",
+            0,
+            "A selects the stored alerts",
+        ),
+        ("r, expr: x", "count({i=\"0\"})", 1, "without a metric name"),
+    ] {
+        let groups = parse_groups(&group(&format!(
+            "{{record: {recorded}}}, {{alert: A, expr: '{query}'}}"
+        )));
+        let Backtest {
+            variants, notes, ..
+        } = backtested(&groups, &history, range(), &[], &[]);
+        assert_eq!(variants[0].tally.n_firings, n_firings, "{query}");
+        assert!(
+            notes.iter().any(|note| note.reason.contains(reason)),
+            "{notes:?}"
+        );
+    }
 }
