@@ -136,8 +136,10 @@ fn checked(
     context: &ParseContext<'_>,
 ) -> Result<Vec<RuleGroup>, Vec<RuleError>> {
     let mut errors = Vec::new();
-    let mut seen = BTreeSet::new();
-    for group in &groups {
+    /// Each error repeats the names of its group and rule, which may be long.
+    const MAX_ERROR_BYTES: usize = 1 << 20;
+    let (mut seen, mut n_bytes) = (BTreeSet::new(), 0);
+    'groups: for group in &groups {
         let Position { line, column } = group.position;
         if group.name.is_empty() {
             errors.push(format!("{line}:{column}: Groupname must not be empty"));
@@ -153,9 +155,13 @@ fn checked(
         for (i, rule) in group.rules.iter().enumerate() {
             for RuleProblem { positions, message } in rule.validate(names, context) {
                 let (group, n, name) = (quote(&group.name), i + 1, quote(rule.name()));
-                errors.push(format!(
-                    "{positions}group {group}, rule {n}, {name}: {message}"
-                ));
+                let error = format!("{positions}group {group}, rule {n}, {name}: {message}");
+                n_bytes += error.len();
+                errors.push(error);
+                if n_bytes > MAX_ERROR_BYTES {
+                    errors.push("further errors are not listed".to_owned());
+                    break 'groups;
+                }
             }
         }
     }

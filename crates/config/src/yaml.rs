@@ -130,10 +130,19 @@ pub(crate) struct Document {
 
 /// Parses the first document of `text` in `dialect`.
 pub(crate) fn parse_as(text: &str, dialect: Dialect) -> Result<Document, Error> {
+    parse_within(text, dialect, MAX_ALIASED_NODES)
+}
+
+/// Like [`parse_as`]. Aliases may copy `max_copied` nodes, and anchors as many.
+pub(crate) fn parse_within(
+    text: &str,
+    dialect: Dialect,
+    max_copied: usize,
+) -> Result<Document, Error> {
     let mut text = repair::hide_escaped_apostrophes(text);
     let mut budget = MAX_REPARSED_BYTES;
     loop {
-        let error = match document(&text, dialect) {
+        let error = match document(&text, dialect, max_copied) {
             Ok(document) => return document,
             Err(error) => error,
         };
@@ -151,12 +160,17 @@ pub(crate) fn parse_as(text: &str, dialect: Dialect) -> Result<Document, Error> 
 }
 
 /// Parses the first document of `text`. The outer error is the parser's.
-fn document(text: &str, dialect: Dialect) -> Result<Result<Document, Error>, ScanError> {
+fn document(
+    text: &str,
+    dialect: Dialect,
+    max_copied: usize,
+) -> Result<Result<Document, Error>, ScanError> {
     let mut options = Options::default();
     options.block_scalar_eof_without_line_feed = true;
     let mut events = Parser::new_from_str_with_options(text, options);
     let mut builder = Builder {
         dialect,
+        max_copied,
         ..Builder::default()
     };
     for event in events.by_ref() {
@@ -261,6 +275,9 @@ struct Builder {
     anchors: HashMap<usize, Node>,
     /// The number of nodes that aliases have added.
     n_aliased: usize,
+    /// The number of nodes in `anchors`. Nested anchors each keep a copy.
+    n_anchored: usize,
+    max_copied: usize,
     root: Option<Node>,
 }
 
@@ -297,6 +314,8 @@ impl Builder {
 
     fn leaf(&mut self, node: Node, anchor: usize) -> Result<(), Error> {
         if anchor > 0 {
+            self.n_anchored += n_nodes(&node);
+            self.check_copies(node.position)?;
             self.anchors.insert(anchor, node.clone());
         }
         self.add(node)
@@ -308,14 +327,19 @@ impl Builder {
             message: "anchor value contains itself".to_owned(),
         })?;
         self.n_aliased += n_nodes(node);
-        if self.n_aliased > MAX_ALIASED_NODES {
+        self.check_copies(position)?;
+        let node = node.clone();
+        self.add(node)
+    }
+
+    fn check_copies(&self, position: Position) -> Result<(), Error> {
+        if self.n_aliased.max(self.n_anchored) > self.max_copied {
             return Err(Error::Syntax {
                 line: position.line,
                 message: "document contains excessive aliasing".to_owned(),
             });
         }
-        let node = node.clone();
-        self.add(node)
+        Ok(())
     }
 
     fn close(&mut self) -> Result<(), Error> {
@@ -361,7 +385,7 @@ impl Builder {
     }
 }
 
-fn n_nodes(node: &Node) -> usize {
+pub(crate) fn n_nodes(node: &Node) -> usize {
     match &node.value {
         Value::Null => 1,
         Value::Scalar { text, .. } => 1 + text.len() / TEXT_PER_NODE,

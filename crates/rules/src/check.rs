@@ -1,7 +1,7 @@
 //! Finds what keeps a rule from having results: selectors without series, and joins without pairs.
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Labels, METRIC_NAME, MatchOp, Matcher, Steps, quote::quote};
+use model::{Labels, METRIC_NAME, MatchOp, Matcher, Millis, Steps, quote::quote};
 use promql::ast::{Binary, BinaryOp, Expr, Fill, MatrixSelector, Node, ValueType, VectorSelector};
 use promql::functions::Function;
 
@@ -11,6 +11,8 @@ use crate::{
     replay::{History, Member, Overlay, ReplayError},
 };
 
+/// The time in which a selector must have matched something.
+pub const WEEK: Millis = Millis::from_seconds(7 * 86_400);
 /// The closest name or value is looked for among so many.
 const MAX_CANDIDATES: usize = 50_000;
 /// Longer texts are not compared.

@@ -36,7 +36,8 @@ pub(super) async fn backfill(State(api): State<Arc<Api>>, params: Params) -> Res
 fn run(api: &Api, params: &Params, mut history: StoredHistory) -> Answered {
     admin::enabled(api)?;
     history.completeness = Completeness::Required;
-    let (range, groups) = (replay::range(api, params)?, replay::groups(api, params)?);
+    let call = replay::Call::new(api, params, &history);
+    let (range, groups) = (replay::range(&call)?, replay::groups(&call)?);
     let mut members = Member::all(&groups);
     members.retain(|member| member.rule.alerting.is_none());
     Ok(Reply::object(|fields| {

@@ -7,10 +7,13 @@ use model::{Labels, Timestamp, parse_duration, quote::quote};
 use rules::{
     Environment,
     backtest::{self, Backtest, N_BINS, Request, Tally, Threshold},
-    replay::{History as _, Member},
+    replay::Member,
 };
 
-use super::{Answered, Api, ApiError, Params, Reply, replay};
+use super::{
+    Answered, Api, ApiError, Params, Reply,
+    replay::{self, Call},
+};
 use crate::{
     json::{Fields, Json},
     query::history::StoredHistory,
@@ -49,8 +52,17 @@ fn list<T>(
 }
 
 fn run(api: &Api, params: &Params, history: StoredHistory) -> Answered {
+    let data = firings(&Call::new(api, params, &history))?;
+    Ok(Reply::of(|json| json.raw(&data)))
+}
+
+/// Returns the data of the answer as JSON.
+pub(super) fn firings(call: &Call<'_>) -> Result<String, ApiError> {
+    let Call {
+        params, history, ..
+    } = *call;
     let request = Request {
-        range: replay::range(api, params)?,
+        range: replay::range(call)?,
         thresholds: list(params, "threshold[]", MAX_THRESHOLDS, "number", |text| {
             text.parse().ok().filter(|value: &f64| value.is_finite())
         })?,
@@ -59,7 +71,7 @@ fn run(api: &Api, params: &Params, history: StoredHistory) -> Answered {
         })?,
         n_listed: params.limit()?.unwrap_or(MAX_LISTED).min(MAX_LISTED),
     };
-    let (groups, configuration) = (replay::groups(api, params)?, api.engine.configuration());
+    let (groups, configuration) = (replay::groups(call)?, &call.configuration);
     let (members, environment) = (
         Member::all(&groups),
         Environment {
@@ -80,8 +92,8 @@ fn run(api: &Api, params: &Params, history: StoredHistory) -> Answered {
         alerts = vec![chosen];
     }
     let (mut results, mut n_bytes) = (Vec::new(), 0);
-    for member in replay::each(&history, alerts) {
-        let outcome = backtest::run(&history, member, &members, &environment, &request);
+    for member in replay::each(history, alerts) {
+        let outcome = backtest::run(history, member, &members, &environment, &request);
         let result = Json::of(|json| {
             json.object(|fields| {
                 write_definition(fields, member);
@@ -100,12 +112,14 @@ fn run(api: &Api, params: &Params, history: StoredHistory) -> Answered {
         })?;
         results.push(result);
     }
-    Ok(Reply::object(|fields| {
-        replay::write_range(fields, request.range);
-        fields
-            .integer("bins", N_BINS as i64)
-            .key("rules")
-            .array(results, |json, result| json.raw(&result));
+    Ok(Json::of(|json| {
+        json.object(|fields| {
+            replay::write_range(fields, request.range);
+            fields
+                .integer("bins", N_BINS as i64)
+                .key("rules")
+                .array(results, |json, result| json.raw(&result));
+        })
     }))
 }
 

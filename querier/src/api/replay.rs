@@ -20,6 +20,7 @@ use tokio::{
 
 use super::{Answered, Api, ApiError, Params, rule_check::LastCheck};
 use crate::{
+    configuration::Configuration,
     json::Fields,
     query::{QueryError, history::StoredHistory},
 };
@@ -96,12 +97,41 @@ pub(super) async fn respond(
         .into_response()
 }
 
+/// A call with all that its answer depends on.
+pub(super) struct Call<'a> {
+    pub(super) params: &'a Params,
+    pub(super) history: &'a dyn History,
+    pub(super) configuration: Arc<Configuration>,
+    pub(super) language: promql::Options,
+}
+
+impl<'a> Call<'a> {
+    pub(super) fn new(api: &Api, params: &'a Params, history: &'a StoredHistory) -> Self {
+        Self {
+            params,
+            history,
+            configuration: api.engine.configuration(),
+            language: api.settings.query.language,
+        }
+    }
+}
+
 /// Returns the groups of `rules[]`, or else the loaded ones. A group with the name of a loaded one is evaluated at its times.
-pub(super) fn groups(api: &Api, params: &Params) -> Result<Vec<Group>, ApiError> {
-    let (configuration, context) = (
-        api.engine.configuration(),
-        cluster::parse_context(api.settings.query.language),
-    );
+pub(super) fn groups(
+    Call {
+        params,
+        history,
+        configuration,
+        language,
+    }: &Call<'_>,
+) -> Result<Vec<Group>, ApiError> {
+    let (context, mut n_bytes) = (cluster::parse_context(*language), 0);
+    let mut reserve = |more: usize| {
+        n_bytes += more;
+        history
+            .check(n_bytes)
+            .map_err(|error| format!("{error}; send fewer rules at once"))
+    };
     let (mut files, mut all) = (params.all("file[]"), Vec::new());
     let name = Some(params.get("group")).filter(|name| !name.is_empty());
     for text in params.all("rules[]") {
@@ -112,6 +142,7 @@ pub(super) fn groups(api: &Api, params: &Params) -> Result<Vec<Group>, ApiError>
             text,
             params.get("ignore_unknown_fields") == "true",
             &context,
+            &mut reserve,
         );
         let describe = |error| {
             format!("{file}: {error}")
@@ -169,8 +200,12 @@ pub(super) fn each<T>(history: &dyn History, rules: Vec<T>) -> impl Iterator<Ite
 }
 
 /// Returns the time from `start` to `end`, and at most until now.
-pub(super) fn range(api: &Api, params: &Params) -> Result<TimeRange, ApiError> {
-    let now = api.engine.components.clock.now();
+pub(super) fn range(
+    Call {
+        params, history, ..
+    }: &Call<'_>,
+) -> Result<TimeRange, ApiError> {
+    let now = history.now();
     let (start, end) = (params.time("start")?, params.time_or("end", now)?);
     let range = TimeRange::new(start.min(now), end.min(now))
         .ok()

@@ -6,18 +6,21 @@ use cluster::IngesterClient;
 use model::{Matcher, Millis, SeriesQuery, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use rules::{
-    check::Checker,
+    check::{Checker, LabelLists, WEEK},
     replay::{History as _, Member, ReplayError},
 };
 
-use super::{Answered, Api, ApiError, Params, Reply, labels, query::TRUNCATED, replay};
+use super::{
+    Answered, Api, ApiError, Params, Reply, labels,
+    query::TRUNCATED,
+    replay::{self, Call},
+};
 use crate::{
     json::Json,
     query::{Completeness, history::StoredHistory},
     union::Union,
 };
 
-const WEEK: Millis = Millis::from_seconds(7 * 86_400);
 /// The result for the loaded rules is kept for this time, and for a tenth of their age while they are new.
 const MAX_AGE: Millis = Millis::from_seconds(600);
 
@@ -44,7 +47,7 @@ fn run(api: &Api, params: &Params, mut history: StoredHistory) -> Answered {
         .filter(|(at, _)| is_fresh(*at))
     {
         Some(known) => known,
-        None => (now, problems(api, params, &history)?),
+        None => (now, of_stored(api, params, &history)?),
     };
     let reply = Reply::of(|json| json.raw(&text));
     if let Some(last) = &mut last {
@@ -53,11 +56,8 @@ fn run(api: &Api, params: &Params, mut history: StoredHistory) -> Answered {
     Ok(reply)
 }
 
-fn problems(api: &Api, params: &Params, history: &StoredHistory) -> Result<String, ApiError> {
-    let (groups, range) = (
-        replay::groups(api, params)?,
-        TimeRange::at(history.now()).union(TimeRange::at(history.now() - WEEK)),
-    );
+fn of_stored(api: &Api, params: &Params, history: &StoredHistory) -> Result<String, ApiError> {
+    let range = TimeRange::at(history.now()).union(TimeRange::at(history.now() - WEEK));
     let labels = |name: Option<&str>, selector: &[Matcher], limit: usize| {
         let query = SeriesQuery {
             selectors: Vec::from_iter((!selector.is_empty()).then(|| selector.to_vec())),
@@ -76,8 +76,14 @@ fn problems(api: &Api, params: &Params, history: &StoredHistory) -> Result<Strin
             _ => Ok(all),
         }
     };
+    problems(&Call::new(api, params, history), &labels)
+}
+
+/// Returns the data of the answer as JSON.
+pub(super) fn problems(call: &Call<'_>, labels: &LabelLists<'_>) -> Result<String, ApiError> {
+    let (groups, history) = (replay::groups(call)?, call.history);
     let members = Member::all(&groups);
-    let mut checker = Checker::new(history, &labels, &members);
+    let mut checker = Checker::new(history, labels, &members);
     let checked = replay::each(history, members.clone())
         .map(|member| Ok((member, checker.problems(member.rule)?)));
     let checked = checked
