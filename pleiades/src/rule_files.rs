@@ -1,4 +1,7 @@
 //! Sends rule files to a querier, which takes them through its history.
+pub(crate) mod history;
+mod prometheus;
+
 use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, ensure};
@@ -27,7 +30,7 @@ pub(crate) type Form = Vec<(&'static str, String)>;
 /// The arguments of `backtest` and `backfill`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct HistoryArgs {
-    /// A querier or `pleiades all`.
+    /// A querier or `pleiades all`. A backtest also works against Prometheus.
     #[arg(long)]
     url: String,
     /// How far to go back from the end, such as 30d.
@@ -79,10 +82,9 @@ pub(crate) async fn send(api: &Api, path: &str, form: &Form) -> anyhow::Result<V
         .body(api::form(form).into())?;
     request.headers_mut().extend(target.headers);
     let response = timeout(TIMEOUT, api.client.send(request)).await??;
-    ensure!(
-        ![404, 405].contains(&response.status().as_u16()),
-        "the server has no /api/v1/{path}: --url must be a querier of this release or `pleiades all`"
-    );
+    if [404, 405].contains(&response.status().as_u16()) {
+        return prometheus::answer(api, path, form).await;
+    }
     let (mut body, mut received, progress, mut shown) =
         (response.into_body(), Vec::new(), Progress::default(), 0);
     progress.begin(1000);

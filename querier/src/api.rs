@@ -16,6 +16,7 @@ mod federate;
 mod import;
 mod labels;
 mod lifecycle;
+mod local_replay;
 mod metadata;
 mod notifications;
 mod openapi;
@@ -57,6 +58,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use error::ApiError;
+pub use local_replay::LocalReplay;
 pub(crate) use notifications::Notifications;
 pub(crate) use params::Params;
 pub(crate) use push::Receiver;

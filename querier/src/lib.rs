@@ -29,6 +29,7 @@ mod times;
 mod union;
 mod write;
 
+pub use api::LocalReplay;
 pub use args::{ApiArgs, Args, QueryArgs};
 pub use embedded::{Answered, Embedded};
 pub use limits::ApiLimits;

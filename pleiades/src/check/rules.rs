@@ -19,7 +19,7 @@ pub(crate) struct RuleFiles {
     /// What to warn of, separated by commas: duplicate-rules, all or none.
     #[arg(long, default_value = "duplicate-rules")]
     lint: String,
-    /// A querier. Also warn of selectors that have matched nothing there for a week, and of joins without pairs. Without input, its own rules are checked.
+    /// A querier, or Prometheus. Also warn of selectors that have matched nothing there for a week, and of joins without pairs. Without input, its own rules are checked.
     #[arg(long)]
     url: Option<String>,
     #[command(flatten)]

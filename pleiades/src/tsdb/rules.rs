@@ -1,22 +1,20 @@
 //! `pleiades tsdb create-blocks-from rules`: stores the results of recording rules in a data directory.
 use std::path::PathBuf;
 
-use anyhow::{Context as _, anyhow, bail, ensure};
-use model::{Millis, NameValidation, Sample, Series, Steps, TimeRange, Timestamp, parse_duration};
+use anyhow::{Context as _, anyhow, ensure};
+use model::{Millis, NameValidation, TimeRange, Timestamp, parse_duration};
 use rules::{
     AlertTiming, Group,
-    replay::{self, History, Member, Overlay, ReplayError},
+    replay::{self, Member},
 };
-use runtime::{Clock as _, SystemClock};
-use serde_json::Value;
-use tokio::runtime::Handle;
 use tsdb::Tsdb;
 
 use super::open;
 use crate::{
-    api::{self, Api, items, text},
+    api::Api,
     client::ClientArgs,
     query::time::{date, timestamp},
+    rule_files::history::RemoteHistory,
 };
 
 /// The arguments, which are those of promtool.
@@ -54,6 +52,7 @@ impl Rules {
             .ok()
             .context("start time is not before end time")?;
         let (api, groups) = (Api::new(&self.client, &self.url)?, self.groups()?);
+        let history = RemoteHistory::new(&api, promql::QueryOptions::default());
         let db = open::or_new(&self.output_dir)?;
         db.record_unreplicated(range.end())?;
         for member in Member::all(&groups)
@@ -65,7 +64,7 @@ impl Rules {
                     .map(drop)
                     .map_err(|error| error.to_string())
             };
-            let notes = replay::record(&api, member, &[], range, store)
+            let notes = replay::record(&history, member, &[], range, store)
                 .with_context(|| format!("the rule {}", member.rule.name))?;
             for note in notes {
                 crate::print_error(&format!(
@@ -100,66 +99,4 @@ impl Rules {
             AlertTiming::default(),
         )?)
     }
-}
-
-impl History for Api {
-    fn query(
-        &self,
-        expr: &str,
-        steps: Steps,
-        _: &Overlay,
-    ) -> Result<(Vec<Series>, Option<String>), ReplayError> {
-        let [start, end] = [steps.start(), steps.last()].map(|at| at.as_seconds().to_string());
-        let step = match steps {
-            Steps::Range { step, .. } => format!("{step}ms"),
-            Steps::Instant(_) => "1s".to_owned(),
-        };
-        let form = api::form(&[
-            ("query", expr),
-            ("start", &start),
-            ("end", &end),
-            ("step", &step),
-        ]);
-        let answer = Handle::current()
-            .block_on(self.call("query_range", Some(form)))
-            .and_then(|answer| {
-                let all = items(&answer["data"]["result"])
-                    .iter()
-                    .map(|one| series(one, steps))
-                    .collect::<anyhow::Result<_>>()?;
-                Ok((all, answer["warnings"][0].as_str().map(str::to_owned)))
-            });
-        answer.map_err(|error| match format!("{error:#}") {
-            text if text.starts_with("execution: ") => ReplayError::Failed(text),
-            text => ReplayError::Stopped(text),
-        })
-    }
-
-    fn now(&self) -> Timestamp {
-        SystemClock.now()
-    }
-}
-
-fn series(json: &Value, steps: Steps) -> anyhow::Result<Series> {
-    if json.get("histograms").is_some() {
-        bail!("JSON does not have the whole of a native histogram: use `pleiades backfill`");
-    }
-    let sample = |point: &Value| {
-        Ok(Sample {
-            at: api::time(&point[0]),
-            value: text(&point[1]).parse()?,
-        })
-    };
-    let (samples, mut times) = (
-        items(&json["values"])
-            .iter()
-            .map(sample)
-            .collect::<anyhow::Result<Vec<_>>>()?,
-        steps.iter(),
-    );
-    ensure!(
-        samples.iter().all(|sample| times.any(|at| at == sample.at)),
-        "the server moves the times of queries: name one without a cache before it"
-    );
-    Ok(Series::from_samples(api::labels(&json["metric"]), samples))
 }

@@ -74,6 +74,14 @@ impl From<BodyError> for ApiError {
 }
 
 impl Params {
+    /// Returns parameters that no request has brought.
+    pub(super) fn unlimited(pairs: Vec<(String, String)>) -> Self {
+        Self {
+            pairs,
+            memory: Arc::new(runtime::MemoryLimits::new(None, u64::MAX).new_request()),
+        }
+    }
+
     /// Returns the first value of `name`, or an empty string.
     pub(crate) fn get(&self, name: &str) -> &str {
         self.all(name).next().unwrap_or("")
