@@ -11,6 +11,10 @@ use super::{USER_AGENT, size};
 
 /// The maximum memory of the responses and targets of one discovery section.
 const MAX_BYTES: u64 = 256 << 20;
+const MAX_RETRIES: u32 = 4;
+const FIRST_RETRY: Duration = Duration::from_millis(400);
+/// If a server asks for a longer pause, the refresh fails.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// The memory of a parsed JSON object, and of any other value, without their texts.
 const BYTES_PER_OBJECT: usize = 512;
 const BYTES_PER_VALUE: usize = 128;
@@ -49,6 +53,25 @@ pub(super) fn request(url: String, timeout: Duration) -> Request {
     let user_agent = HeaderValue::from_static(USER_AGENT);
     request.headers.insert(header::USER_AGENT, user_agent);
     request
+}
+
+/// Returns true if a request that got `status` may succeed a moment later.
+pub(super) fn is_transient(status: http::StatusCode) -> bool {
+    matches!(status.as_u16(), 408 | 429 | 500 | 502..=504)
+}
+
+/// Returns when a request is repeated that got `answer` after `n_retries`.
+fn retry_delay(answer: &Result<Response, FetchError>, n_retries: u32) -> Option<Duration> {
+    let asked = match answer {
+        Ok(response) if is_transient(response.status) => response
+            .header("retry-after")
+            .and_then(|seconds| seconds.parse().ok()),
+        Err(FetchError::Get { .. } | FetchError::Post { .. } | FetchError::Broken(_)) => None,
+        _ => return None,
+    };
+    let backoff = (FIRST_RETRY * 2_u32.pow(n_retries)).mul_f64(0.5 + fastrand::f64());
+    Some(backoff.max(Duration::from_secs(asked.unwrap_or(0))))
+        .filter(|delay| n_retries < MAX_RETRIES && *delay <= MAX_RETRY_DELAY)
 }
 
 /// Encodes the pairs with a value as a query or a form.
@@ -98,15 +121,28 @@ impl ApiClient {
         }
     }
 
-    /// Sends a GET request, or a POST request with a `form`, to a server that explains its errors.
+    /// Sends a GET request, or a POST request with a `form`, to a server that explains its errors. Like the SDKs of clouds, it repeats
+    /// a request that was throttled or has failed for the moment.
     pub(super) async fn call(
         &self,
         request: &Request,
         form: Option<String>,
     ) -> Result<ApiResponse, ApiError> {
-        let (memory, offload) = (self.memory.new_request(), self.offload);
         let content = form.map(|form| ("application/x-www-form-urlencoded", form.into()));
-        match self.client.exchange(request, content, Some(&memory)).await {
+        let (offload, mut n_retries) = (self.offload, 0);
+        let (answer, memory) = loop {
+            let memory = self.memory.new_request();
+            let answer = self
+                .client
+                .exchange(request, content.clone(), Some(&memory))
+                .await;
+            match retry_delay(&answer, n_retries) {
+                Some(delay) => tokio::time::sleep(delay).await,
+                None => break (answer, memory),
+            }
+            n_retries += 1;
+        };
+        match answer {
             Ok(response) if response.status.is_success() => Ok(ApiResponse {
                 response,
                 memory,

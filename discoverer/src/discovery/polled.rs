@@ -43,6 +43,8 @@ struct Api {
     client: ApiClient,
     /// Its URL, without a slash at the end.
     base: String,
+    azure_interfaces: azure::Interfaces,
+    ec2_zones: ec2::Zones,
 }
 
 /// The targets of a listing so far.
@@ -73,6 +75,8 @@ impl Api {
         Self {
             client: ApiClient::new(discovery.http.clone(), &components),
             base,
+            azure_interfaces: Default::default(),
+            ec2_zones: Default::default(),
             discovery,
         }
     }

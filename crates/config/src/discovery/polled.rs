@@ -106,6 +106,8 @@ impl PolledDiscovery {
             .map_err(|message| fields.invalid(message))?
             .unwrap_or_default();
         http.auth = auth.unwrap_or(http.auth);
+        // Its section has no settings of HTTP, and the client of Google follows the environment.
+        http.proxy.from_environment |= mechanism == "gce";
         let port =
             u16::try_from(port).map_err(|_| fields.invalid(format!("invalid port {port}")))?;
         Ok(Self {

@@ -33,7 +33,9 @@ impl TokenResponse {
         let seconds = text("expires_in")
             .parse()
             .ok()
-            .filter(|seconds| *seconds != 0.0);
+            .filter(|seconds| *seconds != 0.0)
+            // App Service of Azure names only the end of a token. Its local service caches tokens, so asking again is cheap.
+            .or_else(|| fields.contains_key("expires_on").then_some(60.0));
         let lifetime =
             |seconds: f64| Duration::try_from_secs_f64(seconds.clamp(0.0, i32::MAX.into()));
         Ok(Self {

@@ -1,9 +1,13 @@
 //! The virtual machines of Azure, including those of scale sets.
 //!
 //! Source: `discovery/azure/azure.go` in Prometheus.
+use std::collections::HashMap;
+
 use futures::future::try_join_all;
 use http::StatusCode;
-use serde_json::Value;
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::{
     Api, ApiError, Found, Meta,
@@ -34,6 +38,9 @@ const ADDRESSES: &[(&str, &str)] = &[
     ("machine_public_ip", "/publicIPAddress/properties/ipAddress"),
 ];
 
+/// The addresses of primary interfaces by their paths, with the times until which they are used. Azure allows only 25 requests a second.
+pub(super) type Interfaces = Mutex<HashMap<String, (Instant, Value)>>;
+
 pub(super) async fn list(
     api: &Api,
     subscription: &str,
@@ -41,6 +48,9 @@ pub(super) async fn list(
     group: &str,
     found: &mut Found,
 ) -> Result<(), ApiError> {
+    api.azure_interfaces
+        .lock()
+        .retain(|_, (until, _)| Instant::now() < *until);
     let group = if group.is_empty() {
         String::new()
     } else {
@@ -115,12 +125,26 @@ async fn primary_addresses(api: &Api, machine: &Value, version: &str) -> Result<
             "{}?api-version={version}&%24expand=IPConfigurations%2FPublicIPAddress",
             path_of(reference)
         );
+        if let Some((_, addresses)) = api.azure_interfaces.lock().get(&path) {
+            return Ok(addresses.clone());
+        }
         let interface = match api.get(&path).await {
             Err(ApiError::Refused(StatusCode::NOT_FOUND, _)) => break,
             interface => interface?,
         };
         if interface["properties"]["primary"] == true {
-            return Ok(interface["properties"]["ipConfigurations"][0]["properties"].clone());
+            let all = &interface["properties"]["ipConfigurations"][0]["properties"];
+            let addresses = json!({"privateIPAddress": all["privateIPAddress"], "publicIPAddress": {"properties": {"ipAddress": all["publicIPAddress"]["properties"]["ipAddress"]}}});
+            // As in Prometheus, the entries expire at different times.
+            let lifetime = api
+                .discovery
+                .refresh_interval
+                .to_std()
+                .mul_f64(10.0 + 3.0 * fastrand::f64());
+            api.azure_interfaces
+                .lock()
+                .insert(path, (Instant::now() + lifetime, addresses.clone()));
+            return Ok(addresses);
         }
     }
     Ok(Value::Null)

@@ -3,11 +3,19 @@
 //! Source: `discovery/aws/ec2.go` in Prometheus.
 use config::ApiFilter;
 use serde::Deserialize;
+use tokio::sync::OnceCell;
+use tracing::warn;
 
 use super::{
     Api, ApiError, Found, Meta, REQUEST_TIMEOUT,
-    api_client::{query, request},
+    api_client::{is_transient, query, request},
 };
+
+/// The most instances that EC2 puts on a page. Without a size, it sends all at once.
+const PAGE_SIZE: &str = "1000";
+
+/// The zones of the region, which are requested once.
+pub(super) type Zones = OnceCell<Vec<Zone>>;
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -25,7 +33,7 @@ struct Page {
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Zone {
+pub(super) struct Zone {
     zone_name: String,
     zone_id: String,
 }
@@ -115,12 +123,22 @@ pub(super) async fn list(
         endpoint if endpoint.contains("://") => format!("{endpoint}/"),
         host => format!("https://{host}/"),
     };
-    // Many roles may list instances, but not zones.
-    let zones = call(api, &url, "DescribeAvailabilityZones", &[], "")
-        .await
-        .unwrap_or_default()
-        .availability_zone_info
-        .item;
+    let list_zones = async || {
+        let page = call(api, &url, "DescribeAvailabilityZones", &[], "").await?;
+        Ok::<_, ApiError>(page.availability_zone_info.item)
+    };
+    // Many roles may list instances, but not zones. Any other failure must not change the labels of targets.
+    let zones = match api.ec2_zones.get_or_try_init(list_zones).await {
+        Ok(zones) => &zones[..],
+        Err(ApiError::Refused(status, error)) if !is_transient(status) => {
+            warn!(
+                error,
+                "zones of EC2 cannot be listed, so targets lack the label availability_zone_id"
+            );
+            api.ec2_zones.get_or_init(async || Vec::new()).await
+        }
+        Err(error) => return Err(error),
+    };
     let mut token = String::new();
     loop {
         let page = call(api, &url, "DescribeInstances", filters, &token).await?;
@@ -159,6 +177,14 @@ async fn call(
         [
             ("Action", action),
             ("Version", "2016-11-15"),
+            (
+                "MaxResults",
+                if action == "DescribeInstances" {
+                    PAGE_SIZE
+                } else {
+                    ""
+                },
+            ),
             ("NextToken", token),
         ]
         .map(|(name, value)| (name.to_owned(), value)),

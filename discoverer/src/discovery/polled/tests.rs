@@ -1,5 +1,8 @@
 //! Each platform against a mock. All keys are static, and all addresses are on loopback.
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
 
 use axum::{
     Router,
@@ -14,14 +17,19 @@ use super::*;
 use crate::discovery::testing::{lines, serve};
 
 /// Returns the requests of a listing and its targets. A request gets the first of `pages` whose key it contains.
+///
+/// The first request is throttled. A second listing must find the same without asking for zones or interfaces again.
 async fn listing(section: &str, pages: &'static [(&str, &str)]) -> String {
     let log = Arc::new(Mutex::new(String::new()));
-    let requests = Arc::clone(&log);
+    let (requests, was_throttled) = (Arc::clone(&log), Arc::new(AtomicBool::new(false)));
     let answer = async move |uri: Uri, headers: HeaderMap, body: String| {
         let auth = headers
             .get("authorization")
             .map_or("", |value| value.to_str().unwrap());
         let request = format!("{uri} {body} [{}]\n", auth.split('/').next().unwrap());
+        if !request.contains("/token") && !was_throttled.swap(true, Ordering::Relaxed) {
+            return (StatusCode::TOO_MANY_REQUESTS, "");
+        }
         requests.lock().push_str(&request);
         let page = pages
             .iter()
@@ -55,11 +63,20 @@ async fn listing(section: &str, pages: &'static [(&str, &str)]) -> String {
     }
     discovery.server = server;
     let api = Api::new(*discovery, Components::system());
-    let found = api
-        .groups()
-        .await
-        .map_or_else(|error| Chain(&error).to_string(), |groups| lines(&groups));
-    log.lock().clone() + &found.replace(&format!("__meta_{}_", api.mechanism()), "")
+    let list = async || {
+        api.groups()
+            .await
+            .map_or_else(|error| Chain(&error).to_string(), |groups| lines(&groups))
+    };
+    let found = list().await;
+    let first = std::mem::take(&mut *log.lock());
+    assert_eq!(list().await, found);
+    assert!(
+        !["Zones", "/nic/1"]
+            .iter()
+            .any(|cached| log.lock().contains(cached))
+    );
+    first + &found.replace(&format!("__meta_{}_", api.mechanism()), "")
 }
 
 #[tokio::test]
@@ -79,8 +96,8 @@ async fn ec2() {
     let section = "ec2_sd_configs: [{region: eu-1, access_key: k, secret_key: s, port: 9, filters: [{name: 'tag:a', values: [b, c]}]}]";
     expect![[r#"
         / Action=DescribeAvailabilityZones&Version=2016-11-15 [AWS4-HMAC-SHA256 Credential=k]
-        / Action=DescribeInstances&Version=2016-11-15&Filter.1.Name=tag%3Aa&Filter.1.Value.1=b&Filter.1.Value.2=c [AWS4-HMAC-SHA256 Credential=k]
-        / Action=DescribeInstances&Version=2016-11-15&NextToken=2&Filter.1.Name=tag%3Aa&Filter.1.Value.1=b&Filter.1.Value.2=c [AWS4-HMAC-SHA256 Credential=k]
+        / Action=DescribeInstances&Version=2016-11-15&MaxResults=1000&Filter.1.Name=tag%3Aa&Filter.1.Value.1=b&Filter.1.Value.2=c [AWS4-HMAC-SHA256 Credential=k]
+        / Action=DescribeInstances&Version=2016-11-15&MaxResults=1000&NextToken=2&Filter.1.Name=tag%3Aa&Filter.1.Value.1=b&Filter.1.Value.2=c [AWS4-HMAC-SHA256 Credential=k]
         ec2
           __address__=10.0.0.1:9 availability_zone=eu-1a availability_zone_id=e1-az2 instance_id=i-1 instance_state=running owner_id=7 private_ip=10.0.0.1 public_dns_name=a.example public_ip=192.0.2.1 region=eu-1 tag_a_b=R & D
           __address__=[fd00::2]:9 default_ipv6_address=fd00::2 instance_id=i-2 ipv6_addresses=,fd00::1,fd00::2, primary_ipv6_addresses=,,fd00::2, region=eu-1 subnet_id=,s, vpc_id=v
