@@ -6,7 +6,7 @@ mod google;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use config::{Auth, HttpClient, Proxy};
+use config::{Auth, HttpClient, Pem, Proxy, TlsConfig};
 use http::{HeaderMap, HeaderValue, Uri, header};
 use model::Timestamp;
 use runtime::Components;
@@ -26,6 +26,71 @@ type Grant = Arc<dyn Fn(Variables<'_>, Timestamp) -> TokenRequest + Send + Sync>
 pub(crate) enum CloudAuth {
     Aws(Box<aws::AwsSigner>),
     Tokens(Box<Tokens>),
+}
+
+/// The identity of this process in a cloud, for libraries that sign their requests themselves.
+pub struct CloudIdentity(CloudAuth);
+
+/// What a [`CloudIdentity`] proves itself with.
+pub enum CloudCredential {
+    /// The keys of AWS.
+    Keys {
+        /// The ID of the access key.
+        id: String,
+        /// The secret key.
+        secret: String,
+        /// The token of a temporary session.
+        token: Option<String>,
+    },
+    /// An access token of Azure or Google Cloud.
+    Bearer(String),
+}
+
+impl CloudIdentity {
+    /// Returns `None` unless `auth` is that of a cloud.
+    pub fn new(auth: Auth, components: &Components) -> Option<Self> {
+        CloudAuth::new(
+            &HttpClient {
+                auth,
+                ..HttpClient::default()
+            },
+            components,
+        )
+        .map(Self)
+    }
+
+    /// Returns a valid credential, which is requested again before it expires.
+    ///
+    /// # Errors
+    /// Why there is none.
+    pub async fn credential(&self) -> Result<CloudCredential, String> {
+        match &self.0 {
+            CloudAuth::Aws(signer) => signer.keys().await,
+            CloudAuth::Tokens(tokens) => Ok(CloudCredential::Bearer(
+                tokens
+                    .header()
+                    .await?
+                    .trim_start_matches("Bearer ")
+                    .to_owned(),
+            )),
+        }
+    }
+
+    /// Returns the region of AWS that the environment or the profile names.
+    pub async fn aws_region(&self) -> Option<String> {
+        let CloudAuth::Aws(signer) = &self.0 else {
+            return None;
+        };
+        signer.configured_region().await
+    }
+}
+
+/// Returns the authorities that `AWS_CA_BUNDLE` names for the servers of AWS.
+pub fn aws_ca_bundle() -> Option<Pem> {
+    std::env::var("AWS_CA_BUNDLE")
+        .ok()
+        .filter(|path| !path.is_empty())
+        .map(Pem::File)
 }
 
 /// Obtains access tokens and caches the latest one.
@@ -51,6 +116,10 @@ impl Issuers {
             public: Client::new(
                 HttpClient {
                     proxy,
+                    tls: TlsConfig {
+                        ca: aws_ca_bundle().filter(|_| matches!(settings.auth, Auth::Aws(_))),
+                        ..TlsConfig::default()
+                    },
                     ..HttpClient::default()
                 },
                 components,

@@ -22,6 +22,7 @@ mod tunnel;
 
 pub use body::BodyError;
 pub use client::{Client, Request, Response};
+pub use cloud::{CloudCredential, CloudIdentity, aws_ca_bundle};
 pub use contact::Contact;
 pub use error::FetchError;
 pub use location::without_password;

@@ -65,7 +65,10 @@ impl Found {
 }
 
 impl Api {
-    fn new(discovery: PolledDiscovery, mut components: Components) -> Self {
+    fn new(mut discovery: PolledDiscovery, mut components: Components) -> Self {
+        if matches!(discovery.platform, Platform::Ec2 { .. }) && discovery.http.tls.ca.is_none() {
+            discovery.http.tls.ca = fetch::aws_ca_bundle();
+        }
         let base = match discovery.platform {
             Platform::DockerSwarm { .. } => {
                 docker::base_url(&discovery.server, &discovery.http, &mut components)

@@ -1,4 +1,6 @@
 //! Buckets of S3, Google Cloud Storage and Azure. `object_store` takes their settings from the environment, and uses the HTTP client of this program.
+mod credentials;
+
 use std::{
     fmt,
     fs::File,
@@ -13,17 +15,14 @@ use futures::TryStreamExt as _;
 use http_body_util::BodyExt as _;
 use object_store::{
     ClientOptions, ObjectStore, ObjectStoreExt as _,
-    aws::AmazonS3Builder,
-    azure::MicrosoftAzureBuilder,
     client::{
         HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
         HttpResponseBody, HttpService,
     },
-    gcp::GoogleCloudStorageBuilder,
     path::Path,
 };
 use runtime::Components;
-use tokio::time::timeout;
+use tokio::{runtime::Handle, time::timeout};
 
 /// How long a server may be silent.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,31 +35,33 @@ pub(super) struct Bucket {
 }
 
 impl Bucket {
-    /// Copies will be in the directory `scratch`.
+    /// Copies will be in the directory `scratch`. Blocks.
     pub(super) fn open(url: &str, scratch: PathBuf) -> anyhow::Result<Self> {
         let (scheme, rest) = url.split_once("://").unwrap_or_default();
         let (name, prefix) = rest.split_once('/').unwrap_or((rest, ""));
         let mut settings = config::HttpClient::default();
         settings.proxy.from_environment = true;
+        settings.tls.ca = fetch::aws_ca_bundle().filter(|_| scheme == "s3");
         let http = Http(Arc::new(fetch::Client::new(
             settings,
             &Components::system(),
         )));
         let store: Box<dyn ObjectStore> = match scheme {
             "s3" => Box::new(
-                AmazonS3Builder::from_env()
+                Handle::current()
+                    .block_on(credentials::s3())
                     .with_bucket_name(name)
                     .with_http_connector(http)
                     .build()?,
             ),
             "gs" => Box::new(
-                GoogleCloudStorageBuilder::from_env()
+                credentials::google()
                     .with_bucket_name(name)
                     .with_http_connector(http)
                     .build()?,
             ),
             "az" => Box::new(
-                MicrosoftAzureBuilder::from_env()
+                credentials::azure()
                     .with_container_name(name)
                     .with_http_connector(http)
                     .build()?,

@@ -97,7 +97,8 @@ pub struct AzureCloud {
 }
 
 impl AzureCloud {
-    pub(crate) const PUBLIC: Self = Self {
+    /// The cloud that is used unless another one is named.
+    pub const PUBLIC: Self = Self {
         authority: "https://login.microsoftonline.com",
         management: "https://management.azure.com",
         monitor: "https://monitor.azure.com",

@@ -1,25 +1,33 @@
 //! Signature Version 4. `reqsign` finds the credentials as the SDKs of AWS do, with the network and the hashes of this process.
-use std::{fmt, sync::Arc, time::Duration};
+mod chain;
+
+use std::{fmt, process::Stdio, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use config::AwsAuth;
 use http::{HeaderMap, Uri, header};
 use http_body_util::{BodyExt as _, Limited};
 use reqsign_aws_v4::{
-    AssumeRoleCredentialProvider, Credential, DefaultCredentialProvider, IMDSv2RegionProvider,
-    PercentEncodingMode, RequestSigner, SharedConfig, StaticCredentialProvider,
+    AssumeRoleCredentialProvider, Credential, IMDSv2RegionProvider, PercentEncodingMode,
+    RequestSigner, SharedConfig, StaticCredentialProvider,
 };
-use reqsign_core::{Context, Error, FileRead, HttpSend, OsEnv, Signer, crypto::CryptoProvider};
+use reqsign_core::{
+    CommandExecute, CommandOutput, Context, Error, FileRead, HttpSend, OsEnv, Signer,
+    crypto::CryptoProvider,
+};
 use ring::{digest, hmac};
 use runtime::Chain;
 use tokio::sync::OnceCell;
 
-use super::Issuers;
+use self::chain::CredentialChain;
+use super::{CloudCredential, Issuers};
 use crate::{location::without_login, secret::read_file};
 
 /// The limits of a request for credentials.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
+/// How long a `credential_process` may run.
+const PROCESS_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Signs requests for one service.
 pub(crate) struct AwsSigner {
@@ -31,12 +39,7 @@ pub(crate) struct AwsSigner {
 
 impl AwsSigner {
     pub(super) fn new(auth: AwsAuth, issuers: Issuers) -> Self {
-        let host = Host(Arc::new(issuers));
-        let context = Context::new()
-            .with_env(OsEnv)
-            .with_file_read(host.clone())
-            .with_http_send(host.clone())
-            .with_crypto(host);
+        let context = Host(Arc::new(issuers)).context();
         Self {
             auth,
             context,
@@ -46,6 +49,27 @@ impl AwsSigner {
 
     pub(crate) async fn region(&self) -> Result<&str, String> {
         Ok(&self.resolved.get_or_try_init(|| self.resolve()).await?.0)
+    }
+
+    pub(super) async fn keys(&self) -> Result<CloudCredential, String> {
+        let (_, signer) = self.resolved.get_or_try_init(|| self.resolve()).await?;
+        let keys = signer
+            .credential_for(None)
+            .await
+            .map_err(|error| Chain(&error).to_string())?;
+        Ok(CloudCredential::Keys {
+            id: keys.access_key_id,
+            secret: keys.secret_access_key,
+            token: keys.session_token,
+        })
+    }
+
+    /// Returns the region that the environment or the profile names.
+    pub(super) async fn configured_region(&self) -> Option<String> {
+        SharedConfig::new()
+            .resolve_region(&self.context)
+            .await
+            .ok()?
     }
 
     pub(super) async fn sign(
@@ -80,15 +104,9 @@ impl AwsSigner {
 
     async fn resolve(&self) -> Result<(String, Signer<Credential>), String> {
         let auth = &self.auth;
-        let (mut shared, mut chain) = (
-            SharedConfig::new().with_imds(IMDSv2RegionProvider::new()),
-            DefaultCredentialProvider::builder(),
-        );
+        let mut shared = SharedConfig::new().with_imds(IMDSv2RegionProvider::new());
         if !auth.profile.is_empty() {
-            (shared, chain) = (
-                shared.with_profile(&auth.profile),
-                chain.with_profile(&auth.profile).no_env(),
-            );
+            shared = shared.with_profile(&auth.profile);
         }
         let region = match auth.region.as_str() {
             "" => shared
@@ -105,7 +123,7 @@ impl AwsSigner {
         };
         let mut signer = Signer::new(
             self.context.clone(),
-            chain.build(),
+            CredentialChain::new(&auth.profile),
             of_service(if auth.role_arn.is_empty() {
                 &auth.service
             } else {
@@ -137,6 +155,36 @@ impl AwsSigner {
 /// What `reqsign` needs of this process.
 #[derive(Clone)]
 struct Host(Arc<Issuers>);
+
+impl Host {
+    fn context(self) -> Context {
+        Context::new()
+            .with_env(OsEnv)
+            .with_file_read(self.clone())
+            .with_http_send(self.clone())
+            .with_command_execute(self.clone())
+            .with_crypto(self)
+    }
+}
+
+impl CommandExecute for Host {
+    async fn command_execute(&self, program: &str, args: &[&str]) -> Result<CommandOutput, Error> {
+        let run = tokio::process::Command::new(program)
+            .args(args)
+            .stdin(Stdio::null())
+            .kill_on_drop(true)
+            .output();
+        let output = tokio::time::timeout(PROCESS_TIMEOUT, run)
+            .await
+            .map_err(unexpected)?
+            .map_err(unexpected)?;
+        Ok(CommandOutput {
+            status: output.status.code().unwrap_or(-1),
+            stdout: output.stdout,
+            stderr: output.stderr,
+        })
+    }
+}
 
 impl fmt::Debug for Host {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -4,7 +4,7 @@ use base64::{
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
 };
 use bytes::Bytes;
-use config::{AzureAuth, AzureIdentity, Secret, SignatureAlgorithm};
+use config::{AzureAuth, AzureCloud, AzureIdentity, Secret, SignatureAlgorithm};
 use model::Timestamp;
 use ring::digest;
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
@@ -24,7 +24,12 @@ pub(super) fn request(auth: &AzureAuth, variable: Variables<'_>, now: Timestamp)
     };
     let client = or_variable(&auth.client_id, "AZURE_CLIENT_ID").unwrap_or_default();
     let tenant = or_variable(&auth.tenant_id, "AZURE_TENANT_ID").unwrap_or_default();
-    let url = format!("{}/{tenant}/oauth2/v2.0/token", auth.cloud.authority);
+    let authority = variable("AZURE_AUTHORITY_HOST").filter(|_| auth.cloud == AzureCloud::PUBLIC);
+    let authority = authority
+        .as_deref()
+        .unwrap_or(auth.cloud.authority)
+        .trim_end_matches('/');
+    let url = format!("{authority}/{tenant}/oauth2/v2.0/token");
     let grant = [
         ("grant_type", "client_credentials"),
         ("client_id", &client),
@@ -43,13 +48,24 @@ pub(super) fn request(auth: &AzureAuth, variable: Variables<'_>, now: Timestamp)
             );
         }
         AzureIdentity::Managed => {
+            // App Service and Container Apps have a service of their own.
+            let (service, version, header, value) =
+                match variable("IDENTITY_ENDPOINT").zip(variable("IDENTITY_HEADER")) {
+                    Some((service, secret)) => (service, "2019-08-01", "x-identity-header", secret),
+                    None => (
+                        INSTANCE_SERVICE.to_owned(),
+                        "2018-02-01",
+                        "metadata",
+                        "true".to_owned(),
+                    ),
+                };
             let query = form(&[
-                ("api-version", "2018-02-01"),
+                ("api-version", version),
                 ("resource", auth.scope.trim_end_matches("/.default")),
                 ("client_id", &auth.client_id),
             ]);
-            return Ok(http::Request::get(format!("{INSTANCE_SERVICE}?{query}"))
-                .header("metadata", "true")
+            return Ok(http::Request::get(format!("{service}?{query}"))
+                .header(header, value)
                 .body(Bytes::new())?);
         }
         AzureIdentity::Secret(secret) => {
@@ -115,4 +131,38 @@ fn from_environment(variable: Variables<'_>) -> AzureIdentity {
         .or_else(|| variable("AZURE_CLIENT_CERTIFICATE_PATH").map(certificate))
         .or_else(|| variable("AZURE_FEDERATED_TOKEN_FILE").map(AzureIdentity::Workload))
         .unwrap_or(AzureIdentity::Managed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_environment_names_the_servers_of_tokens() {
+        let auth = AzureAuth {
+            cloud: AzureCloud::PUBLIC,
+            scope: "s/.default".to_owned(),
+            tenant_id: "t".to_owned(),
+            client_id: String::new(),
+            identity: AzureIdentity::Environment,
+        };
+        let with = |all: [(&str, &str); 2]| {
+            let variable = |name: &str| Some(all.iter().find(|one| one.0 == name)?.1.to_owned());
+            request(&auth, &variable, Timestamp::default()).unwrap()
+        };
+        let of_app = with([
+            ("IDENTITY_ENDPOINT", "http://127.0.0.1/msi"),
+            ("IDENTITY_HEADER", "h"),
+        ]);
+        assert_eq!(
+            of_app.uri(),
+            "http://127.0.0.1/msi?api-version=2019-08-01&resource=s"
+        );
+        assert_eq!(of_app.headers()["x-identity-header"], "h");
+        let of_secret = with([
+            ("AZURE_AUTHORITY_HOST", "https://127.0.0.1/"),
+            ("AZURE_CLIENT_SECRET", "x"),
+        ]);
+        assert_eq!(of_secret.uri(), "https://127.0.0.1/t/oauth2/v2.0/token");
+    }
 }
