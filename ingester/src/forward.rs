@@ -8,6 +8,7 @@
 mod batch;
 mod endpoint;
 mod exchange;
+mod idle;
 mod lane;
 mod late;
 mod metadata;

@@ -8,9 +8,6 @@ use model::{Millis, NodeId, Timestamp};
 
 use crate::{Coverage, Lifetime, ShardSet, ShardTimes, missing};
 
-/// How far any shard may be ahead of the slowest one. Prometheus refuses samples that are an hour older than its newest.
-const MAX_LEAD: Millis = Millis::from_seconds(30 * 60);
-
 /// What an ingester knows when it chooses the next rows to send.
 #[derive(Clone, Copy, Debug)]
 pub struct Forward<'a> {
@@ -31,7 +28,11 @@ pub struct Forward<'a> {
 }
 
 impl Forward<'_> {
+    /// How far any shard may be ahead of the slowest one. Prometheus refuses samples that are an hour older than its newest.
+    pub const MAX_LEAD: Millis = Millis::from_seconds(30 * 60);
+
     /// Returns the pairs that `me` may send now, in the order of their pieces, and the earliest time that anybody has left to send.
+    /// Rows that are more than [`Self::MAX_LEAD`] after that time must wait.
     pub fn turn(&self) -> (ShardTimes, Timestamp) {
         let lacking = |answers: &[_]| missing(self.wanted.clone(), answers, self.lifetimes).silent;
         let mut pending = ShardTimes::of(ShardSet::ALL, self.wanted.clone()).difference(self.sent);
@@ -65,7 +66,7 @@ impl Forward<'_> {
             .pieces()
             .next()
             .map_or(self.wanted.end, |(range, _)| range.start);
-        (own.within(first..first + MAX_LEAD), first)
+        (own, first)
     }
 }
 
@@ -90,7 +91,7 @@ mod tests {
         }));
         let answers = Vec::from_iter((0..).map(NodeId).zip(&coverages));
         let turn = |(me, _): &(NodeId, _)| {
-            Forward {
+            let (own, first) = Forward {
                 me: *me,
                 wanted: &(at(0)..at(end)),
                 sent,
@@ -104,8 +105,8 @@ mod tests {
                 }),
                 skips_silent,
             }
-            .turn()
-            .0
+            .turn();
+            own.within(first..first + Forward::MAX_LEAD)
         };
         answers.iter().map(turn).collect()
     }

@@ -17,6 +17,7 @@ use super::{
     Forwarding,
     endpoint::Endpoint,
     exchange::Reports,
+    idle,
     lane::{self, Round},
     late::LOOKBACK,
     metadata,
@@ -113,7 +114,7 @@ impl Sender {
             if stop.is_cancelled() {
                 return;
             }
-            if let Some((range, shards)) = self.next_round(&cluster, &reports) {
+            if let Some((range, shards)) = self.next_round(&cluster, &reports).await {
                 match self.send_round(range, &shards, &reports).await {
                     Ok(()) => continue,
                     Err(error) => {
@@ -127,7 +128,7 @@ impl Sender {
     }
 
     /// Returns what this ingester should send next.
-    fn next_round(
+    async fn next_round(
         &mut self,
         cluster: &Cluster,
         reports: &Reports,
@@ -187,10 +188,16 @@ impl Sender {
         let (turn, first) = forward.turn();
         *queue.sent_until.lock() = first.max(forward.wanted.start);
         let (range, shards) = turn.pieces().next()?;
-        Some((
-            range.start..range.end.min(on_grid(range.start + self.step)),
-            shards.clone(),
-        ))
+        let mut end = on_grid(range.start + self.step).min(first + Forward::MAX_LEAD);
+        if self.n_requests == 0 && range.end - range.start > MAX_STEP {
+            let (db, shards, time) = (storage.db.clone(), shards.clone(), range.clone());
+            let idle_until = self
+                .forwarding
+                .compute(move || idle::first_slot(&db, &shards, time, MAX_STEP));
+            // The round reports a store that fails.
+            end = idle_until.await.map_or(end, |slot| end.max(on_grid(slot)));
+        }
+        (end > range.start).then(|| (range.start..range.end.min(end), shards.clone()))
     }
 
     async fn send_round(
