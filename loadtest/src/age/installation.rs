@@ -50,6 +50,7 @@ pub(super) struct Installation {
     clock: ShiftedClock,
     targets: Range<u64>,
     newest_binary: PathBuf,
+    is_earlier_release: bool,
 }
 
 impl Installation {
@@ -96,6 +97,7 @@ impl Installation {
             clock,
             targets: 0..N_TARGETS,
             newest_binary,
+            is_earlier_release: args.from.is_some(),
         };
         installation.work().await?;
         Ok(installation)
@@ -134,6 +136,10 @@ impl Installation {
         self.step_clock(23 * HOUR + rng.i64(0..3000) * 1000)?;
         self.targets = self.targets.start + 1..self.targets.end + 1;
         write_targets(&self.dir, &self.outside, self.targets.clone())?;
+        if self.is_earlier_release {
+            // Those refuse samples until their next maintenance has seen the clock.
+            sleep(2 * CALM).await;
+        }
         let worked = self.work().await;
         worked.with_context(|| format!("day {}", self.age() / DAY))
     }
@@ -192,7 +198,8 @@ impl Installation {
     }
 
     /// Restarts the members one by one with the newest binary.
-    pub(super) async fn upgrade(&self) -> anyhow::Result<()> {
+    pub(super) async fn upgrade(&mut self) -> anyhow::Result<()> {
+        self.is_earlier_release = false;
         self.wait_for_repair().await?;
         install(&self.newest_binary, &self.dir.join("pleiades"))?;
         for member in self.cluster.members()? {
