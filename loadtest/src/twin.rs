@@ -7,11 +7,11 @@
 //!
 //! `docs/rules.md` and `docs/scraping.md` list the intended differences. Prometheus is spared the events behind them, so that it shows an undisturbed course.
 mod backtest;
-
 mod exporters;
 mod installation;
 mod mocks;
 mod observe;
+mod requests;
 mod script;
 mod stalls;
 mod station;

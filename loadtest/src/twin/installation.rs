@@ -22,6 +22,9 @@ pub(super) struct Installation {
     pub(super) stations: [Station; N_STATIONS],
     /// How the site answers that the blackbox exporter probes.
     pub(super) site: Reply,
+    /// A bit for each host that the inventory lists. Its job has a second source, which always fails.
+    pub(super) hosts: u8,
+    pub(super) n_hiccups: u32,
     /// The names of the two groups in Pleiades.
     group_names: [u32; 2],
     has_extra_group: bool,
@@ -86,6 +89,15 @@ pub(super) enum Event {
         job: Job,
     },
     Site(Reply),
+    Inventory {
+        hosts: u8,
+    },
+    /// One collection of the serial exporter takes longer than its interval.
+    Hiccup,
+    /// Only in Pleiades, since Prometheus does not reload by itself. The file is empty for half a step.
+    HalfWritten {
+        file: &'static str,
+    },
     /// Without a value, the group is deleted from the Pushgateway.
     Push {
         group: &'static str,
@@ -117,6 +129,9 @@ impl Event {
                 | Self::Kill { .. }
                 | Self::Page { .. }
                 | Self::Site(_)
+                | Self::Inventory { .. }
+                | Self::Hiccup
+                | Self::HalfWritten { .. }
                 | Self::Push { .. }
         )
     }
@@ -150,6 +165,8 @@ impl Default for Installation {
             lanes: std::array::from_fn(lane),
             stations: std::array::from_fn(Station::new),
             site: Reply::Whole,
+            hosts: 0b011,
+            n_hiccups: 0,
             group_names: [0, 1],
             has_extra_group: false,
             n_removals: 0,
@@ -185,7 +202,10 @@ impl Installation {
             Event::Page { station, page } => self.stations[station].page = page,
             Event::Job { station, job } => self.stations[station].job = job,
             Event::Site(reply) => self.site = reply,
-            Event::Reload | Event::Kill { .. } | Event::Push { .. } => {}
+            Event::Inventory { hosts } => self.hosts = hosts,
+            Event::Hiccup => self.n_hiccups += 1,
+            Event::Reload | Event::HalfWritten { .. } | Event::Kill { .. } | Event::Push { .. } => {
+            }
         }
     }
 
@@ -320,6 +340,9 @@ impl fmt::Display for Event {
                 value: Some(value),
             } => write!(f, "{value} is pushed to {group}"),
             Self::Push { group, value: None } => write!(f, "{group} is deleted from the gateway"),
+            Self::Inventory { hosts } => write!(f, "the inventory lists the hosts {hosts:03b}"),
+            Self::Hiccup => write!(f, "the serial exporter has a hiccup"),
+            Self::HalfWritten { file } => write!(f, "{file} is being written"),
             Self::Reload => f.write_str("the files are reloaded"),
             Self::Rename { group, name } => write!(f, "group {group} is renamed to {name}"),
             Self::Move { lane, group } => write!(f, "lane {lane}: its rules move to group {group}"),

@@ -2,12 +2,14 @@
 use std::{
     net::SocketAddr,
     sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
 };
 
 use axum::{
     Router,
-    extract::{Path, State},
-    http::{StatusCode, header},
+    extract::{Path, Request, State},
+    http::{HeaderMap, StatusCode, header},
+    middleware::map_request_with_state,
     routing::{get, post},
 };
 use bytes::Bytes;
@@ -18,6 +20,7 @@ use super::{
     exporters::Exporters,
     installation::{Installation, N_LANES},
     intervals,
+    requests::{self, Requests, SerialExporter},
     station::Reply,
 };
 
@@ -27,6 +30,9 @@ pub(super) struct Outside {
     pub(super) installation: Installation,
     /// The alerts that each system has sent, with the Unix times at which they arrived.
     pub(super) notifications: [Vec<(f64, Value)>; 2],
+    pub(super) requests: Requests,
+    /// Each system has its own.
+    serial_exporters: [SerialExporter; 2],
 }
 
 type Shared = Arc<Mutex<Outside>>;
@@ -45,6 +51,19 @@ impl Mocks {
         let router = Router::new()
             .route("/lanes/{lane}", get(page))
             .route("/stations/{station}/{metric}/{path}", get(station_page))
+            .route(
+                "/hosts/{host}",
+                get(async || text("present 1\n".to_owned())),
+            )
+            .route("/fragile/serial", get(serial_page))
+            .route(
+                "/fragile/hanging",
+                get(async || answer(Reply::Hanging, String::new()).await),
+            )
+            .route("/fragile/failing", get(StatusCode::SERVICE_UNAVAILABLE))
+            .route_layer(map_request_with_state(Arc::clone(&outside), count))
+            .route("/inventory/main", get(inventory))
+            .route("/inventory/standby", get(StatusCode::SERVICE_UNAVAILABLE))
             .route("/site", get(site))
             .route("/{system}/api/v2/alerts", post(receive))
             .with_state(Arc::clone(&outside));
@@ -77,9 +96,13 @@ impl Mocks {
         let stations = self.outside().installation.stations.into_iter().enumerate();
         let stations =
             stations.map(|(number, station)| station.job.config(number, self.address, can_track));
-        let jobs = stations
-            .chain(self.exporters.jobs(self.address))
-            .chain([lanes]);
+        let sources = ["main", "standby"].map(|name| json!({"url": format!("http://{}/inventory/{name}", self.address), "refresh_interval": "1s"}));
+        let inventory = json!({"job_name": "inventory", "http_sd_configs": sources});
+        let jobs = stations.chain(self.exporters.jobs(self.address)).chain([
+            lanes,
+            inventory,
+            requests::job(self.address),
+        ]);
         let configuration = json!({
             "global": {"scrape_interval": intervals(1), "evaluation_interval": intervals(1), "external_labels": {"region": "eu"}},
             "rule_files": ["rules.yml"],
@@ -113,6 +136,44 @@ async fn station_page(
     let page = station.ok_or(StatusCode::NOT_FOUND)?.page;
     let content = page.text(&metric, crate::now().as_millis());
     answer(page.reply, content).await
+}
+
+/// Returns the index of the system that has sent a request.
+fn system_of(headers: &HeaderMap) -> usize {
+    let agent = headers
+        .get(header::USER_AGENT)
+        .and_then(|agent| agent.to_str().ok());
+    usize::from(agent.is_some_and(|agent| agent.contains("Pleiades")))
+}
+
+async fn count(State(outside): State<Shared>, request: Request) -> Request {
+    let path = request.uri().path().to_owned();
+    lock(&outside).requests.entry(path).or_default()[system_of(request.headers())]
+        .push(crate::now().as_seconds());
+    request
+}
+
+async fn serial_page(State(outside): State<Shared>, headers: HeaderMap) -> Text {
+    let n_hiccups = lock(&outside).installation.n_hiccups;
+    let seconds = lock(&outside).serial_exporters[system_of(&headers)]
+        .collect(crate::now().as_seconds(), n_hiccups);
+    sleep(Duration::from_secs_f64(seconds)).await;
+    text("temperature 40\n".to_owned())
+}
+
+async fn inventory(State(outside): State<Shared>, headers: HeaderMap) -> Text {
+    let (hosts, address) = (
+        lock(&outside).installation.hosts,
+        headers[header::HOST].to_str().ok(),
+    );
+    let groups = (0..8).filter(|host| hosts >> host & 1 == 1).map(|host| {
+        let labels = json!({"station": "inventory", "host": host.to_string(), "__metrics_path__": format!("/hosts/{host}")});
+        json!({"targets": [address], "labels": labels})
+    });
+    (
+        [(header::CONTENT_TYPE, "application/json")],
+        Value::from_iter(groups).to_string(),
+    )
 }
 
 async fn site(State(outside): State<Shared>) -> Result<Text, StatusCode> {

@@ -56,6 +56,7 @@ impl Script {
             let stations = (0..N_STATIONS).filter(|station| !is_edited(*station));
             drawn.extend(stations.map(|station| of_station(&mut rng, &installation, station)));
             drawn.extend(of_exporters(&mut rng));
+            drawn.push(of_surroundings(&mut rng.clone(), step));
             if drawn
                 .iter()
                 .any(|event| rewrites_kept_rule(&installation, event))
@@ -88,10 +89,14 @@ impl Script {
         events.map(|(_, event)| event)
     }
 
-    /// Returns the seconds at which the job of `station` is edited.
+    /// Returns the seconds at which the job of `station` is edited. The inventory comes after the last station.
     pub(super) fn edits_of(&self, station: usize) -> impl Iterator<Item = f64> {
         self.events.iter().filter_map(move |(step, event)| {
-            let is_edit = matches!(event, Event::Job { station: own, .. } if *own == station);
+            let is_edit = match event {
+                Event::Job { station: own, .. } => *own == station,
+                Event::Inventory { .. } => station == N_STATIONS,
+                _ => false,
+            };
             is_edit.then_some(*step as f64 * STEP)
         })
     }
@@ -230,6 +235,18 @@ fn of_exporters(rng: &mut Rng) -> [Event; 2] {
         pick(rng, &[None, Some(1), Some(2)]),
     );
     [Event::Site(site), Event::Push { group, value }]
+}
+
+fn of_surroundings(rng: &mut Rng, step: usize) -> Event {
+    match step % 3 {
+        0 => Event::Hiccup,
+        1 => Event::Inventory {
+            hosts: rng.u8(1..8),
+        },
+        _ => Event::HalfWritten {
+            file: pick(rng, &["prometheus.yml", "rules.yml"]),
+        },
+    }
 }
 
 fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {

@@ -115,6 +115,19 @@ impl System {
         Wait::default().until("the reload succeeds", reload).await
     }
 
+    /// Leaves the file `name` empty until `end`, as a program does that writes it slowly.
+    pub(super) async fn rewrite(
+        &self,
+        name: &str,
+        end: impl Future<Output = ()>,
+    ) -> std::io::Result<()> {
+        let path = self.dir.join(name);
+        let text = fs::read(&path)?;
+        fs::write(&path, "")?;
+        end.await;
+        fs::write(path, text)
+    }
+
     /// Runs `pleiades local` with `command` for each of `members`.
     pub(super) async fn control(&self, command: &str, members: &[String]) -> anyhow::Result<()> {
         let cluster = self.processes.cluster().context("it is no cluster")?;

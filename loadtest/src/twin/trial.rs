@@ -13,6 +13,7 @@ use super::{
     installation::{Event, Installation, N_LANES},
     mocks::Mocks,
     observe::{self, Selection, Start},
+    requests,
     script::{STEP, Script},
     stalls,
     station::N_STATIONS,
@@ -141,7 +142,10 @@ async fn compare(
         n_changes: courses[0].n_changes(),
     };
     let stations = (0..N_STATIONS).map(|number| number.to_string());
-    for (number, name) in stations.chain(["exporters".to_owned()]).enumerate() {
+    for (number, name) in stations
+        .chain(["inventory", "exporters"].map(str::to_owned))
+        .enumerate()
+    {
         let edits = script
             .edits_of(number)
             .map(|at| at..at + EDIT_DELAYS[usize::from(is_old)]);
@@ -169,6 +173,12 @@ async fn compare(
             .extend(differences([&left, &right], compared, &tolerance));
         verdict.n_changes += left.n_changes();
     }
+    verdict.differences.extend(requests::differences(
+        &mocks.outside().requests,
+        script,
+        start,
+        compared,
+    ));
     // A backtest does not know which evaluations a ruler has missed.
     let kills = script.events.iter().filter(|(_, event)| matches!(event, Event::Kill { members, .. } if members.iter().any(|id| id.starts_with("ruler"))));
     let undisturbed = kills
@@ -205,6 +215,13 @@ async fn play_edits(
                 system
                     .reload(&mocks.configuration(index, !is_old), &rules)
                     .await?;
+            }
+        }
+        for event in events() {
+            if let Event::HalfWritten { file } = event {
+                let [from, to] = [0.45, 0.95].map(|share| (step as f64 + share) * STEP);
+                start.sleep_until(from).await;
+                systems[1].rewrite(file, start.sleep_until(to)).await?;
             }
         }
     }
