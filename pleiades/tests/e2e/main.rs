@@ -10,6 +10,7 @@ mod crash;
 mod deletions;
 mod flags;
 mod full;
+mod generated_rules;
 mod grafana;
 mod healing;
 mod import;

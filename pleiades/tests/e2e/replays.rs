@@ -7,7 +7,7 @@ use http::Method;
 use model::Labels;
 use serde_json::{Value, json};
 
-use crate::support::{assert_prints, now, printed, start_cluster, stored_samples, turn};
+use crate::support::{assert_prints, now, pleiades, printed, start_cluster, stored_samples, turn};
 
 const RECORDED: &str = "groups: [{name: loaded, interval: 1s, rules: [{record: 'all:load', expr: sum(load)}, {record: 'all:double', expr: 'all:load * 2'}]}]";
 const ALERTS: &str = "groups: [{name: g, interval: 1m, rules: [{record: never, expr: load * 10}, {alert: High, expr: never > 50, for: 2m, labels: {to: 'team {{ $labels.instance }}'}}]}]";
@@ -64,8 +64,16 @@ async fn rules_are_tested_checked_and_recorded_over_history() {
         write("old.yml", ALERTS),
         write("new.yml", &ALERTS.replace("2m", "10m")),
     );
-    let answer: Value =
-        serde_json::from_str(&run(&["backtest", "--since=119m", "--json", &old]).await.1).unwrap();
+    let output = pleiades(&[
+        "backtest",
+        "--since=119m",
+        "--json",
+        "--url",
+        api.url(),
+        &old,
+    ])
+    .await;
+    let answer: Value = serde_json::from_slice(&output.stdout).unwrap();
     let rule = &answer["rules"][0];
     let firings = Value::from_iter(rule["firings"].as_array().unwrap().iter().map(|one| {
         json!([
