@@ -32,7 +32,7 @@ pub(super) fn expand<'s>(
             out_of_order.push(full);
         }
     };
-    let mut points = points.peekable();
+    let (mut points, mut leading_marker) = (points.peekable(), None);
     while let Some(Point {
         index,
         full,
@@ -56,10 +56,28 @@ pub(super) fn expand<'s>(
             let at = if is_overtaken(next, row) {
                 next.slot
             } else {
-                next.at
+                // If the time of rows steps back, a later one ends the series.
+                let absent =
+                    next_index..points.peek().map_or(rows.len() as u32, |point| point.index);
+                absent
+                    .map(|i| rows[i as usize].at)
+                    .find(|at| *at > row.at)
+                    .unwrap_or(next.at)
             };
-            push(FullSample::of(at, STALE_NAN), false);
+            if full.sample.at.max(row.at) < range.start() {
+                leading_marker = Some(at);
+            } else {
+                push(FullSample::of(at, STALE_NAN), false);
+            }
         }
+    }
+    // A row before the range is read only if some series has a timestamp in the range. So its marker must not displace a sample.
+    if let Some(at) = leading_marker.filter(|at| range.contains(*at))
+        && FullSample::all(series)
+            .chain(out_of_order.iter().copied())
+            .all(|other| at < other.sample.at)
+    {
+        out_of_order.push(FullSample::of(at, STALE_NAN));
     }
     if !out_of_order.is_empty() {
         let all = FullSample::all(series).chain(out_of_order).collect();

@@ -94,6 +94,7 @@ fn naive(rows: &[Row], range: TimeRange) -> Vec<Series> {
         for group in groups {
             // The time of the previous row, if it has the series without a timestamp.
             let (mut newest, mut present) = (i64::MIN, None);
+            let (mut leading_marker, mut first) = (None, i64::MAX);
             for row in best.values().filter(|row| row.group == group) {
                 let marker = present.map(|_| (row.at, STALE_NAN));
                 let before = present.take();
@@ -105,12 +106,19 @@ fn naive(rows: &[Row], range: TimeRange) -> Vec<Series> {
                     }
                     None => marker,
                 };
-                if let Some((time, value)) = found
-                    && time > newest
-                {
+                let Some((time, value)) = found else { continue };
+                if value.is_nan() && before.is_some_and(|before| at(before) < range.start()) {
+                    leading_marker = Some(time);
+                } else if time > newest {
                     newest = time;
+                    if range.contains(at(time)) {
+                        first = first.min(time);
+                    }
                     samples.entry(time).or_insert(value);
                 }
+            }
+            if let Some(time) = leading_marker.filter(|time| *time < first) {
+                samples.entry(time).or_insert(STALE_NAN);
             }
         }
         let within = |(time, _): &(i64, f64)| range.contains(at(*time));

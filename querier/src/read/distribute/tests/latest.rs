@@ -1,9 +1,9 @@
-//! The digests by which ingesters remember the aggregations of rules.
+//! Reads of the last row alone, and the digests by which ingesters remember the aggregations of rules.
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 
 use model::{
-    Deletion, GroupKey, Labels, Matcher, Millis, NodeId, Outcome, RowHeader, Stamp, Steps,
-    TimeRange,
+    Deletion, GroupKey, GroupSlice, Labels, Matcher, Millis, NodeId, Outcome, RowHeader, Stamp,
+    Steps, TimeRange,
 };
 use promql::{QueryOptions, QueryValue, source::MemorySource};
 use store::MemoryStore;
@@ -47,9 +47,10 @@ fn append(db: &Tsdb, key: GroupKey, now: i64, dice: &mut Dice) {
 }
 
 #[test]
-fn equal_digests_stand_for_equal_results() {
+fn the_last_row_gives_what_all_rows_give_and_equal_digests_stand_for_equal_results() {
     let (key, mut n_repeats) = (GroupKey::for_target(1), 0);
-    for seed in 0..n_seeds() {
+    // In the last seeds, a row before the range has a timestamp in it.
+    for seed in (0..n_seeds()).chain([834, 1078, 1471]) {
         let (dice, mut results) = (&mut Dice(seed), BTreeMap::new());
         let options = Options {
             rows_per_segment: dice.pick(&[3, 5, 32]),
@@ -79,22 +80,31 @@ fn equal_digests_stand_for_equal_results() {
                     .unwrap()
                     .pin()
                     .unwrap();
+                let evaluate = |slice: Option<Cow<'_, GroupSlice>>| {
+                    let series = merge::merge(slice.map(Cow::into_owned), selection.range);
+                    let source = MemorySource {
+                        selections: vec![series.into_iter().map(Arc::new).collect()],
+                    };
+                    let QueryValue::Vector(found) =
+                        promql::evaluate(&plan, &source, &|_| Ok(())).unwrap().value
+                    else {
+                        unreachable!()
+                    };
+                    Vec::from_iter(found.into_iter().map(|s| (s.labels, s.value)))
+                };
+                let found = evaluate(
+                    pinned
+                        .read_thinned(key, &selection.windows.unwrap())
+                        .unwrap(),
+                );
+                assert_eq!(
+                    found,
+                    evaluate(pinned.read(key).unwrap()),
+                    "seed {seed}, {now}, {time}"
+                );
                 let Some(latest) = pinned.latest_values(&[key], selection.windows) else {
                     continue;
                 };
-                let slice = pinned
-                    .read_thinned(key, &selection.windows.unwrap())
-                    .unwrap();
-                let series = merge::merge(slice.map(Cow::into_owned), selection.range);
-                let source = MemorySource {
-                    selections: vec![series.into_iter().map(Arc::new).collect()],
-                };
-                let QueryValue::Vector(found) =
-                    promql::evaluate(&plan, &source, &|_| Ok(())).unwrap().value
-                else {
-                    unreachable!()
-                };
-                let found = Vec::from_iter(found.into_iter().map(|s| (s.labels, s.value)));
                 if let Some(earlier) = results.insert(latest.digest, found.clone()) {
                     assert_eq!(found, earlier, "seed {seed}, {now}, {time}");
                     n_repeats += 1;
