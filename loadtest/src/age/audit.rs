@@ -132,9 +132,13 @@ fn check_scrapes(
                 .filter(|page| page.target == *target);
             let is_of_its_time = |page: &Page| {
                 // The clock may have been stepped during the scrape.
-                let offsets = [page.at - MAX_LAG, page.at].map(|real| installation.offset_at(real));
-                offsets
-                    .iter()
+                let earliest = page.at - MAX_LAG;
+                let steps = installation
+                    .offsets
+                    .range(earliest..=page.at)
+                    .map(|(_, offset)| *offset);
+                steps
+                    .chain([installation.offset_at(earliest)])
                     .any(|offset| (-TOLERANCE..MAX_LAG).contains(&(page.at + offset - at)))
             };
             ensure!(
@@ -181,7 +185,7 @@ fn check_scrapes(
     Ok(tally)
 }
 
-/// Checks that no calm time after `since` has fewer rows than an earlier audit has found.
+/// Checks that the calm times after `since` still have each row that an earlier audit has found.
 fn check_permanence(
     installation: &mut Installation,
     samples: &Samples,
@@ -189,16 +193,31 @@ fn check_permanence(
 ) -> anyhow::Result<()> {
     for (time, targets) in &installation.calm {
         let [start, end] = [time.start, time.end].map(|real| real + installation.offset_at(real));
-        let all = targets
+        if start - MAX_LAG <= since {
+            continue;
+        }
+        let scraped = targets
             .clone()
-            .map(|target| series(samples, "up", target))
-            .chain([series(samples, RECORDED, 0)]);
-        let n_rows = all.map(|values| values.range(start..end).count()).sum();
-        let before = installation.found.insert(start, n_rows).unwrap_or(1);
-        ensure!(
-            start <= since || n_rows >= before,
-            "the time from {start} to {end} has {n_rows} of {before} rows"
-        );
+            .map(|target| ("up", target, interval(target) - TOLERANCE));
+        let mut n_rows = 0;
+        for (metric, instance, reach) in scraped.chain([(RECORDED, 0, 0)]) {
+            let values = series(samples, metric, instance);
+            let found = installation
+                .found
+                .entry((start, metric, instance))
+                .or_insert_with(|| values.range(start..end).map(|(at, _)| *at).collect());
+            // The other replica may answer now, whose scrape of the same interval began at another time.
+            let mut unused = values.keys();
+            for at in &*found {
+                let same = unused.find(|other| **other >= at - reach);
+                ensure!(
+                    same.is_some_and(|other| *other <= at + reach),
+                    "{metric} of the instance {instance} has lost its row of {at}"
+                );
+            }
+            n_rows += found.len();
+        }
+        ensure!(n_rows > 0, "the time from {start} to {end} has no rows");
     }
     Ok(())
 }

@@ -45,8 +45,8 @@ pub(super) struct Installation {
     pub(super) calm: Vec<(Range<i64>, Range<u64>)>,
     /// The times of the pushed samples that were not deleted.
     pub(super) pushes: Vec<i64>,
-    /// The number of samples of `up` that audits have found, by the start of their calm time.
-    pub(super) found: BTreeMap<i64, usize>,
+    /// The times of the rows that audits have found, by the start of their calm time, metric and instance.
+    pub(super) found: BTreeMap<(i64, &'static str, u64), Vec<i64>>,
     clock: ShiftedClock,
     targets: Range<u64>,
     newest_binary: PathBuf,
