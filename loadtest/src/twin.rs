@@ -119,7 +119,7 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
     let planned = args.steps as f64 * STEP;
     let mut compared = BTreeMap::<_, Vec<f64>>::new();
     while let Some((seed, script, verdict)) = trials.next().await {
-        let verdict = match verdict.with_context(|| format!("seed {seed}")) {
+        let mut verdict = match verdict.with_context(|| format!("seed {seed}")) {
             Ok(verdict) => verdict,
             Err(error) => {
                 failure.get_or_init(|| error);
@@ -141,8 +141,9 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
             .entry(deployment)
             .or_default()
             .push(verdict.compared);
-        if !verdict.differences.is_empty() {
+        if let Some(logs) = verdict.logs.take() {
             print_differences(&script, &verdict);
+            print_line(&format!("  see the logs in {}", logs.keep().display()));
             different.push((seed, script, verdict));
         }
     }

@@ -6,6 +6,7 @@ use std::{
 };
 
 use serde_json::Value;
+use tempfile::TempDir;
 use tokio::time::sleep;
 
 use super::{
@@ -53,6 +54,8 @@ pub(super) struct Verdict {
     pub(super) n_changes: usize,
     /// The number of firings with which a backtest was compared.
     pub(super) n_firings: usize,
+    /// The files of both systems, if they differ.
+    pub(super) logs: Option<TempDir>,
 }
 
 /// Starts both systems, plays `script`, and compares them.
@@ -84,7 +87,9 @@ pub(super) async fn run(binaries: &Binaries, script: &Script) -> anyhow::Result<
     for system in systems {
         system.stop().await?;
     }
-    verdict
+    let mut verdict = verdict?;
+    verdict.logs = (!verdict.differences.is_empty()).then_some(dir);
+    Ok(verdict)
 }
 
 async fn compare(
@@ -139,6 +144,7 @@ async fn compare(
         differences: differences([&courses[0], &courses[1]], compared, &tolerance),
         compared,
         n_firings: 0,
+        logs: None,
         n_changes: courses[0].n_changes(),
     };
     let stations = (0..N_STATIONS).map(|number| number.to_string());
