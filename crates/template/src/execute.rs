@@ -93,12 +93,7 @@ impl<'a> Executor<'a> {
             }
             Node::If(block) | Node::With(block) => {
                 let n_outer = self.variables.len();
-                let value = self.pipeline(&block.pipeline, dot)?;
-                let flow = match (value.is_true(), node) {
-                    (true, Node::With(_)) => self.block(&block.body, &value),
-                    (true, _) => self.block(&block.body, dot),
-                    (false, _) => self.block(&block.otherwise, dot),
-                };
+                let flow = self.choose(block, matches!(node, Node::With(_)), dot);
                 self.variables.truncate(n_outer);
                 return flow;
             }
@@ -128,8 +123,24 @@ impl<'a> Executor<'a> {
         Ok(Flow::Next)
     }
 
+    /// Executes the first branch whose pipeline is true.
+    fn choose<'n: 'a>(
+        &mut self,
+        block: &'n Block,
+        sets_dot: bool,
+        dot: &Value,
+    ) -> Result<Flow, String> {
+        for (pipeline, body) in &block.branches {
+            let value = self.pipeline(pipeline, dot)?;
+            if value.is_true() {
+                return self.nodes(body, if sets_dot { &value } else { dot });
+            }
+        }
+        self.nodes(&block.otherwise, dot)
+    }
+
     fn range<'n: 'a>(&mut self, block: &'n Block, dot: &Value) -> Result<Flow, String> {
-        let list = &block.pipeline;
+        let (list, body) = &block.branches[0];
         let n_outer = self.variables.len();
         let entries: Box<dyn Iterator<Item = (Value, Value)>> = match self.commands(list, dot)? {
             Value::List(list) => Box::new((0..).map(Value::Int).zip(list)),
@@ -154,7 +165,7 @@ impl<'a> Executor<'a> {
                 }
                 _ => {}
             }
-            let flow = self.block(&block.body, &value)?;
+            let flow = self.block(body, &value)?;
             self.variables.truncate(n_outer);
             if flow == Flow::Break {
                 break;

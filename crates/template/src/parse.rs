@@ -1,5 +1,5 @@
 //! Parses segments into a syntax tree.
-use std::{collections::VecDeque, iter::Peekable, vec::IntoIter};
+use std::collections::VecDeque;
 
 use super::{
     lex::{Segment, SyntaxError, Token},
@@ -8,6 +8,8 @@ use super::{
 
 /// The maximum nesting of blocks and parentheses, which protects the stack.
 const MAX_DEPTH: usize = 100;
+/// The most names of variables in a scope, each of which is searched for.
+const MAX_VARIABLES: usize = 1000;
 
 /// A node of a template.
 #[derive(Clone, Debug)]
@@ -33,8 +35,8 @@ pub(super) enum Node {
 /// The parts of `if`, `with` and `range`.
 #[derive(Clone, Debug)]
 pub(super) struct Block {
-    pub(super) pipeline: Pipeline,
-    pub(super) body: Vec<Node>,
+    /// The pipeline and the body, and those of each `else if` or `else with`.
+    pub(super) branches: Vec<(Pipeline, Vec<Node>)>,
     /// The nodes after `else`.
     pub(super) otherwise: Vec<Node>,
 }
@@ -140,18 +142,14 @@ impl Parser {
                     return Ok((nodes, End::Word(word.clone(), rest)));
                 }
                 "if" | "with" | "range" => self.block(word, rest)?,
-                "define" => {
-                    let (name, _) = self.name(rest)?;
-                    let outer = std::mem::replace(&mut self.variables, vec![ROOT.to_owned()]);
-                    let (body, end) = self.nodes()?;
-                    self.variables = outer;
-                    self.expect_end(&end, "define")?;
-                    Node::Define { name, body }
-                }
-                "template" => {
+                "define" => self.definition(self.name(rest)?.0)?,
+                "template" | "block" => {
                     let (name, rest) = self.name(rest)?;
                     let has_data = rest.iter().any(|t| *t != Token::Blank);
                     let data = has_data.then(|| self.pipeline(rest)).transpose()?;
+                    if word == "block" {
+                        nodes.push(self.definition(name.clone())?);
+                    }
                     Node::Call { name, data }
                 }
                 "break" => Node::Break,
@@ -165,15 +163,34 @@ impl Parser {
     }
 
     /// Parses the rest of an `if`, `with` or `range`: the pipeline, the body, and the body of `else`.
-    fn block(&mut self, kind: &str, tokens: Vec<Token>) -> Result<Node, SyntaxError> {
+    fn block(&mut self, kind: &str, mut tokens: Vec<Token>) -> Result<Node, SyntaxError> {
         let n_outer = self.variables.len();
-        let pipeline = self.pipeline(tokens)?;
-        let (body, end) = self.nodes()?;
-        let otherwise = self.otherwise(kind, end)?;
+        let mut branches = Vec::new();
+        let otherwise = loop {
+            let pipeline = self.pipeline(tokens)?;
+            let (body, end) = self.nodes()?;
+            branches.push((pipeline, body));
+            let End::Word(word, rest) = end else {
+                return Err(self.error("unexpected EOF"));
+            };
+            if word == "end" {
+                break Vec::new();
+            }
+            let mut rest = rest.into_iter().skip_while(|t| *t == Token::Blank);
+            match rest.next() {
+                Some(Token::Word(chained)) if chained == kind && kind != "range" => {
+                    tokens = rest.collect()
+                }
+                _ => {
+                    let (otherwise, end) = self.nodes()?;
+                    self.expect_end(&end, "else")?;
+                    break otherwise;
+                }
+            }
+        };
         self.variables.truncate(n_outer);
         let block = Block {
-            pipeline,
-            body,
+            branches,
             otherwise,
         };
         Ok(match kind {
@@ -183,22 +200,13 @@ impl Parser {
         })
     }
 
-    /// Parses the rest of a block of `kind`, whose body ended with `end`.
-    fn otherwise(&mut self, kind: &str, end: End) -> Result<Vec<Node>, SyntaxError> {
-        let End::Word(word, rest) = end else {
-            return Err(self.error("unexpected EOF"));
-        };
-        if word == "end" {
-            return Ok(Vec::new());
-        }
-        let mut rest = rest.into_iter().skip_while(|t| *t == Token::Blank);
-        // `else if` and `else with` are nested blocks that share one `end`.
-        if kind != "range" && matches!(rest.next(), Some(Token::Word(chained)) if chained == kind) {
-            return Ok(vec![self.block(kind, rest.collect())?]);
-        }
-        let (otherwise, end) = self.nodes()?;
-        self.expect_end(&end, "else")?;
-        Ok(otherwise)
+    /// Parses the body of the template `name`.
+    fn definition(&mut self, name: String) -> Result<Node, SyntaxError> {
+        let outer = std::mem::replace(&mut self.variables, vec![ROOT.to_owned()]);
+        let (body, end) = self.nodes()?;
+        self.variables = outer;
+        self.expect_end(&end, "define")?;
+        Ok(Node::Define { name, body })
     }
 
     fn expect_end(&self, end: &End, what: &str) -> Result<(), SyntaxError> {
@@ -220,13 +228,13 @@ impl Parser {
 
     fn pipeline(&mut self, tokens: Vec<Token>) -> Result<Pipeline, SyntaxError> {
         let mut action = ActionParser {
-            tokens: tokens.into_iter().peekable(),
+            tokens: tokens.into_iter().rev().collect(),
             depth: self.depth,
             variables: std::mem::take(&mut self.variables),
         };
         let pipeline = action.pipeline().map_err(|what| self.error(what))?;
         self.variables = action.variables;
-        match action.tokens.next() {
+        match action.tokens.pop() {
             None => Ok(pipeline),
             Some(token) => Err(self.error(format!("unexpected {token:?} in command"))),
         }
@@ -235,7 +243,8 @@ impl Parser {
 
 /// Parses the tokens of one action.
 struct ActionParser {
-    tokens: Peekable<IntoIter<Token>>,
+    /// The next token is the last one.
+    tokens: Vec<Token>,
     depth: usize,
     /// The defined variables.
     variables: Vec<String>,
@@ -243,7 +252,7 @@ struct ActionParser {
 
 impl ActionParser {
     fn skip_blanks(&mut self) {
-        while self.tokens.next_if(|t| *t == Token::Blank).is_some() {}
+        while self.tokens.pop_if(|t| *t == Token::Blank).is_some() {}
     }
 
     fn pipeline(&mut self) -> Result<Pipeline, String> {
@@ -255,7 +264,7 @@ impl ActionParser {
                 return Err("missing value for command".to_owned());
             }
             commands.push(command);
-            if self.tokens.next_if(|t| *t == Token::Pipe).is_none() {
+            if self.tokens.pop_if(|t| *t == Token::Pipe).is_none() {
                 break;
             }
         }
@@ -270,9 +279,11 @@ impl ActionParser {
     fn variables(&mut self) -> Result<(Vec<String>, bool), String> {
         let start: Vec<Token> = self
             .tokens
-            .clone()
-            .filter(|t| *t != Token::Blank)
+            .iter()
+            .rev()
+            .filter(|t| **t != Token::Blank)
             .take(4)
+            .cloned()
             .collect();
         let (names, operator) = match &start[..] {
             [
@@ -291,9 +302,16 @@ impl ActionParser {
         // Each name is followed by a comma or by the operator.
         for _ in 0..2 * names.len() {
             self.skip_blanks();
-            self.tokens.next();
+            self.tokens.pop();
         }
-        self.variables.extend(names.iter().cloned());
+        for name in &names {
+            if !self.variables.contains(name) {
+                self.variables.push(name.clone());
+            }
+        }
+        if self.variables.len() > MAX_VARIABLES {
+            return Err(format!("more than {MAX_VARIABLES} variables"));
+        }
         Ok((names, *operator == Token::Declare))
     }
 
@@ -301,7 +319,7 @@ impl ActionParser {
         let mut terms = Vec::new();
         loop {
             self.skip_blanks();
-            match self.tokens.peek() {
+            match self.tokens.last() {
                 None | Some(Token::Pipe | Token::Close) => return Ok(Command(terms)),
                 Some(_) => terms.push(self.term()?),
             }
@@ -310,7 +328,7 @@ impl ActionParser {
 
     fn term(&mut self) -> Result<Term, String> {
         let mut fields = Vec::new();
-        let operand = match self.tokens.next() {
+        let operand = match self.tokens.pop() {
             Some(Token::Field(name)) => {
                 fields.extend((!name.is_empty()).then_some(name));
                 Operand::Dot
@@ -339,7 +357,7 @@ impl ActionParser {
                 }
                 let pipeline = self.pipeline()?;
                 self.depth -= 1;
-                if self.tokens.next() != Some(Token::Close) {
+                if self.tokens.pop() != Some(Token::Close) {
                     return Err("unclosed left paren".to_owned());
                 }
                 Operand::Pipeline(Box::new(pipeline))
@@ -348,7 +366,7 @@ impl ActionParser {
         };
         while let Some(Token::Field(name)) = self
             .tokens
-            .next_if(|t| matches!(t, Token::Field(n) if !n.is_empty()))
+            .pop_if(|t| matches!(t, Token::Field(n) if !n.is_empty()))
         {
             fields.push(name);
         }
