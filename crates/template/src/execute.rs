@@ -1,5 +1,5 @@
 //! Executes a parsed template.
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use model::quote::quote;
 
@@ -7,6 +7,7 @@ use super::{
     Budget, Context, functions,
     parse::{Block, Command, Node, Operand, Pipeline, Term},
     patterns::Patterns,
+    time,
     value::Value,
 };
 
@@ -224,10 +225,16 @@ impl<'a> Executor<'a> {
     ) -> Result<Value, String> {
         let (first, rest) = command.0.split_first().expect("a command has a term");
         let Operand::Function(name) = &first.operand else {
-            if !rest.is_empty() || piped.is_some() {
-                return Err("can't give argument to non-function".to_owned());
+            if rest.is_empty() && piped.is_none() {
+                return self.term(first, dot);
             }
-            return self.term(first, dot);
+            let (method, fields) = first
+                .fields
+                .split_last()
+                .ok_or("can't give argument to non-function")?;
+            let receiver = self.operand(&first.operand, fields, dot)?;
+            let args = self.arguments(rest, piped, dot)?;
+            return time::call_method(&receiver, method, &args)?.copy(self.context.budget);
         };
         // `and` and `or` stop at the first argument that determines the result.
         if matches!(name.as_str(), "and" | "or") {
@@ -240,10 +247,21 @@ impl<'a> Executor<'a> {
             }
             return Ok(piped.unwrap_or(value));
         }
-        let args = rest.iter().map(|term| self.term(term, dot));
-        let mut args = args.collect::<Result<Vec<_>, _>>()?;
-        args.extend(piped);
+        let args = self.arguments(rest, piped, dot)?;
         self.call(name, args, &first.fields)
+    }
+
+    fn arguments(
+        &mut self,
+        terms: &[Term],
+        piped: Option<Value>,
+        dot: &Value,
+    ) -> Result<Vec<Value>, String> {
+        terms
+            .iter()
+            .map(|term| self.term(term, dot))
+            .chain(piped.map(Ok))
+            .collect()
     }
 
     fn call(&mut self, name: &str, args: Vec<Value>, fields: &[String]) -> Result<Value, String> {
@@ -253,19 +271,28 @@ impl<'a> Executor<'a> {
     }
 
     fn term(&mut self, term: &Term, dot: &Value) -> Result<Value, String> {
+        self.operand(&term.operand, &term.fields, dot)
+    }
+
+    fn operand(
+        &mut self,
+        operand: &Operand,
+        fields: &[String],
+        dot: &Value,
+    ) -> Result<Value, String> {
         let budget = self.context.budget;
-        budget.spend_steps(1)?;
-        let value = match &term.operand {
+        budget.spend_steps(1 + fields.len())?;
+        let value = match operand {
             Operand::Dot => dot,
             Operand::Constant(value) => value,
             Operand::Variable(name) => self.variable(name)?,
-            Operand::Function(name) => return self.call(name, Vec::new(), &term.fields),
+            Operand::Function(name) => return self.call(name, Vec::new(), fields),
             Operand::Pipeline(pipeline) => {
                 let value = self.pipeline(pipeline, dot)?;
-                return self.fields_of(value, &term.fields);
+                return self.fields_of(value, fields);
             }
         };
-        select_fields(value, &term.fields, budget)
+        select_fields(value, fields, budget)
     }
 
     /// Like [`select_fields`], for a value that is not needed afterwards.
@@ -282,13 +309,14 @@ impl<'a> Executor<'a> {
 fn select_fields(value: &Value, fields: &[String], budget: &Budget) -> Result<Value, String> {
     // An absent label is equivalent to the empty string.
     let absent = Value::Text(String::new());
-    let selected = fields.iter().try_fold(value, |value, field| match value {
-        Value::Map(map) => Ok(map.get(field).unwrap_or(&absent)),
-        Value::Nil => Err(format!("nil data; no entry for key {}", quote(field))),
-        other => Err(format!(
-            "can't evaluate field {field} in type {}",
-            other.type_name()
-        )),
-    });
+    let selected = fields
+        .iter()
+        .try_fold(Cow::Borrowed(value), |value, field| match value {
+            Cow::Borrowed(Value::Map(map)) => Ok(Cow::Borrowed(map.get(field).unwrap_or(&absent))),
+            Cow::Borrowed(Value::Nil) => {
+                Err(format!("nil data; no entry for key {}", quote(field)))
+            }
+            other => time::call_method(&other, field, &[]).map(Cow::Owned),
+        });
     selected?.copy(budget)
 }

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use model::{parse_duration, quote::quote};
 use url::form_urlencoded::byte_serialize;
 
-use super::{Context, humanize, patterns::Patterns, printf::printf, value::Value};
+use super::{Context, humanize, patterns::Patterns, printf::printf, time, value::Value};
 
 /// The names of all functions. `and` and `or` evaluate their arguments lazily, in [`super::execute`].
 const NAMES: &[&str] = &[
@@ -194,12 +194,20 @@ fn prometheus_function(
         ("pathPrefix", []) => text(url_path(context.external_url)),
         ("externalURL", []) => text(context.external_url.to_owned()),
         ("now", []) => ok(V::Float(context.now.as_seconds())),
-        ("parseDuration", [V::Text(span)]) => Some(
-            parse_duration(span)
-                .map(|span| V::Float(span.as_seconds()))
-                .map_err(|error| error.to_string()),
-        ),
-        ("toTime" | "toDuration", [number]) => Some(to_float(number).map(V::Float)),
+        ("parseDuration", [V::Text(span)]) => {
+            let (sign, span) = span
+                .strip_prefix('-')
+                .map_or((1.0, &span[..]), |span| (-1.0, span));
+            Some(
+                parse_duration(span)
+                    .map(|span| V::Float(sign * span.as_seconds()))
+                    .map_err(|error| error.to_string()),
+            )
+        }
+        ("toTime", [number]) => Some(to_float(number).and_then(time::from_seconds)),
+        ("toDuration", [number]) => {
+            Some(to_float(number).map(|seconds| V::Duration((seconds * 1e9) as i64)))
+        }
         (_, [number]) => {
             let form = match name {
                 "humanize" => humanize::humanize,
@@ -222,7 +230,7 @@ fn ok(value: Value) -> CallResult {
 /// Compares two values of the same type.
 fn compare(a: &Value, b: &Value) -> Option<Ordering> {
     match (a, b) {
-        (Value::Int(a), Value::Int(b)) => Some(a.cmp(b)),
+        (Value::Int(a) | Value::Duration(a), Value::Int(b) | Value::Duration(b)) => Some(a.cmp(b)),
         (Value::Text(a), Value::Text(b)) => Some(a.cmp(b)),
         (Value::Bool(a), Value::Bool(b)) => Some(a.cmp(b)),
         (Value::Float(a), Value::Float(b)) => a.partial_cmp(b),
@@ -239,6 +247,11 @@ fn index(value: Value, key: &Value) -> Result<Value, String> {
         (Value::List(list), Value::Int(i)) => usize::try_from(*i)
             .ok()
             .and_then(|i| list.get(i).cloned())
+            .ok_or_else(|| format!("index out of range: {i}")),
+        (Value::Text(text), Value::Int(i)) => text
+            .as_bytes()
+            .get(*i as usize)
+            .map(|byte| Value::Int((*byte).into()))
             .ok_or_else(|| format!("index out of range: {i}")),
         (value, key) => Err(format!(
             "can't index item of type {} with {}",
@@ -265,6 +278,7 @@ fn to_float(value: &Value) -> Result<f64, String> {
     match value {
         Value::Float(number) => Ok(*number),
         Value::Int(number) => Ok(*number as f64),
+        Value::Time(nanos) | Value::Duration(nanos) => Ok(*nanos as f64 / 1e9),
         Value::Text(text) => text.parse().map_err(|_| {
             format!(
                 "strconv.ParseFloat: parsing {}: invalid syntax",
@@ -336,13 +350,17 @@ fn title(words: &str) -> String {
             text.push(c)
         }
         // By the rules of Unicode, these characters do not end a word.
-        is_word_start = !c.is_alphanumeric() && (is_word_start || !"_'.:".contains(c));
+        is_word_start =
+            !c.is_alphabetic() && (is_word_start || !(c.is_numeric() || "_'.:".contains(c)));
     }
     text
 }
 
+/// Escapes a parameter of a URL. Go differs from browsers in two characters.
 fn escape(text: &str) -> String {
-    byte_serialize(text.as_bytes()).collect()
+    String::from_iter(byte_serialize(text.as_bytes()))
+        .replace('*', "%2A")
+        .replace("%7E", "~")
 }
 
 /// Splits an address into host and port. An address of IPv6 has a port only if it is in brackets.

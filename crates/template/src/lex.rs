@@ -1,4 +1,5 @@
 //! Splits a template into plain text and actions, and actions into tokens.
+use model::quote::unquote;
 
 /// A syntax error with its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -213,37 +214,13 @@ fn number(text: &str) -> Result<Token, String> {
 
 /// Parses a quoted string or a character constant, which is an integer.
 fn quoted(text: &str) -> Result<Token, String> {
-    let inner = &text[1..text.len() - 1];
-    if text.starts_with('`') {
-        return Ok(Token::Text(inner.to_owned()));
-    }
-    let (mut unquoted, mut chars) = (String::new(), inner.chars());
-    while let Some(c) = chars.next() {
-        if c != '\\' {
-            unquoted.push(c);
-            continue;
-        }
-        let escaped = chars.next().ok_or("unterminated quoted string")?;
-        let mut code = |digits: usize| {
-            let hex: String = chars.by_ref().take(digits).collect();
-            let code = u32::from_str_radix(&hex, 16).ok().and_then(char::from_u32);
-            code.ok_or_else(|| format!("bad escape in {text}"))
-        };
-        unquoted.push(match escaped {
-            'n' => '\n',
-            't' => '\t',
-            'r' => '\r',
-            'a' => '\x07',
-            'b' => '\x08',
-            'f' => '\x0c',
-            'v' => '\x0b',
-            '\\' | '"' | '\'' => escaped,
-            'x' => code(2)?,
-            'u' => code(4)?,
-            'U' => code(8)?,
-            _ => return Err(format!("bad escape \\{escaped} in {text}")),
-        });
-    }
+    // YAML may have turned an escape into a line break.
+    let literal = if text.starts_with('`') {
+        text.to_owned()
+    } else {
+        text.replace('\n', "\\n")
+    };
+    let unquoted = unquote(&literal).ok_or_else(|| format!("bad escape in {text}"))?;
     if text.starts_with('\'') {
         let mut chars = unquoted.chars();
         let character = chars.next().filter(|_| chars.next().is_none());

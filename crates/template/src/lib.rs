@@ -14,6 +14,7 @@ mod lex;
 mod parse;
 mod patterns;
 mod printf;
+mod time;
 mod value;
 
 pub use budget::Budget;
@@ -392,6 +393,82 @@ mod tests {
         check(
             r#"{{range 5000}}{{range query "two"}}{{reReplaceAll "(.*)" "" .Labels.job}}{{end}}{{end}}"#,
             Ok(""),
+        );
+    }
+
+    /// The texts are those of promtool 3.12.
+    #[test]
+    fn times_durations_and_formats_are_those_of_go() {
+        for (text, expected) in [
+            (
+                "{{ toTime 1700000000.5 }}",
+                "2023-11-14 22:13:20.5 +0000 UTC",
+            ),
+            (
+                r#"{{ (toTime 1700000000.25).Format "Month Mon Jan _2 3:04:05.000PM 2006-01-02T15Z07:00" }}"#,
+                "Month Tue Nov 14 10:13:20.249PM 2023-11-14T22Z",
+            ),
+            (
+                r#"{{ ((toTime 1700000000).Add (parseDuration "-5m" | toDuration)).UnixMilli }}"#,
+                "1699999700000",
+            ),
+            (
+                "{{ $t := toTime 1700000000 }}{{ $t.Truncate (toDuration 604800) }} {{ $t.UTC.Weekday }}",
+                "2023-11-13 00:00:00 +0000 UTC Tuesday",
+            ),
+            (
+                "{{ (toTime 90).Sub (toTime 0) | humanizeDuration }}",
+                "1m 30s",
+            ),
+            (
+                "{{ toDuration 3700.5 }} {{ toDuration -0.0015 }} {{ toDuration 0 }} {{ toDuration 600 }}",
+                "1h1m40.5s -1.5ms 0s 10m0s",
+            ),
+            (
+                "{{ (toDuration -90).Round (toDuration 60) }} {{ (toDuration 5400).Hours }}",
+                "-2m0s 1.5",
+            ),
+            (
+                r#"{{ printf "%[2]d %[1]d %[3]d" 1 2 }} {{ printf "%*d|%.*f" -4 1 1 2.25 }}"#,
+                "2 1 %!d(BADINDEX) 1   |2.2",
+            ),
+            (
+                r#"{{ printf "%x %X % d %#x %5.2v %T" "ab" -255 3 255 1.2345 1.5 }}"#,
+                "6162 -FF  3 0xff   1.2 float64",
+            ),
+            (
+                r#"{{ printf "%E %G %U %+.3d %06.1f %+v %03s" 1234.5 0.00001 65 7 -2.5 1.5 "a" }}"#,
+                "1.234500E+03 1E-05 U+0041 +007 -002.5 1.5 00a",
+            ),
+            (
+                r#"{{ printf "%s %.2f %d" (args "a") "xyz" 1.5 2 }}"#,
+                "map[arg0:a] %!f(string=xy) %!d(float64=1.5)%!(EXTRA int=2)",
+            ),
+            (
+                r#"{{ urlquery "a*b~c d" }} {{ "\x41\u00e4\101" }} {{ index "abc" 1 }} {{ title "1x k8s" }}"#,
+                "a%2Ab~c+d AäA 98 1X K8s",
+            ),
+            (
+                r#"{{ block "x" 2 }}{{ . }}{{ end }}{{ with 0 }}a{{ else with 1 }}{{ . }}{{ end }}"#,
+                "21",
+            ),
+        ] {
+            check(text, Ok(expected));
+        }
+    }
+
+    #[test]
+    fn long_chains_need_no_stack() {
+        let chain = "{{else if 0}}".repeat(50_000);
+        check(
+            &["{{if 0}}", &chain, "{{else}}last{{end}}"].concat(),
+            Ok("last"),
+        );
+        check(&["{{or", &" (0)".repeat(50_000), "}}"].concat(), Ok("0"));
+        let variables = (0..1000).map(|i| format!("{{{{$v{i} := 0}}}}"));
+        check(
+            &String::from_iter(variables),
+            Err("more than 1000 variables"),
         );
     }
 }

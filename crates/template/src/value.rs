@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 
 use model::{Labels, Sample, number::general};
 
-use super::Budget;
+use super::{Budget, time};
 
 /// The size of a node of a map, which has room for 11 entries.
 const NODE_BYTES: usize = 11 * size_of::<(String, Value)>();
@@ -19,6 +19,10 @@ pub enum Value {
     Int(i64),
     /// A float.
     Float(f64),
+    /// A time in nanoseconds since 1970, which is shown in UTC.
+    Time(i64),
+    /// A duration in nanoseconds.
+    Duration(i64),
     /// A string.
     Text(String),
     /// A list, such as the result of a query.
@@ -52,7 +56,12 @@ impl Value {
     pub(super) fn charge(&self, budget: &Budget, depth: usize) -> Result<(), String> {
         budget.check_depth(depth)?;
         match self {
-            Self::Nil | Self::Bool(_) | Self::Int(_) | Self::Float(_) => Ok(()),
+            Self::Nil
+            | Self::Bool(_)
+            | Self::Int(_)
+            | Self::Float(_)
+            | Self::Time(_)
+            | Self::Duration(_) => Ok(()),
             Self::Text(text) => budget
                 .check_text(text.len())
                 .and_then(|()| budget.spend_bytes(text.len())),
@@ -81,6 +90,7 @@ impl Value {
     pub(super) fn is_true(&self) -> bool {
         match self {
             Self::Nil => false,
+            Self::Time(_) | Self::Duration(_) => true,
             Self::Bool(value) => *value,
             Self::Int(number) => *number != 0,
             Self::Float(number) => *number != 0.0,
@@ -97,6 +107,8 @@ impl Value {
             Self::Bool(_) => "bool",
             Self::Int(_) => "int",
             Self::Float(_) => "float64",
+            Self::Time(_) => "time.Time",
+            Self::Duration(_) => "time.Duration",
             Self::Text(_) => "string",
             Self::List(_) => "list",
             Self::Map(_) => "map",
@@ -110,6 +122,8 @@ impl Value {
             Self::Bool(value) => value.to_string(),
             Self::Int(number) => number.to_string(),
             Self::Float(number) => general(*number, None),
+            Self::Time(nanos) => time::format(*nanos, time::DEFAULT_LAYOUT),
+            Self::Duration(nanos) => time::format_duration(*nanos),
             Self::Text(text) => text.clone(),
             Self::List(list) => {
                 let parts: Vec<String> = list.iter().map(Self::print).collect();
