@@ -16,6 +16,7 @@ mod healing;
 mod import;
 mod interchange;
 mod killed;
+mod neighbors;
 mod pushdown;
 mod quick_start;
 mod refusals;
