@@ -76,7 +76,7 @@ long-test:
 conformance:
 	@if [ ! -d "$(CORPUS)/promqltest/public" ]; then \
 	    echo "usage: make conformance CORPUS=dir"; \
-	    echo "dir contains test data of other projects, see docs/conformance.md"; \
+	    echo "dir contains test data of other projects, see docs/internals/conformance.md"; \
 	    exit 2; \
 	fi
 	@scripts/setup $(TEST_PACKAGES)

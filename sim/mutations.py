@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Applies the mutations of docs/replication/model.py and some of the ruler to the real code, and shows that the simulation notices each.
+"""Applies the mutations of docs/internals/replication/model.py and some of the ruler to the real code, and shows that the simulation notices each.
 
     mutations.py [NAME ...]    runs all mutations, or some
     mutations.py --check       only checks that they still fit the code and the model
@@ -189,7 +189,7 @@ MUTATIONS = OF_PROTOCOL | OF_RULER
 
 def mutated_sources():
     """Returns the texts of the files that mutations change."""
-    if others := OF_PROTOCOL.keys() ^ runpy.run_path(ROOT / "docs/replication/model.py")["MUTATIONS"].keys():
+    if others := OF_PROTOCOL.keys() ^ runpy.run_path(ROOT / "docs/internals/replication/model.py")["MUTATIONS"].keys():
         sys.exit(f"sim/mutations.py and the model must both have the mutations {sorted(others)}")
     texts = {}
     for name, (_, *changes) in MUTATIONS.items():

@@ -134,7 +134,7 @@ config: |
           action: keep
 
     # The control plane's static pods. Managed clusters hide them. kubeadm binds their metrics to loopback:
-    # docs/monitoring.md has the flags to change.
+    # docs/guides/monitoring.md has the flags to change.
     - job_name: kube-scheduler
       scheme: https
       authorization: *service_account

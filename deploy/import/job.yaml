@@ -1,4 +1,4 @@
-# Imports the volume of a Prometheus of kube-prometheus, beside the running pod: docs/migrate.md.
+# Imports the volume of a Prometheus of kube-prometheus, beside the running pod: docs/getting-started/migrate.md.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -4,7 +4,7 @@
 //! exchange: positions and coverage -> sender: whose turn -> lanes: groups -> rows: entries -> batches -> endpoint
 //! ```
 //!
-//! [`coverage::Forward`] decides who sends what. `docs/remote-write.md` has what users can rely on.
+//! [`coverage::Forward`] decides who sends what. `docs/guides/remote-write.md` has what users can rely on.
 mod batch;
 mod endpoint;
 mod exchange;

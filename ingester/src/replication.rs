@@ -1,4 +1,4 @@
-//! Keeps enough copies of all rows; `docs/replication` has the protocol, and the crate `coverage` its decisions.
+//! Keeps enough copies of all rows; `docs/internals/replication` has the protocol, and the crate `coverage` its decisions.
 //!
 //! [`ship`] sends new rows to the other replicas. Whatever that misses is a hole in the coverage, which [`repair`] fills by an import.
 mod coverage;

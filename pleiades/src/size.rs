@@ -1,6 +1,6 @@
 //! `pleiades size`: estimates the pods, CPU time, memory and volumes of a cluster.
 //!
-//! CPU time and memory lie above those of scraping recorded pages of exporters in `docs/benchmarks.md`, which also has the size on disk.
+//! CPU time and memory lie above those of scraping recorded pages of exporters in `docs/reference/benchmarks.md`, which also has the size on disk.
 use std::num::NonZeroUsize;
 
 use clap::{Args, value_parser};

@@ -46,7 +46,18 @@ fn has_heading(text: &str, anchor: &str) -> bool {
 fn documented_paths_exist() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let pages = testdata::files(&root, ".md").into_iter();
-    let pages = pages.chain(testdata::files(&root.join("docs"), ".md"));
+    let folders = [
+        "getting-started",
+        "guides",
+        "reference",
+        "internals",
+        "internals/replication",
+    ];
+    let pages = pages.chain(
+        folders
+            .iter()
+            .flat_map(|folder| testdata::files(&root.join("docs").join(folder), ".md")),
+    );
     let mut missing = Vec::new();
     for page in pages {
         let text = fs::read_to_string(&page).unwrap();

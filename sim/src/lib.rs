@@ -8,7 +8,7 @@
 //!                                 `---------> check <-------------'
 //! ```
 //!
-//! This is the proof that the code follows `docs/replication`: while faults happen, each answer has everything that was stored,
+//! This is the proof that the code follows `docs/internals/replication`: while faults happen, each answer has everything that was stored,
 //! or a warning that the faults explain; afterwards, answers are complete, whichever ingester does not answer. Besides, no ingester ever claims coverage for
 //! a sample that it lacks, and no alert is missed, late or falsely resolved. `mutations.py` breaks each rule of the protocol to show that these checks notice it.
 //!

@@ -1,4 +1,4 @@
-//! Schedules of faults that random ones rarely hit. Each needs one of the rules in `docs/replication` or `docs/rules.md`.
+//! Schedules of faults that random ones rarely hit. Each needs one of the rules in `docs/internals/replication` or `docs/guides/rules.md`.
 use std::time::Duration;
 
 use crate::{

@@ -86,7 +86,7 @@ pub enum RuleError {
     Rule(String),
     /// The text is an object of the Prometheus Operator.
     #[error(
-        "this is a PrometheusRule object: save only the content of its spec, or apply it to Kubernetes (docs/operator.md)"
+        "this is a PrometheusRule object: save only the content of its spec, or apply it to Kubernetes (docs/guides/operator.md)"
     )]
     Manifest,
 }

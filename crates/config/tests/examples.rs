@@ -9,7 +9,7 @@ fn docs() -> PathBuf {
 
 #[test]
 fn each_example_is_valid_and_documented() {
-    let page = fs::read_to_string(docs().join("monitoring.md")).unwrap();
+    let page = fs::read_to_string(docs().join("guides/monitoring.md")).unwrap();
     let mut n_examples = 0;
     // The files that the examples refer to do not exist here.
     let options = CheckOptions {

@@ -10,7 +10,7 @@
 //! [`ShardTimes`] is a set of such pairs. All rules are operations on these sets: what an ingester has ([`Tracker`]), what is
 //! [`missing`] from an answer, when a gained shard is covered ([`Handovers`]), what it should import and when ([`Repair`], [`CatchUp`]),
 //! and when it may leave ([`Leave`]).
-//! `docs/replication` describes the protocol.
+//! `docs/internals/replication` describes the protocol.
 mod catch_up;
 mod codec;
 mod forward;

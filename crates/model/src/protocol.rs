@@ -1,4 +1,4 @@
-//! The times of the replication protocol. Members of different releases must agree on them; `docs/replication` has the rules.
+//! The times of the replication protocol. Members of different releases must agree on them; `docs/internals/replication` has the rules.
 use std::time::Duration;
 
 use crate::Millis;

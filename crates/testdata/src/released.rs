@@ -46,7 +46,7 @@ pub fn check_released(name: &str, surface: &BTreeSet<String>) -> Result<(), Stri
         return Ok(());
     }
     Err(format!(
-        "a release has these lines in testdata/release/*/{name}, and users may rely on them (docs/upgrade.md):{}",
+        "a release has these lines in testdata/release/*/{name}, and users may rely on them (docs/guides/upgrade.md):{}",
         String::from_iter(missing)
     ))
 }

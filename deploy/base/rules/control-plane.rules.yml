@@ -1,5 +1,5 @@
 # The API server, scheduler, controller manager, etcd and CoreDNS. Alerts ignore components that the cluster does not expose.
-# docs/alerts.md describes what to do about each alert.
+# docs/guides/alerts.md describes what to do about each alert.
 groups:
   - name: apiserver
     rules:

@@ -1,5 +1,5 @@
 # Workloads, resources, volumes and nodes of Kubernetes. The names of the recorded series are those of kube-prometheus, so
-# that dashboards for it work. docs/alerts.md describes what to do about each alert.
+# that dashboards for it work. docs/guides/alerts.md describes what to do about each alert.
 groups:
   - name: kubernetes-containers
     rules:

@@ -1,4 +1,4 @@
-# Machines, by node exporter. The names of the recorded series are those of kube-prometheus. docs/alerts.md describes what
+# Machines, by node exporter. The names of the recorded series are those of kube-prometheus. docs/guides/alerts.md describes what
 # to do about each alert.
 groups:
   - name: node-usage

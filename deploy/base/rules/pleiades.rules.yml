@@ -1,4 +1,4 @@
-# Pleiades itself. docs/alerts.md describes what to do about each alert.
+# Pleiades itself. docs/guides/alerts.md describes what to do about each alert.
 groups:
   - name: pleiades
     # Evaluates these rules on incomplete data, too, since they report missing ingesters.

@@ -1,4 +1,4 @@
-# Scrapes and alert delivery. docs/alerts.md describes what to do about each alert.
+# Scrapes and alert delivery. docs/guides/alerts.md describes what to do about each alert.
 groups:
   - name: targets
     rules:

@@ -215,7 +215,7 @@ data:
 {{- end }}
   control-plane.rules.yml: |
     # The API server, scheduler, controller manager, etcd and CoreDNS. Alerts ignore components that the cluster does not expose.
-    # docs/alerts.md describes what to do about each alert.
+    # docs/guides/alerts.md describes what to do about each alert.
     groups:
       - name: apiserver
         rules:
@@ -379,7 +379,7 @@ data:
               summary: "CoreDNS fails to answer {{ "{{" }} $value | humanizePercentage }} of all requests"
   kubernetes.rules.yml: |
     # Workloads, resources, volumes and nodes of Kubernetes. The names of the recorded series are those of kube-prometheus, so
-    # that dashboards for it work. docs/alerts.md describes what to do about each alert.
+    # that dashboards for it work. docs/guides/alerts.md describes what to do about each alert.
     groups:
       - name: kubernetes-containers
         rules:
@@ -669,7 +669,7 @@ data:
             annotations:
               summary: "The container runtime of node {{ "{{" }} $labels.node }} takes {{ "{{" }} $value | humanizeDuration }} to list its containers"
   node.rules.yml: |
-    # Machines, by node exporter. The names of the recorded series are those of kube-prometheus. docs/alerts.md describes what
+    # Machines, by node exporter. The names of the recorded series are those of kube-prometheus. docs/guides/alerts.md describes what
     # to do about each alert.
     groups:
       - name: node-usage
@@ -813,7 +813,7 @@ data:
             annotations:
               summary: "Node {{ "{{" }} $labels.instance }} uses {{ "{{" }} $value | humanizePercentage }} of its file descriptors"
   pleiades.rules.yml: |
-    # Pleiades itself. docs/alerts.md describes what to do about each alert.
+    # Pleiades itself. docs/guides/alerts.md describes what to do about each alert.
     groups:
       - name: pleiades
         # Evaluates these rules on incomplete data, too, since they report missing ingesters.
@@ -983,7 +983,7 @@ data:
             annotations:
               summary: "{{ "{{" }} $labels.pod }} failed to evaluate {{ "{{" }} $value | humanize }} rules"
   targets.rules.yml: |
-    # Scrapes and alert delivery. docs/alerts.md describes what to do about each alert.
+    # Scrapes and alert delivery. docs/guides/alerts.md describes what to do about each alert.
     groups:
       - name: targets
         rules:

@@ -1,5 +1,5 @@
 # Two Alertmanagers, to which Pleiades sends its alerts. To receive notifications, replace alertmanager.yml: see
-# docs/install.md.
+# docs/getting-started/install.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,4 +1,4 @@
-# The overlay `operator` while Prometheus still runs: no alert is sent, and history can be imported. See docs/migrate.md.
+# The overlay `operator` while Prometheus still runs: no alert is sent, and history can be imported. See docs/getting-started/migrate.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,4 +1,4 @@
-//! The service with which queriers divide a query among the ingesters; see `docs/queries.md`.
+//! The service with which queriers divide a query among the ingesters; see `docs/internals/queries.md`.
 use std::{
     collections::BTreeMap,
     sync::{

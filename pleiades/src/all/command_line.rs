@@ -1,4 +1,4 @@
-//! Turns a command line of Prometheus into one of `pleiades all`. `docs/flags.md` lists what becomes of each flag.
+//! Turns a command line of Prometheus into one of `pleiades all`. `docs/reference/flags.md` lists what becomes of each flag.
 mod table;
 #[cfg(test)]
 mod tests;

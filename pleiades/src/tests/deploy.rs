@@ -423,7 +423,8 @@ fn the_documented_overlay_renders() {
     if !has_kubectl() {
         return;
     }
-    let page = std::fs::read_to_string(deploy_dir().join("../docs/install.md")).unwrap();
+    let page =
+        std::fs::read_to_string(deploy_dir().join("../docs/getting-started/install.md")).unwrap();
     let example = page.split("```yaml\n").nth(1).unwrap();
     let example = example.split("```").next().unwrap();
     let files = ["prometheus.yml", "shop.rules.yml", "alertmanager.yml"];

@@ -123,7 +123,7 @@ fn the_reference_has_all_commands_and_flags() {
     cli.build();
     let mut page = "# Commands and flags\n\n\
         `UPDATE_EXPECT=1 cargo test -p pleiades reference` generates this page from the help texts. The flags of `pleiades` itself apply to all\n\
-        commands. [flags.md](../flags.md) says what `pleiades all` does with the other flags of Prometheus.\n"
+        commands. [flags.md](flags.md) says what `pleiades all` does with the other flags of Prometheus.\n"
         .to_owned();
     document_command("", &cli, &mut page);
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/commands.md");

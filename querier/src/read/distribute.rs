@@ -5,7 +5,7 @@
 //!                                └─ assign ───────────────────────────────────────┘    └─ dispatch ─────────┘
 //! ```
 //!
-//! `docs/queries.md` explains why the result is that of merging all replicas.
+//! `docs/internals/queries.md` explains why the result is that of merging all replicas.
 mod assign;
 mod dispatch;
 mod jobs;

@@ -49,7 +49,7 @@ pub(super) fn check_aggregations(evidence: &Evidence<'_>) -> Verdict {
         match &refresh.agreement {
             Agreement::Equal => verdict.judge(None),
             Agreement::Different { found, expected } => {
-                // Without an ingester, another scrape of the same slot may count (`docs/queries.md`). That changes no count.
+                // Without an ingester, another scrape of the same slot may count (`docs/internals/queries.md`). That changes no count.
                 let is_other_scrape = outages.has_suspect(&time)
                     && !refresh.aggregation.starts_with("count")
                     && without_scraped_values(found) == without_scraped_values(expected);

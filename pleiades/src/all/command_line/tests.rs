@@ -79,7 +79,7 @@ fn other_commands_keep_their_arguments() {
 
 #[test]
 fn the_manual_names_every_flag_and_feature() {
-    let manual = include_str!("../../../../docs/flags.md");
+    let manual = include_str!("../../../../docs/reference/flags.md");
     let listed = |table: &'static [(&[&str], Meaning)]| table.iter().flat_map(|(names, _)| *names);
     let flags = listed(FLAGS).map(|name| format!("--{name}"));
     let own = Feature::value_variants()

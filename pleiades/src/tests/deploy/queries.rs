@@ -291,7 +291,7 @@ fn dashboards_are_complete() {
 
 #[test]
 fn each_alert_is_documented() {
-    let page = fs::read_to_string(deploy_dir().join("../docs/alerts.md")).unwrap();
+    let page = fs::read_to_string(deploy_dir().join("../docs/guides/alerts.md")).unwrap();
     let documented = page.lines().filter_map(|line| line.strip_prefix("### "));
     let documented: std::collections::BTreeSet<&str> = documented.collect();
     let config = configuration("base/prometheus.yml");

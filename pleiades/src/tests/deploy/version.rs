@@ -11,8 +11,8 @@ fn files_that_are_written_by_hand_name_this_version() {
         ("import/job.yaml", "image: pleiades:"),
         ("../CHANGELOG.md", "\n## "),
         ("../README.md", "pleiades:"),
-        ("../docs/install.md", "pleiades:"),
-        ("../docs/troubleshoot.md", "pleiades:"),
+        ("../docs/getting-started/install.md", "pleiades:"),
+        ("../docs/guides/troubleshoot.md", "pleiades:"),
     ] {
         let text = fs::read_to_string(deploy_dir().join(file)).unwrap();
         let expected = format!("{before}{VERSION}");

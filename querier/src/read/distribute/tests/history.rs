@@ -129,7 +129,7 @@ impl History {
                 if dice.percent(group.trouble) {
                     continue;
                 }
-                // See "Differences between the strategies" in docs/queries.md for explicit timestamps.
+                // See "Differences between the strategies" in docs/internals/queries.md for explicit timestamps.
                 let is_own = group.lag.is_none() && dice.percent(2 * group.trouble);
                 let (mut dice, node) = if is_own {
                     (dice.fork(), rank + 1)
