@@ -67,8 +67,8 @@ OF_PROTOCOL = {
     "skip-maps": ("move-and-return", never(TRACKER, "epoch > self.known.epoch + 1")),
     "any-version": ("stale-writer", never(WRITE, "request.version < serving.node.cluster.borrow().version.max(saved_version)")),
     # Arrivals are recorded by the quarter hour, which is longer than a run. Here, a push counts as arrived at its timestamp.
-    "first-arrival": ("late-pushes", instead("crates/tsdb/src/db/arrivals.rs", "now", "sampled.start()", "Arrival::of_push({}")),
-    "exact-arrival": ("lost-lease", instead("crates/tsdb/src/db/export.rs", "sampled_range(arrived, &arrivals)", "range")),
+    "first-arrival": ("late-pushes", instead("crates/tsdb/src/db/state/arrivals.rs", "now", "sampled.start()", "Arrival::of_push({}")),
+    "exact-arrival": ("lost-lease", instead("crates/tsdb/src/db/transfer/export.rs", "sampled_range(arrived, &arrivals)", "range")),
     "range-only": ("unreachable-late-pushes", instead("querier/src/read/completeness.rs", "end.max(self.now)", "end")),
     "trust-the-lonely": (
         "stale-writer",
@@ -87,7 +87,7 @@ OF_PROTOCOL = {
     ),
     "import-undeletes": (
         "unnoticed-deletion",
-        skip("crates/tsdb/src/db/import.rs", "tombstones.delete_imported(group, &rows, &mut columns, deletion)"),
+        skip("crates/tsdb/src/db/transfer/import.rs", "tombstones.delete_imported(group, &rows, &mut columns, deletion)"),
     ),
     "stale-querier": ("stale-querier", instead("querier/src/read/fanout.rs", "newest <= asked.version", "true")),
     "delete-late": ("unnoticed-deletion", instead("ingester/src/replication/deletions.rs", "db.last_deletion() >= last", "true")),
@@ -110,7 +110,7 @@ OF_PROTOCOL = {
     ),
     "history-stays": (
         "leave-after-import",
-        instead("crates/tsdb/src/db/history.rs", "db.store.get(META, COPIED)?.is_some()", "true"),
+        instead("crates/tsdb/src/db/transfer/history.rs", "db.store.get(META, COPIED)?.is_some()", "true"),
     ),
     "ready-at-once": ("rolling-restart", instead("ingester/src/replication/repair.rs", "self.started.elapsed() > MAX_UNREADY", "true")),
     "no-margin": ("slow-targets", instead("ingester/src/scrape/slot.rs", "CLOCK_MARGIN", "Millis::ZERO", "interval - {}")),

@@ -1,4 +1,4 @@
-//! What ARCHITECTURE.md says of the code: its walks, and the order of the modules within a role.
+//! What ARCHITECTURE.md says of the code: its walks, and the order of the modules within a role and within `tsdb`.
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -41,6 +41,16 @@ fn sources(path: PathBuf) -> Vec<PathBuf> {
     }
 }
 
+/// Returns the lines of `file` without comments and tests.
+fn product_code(file: &Path) -> String {
+    let source = fs::read_to_string(file).unwrap();
+    let source = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
+    source
+        .split_inclusive('\n')
+        .filter(|line| !line.trim().starts_with("//"))
+        .collect()
+}
+
 /// Returns the first segments of the paths that follow `crate::` in `source`.
 fn imports(source: &str) -> BTreeSet<String> {
     let name = |text: &str| {
@@ -76,10 +86,7 @@ fn the_modules_of_ingester_and_querier_import_each_other_without_circles() {
                 continue;
             }
             let module = path.split(['/', '.']).next().unwrap();
-            let source = fs::read_to_string(&file).unwrap();
-            let source = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
-            let code = source.lines().filter(|line| !line.trim().starts_with("//"));
-            let mut used = imports(&code.collect::<String>());
+            let mut used = imports(&product_code(&file));
             used.remove(module);
             modules.entry(module.to_owned()).or_default().extend(used);
         }
@@ -97,5 +104,36 @@ fn the_modules_of_ingester_and_querier_import_each_other_without_circles() {
             modules.remove(&free);
         }
         assert!(modules.is_empty(), "{role} has a circle among {modules:#?}");
+    }
+}
+
+#[test]
+fn each_wing_of_tsdb_uses_only_those_before_it() {
+    let wings = ["state", "read", "write", "upkeep", "transfer"];
+    let files = |wing| sources(root().join("crates/tsdb/src/db").join(wing));
+    for (index, wing) in wings.into_iter().enumerate().skip(1) {
+        // A method of `Tsdb` needs no import.
+        let code: String = files(wing).iter().map(|file| product_code(file)).collect();
+        let blocks = code
+            .split("\nimpl Tsdb {")
+            .skip(1)
+            .filter_map(|rest| rest.split("\n}").next());
+        let methods = blocks.flat_map(|block| block.split(" fn ").skip(1));
+        let methods: Vec<_> = methods
+            .filter_map(|rest| rest.split(['(', '<']).next())
+            .collect();
+        assert!(methods.len() > 5, "no methods of {wing} were found");
+        for file in wings[..index].iter().copied().flat_map(files) {
+            let code: String = product_code(&file).split_whitespace().collect();
+            assert!(
+                !code.contains(&format!("{wing}::")),
+                "{file:?} imports from {wing}"
+            );
+            for method in &methods {
+                let calls = |receiver| code.contains(&format!("{receiver}.{method}("));
+                let is_called = calls("db") || (code.contains("implTsdb{") && calls("self"));
+                assert!(!is_called, "{file:?} calls {method} of {wing}");
+            }
+        }
     }
 }

@@ -1,4 +1,8 @@
-//! The database: its parts, and the modules that append to, read and maintain them.
+//! The database. Its methods lie in five wings, each of which uses only those before it:
+//!
+//! ```text
+//! state <── read <── write <── upkeep <── transfer
+//! ```
 //!
 //! Locks are taken in this order:
 //! 1. maintenance, which a push that holds a group only tries;
@@ -9,94 +13,59 @@
 //! 6. the replacement of an index, the written days of the [`Families`], their names, and then one of their caches.
 //!
 //! Damage, arrivals, changes and volumes have locks under which no other one is taken.
-mod api;
-mod append;
-mod arrivals;
-mod backlog;
-mod blocks;
-mod catalog;
-mod changes;
-mod clock;
-mod compact;
-mod damage;
-mod day_lookups;
-mod days;
-mod delete;
-mod dictionary_ids;
-mod digest;
-mod dormant;
-mod evict;
-mod export;
-mod families;
-mod flush;
-mod flush_marks;
-mod generations;
-mod graft;
-mod group_read;
-mod head;
-mod head_cache;
-mod history;
-mod horizon;
-mod import;
-mod indexer;
-mod label_queries;
-mod load;
-mod maintain;
-mod pinned;
-mod pushed;
-mod read_slots;
-mod read_volume;
-mod relay;
-mod repair;
-mod retention;
-mod running_digests;
-mod seal;
-mod select;
-mod series_labels;
-mod ship;
-mod small_queries;
-mod stats;
-mod tail;
-mod time_bounds;
-mod unreplicated;
-mod verify;
-mod volumes;
+mod read;
+mod state;
+mod transfer;
+mod upkeep;
+mod write;
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    ops::Deref,
+    sync::{Arc, atomic::Ordering},
+};
 
-pub use self::group_read::Needs;
-pub use append::{AppendOutcome, SeriesOrdinals};
-pub use arrivals::Arrival;
-use arrivals::Arrivals;
-use blocks::BlockReader;
-use changes::ChangeLog;
-use damage::Damage;
-pub use days::StoredDay;
-use delete::Tombstones;
-use dictionary_ids::DictionaryIds;
-pub use export::Export;
-use families::Families;
-pub use graft::SealedGroup;
-use head::Head;
-pub use horizon::DelayedDeletion;
-use horizon::Horizon;
-pub use import::ImportOutcome;
-use maintain::Maintenance;
-pub use maintain::MaintenanceStats;
 use model::{Millis, TimeRange, Timestamp};
 use parking_lot::Mutex;
-pub use pinned::{LatestValues, OpenGroup, PinnedSelection};
-pub use pushed::{PushOutcome, PushedSamples, RejectReason, RejectedSample, SeriesName};
-pub use relay::RelayGroup;
-pub use repair::DamagedRange;
-pub use select::Selection;
-pub use ship::{EncodedRow, OutgoingRow, ReceivedSeries, SentSeries};
-use stats::Counters;
-pub use stats::{Stats, Totals};
 use store::{Batch, Store};
-use time_bounds::TimeBounds;
-pub use verify::VerifyReport;
 
+use self::{
+    read::blocks::BlockReader,
+    state::{
+        arrivals::Arrivals,
+        changes::ChangeLog,
+        counters::Counters,
+        damage::Damage,
+        families::Families,
+        head::{Head, dictionary_ids::DictionaryIds},
+        horizon::Horizon,
+        time_bounds::TimeBounds,
+        tombstones::Tombstones,
+    },
+    transfer::unreplicated::load_unreplicated,
+    upkeep::{maintain::Maintenance, retention::load_dropped},
+    write::load::load_head,
+};
+pub use self::{
+    read::{
+        group::Needs,
+        pinned::{LatestValues, OpenGroup, PinnedSelection},
+        select::Selection,
+    },
+    state::{arrivals::Arrival, horizon::DelayedDeletion},
+    transfer::{export::Export, graft::SealedGroup, import::ImportOutcome, repair::DamagedRange},
+    upkeep::{
+        days::StoredDay,
+        maintain::MaintenanceStats,
+        stats::{Stats, Totals},
+        verify::VerifyReport,
+    },
+    write::{
+        append::{AppendOutcome, SeriesOrdinals},
+        pushed::{PushOutcome, PushedSamples, RejectedSample, SeriesName},
+        relay::RelayGroup,
+        ship::{EncodedRow, OutgoingRow, ReceivedSeries, SentSeries},
+    },
+};
 use crate::{
     error::TsdbError,
     keys::{FORMAT_KEY, FamilyKind, META},
@@ -160,13 +129,19 @@ pub struct Retention {
 
 /// A database in a [`Store`]. Clones share the same database, and all methods may be called from any thread.
 #[derive(Clone, Debug)]
-pub struct Tsdb {
-    inner: Arc<Database>,
+pub struct Tsdb(Arc<Database>);
+
+impl Deref for Tsdb {
+    type Target = Database;
+
+    fn deref(&self) -> &Database {
+        &self.0
+    }
 }
 
-/// The parts of an open database.
+/// What the clones of a [`Tsdb`] share.
 #[derive(Debug)]
-struct Database {
+pub struct Database {
     store: Arc<dyn Store>,
     head: Head,
     families: Arc<Families>,
@@ -199,15 +174,15 @@ impl Tsdb {
         let families = Arc::new(Families::open(Arc::clone(&store))?);
         let damage = Arc::new(Damage::new(Arc::clone(&store)));
         let horizon = Horizon::load(&*store)?;
-        let inner = Database {
+        let db = Self(Arc::new(Database {
             head: Head::new(dictionary_ids, options.rows_per_segment, now),
             blocks: BlockReader {
                 families: Arc::clone(&families),
                 damage: Arc::clone(&damage),
             },
             families,
-            times: TimeBounds::new(options, now, retention::load_dropped(&*store)?),
-            unreplicated: Mutex::new(unreplicated::load(&*store)?),
+            times: TimeBounds::new(options, now, load_dropped(&*store)?),
+            unreplicated: Mutex::new(load_unreplicated(&*store)?),
             store,
             changes: Mutex::new(ChangeLog::new(now)),
             counters: Counters::default(),
@@ -215,49 +190,45 @@ impl Tsdb {
             tombstones,
             arrivals,
             maintenance: Mutex::new(Maintenance::new(horizon, options.retention_delay)),
-        };
-        inner.times.set_horizon(&horizon);
-        errors.iter().for_each(|error| inner.damage.report(error));
-        load::load(&inner)?;
-        seal::Sealer::new(&inner).open()?;
-        indexer::Indexer::new(&inner).resume()?;
+        }));
+        db.times.set_horizon(&horizon);
+        errors.iter().for_each(|error| db.damage.report(error));
+        load_head(&db)?;
+        db.prepare_sealing()?;
+        db.resume_indexing()?;
         for kind in [FamilyKind::Blocks, FamilyKind::Index] {
-            inner
-                .families
+            db.families
                 .spans(kind)
                 .into_iter()
-                .for_each(|day| inner.times.note_inactive_day(day));
+                .for_each(|day| db.times.note_inactive_day(day));
         }
-        if !inner.families.stored_days().is_empty() {
+        if !db.families.stored_days().is_empty() {
             // After a crash, the time range may lack the newest blocks, which are older than `now`.
-            inner.head.invalidate_digests(now.max(inner.times.latest()));
+            db.head.invalidate_digests(now.max(db.times.latest()));
         }
-        if let Some(stored) = inner.times.range() {
-            inner.head.hide_until(stored.end());
+        if let Some(stored) = db.times.range() {
+            db.head.hide_until(stored.end());
         }
-        Ok(Self {
-            inner: Arc::new(inner),
-        })
+        Ok(db)
     }
 
     /// Sets how much older than the newest sample of the database a pushed out-of-order sample may be. Zero rejects all
     /// samples that are older than the newest of their series.
     pub fn set_out_of_order_window(&self, window: Millis) {
         let window = window.as_millis();
-        self.inner
-            .times
+        self.times
             .out_of_order_window
             .store(window, Ordering::Relaxed);
     }
 
     /// Changes the retention of [`Options`]. The next [`Tsdb::maintain`] applies it.
     pub fn set_retention(&self, retention: Retention) {
-        *self.inner.times.retention.write() = retention;
+        *self.times.retention.write() = retention;
     }
 
     /// Returns how much data is kept.
     pub fn retention(&self) -> Retention {
-        *self.inner.times.retention.read()
+        *self.times.retention.read()
     }
 
     /// Makes all rows appended so far survive a crash of the machine. Without a sync, they survive only a crash of the
@@ -266,7 +237,7 @@ impl Tsdb {
     /// # Errors
     /// An error of the store; rows since the last successful call may then be lost in a crash.
     pub fn sync(&self) -> Result<(), TsdbError> {
-        Ok(self.inner.store.sync()?)
+        Ok(self.store.sync()?)
     }
 }
 

@@ -158,3 +158,34 @@ impl TsdbError {
         }
     }
 }
+
+/// Why a pushed sample was rejected, in Prometheus' words.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
+pub enum RejectReason {
+    /// The sample is outside of retention or too far ahead of the clock.
+    #[error("out of bounds")]
+    OutOfBounds,
+    /// The series has a newer sample, and out-of-order samples are disabled.
+    #[error("out of order sample")]
+    OutOfOrder,
+    /// The series has a newer sample, and this one is older than the out-of-order window.
+    #[error("too old sample")]
+    TooOld,
+    /// The series has another value at the same time.
+    #[error("duplicate sample for timestamp")]
+    Duplicate,
+    /// The histogram has too many buckets.
+    #[error("histogram bucket limit exceeded")]
+    TooManyBuckets,
+}
+
+impl RejectReason {
+    /// All reasons.
+    pub const ALL: [Self; 5] = [
+        Self::OutOfBounds,
+        Self::OutOfOrder,
+        Self::TooOld,
+        Self::Duplicate,
+        Self::TooManyBuckets,
+    ];
+}

@@ -37,11 +37,11 @@ pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT,
     ImportOutcome, LatestValues, MAX_AHEAD, MaintenanceStats, Needs, OpenGroup, Options,
-    OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries, RejectReason,
-    RejectedSample, RelayGroup, Retention, SealedGroup, Selection, SentSeries, SeriesName,
-    SeriesOrdinals, Stats, StoredDay, Totals, Tsdb, VerifyReport, explicit_times,
+    OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries, RejectedSample,
+    RelayGroup, Retention, SealedGroup, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats,
+    StoredDay, Totals, Tsdb, VerifyReport, explicit_times,
 };
-pub use error::{ErrorKind, TsdbError};
+pub use error::{ErrorKind, RejectReason, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};
 pub use index::{CardinalityStats, LabelCardinality, LabelUsage};
 pub use row::{DictionaryId, Ordinal, RowValues};

@@ -156,9 +156,7 @@ fn a_rebuilt_index_lists_evicted_series() {
     let db = open(&store, 0);
     let end = 40 * MINUTE;
     run(&db, 0, end, |_, _| ());
-    indexer::Indexer::new(&db.inner)
-        .build(crate::volume::IndexId::Day(0))
-        .unwrap();
+    db.build_index(crate::volume::IndexId::Day(0)).unwrap();
     check(&db, end);
 }
 
@@ -246,7 +244,7 @@ fn vanished_groups_are_evicted_and_slow_ones_stay() {
     let later = end + 6 * MINUTE;
     db.maintain(at(end)).unwrap();
     db.maintain(at(later)).unwrap();
-    assert!(db.inner.head.group(GroupKey(GROUP.0 + 3)).is_none());
+    assert!(db.head.group(GroupKey(GROUP.0 + 3)).is_none());
     let db = open(&store, later);
     append_to(&db, GroupKey(GROUP.0 + 3), later, &labels_of(3));
     let slices = select(&db, &selector, TimeRange::at(at(later)));

@@ -63,8 +63,8 @@ fn samples_from_the_future_keep_none_out_and_days_are_still_sealed() {
                 .len()
             };
             assert_eq!([n_samples("scraped"), n_samples("pushed")], [5, 5]);
-            assert!(db.inner.families.volumes.shelf().of_day(100).is_some());
-            assert!(db.inner.families.spans(FamilyKind::Rows).len() <= 1);
+            assert!(db.families.volumes.shelf().of_day(100).is_some());
+            assert!(db.families.spans(FamilyKind::Rows).len() <= 1);
         }
     }
 }

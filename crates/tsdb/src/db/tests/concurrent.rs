@@ -145,11 +145,7 @@ fn a_query_finds_the_series_of_an_index_that_is_being_replaced() {
     append(&source, head(0), &[(series("a", "1"), 1.0)]).unwrap();
     db.import(select(&source, &[], TimeRange::ALL), &[], 0)
         .unwrap();
-    let rebuild = |_| {
-        indexer::Indexer::new(&db.inner)
-            .build(crate::volume::IndexId::Day(0))
-            .unwrap()
-    };
+    let rebuild = |_| db.build_index(crate::volume::IndexId::Day(0)).unwrap();
     thread::scope(|scope| {
         let rebuilds = scope.spawn(|| (0..2000).for_each(rebuild));
         while !rebuilds.is_finished() {

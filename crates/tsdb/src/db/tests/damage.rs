@@ -142,8 +142,7 @@ fn a_damaged_index_is_rebuilt() {
     for tag in 0..3u8 {
         assert!(flip(&store, "index-0", &[tag]) > 0);
         // Cached look-ups would not notice the damage.
-        db.inner
-            .families
+        db.families
             .day_lookups
             .invalidate(crate::volume::IndexId::Day(0));
         let (_, errors) = found(&db, "a", TimeRange::ALL);
@@ -175,8 +174,10 @@ fn an_index_is_built_again_if_a_crash_interrupts_its_replacement() {
     let n_entries = || store.scan("index-0", KeyRange::ALL).unwrap().count();
     let n_before = n_entries();
     store.fail_after_drop();
-    let indexer = indexer::Indexer::new(&db.inner);
-    indexer.build(crate::volume::IndexId::Day(0)).unwrap_err();
+    let indexer = db;
+    indexer
+        .build_index(crate::volume::IndexId::Day(0))
+        .unwrap_err();
     store.crash();
     let db = open(&store, 8 * HOUR);
     assert_eq!(

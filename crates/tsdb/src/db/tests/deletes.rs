@@ -120,7 +120,7 @@ fn compaction_and_cleaning_remove_deleted_samples() {
         (values(&db, "a"), values(&db, "p")),
         (expected.clone(), expected.clone())
     );
-    let tombstones = |db: &Tsdb| db.inner.tombstones.current().len();
+    let tombstones = |db: &Tsdb| db.tombstones.current().len();
     assert_eq!(tombstones(&db), 4);
     db.clean_tombstones().unwrap();
     store.sync().unwrap();
@@ -170,7 +170,7 @@ fn retention_removes_tombstones() {
         scrape(&db, hour * 60);
         db.maintain(at(hour * HOUR)).unwrap();
     }
-    assert!(db.inner.tombstones.current().is_empty());
+    assert!(db.tombstones.current().is_empty());
 }
 
 #[test]

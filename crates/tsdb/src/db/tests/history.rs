@@ -30,7 +30,7 @@ fn rows_are_flushed_and_compacted_and_read_as_one() {
     let store = MemoryStore::new();
     let db = open(&store, 0);
     run(&db, 0, 26 * HOUR);
-    let families = db.inner.store.families().unwrap();
+    let families = db.store.families().unwrap();
     assert_eq!(names(&families, FamilyKind::Blocks), [0]);
     assert_eq!(names(&families, FamilyKind::Segments), [12]);
     assert!(names(&families, FamilyKind::Rows).len() <= 6);
@@ -117,7 +117,7 @@ fn retention_drops_days_by_age_and_by_size() {
     run(&db, 0, 49 * HOUR);
     let first = |db: &Tsdb| select(db, &[], TimeRange::ALL)[0].rows[0].slot.as_millis();
     assert_eq!(first(&db), 24 * HOUR);
-    let families = db.inner.store.families().unwrap();
+    let families = db.store.families().unwrap();
     assert_eq!(names(&families, FamilyKind::Blocks), [1]);
     assert_eq!(names(&families, FamilyKind::Series), [1, 2]);
     // Later settings replace the options.

@@ -383,7 +383,7 @@ fn a_repeated_push_counts_as_arrived_again() {
     let second = first + 45 * MINUTE;
     let missed = (first + 31 * MINUTE, second - 7_000);
     // Maintenance would compact the sample, and the second push could not be compared with it.
-    db.inner.times.clock.store(second, Ordering::Relaxed);
+    db.times.clock.store(second, Ordering::Relaxed);
     assert_eq!(n_exported(&db, second, second), 0);
     assert_eq!(push().n_identical, 1);
     db.sync().unwrap();

@@ -168,7 +168,7 @@ fn series_with_distinct_times_take_little_memory() {
     }
     db.maintain(at(4 * HOUR)).unwrap();
     let family = FamilyKind::Blocks.family(0);
-    let bytes = db.inner.store.size_bytes(&family).unwrap() as f64;
+    let bytes = db.store.size_bytes(&family).unwrap() as f64;
     let n_samples = f64::from(n_series) * 240.0;
     assert!(
         bytes / n_samples < 4.0,
@@ -296,7 +296,7 @@ fn a_long_backfill_leaves_neither_segments_nor_log_records() {
         db.maintain(at(14 * 24 * HOUR)).unwrap();
     }
     db.compact(at(14 * 24 * HOUR)).unwrap();
-    let families = db.inner.store.families().unwrap();
+    let families = db.store.families().unwrap();
     assert_eq!(FamilyKind::Segments.spans(&families), [0_i64; 0]);
     assert_eq!(FamilyKind::Rows.spans(&families), [0_i64; 0]);
     for db in [db.clone(), open(&store, 14 * 24 * HOUR)] {

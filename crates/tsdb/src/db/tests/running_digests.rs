@@ -111,8 +111,7 @@ fn apply(operation: &Operation, db: &mut Tsdb, store: &MemoryStore) {
                 time: None,
                 bytes: Some(1),
             });
-            retention::Expirer::new(&db.inner)
-                .apply_retention(&mut seal::Sealing::default())
+            db.apply_retention(&mut upkeep::seal::Sealing::default())
                 .unwrap();
         }
         Operation::Restart => *db = open(store, NOW),

@@ -67,7 +67,7 @@ fn all(db: &Tsdb) -> Samples {
 
 /// Returns the first day and the number of days of each volume.
 fn volumes(db: &Tsdb) -> Vec<(i64, i64)> {
-    let shelf = db.inner.families.volumes.shelf();
+    let shelf = db.families.volumes.shelf();
     shelf.iter().map(|v| (v.first_day, v.n_days)).collect()
 }
 
@@ -106,7 +106,7 @@ fn a_short_retention_keeps_volumes_short_and_drops_them() {
     settle(&db, now);
     assert_eq!(volumes(&db), Vec::from_iter((0..8).map(|day| (day, 1))));
     for now in hours(8..21).skip(4).chain([21 * DAY]) {
-        db.inner.times.set_clock(at(now));
+        db.times.set_clock(at(now));
         push(&db, &pod("a"), [now], 1.0);
         settle(&db, now);
     }
@@ -142,9 +142,9 @@ fn a_selection_keeps_its_sources_until_it_ends() {
     settle(&db, now);
     assert_eq!((all(&db), volumes(&db)), (before.clone(), vec![(0, 1)]));
     assert_eq!(samples(selection.map(Result::unwrap)), before);
-    assert!(db.inner.families.contains("series-0"));
+    assert!(db.families.contains("series-0"));
     settle(&db, now + 60_000);
-    assert!(!db.inner.families.contains("series-0"));
+    assert!(!db.families.contains("series-0"));
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn damage(store: &dyn Store, family: &str, part: u8) {
 }
 
 fn only_volume(db: &Tsdb) -> Volume {
-    db.inner.families.volumes.shelf().iter().next().unwrap()
+    db.families.volumes.shelf().iter().next().unwrap()
 }
 
 #[test]
@@ -274,7 +274,7 @@ fn a_full_disk_frees_the_incomplete_volume_and_loses_nothing() {
         db.maintain(at(now + 60_000)).unwrap_err().kind(),
         ErrorKind::Limit
     );
-    assert_eq!(db.inner.families.volumes.stored(), []);
+    assert_eq!(db.families.volumes.stored(), []);
     store.set_full(false);
     settle(&db, now + HOUR);
     assert_eq!((all(&db), volumes(&db)), (before, vec![(0, 1)]));

@@ -41,7 +41,7 @@ fn an_empty_database_gets_the_volumes_and_decodes_only_late_samples() {
     store.crash();
     for to in [to, open_with(&store, None, NOW)] {
         assert_eq!((all(&to), volumes(&to)), (all(&from), vec![(0, 4), (4, 1)]));
-        assert_eq!(to.inner.families.spans(FamilyKind::Blocks), [0]);
+        assert_eq!(to.families.spans(FamilyKind::Blocks), [0]);
         assert_eq!(to.first_day(), Some(at(0)));
         assert_eq!(to.verify().unwrap().problems, [""; 0]);
     }
@@ -66,7 +66,7 @@ fn a_group_joins_a_volume_unseen_by_running_selections() {
     );
     expected.extend(all(&from));
     assert_eq!(all(&to), expected);
-    assert_eq!(to.inner.families.spans(FamilyKind::Blocks), [0]);
+    assert_eq!(to.families.spans(FamilyKind::Blocks), [0]);
     assert_eq!(to.verify().unwrap().problems, [""; 0]);
 }
 
@@ -111,7 +111,7 @@ fn a_damaged_group_is_neither_sent_nor_accepted() {
         ErrorKind::Corrupt
     );
 
-    damage(&*from.inner.store, &only_volume(&from).family(), 1);
+    damage(&*from.store, &only_volume(&from).family(), 1);
     let mut export = export();
     assert_eq!(export.next_sealed().unwrap(), None);
     assert!(export.any(|slice| slice.is_err()));

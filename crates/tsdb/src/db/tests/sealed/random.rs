@@ -59,7 +59,7 @@ fn run(steps: Vec<Step>) {
             _ => {}
         }
         for db in [&db, &reference] {
-            db.inner.times.set_clock(at(now));
+            db.times.set_clock(at(now));
             let ago = |hours: &i64| (now / HOUR - hours) * HOUR;
             match &step {
                 Step::Scrape(_, pods) => _ = append(db, head(now + 1), &row(pods, value)).unwrap(),

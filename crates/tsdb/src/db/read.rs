@@ -1,0 +1,12 @@
+//! Finds series, and reads their samples and labels. Nothing here changes stored data.
+pub(super) mod blocks;
+pub(super) mod catalog;
+pub(super) mod group;
+pub(super) mod head;
+pub(super) mod label_queries;
+pub(super) mod pinned;
+pub(super) mod select;
+pub(super) mod series_labels;
+pub(super) mod slots;
+pub(super) mod small_queries;
+pub(super) mod volume;

@@ -1,0 +1,152 @@
+//! Queries for label names, label values and series.
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::{Labels, Matcher, SeriesQuery, TimeRange};
+use roaring::RoaringBitmap;
+
+use crate::{
+    db::{
+        Tsdb,
+        state::{
+            families::day_lookups::{Periods, periods_of},
+            volumes::Shelf,
+        },
+    },
+    error::TsdbError,
+    index::{Postings, matching},
+    volume::IndexId,
+};
+
+/// Returns the `limit` least of `items`, sorted. The sort is fast for items that consist of a few sorted runs.
+fn first_distinct<T: Ord>(mut items: Vec<T>, limit: usize) -> Vec<T> {
+    items.sort();
+    items.dedup();
+    items.truncate(limit);
+    items
+}
+
+impl Tsdb {
+    /// Returns the label names of the series, sorted.
+    ///
+    /// # Errors
+    /// An error of the store, or a damaged index.
+    pub fn label_names(&self, query: &SeriesQuery) -> Result<Vec<String>, TsdbError> {
+        let limit = query.limit.unwrap_or(usize::MAX);
+        let (shelf, mut names) = (self.families.volumes.shelf(), BTreeSet::new());
+        if self.times.has_active_data(query.range) {
+            let index = self.head.index.read();
+            let ids = index.awake(selected_ids(&*index, &query.selectors)?);
+            names.extend(index.names(ids.as_ref()).map(str::to_owned));
+        }
+        self.for_each_index(&shelf, query.range, |index, periods| {
+            let index = self.families.index(index);
+            let ids = index.within(selected_ids(&index, &query.selectors)?, periods)?;
+            index.names(ids.as_ref(), &mut names)
+        })?;
+        Ok(names.into_iter().take(limit).collect())
+    }
+
+    /// Returns the values of the label `name` of the series, sorted.
+    ///
+    /// # Errors
+    /// An error of the store, or a damaged index.
+    pub fn label_values(&self, name: &str, query: &SeriesQuery) -> Result<Vec<String>, TsdbError> {
+        let limit = query.limit.unwrap_or(usize::MAX);
+        // The first `limit` values of the union are among the first `limit` values of each index.
+        let (mut values, mut stored) = (Vec::new(), BTreeSet::new());
+        let shelf = self.families.volumes.shelf();
+        if self.times.has_active_data(query.range) {
+            let index = self.head.index.read();
+            let ids = index.awake(selected_ids(&*index, &query.selectors)?);
+            let first = index.values(name, ids.as_ref()).take(limit);
+            values.extend(first.map(str::to_owned));
+        }
+        self.for_each_index(&shelf, query.range, |index, periods| {
+            if query.selectors.is_empty() && query.limit.is_none() {
+                stored.extend(
+                    self.families
+                        .values_in(index, periods, name)?
+                        .iter()
+                        .cloned(),
+                );
+                return Ok(());
+            }
+            let index = self.families.index(index);
+            let ids = index.within(selected_ids(&index, &query.selectors)?, periods)?;
+            index.values(name, ids.as_ref(), limit, &mut stored)
+        })?;
+        values.extend(stored);
+        Ok(first_distinct(values, limit))
+    }
+
+    /// Returns the label sets of the series, sorted and without duplicates.
+    ///
+    /// # Errors
+    /// An error of the store, or a damaged index.
+    pub fn series(&self, query: &SeriesQuery) -> Result<Vec<Labels>, TsdbError> {
+        let limit = query.limit.unwrap_or(usize::MAX);
+        let (mut groups, mut series) = (BTreeMap::new(), Vec::new());
+        let shelf = self.families.volumes.shelf();
+        let all_series = [Vec::new()];
+        let selectors = if query.selectors.is_empty() {
+            &all_series[..]
+        } else {
+            &query.selectors
+        };
+        let mut damage = None;
+        for matchers in selectors {
+            let on_damage = &mut |error| damage = Some(error);
+            if self.times.has_active_data(query.range) {
+                self.find_active(
+                    |index| Ok(matching(index, matchers)? - &index.dormant),
+                    &mut groups,
+                )?;
+            }
+            let indexes = self.indexes(&shelf, query.range);
+            let indexes = indexes.map(|index| (index, periods_of(index, query.range)));
+            self.find_stored(matchers, indexes, &mut groups, on_damage)?;
+        }
+        if let Some(error) = damage {
+            return Err(error);
+        }
+        for (group, selection) in groups {
+            let labels = self.series_labels(group, &selection, query.range)?;
+            series.extend(labels.into_sets());
+            // Keeps the list small while groups are added.
+            if series.len() / 2 > limit {
+                series = first_distinct(series, limit);
+            }
+        }
+        Ok(first_distinct(series, limit))
+    }
+
+    /// Calls `f` with each stored index and its periods in `range`. An index that turns out to be corrupt is marked as damaged.
+    fn for_each_index(
+        &self,
+        shelf: &Shelf,
+        range: TimeRange,
+        mut f: impl FnMut(IndexId, Periods) -> Result<(), TsdbError>,
+    ) -> Result<(), TsdbError> {
+        let _stable = self.families.index_replacement.read();
+        for index in self.indexes(shelf, range) {
+            f(index, periods_of(index, range))
+                .inspect_err(|error| self.damage.mark_index_damaged(index, error))?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the series that match all matchers of one of `selectors`, or `None` for all series if there are no selectors.
+fn selected_ids(
+    postings: &impl Postings,
+    selectors: &[Vec<Matcher>],
+) -> Result<Option<RoaringBitmap>, TsdbError> {
+    if selectors.is_empty() {
+        return Ok(None);
+    }
+    let mut ids = RoaringBitmap::new();
+    for matchers in selectors {
+        ids |= matching(postings, matchers)?;
+    }
+    Ok(Some(ids))
+}

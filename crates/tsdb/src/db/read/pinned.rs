@@ -1,0 +1,280 @@
+//! Selections whose groups are summarized first, and read later if the caller needs them.
+mod content;
+mod latest;
+mod open_group;
+
+use std::{borrow::Cow, collections::BTreeMap, sync::OnceLock};
+
+use model::{
+    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, Outcome, SummaryOptions,
+    TimeRange, Windows,
+};
+use roaring::RoaringBitmap;
+
+pub use self::{latest::LatestValues, open_group::OpenGroup};
+use super::{
+    group::{GroupRead, Needs},
+    select::{GroupSelection, ReadView, Selection},
+    series_labels::SeriesLabels,
+    small_queries::MAX_RANGE,
+};
+use crate::{db::Tsdb, error::TsdbError, pushed::digest};
+
+/// The series that a selection has found. Its groups can be read in any order, repeatedly and from any thread.
+///
+/// A read returns at least the rows that the summary described, or rows that supersede them. Only [`Self::read_intact`] skips damaged data.
+#[derive(Debug)]
+pub struct PinnedSelection {
+    db: Tsdb,
+    groups: BTreeMap<GroupKey, PinnedGroup>,
+    range: TimeRange,
+    view: ReadView,
+}
+
+#[derive(Debug)]
+struct PinnedGroup {
+    series: GroupSelection,
+    /// The samples of a pushed group, which were read for its summary.
+    slice: OnceLock<GroupSlice>,
+}
+
+impl Selection {
+    /// Removes and returns the errors of damaged indexes and of lost data, so that [`Self::pin`] succeeds.
+    pub fn take_damage(&mut self) -> Vec<TsdbError> {
+        std::mem::take(&mut self.errors)
+    }
+
+    /// Keeps the selected series for later reads.
+    ///
+    /// # Errors
+    /// If an index is damaged, or selected data is lost.
+    pub fn pin(mut self) -> Result<PinnedSelection, TsdbError> {
+        if let Some(error) = self.errors.pop() {
+            return Err(error);
+        }
+        let pin = |(key, series)| {
+            (
+                key,
+                PinnedGroup {
+                    series,
+                    slice: OnceLock::new(),
+                },
+            )
+        };
+        Ok(PinnedSelection {
+            db: self.db,
+            groups: self.groups.map(pin).collect(),
+            range: self.range,
+            view: self.view,
+        })
+    }
+}
+
+impl PinnedSelection {
+    /// Iterates over the groups with selected series, ascending.
+    pub fn groups(&self) -> impl Iterator<Item = GroupKey> {
+        self.groups.keys().copied()
+    }
+
+    /// Returns true if the range is short, and at most `max_series` series are selected.
+    pub fn is_small(&self, max_series: u64) -> bool {
+        let series = self.groups.values().flat_map(|group| group.series.values());
+        self.range.end() - self.range.start() <= MAX_RANGE
+            && series.map(RoaringBitmap::len).sum::<u64>() <= max_series
+    }
+
+    /// Returns the number of selected series of a group.
+    pub fn n_series(&self, key: GroupKey) -> u64 {
+        let series = self
+            .groups
+            .get(&key)
+            .into_iter()
+            .flat_map(|group| group.series.values());
+        series.map(RoaringBitmap::len).sum()
+    }
+
+    /// Returns the summary of a group, or `None` if it certainly has no selected sample.
+    ///
+    /// Reads only the row headers of a scraped group. Reads the samples of a pushed group without a running digest, and keeps them for
+    /// [`Self::read`].
+    ///
+    /// # Errors
+    /// An error of the store, or damaged data.
+    pub fn summarize(
+        &self,
+        key: GroupKey,
+        options: SummaryOptions,
+    ) -> Result<Option<GroupSummary>, TsdbError> {
+        let Some(group) = self.groups.get(&key) else {
+            return Ok(None);
+        };
+        let running = options
+            .with_running_digests
+            .then(|| self.running_digest(key));
+        let content = if options.without_content {
+            Some(GroupContent::Rows(Vec::new()))
+        } else if let Some(digest) = running.flatten() {
+            (digest != 0).then_some(GroupContent::RunningDigest(digest))
+        } else if key.is_pushed()
+            && options.with_running_digests
+            && let Some(digest) = intact(|errors| self.sealed_digest(key, &group.series, errors))?
+        {
+            Some(GroupContent::RunningDigest(digest))
+        } else if key.is_pushed() {
+            let slice = self
+                .read(key)?
+                .map(|slice| group.slice.get_or_init(|| slice.into_owned()));
+            slice.map(|slice| GroupContent::Digest(digest::of_slice(slice)))
+        } else {
+            let runs = intact(|errors| self.row_runs(key, errors))?;
+            (!runs.is_empty()).then_some(GroupContent::Rows(runs))
+        };
+        let Some(content) = content else {
+            return Ok(None);
+        };
+        let instances = options
+            .with_instances
+            .then(|| intact(|errors| self.instances(key, &group.series, errors)));
+        Ok(Some(GroupSummary {
+            group: key,
+            n_series: self.n_series(key),
+            instances: instances.transpose()?.unwrap_or_default(),
+            content,
+        }))
+    }
+
+    /// Returns a group as [`Tsdb::select`](crate::Tsdb::select) does, or `None` if it has no selected sample.
+    ///
+    /// # Errors
+    /// An error of the store, or damaged data.
+    pub fn read(&self, key: GroupKey) -> Result<Option<Cow<'_, GroupSlice>>, TsdbError> {
+        let Some(PinnedGroup { series, slice }) = self.groups.get(&key) else {
+            return Ok(None);
+        };
+        if let Some(slice) = slice.get() {
+            return Ok(Some(Cow::Borrowed(slice)));
+        }
+        let slice = intact(|errors| {
+            self.db
+                .read_group(key, series, self.range, &self.view, errors)
+        })?;
+        Ok(slice.map(Cow::Owned))
+    }
+
+    /// Like [`Self::read`], but leaves out samples that `windows` do not need one by one. The slice must not be merged
+    /// with another one.
+    ///
+    /// # Errors
+    /// An error of the store, or damaged data.
+    pub fn read_thinned(
+        &self,
+        key: GroupKey,
+        windows: &Windows,
+    ) -> Result<Option<Cow<'_, GroupSlice>>, TsdbError> {
+        let group = self.groups.get(&key);
+        let Some(PinnedGroup { series, .. }) = group.filter(|group| group.slice.get().is_none())
+        else {
+            return self.read(key);
+        };
+        let slice = intact(|errors| {
+            self.begin(
+                key,
+                series,
+                Needs {
+                    windows: Some(*windows),
+                    labels: None,
+                },
+                errors,
+            )?
+            .into_slice(Some(windows), errors)
+        })?;
+        match slice {
+            Some(slice) if !is_exact(&slice) => self.read(key),
+            slice => Ok(slice.map(Cow::Owned)),
+        }
+    }
+
+    /// Returns what is intact of a group, and adds the errors of the rest to `errors`.
+    pub fn read_intact(&self, key: GroupKey, errors: &mut Vec<TsdbError>) -> Option<GroupSlice> {
+        let series = &self.groups.get(&key)?.series;
+        let read = self
+            .db
+            .read_group(key, series, self.range, &self.view, errors);
+        read.map_err(|error| errors.push(error.for_group(key)))
+            .ok()?
+    }
+
+    fn begin<'p>(
+        &'p self,
+        key: GroupKey,
+        series: &'p GroupSelection,
+        needs: Needs<'_>,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<GroupRead<'p>, TsdbError> {
+        let reader = &self.db;
+        GroupRead::begin(reader, key, series, self.range, needs, &self.view, errors)
+    }
+
+    fn running_digest(&self, key: GroupKey) -> Option<u64> {
+        self.db.head.pushed_group(key)?.lock().digest.of(self.range)
+    }
+
+    /// Returns the instances of `series`, ascending.
+    fn instances(
+        &self,
+        key: GroupKey,
+        series: &GroupSelection,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<Vec<InstanceHash>, TsdbError> {
+        let (mut instances, mut in_memory) = (Vec::new(), Vec::new());
+        self.db.head.for_each_dictionary(key, |dictionary| {
+            if let Some(ordinals) = series.get(&dictionary.id) {
+                dictionary.instances(ordinals.iter(), &mut instances);
+                in_memory.push(dictionary.id);
+            }
+        });
+        if in_memory.len() < series.len() {
+            let (blocks, mut labels) = (&self.db.blocks, SeriesLabels::default());
+            let (mut stored, on_damage) = (series.clone(), &mut |error| errors.push(error));
+            stored.retain(|id, _| !in_memory.contains(id));
+            blocks.add_cached_labels(key, &stored, &mut labels, on_damage)?;
+            blocks.load_missing_labels(key, &stored, self.range, &mut labels, on_damage)?;
+            instances.extend(labels.into_sets().map(|labels| InstanceHash::of(&labels)));
+        }
+        instances.sort_unstable();
+        instances.dedup();
+        Ok(instances)
+    }
+}
+
+/// Returns false if a thinned series has samples elsewhere that may fall among its omitted ones, or need them one by one.
+fn is_exact(slice: &GroupSlice) -> bool {
+    let thinned = slice
+        .series
+        .iter()
+        .filter(|series| !series.omitted.is_empty());
+    let mut thinned = thinned.peekable();
+    let allows_disorder = thinned.peek().is_some()
+        && (slice.rows.iter()).any(|row| row.stamp.timestamps.allows_out_of_order);
+    let scrapes = slice
+        .rows
+        .iter()
+        .filter(|row| row.stamp.outcome != Outcome::End);
+    if allows_disorder && !scrapes.is_sorted_by_key(|row| row.at) {
+        return false;
+    }
+    thinned.all(|series| {
+        series.histograms.is_empty()
+            && series.starts.is_empty()
+            && (series.times.is_empty() || !allows_disorder)
+    })
+}
+
+/// Returns the result of `read`, unless it appends errors for damaged data to its argument.
+fn intact<T>(
+    read: impl FnOnce(&mut Vec<TsdbError>) -> Result<T, TsdbError>,
+) -> Result<T, TsdbError> {
+    let mut errors = Vec::new();
+    let result = read(&mut errors);
+    errors.pop().map_or(result, Err)
+}

@@ -1,0 +1,149 @@
+//! Identifies what a replica has of a group, without reading its sealed samples.
+use std::sync::Arc;
+
+use model::{GroupKey, RowRun, TimeRange, Timestamp};
+
+use super::PinnedSelection;
+use crate::{
+    block::{PackedRows, SealedHead},
+    db::{
+        EXPLICIT_AFTER, EXPLICIT_BEFORE,
+        read::{blocks::ReadPurpose, select::GroupSelection},
+        state::families::slots_around,
+    },
+    error::TsdbError,
+    keys::FamilyKind,
+    pushed::digest,
+};
+
+impl PinnedSelection {
+    /// Returns the heads of the blocks of a group in volumes that may have data in `range`.
+    fn sealed_heads(
+        &self,
+        key: GroupKey,
+        range: TimeRange,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<Vec<Arc<SealedHead>>, TsdbError> {
+        let (mut all, on_damage) = (Vec::new(), &mut |error| errors.push(error));
+        for volume in self.view.shelf.with_slots_in(slots_around(range)) {
+            let heads = self.db.blocks.sealed_heads(volume, key, range, on_damage)?;
+            let heads = heads.into_iter().map(|(_, head)| head);
+            let heads = heads.filter(|head| head.slots().overlaps(slots_around(range)));
+            all.extend(heads.filter_map(|head| head.sealed));
+        }
+        Ok(all)
+    }
+
+    /// Returns the stored digests of the sealed blocks of a pushed group, plus that of its other selected samples. Returns `None` if it has
+    /// no sealed block, or may have deleted samples in one.
+    pub(super) fn sealed_digest(
+        &self,
+        key: GroupKey,
+        series: &GroupSelection,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<Option<u64>, TsdbError> {
+        let mut volumes = self.view.shelf.with_slots_in(self.range);
+        if volumes.any(|open| {
+            self.view
+                .tombstones
+                .values()
+                .any(|t| t.concerns(open.volume))
+        }) {
+            return Ok(None);
+        }
+        let heads = self.sealed_heads(key, self.range, errors)?;
+        if heads.is_empty() {
+            return Ok(None);
+        }
+        let (volumes, mut unsealed) = (&self.db.families.volumes, series.clone());
+        unsealed.retain(|id, _| volumes.with_dictionary(*id).is_none());
+        let reader = &self.db;
+        let rest = reader.read_group(key, &unsealed, self.range, &self.view, errors)?;
+        let rest = rest.as_ref().map_or(0, digest::of_slice);
+        Ok(Some(
+            heads
+                .iter()
+                .fold(rest, |sum, head| sum.wrapping_add(head.digest)),
+        ))
+    }
+
+    /// Returns the best row of each slot of a scraped group that may have a sample in the range.
+    pub(super) fn row_runs(
+        &self,
+        key: GroupKey,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<Vec<RowRun>, TsdbError> {
+        let (db, range, known) = (&self.db, self.range, &self.view.dictionaries);
+        let slots = TimeRange::at(range.start() - EXPLICIT_AFTER)
+            .union(TimeRange::at(range.end() + EXPLICIT_BEFORE));
+        let mut rows = Vec::new();
+        if let Some(group) = db.head.group(key) {
+            let group = group.lock();
+            let head = group
+                .rows
+                .iter()
+                .filter(|row| known.contains(row.values.dictionary()))
+                .filter(|row| {
+                    let dictionary = group.dictionary(row.values.dictionary());
+                    dictionary.is_none_or(|dictionary| self.view.includes(dictionary, &row.values))
+                });
+            rows.extend(head.map(|row| row.header));
+        }
+        let times = range.union(TimeRange::at(slots.start()));
+        let on_damage = &mut |error| errors.push(error);
+        for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
+            for span in db.families.spans_in(kind, range) {
+                let heads = db.blocks.heads(
+                    ReadPurpose::Query,
+                    &kind.family(span),
+                    key,
+                    times,
+                    on_damage,
+                )?;
+                let heads = heads
+                    .into_iter()
+                    .filter(|(id, _)| known.contains(id.dictionary));
+                rows.extend(heads.flat_map(|(_, head)| head.rows));
+            }
+        }
+        let (mut runs, first_unsealed) = (Vec::new(), rows.iter().map(|row| row.slot).min());
+        let mut sealed = Vec::new();
+        for head in self.sealed_heads(key, times, errors)? {
+            let all = head.rows.slots_of(0, head.rows.len() - 1);
+            let is_before = first_unsealed.is_none_or(|first| all.end() < first);
+            if sealed.is_empty() && is_before {
+                push_sealed_runs(&mut runs, &head.rows, slots, range);
+            } else {
+                sealed.extend(head.rows.headers(0..head.rows.len()));
+            }
+        }
+        rows.extend(sealed);
+        rows.sort_by_key(|row| row.slot);
+        rows.dedup_by(|row, best| {
+            if row.slot == best.slot && row.stamp.supersedes(&best.stamp) {
+                *best = *row;
+            }
+            row.slot == best.slot
+        });
+        rows.retain(|row| slots.contains(row.slot) || range.contains(row.at));
+        for row in &rows {
+            RowRun::push(&mut runs, row.slot, row.stamp, range.contains(row.at));
+        }
+        Ok(runs)
+    }
+}
+
+/// Appends those `rows` to `runs` that have a slot in `slots` or a time in `range`.
+fn push_sealed_runs(runs: &mut Vec<RowRun>, rows: &PackedRows, slots: TimeRange, range: TimeRange) {
+    for (indexes, stamp) in &rows.stamps {
+        for (slot, at) in rows.slots[indexes.clone()]
+            .iter()
+            .zip(&rows.times[indexes.clone()])
+        {
+            let (slot, at) = (Timestamp::from_millis(*slot), Timestamp::from_millis(*at));
+            if range.contains(at) || slots.contains(slot) {
+                RowRun::push(runs, slot, *stamp, range.contains(at));
+            }
+        }
+    }
+}

@@ -1,0 +1,266 @@
+//! Selecting: finds the series of each group in the indexes.
+use std::{collections::BTreeMap, vec};
+
+use model::{Changes, DataVersion, GroupKey, GroupSlice, Matcher, TimeRange, Timestamp, Windows};
+use roaring::RoaringBitmap;
+
+use super::{
+    blocks::ReadPurpose,
+    group::{GroupRead, Needs},
+};
+use crate::{
+    db::{
+        Tsdb,
+        state::{
+            families::{day_lookups::Periods, slots_around},
+            head::dictionary_ids::KnownDictionaries,
+            tombstones::TombstoneSet,
+            volumes::Shelf,
+        },
+    },
+    dictionary::Dictionary,
+    error::{ErrorKind, TsdbError},
+    index::{ActiveIndex, SeriesRef, matching},
+    keys::FamilyKind,
+    row::{DictionaryId, PackedRow},
+    volume::IndexId,
+};
+
+/// The selected series of one group, as ordinals by dictionary.
+pub(crate) type GroupSelection = BTreeMap<DictionaryId, RoaringBitmap>;
+
+/// The groups selected by [`Tsdb::select`](crate::Tsdb::select). They are read during the iteration.
+#[derive(Debug)]
+pub struct Selection {
+    pub(crate) db: Tsdb,
+    pub(crate) groups: vec::IntoIter<(GroupKey, GroupSelection)>,
+    pub(crate) range: TimeRange,
+    pub(crate) view: ReadView,
+    pub(crate) errors: Vec<TsdbError>,
+}
+
+/// What existed when a selection began.
+#[derive(Debug)]
+pub(crate) struct ReadView {
+    pub(crate) shelf: Shelf,
+    pub(crate) tombstones: TombstoneSet,
+    pub(crate) dictionaries: KnownDictionaries,
+    index_version: u64,
+}
+
+impl ReadView {
+    /// Returns the time of an instant selector with `windows`, if no deletion and no volume keeps a row of the head from answering it.
+    pub(crate) fn latest(&self, windows: Option<Windows>, range: TimeRange) -> Option<Timestamp> {
+        let is_sealed = || {
+            self.shelf
+                .with_slots_in(slots_around(range))
+                .next()
+                .is_some()
+        };
+        windows?
+            .instant()
+            .filter(|_| self.tombstones.is_empty() && !is_sealed())
+    }
+
+    /// Returns false for a row with series that the selection cannot have found. They would seem to be absent from it.
+    pub(crate) fn includes(&self, dictionary: &Dictionary, row: &PackedRow) -> bool {
+        let (version, n_before) = dictionary.last_growth;
+        version <= self.index_version || row.n_ordinals() <= n_before
+    }
+}
+
+impl Iterator for Selection {
+    type Item = Result<GroupSlice, TsdbError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        loop {
+            if let Some(error) = self.errors.pop() {
+                return Some(Err(error));
+            }
+            let (group, selection) = self.groups.next()?;
+            let (range, errors) = (self.range, &mut self.errors);
+            let read = self
+                .db
+                .read_group(group, &selection, range, &self.view, errors);
+            match read {
+                Ok(Some(slice)) => return Some(Ok(slice)),
+                Ok(None) => {}
+                Err(error) => return Some(Err(error.for_group(group))),
+            }
+        }
+    }
+}
+
+impl Tsdb {
+    /// Selects the series that match all of `matchers` and returns their data in `range`, one group at a time.
+    ///
+    /// Groups come in the order of their keys; those without a selected sample in the range are left out. A row is in
+    /// range if its own time is, or the explicit timestamp of a selected sample.
+    ///
+    /// The slice of a scraped group contains all its rows in range, also those without a selected series, so that the
+    /// caller sees when a series is absent after it was present. A deleted sample is present with the value
+    /// [`model::DELETED_NAN`]. The slice of a pushed group contains only rows with a selected sample.
+    ///
+    /// A row that is appended during the iteration may or may not be returned. An error of the iterator names damaged
+    /// data; the intact data of the same group comes before it, and that of other groups follows.
+    ///
+    /// # Errors
+    /// An error of the store, or a damaged index.
+    pub fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<Selection, TsdbError> {
+        let index_version = self.head.index.read().version;
+        // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
+        let view = ReadView {
+            tombstones: self.tombstones.current(),
+            shelf: self.families.volumes.shelf(),
+            dictionaries: self.head.dictionary_ids.lock().known(),
+            index_version,
+        };
+        let (mut groups, mut errors) = (BTreeMap::new(), Vec::new());
+        let on_damage = &mut |error| errors.push(error);
+        let indexes = self.indexes(&view.shelf, range).map(|index| (index, None));
+        self.find_active(|index| matching(index, matchers), &mut groups)?;
+        self.find_stored(matchers, indexes, &mut groups, on_damage)?;
+        let losses = self
+            .damage
+            .losses(range, |group| groups.contains_key(&group));
+        errors.extend(losses);
+        Ok(Selection {
+            db: self.clone(),
+            groups: groups.into_iter().collect::<Vec<_>>().into_iter(),
+            range,
+            view,
+            errors,
+        })
+    }
+
+    /// Returns what was appended, imported or dropped since `version`. Deletions are not included.
+    ///
+    /// A later selection has all writes up to the version in the result.
+    pub fn changes_since(&self, version: DataVersion) -> Changes {
+        self.changes.lock().since(version)
+    }
+
+    /// Returns the indexes that may list series with samples in `range`. There are none if the range is newer than all blocks, as it is for
+    /// most rules. They are listed when the iteration begins.
+    pub(crate) fn indexes(&self, shelf: &Shelf, range: TimeRange) -> impl Iterator<Item = IndexId> {
+        let list = move || {
+            let has_any = self.times.has_inactive_data(range);
+            has_any.then(|| self.families.indexes_in(shelf, range))
+        };
+        std::iter::once_with(list).flatten().flatten()
+    }
+
+    /// Adds the active series that `select` returns to `groups`.
+    ///
+    /// This must precede [`Self::find_stored`]: series move from the active index to that of a day, so that none is missed on its way.
+    pub(crate) fn find_active(
+        &self,
+        select: impl FnOnce(&ActiveIndex) -> Result<RoaringBitmap, TsdbError>,
+        groups: &mut BTreeMap<GroupKey, GroupSelection>,
+    ) -> Result<(), TsdbError> {
+        let index = self.head.index.read();
+        let series: Vec<SeriesRef> = index.series_refs(&select(&index)?).collect();
+        drop(index);
+        // The series of a dictionary mostly follow each other.
+        for run in series.chunk_by(|a, b| (a.group, a.dictionary) == (b.group, b.dictionary)) {
+            let selection = groups.entry(run[0].group).or_default();
+            let ordinals = selection.entry(run[0].dictionary).or_default();
+            let new = run.iter().map(|series| series.ordinal.0);
+            if ordinals.append(new.clone()).is_err() {
+                *ordinals |= RoaringBitmap::from_iter(new);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the series in `indexes` that match all of `matchers` to `groups`. Skips damaged indexes and reports them to `on_damage`.
+    pub(crate) fn find_stored(
+        &self,
+        matchers: &[Matcher],
+        indexes: impl Iterator<Item = (IndexId, Periods)>,
+        groups: &mut BTreeMap<GroupKey, GroupSelection>,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<(), TsdbError> {
+        let _stable = self.families.index_replacement.read();
+        let damaged = self.damage.damaged_indexes();
+        for (index, periods) in indexes {
+            if damaged.contains(&index) {
+                on_damage(TsdbError::Lost {
+                    range: index.range(),
+                    what: "the index is being rebuilt".to_owned(),
+                });
+                continue;
+            }
+            match self.families.series_in(index, periods, matchers) {
+                Ok(series) => {
+                    for ((group, dictionary), ordinals) in &*series {
+                        *groups
+                            .entry(*group)
+                            .or_default()
+                            .entry(*dictionary)
+                            .or_default() |= ordinals;
+                    }
+                }
+                Err(error) if error.kind() == ErrorKind::Corrupt => {
+                    self.damage.mark_index_damaged(index, &error);
+                    on_damage(error);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Iterates over the families of segments, then those of blocks, that may have samples in `range`. Those of blocks are listed when the
+    /// iteration reaches them, so that a compaction cannot hide rows.
+    pub(crate) fn unsealed_families(
+        &self,
+        range: TimeRange,
+    ) -> impl Iterator<Item = (FamilyKind, String)> {
+        let kinds = [FamilyKind::Segments, FamilyKind::Blocks].into_iter();
+        let kinds = kinds.filter(move |kind| {
+            *kind == FamilyKind::Segments || self.times.has_inactive_data(range)
+        });
+        kinds.flat_map(move |kind| {
+            let spans = self.families.spans_in(kind, range).into_iter();
+            spans.map(move |span| (kind, kind.family(span)))
+        })
+    }
+
+    /// Returns false if no segment or block of `group` has data in `range`.
+    pub(crate) fn has_stored(&self, group: GroupKey, range: TimeRange) -> Result<bool, TsdbError> {
+        for (_, family) in self.unsealed_families(range) {
+            let mut is_damaged = false;
+            let heads =
+                self.blocks
+                    .heads(ReadPurpose::Query, &family, group, range, &mut |_| {
+                        is_damaged = true
+                    })?;
+            if is_damaged || !heads.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Reads the selected series of one group. Appends an error to `errors` for each damaged entry, which is skipped.
+    pub(crate) fn read_group(
+        &self,
+        group: GroupKey,
+        selection: &GroupSelection,
+        range: TimeRange,
+        view: &ReadView,
+        errors: &mut Vec<TsdbError>,
+    ) -> Result<Option<GroupSlice>, TsdbError> {
+        GroupRead::begin(
+            self,
+            group,
+            selection,
+            range,
+            Needs::default(),
+            view,
+            errors,
+        )?
+        .into_slice(None, errors)
+    }
+}

@@ -1,0 +1,233 @@
+//! The labels of series: from memory while their dictionary is there, and from the store afterwards.
+use std::collections::BTreeMap;
+
+use model::{GroupKey, Labels, TimeRange};
+use roaring::RoaringBitmap;
+use store::KeyRange;
+
+use super::{blocks::BlockReader, select::GroupSelection};
+use crate::{
+    codec::DecodeError,
+    db::{Tsdb, state::damage::skip_damaged},
+    dictionary::{self, Dictionary},
+    error::TsdbError,
+    keys::{FamilyKind, Key, KeyParts},
+    row::{DictionaryId, Ordinal},
+};
+
+/// The labels of some series of one group.
+#[derive(Debug, Default)]
+pub(crate) struct SeriesLabels {
+    /// Ascending by ordinal.
+    by_dictionary: BTreeMap<DictionaryId, Vec<(u32, Labels)>>,
+}
+
+impl SeriesLabels {
+    /// Adds the labels of `ordinals` from `dictionary`: all, or at least `names`.
+    pub(crate) fn insert(
+        &mut self,
+        dictionary: &Dictionary,
+        ordinals: &RoaringBitmap,
+        names: Option<&[&str]>,
+    ) {
+        self.by_dictionary
+            .insert(dictionary.id, dictionary.labels_of(ordinals, names));
+    }
+
+    /// Returns true if `is_wanted` accepts any label set of `dictionary`.
+    pub(crate) fn any(
+        &self,
+        dictionary: DictionaryId,
+        is_wanted: impl Fn(&Labels) -> bool,
+    ) -> bool {
+        let mut series = self.by_dictionary.get(&dictionary).into_iter().flatten();
+        series.any(|(_, labels)| is_wanted(labels))
+    }
+
+    /// Returns all label sets.
+    pub(crate) fn into_sets(self) -> impl Iterator<Item = Labels> {
+        self.by_dictionary
+            .into_values()
+            .flatten()
+            .map(|(_, labels)| labels)
+    }
+
+    pub(crate) fn contains(&self, dictionary: DictionaryId) -> bool {
+        self.by_dictionary.contains_key(&dictionary)
+    }
+
+    pub(crate) fn get(&self, dictionary: DictionaryId, ordinal: Ordinal) -> Option<&Labels> {
+        let series = self.by_dictionary.get(&dictionary)?;
+        // The series of a metric mostly have consecutive ordinals.
+        let guess = series.get(ordinal.0.wrapping_sub(series.first()?.0) as usize);
+        if let Some((_, labels)) = guess.filter(|(other, _)| *other == ordinal.0) {
+            return Some(labels);
+        }
+        let index = series.binary_search_by_key(&ordinal.0, |(ordinal, _)| *ordinal);
+        index.ok().map(|index| &series[index].1)
+    }
+}
+
+impl Tsdb {
+    /// Returns the labels of the selected series of `group`.
+    pub(crate) fn series_labels(
+        &self,
+        group: GroupKey,
+        selection: &GroupSelection,
+        range: TimeRange,
+    ) -> Result<SeriesLabels, TsdbError> {
+        let on_damage = &mut |error| self.damage.report(&error);
+        self.series_labels_or(group, selection, range, on_damage)
+    }
+
+    /// Like [`Self::series_labels`], but passes the errors of damaged entries to `on_damage`.
+    pub(crate) fn series_labels_or(
+        &self,
+        group: GroupKey,
+        selection: &GroupSelection,
+        range: TimeRange,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<SeriesLabels, TsdbError> {
+        let mut labels = SeriesLabels::default();
+        self.head.for_each_dictionary(group, |dictionary| {
+            if let Some(ordinals) = selection.get(&dictionary.id) {
+                labels.insert(dictionary, ordinals, None);
+            }
+        });
+        self.blocks
+            .load_missing_labels(group, selection, range, &mut labels, on_damage)?;
+        Ok(labels)
+    }
+}
+
+impl BlockReader {
+    /// Loads the labels of those selected series whose dictionary `labels` does not contain.
+    pub(crate) fn load_missing_labels(
+        &self,
+        group: GroupKey,
+        selection: &GroupSelection,
+        range: TimeRange,
+        labels: &mut SeriesLabels,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<(), TsdbError> {
+        for (id, ordinals) in selection {
+            if !labels.contains(*id) {
+                let loaded = self.load_labels(group, *id, ordinals, range, on_damage)?;
+                labels.by_dictionary.insert(*id, loaded);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the labels of the selected series in volumes. A long query needs those of each group in each volume, twice.
+    pub(crate) fn add_cached_labels(
+        &self,
+        group: GroupKey,
+        selection: &GroupSelection,
+        labels: &mut SeriesLabels,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<(), TsdbError> {
+        let cache = &self.families.day_lookups.labels;
+        for (id, ordinals) in selection {
+            if labels.contains(*id) {
+                continue;
+            }
+            let Some(volume) = self.families.volumes.with_dictionary(*id) else {
+                continue;
+            };
+            let key = (*id, group, Box::from_iter(ordinals));
+            let found = match cache.get(&key) {
+                Some(found) => found,
+                None => {
+                    let found = self.load_sealed_labels(volume, group, ordinals, on_damage)?;
+                    if found.len() as u64 == ordinals.len() {
+                        cache.insert(key, found.clone());
+                    }
+                    found
+                }
+            };
+            labels.by_dictionary.insert(*id, found);
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::load_dictionary`], but returns only the labels of `ordinals`, ascending.
+    pub(crate) fn load_labels(
+        &self,
+        group: GroupKey,
+        id: DictionaryId,
+        ordinals: &RoaringBitmap,
+        range: TimeRange,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<Vec<(u32, Labels)>, TsdbError> {
+        if let Some(volume) = self.families.volumes.with_dictionary(id) {
+            return self.load_sealed_labels(volume, group, ordinals, on_damage);
+        }
+        let (mut wanted, mut found, mut ends) = (ordinals.clone(), Vec::new(), BTreeMap::new());
+        self.for_each_chunk(group, id, range, on_damage, |day, first, chunk| {
+            let end: &mut u32 = ends.entry(day).or_default();
+            if first > *end {
+                return Err(dictionary::OUT_OF_ORDER);
+            }
+            *end = dictionary::decode_some(chunk, first, &wanted, &mut found)?.max(*end);
+            // Each day repeats the label sets.
+            wanted.remove_range(..*end);
+            Ok(!wanted.is_empty())
+        })?;
+        Ok(found)
+    }
+
+    /// Loads the dictionary `id` of `group` from the families of the days around `range`.
+    pub(crate) fn load_dictionary(
+        &self,
+        group: GroupKey,
+        id: DictionaryId,
+        range: TimeRange,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<Dictionary, TsdbError> {
+        let mut dictionary = Dictionary::new(id);
+        self.for_each_chunk(group, id, range, on_damage, |day, first, chunk| {
+            dictionary.load(day, first, chunk).map(|()| true)
+        })?;
+        Ok(dictionary)
+    }
+
+    /// Calls `decode` with the day, the first ordinal and the bytes of each chunk of a dictionary, until it returns false.
+    fn for_each_chunk(
+        &self,
+        group: GroupKey,
+        id: DictionaryId,
+        range: TimeRange,
+        on_damage: &mut dyn FnMut(TsdbError),
+        mut decode: impl FnMut(i64, u32, &[u8]) -> Result<bool, DecodeError>,
+    ) -> Result<(), TsdbError> {
+        for day in self.families.spans_in(FamilyKind::Series, range) {
+            let family = FamilyKind::Series.family(day);
+            let on_damage = &mut |error| {
+                if self.damage.note(Some(group), FamilyKind::Series.range(day)) {
+                    on_damage(error);
+                }
+            };
+            let prefix = Key::of(group).dictionary(id).bytes();
+            for entry in self
+                .families
+                .store
+                .scan(&family, KeyRange::prefix(&prefix))?
+            {
+                let Some((key, value)) = skip_damaged(entry, on_damage)? else {
+                    continue;
+                };
+                let first = KeyParts(&key[prefix.len()..]).u32().unwrap_or(0);
+                match decode(day, first, &value) {
+                    Ok(true) => {}
+                    Ok(false) => return Ok(()),
+                    Err(source) => {
+                        let what = format!("dictionary {} of group {group} from {first}", id.0);
+                        on_damage(TsdbError::corrupt(&family, what, source));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,117 @@
+//! The keys of segments and blocks.
+use model::{GroupKey, Timestamp};
+use store::{Batch, Entry};
+
+use crate::{
+    block::{BlockBuilder, BlockHead, EncodedBlock},
+    keys::{DATA, Key, KeyParts},
+    row::DictionaryId,
+    table::Column,
+};
+
+pub(crate) const HEAD: u8 = 0;
+pub(crate) const CHUNK: u8 = 1;
+const SUMMARY: u8 = 2;
+/// The part of a group in a volume that has its label sets.
+pub(crate) const LABELS: u8 = 3;
+
+/// The identity of a block within its family.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BlockId {
+    pub(crate) group: GroupKey,
+    /// The latest time of any row or sample.
+    pub(crate) end: Timestamp,
+    pub(crate) dictionary: DictionaryId,
+    /// Up to where the group was flushed with the block: a slot, or the sequence number of a batch in a pushed group. For
+    /// imported rows, a number that no other block has.
+    pub(crate) position: i64,
+}
+
+impl BlockId {
+    pub(crate) fn key(self, part: u8) -> Key {
+        Key::tag(DATA)
+            .group(self.group)
+            .byte(part)
+            .time(self.end)
+            .dictionary(self.dictionary)
+            .time(Timestamp::from_millis(self.position))
+    }
+
+    pub(crate) fn from_key(key: &[u8]) -> Option<Self> {
+        let mut parts = KeyParts(key);
+        parts.tag()?;
+        let group = parts.group()?;
+        parts.tag()?;
+        Some(Self {
+            group,
+            end: parts.time()?,
+            dictionary: parts.dictionary()?,
+            position: parts.time()?.as_millis(),
+        })
+    }
+
+    /// Returns the key of the summary of the chunk `number`.
+    pub(crate) fn summary_key(self, number: u16) -> Vec<u8> {
+        self.key(SUMMARY).u16(number).bytes()
+    }
+
+    /// Replaces the dictionary in the key of any entry of a volume.
+    pub(crate) fn set_dictionary(key: &mut [u8], dictionary: DictionaryId) {
+        if let Some([HEAD | CHUNK | SUMMARY, rest @ ..]) = key.get_mut(9..22) {
+            rest[8..].copy_from_slice(&dictionary.0.to_be_bytes());
+        }
+    }
+
+    /// Returns the entries of the block, the head first.
+    pub(crate) fn entries(self, block: EncodedBlock) -> impl Iterator<Item = Entry> {
+        let chunks = block.chunks.into_iter().zip(0u16..);
+        let chunks = chunks.map(move |(chunk, i)| (self.key(CHUNK).u16(i).bytes(), chunk));
+        let summaries = block.summaries.into_iter();
+        let summaries = summaries.map(move |(i, summary)| (self.summary_key(i), summary));
+        let head = std::iter::once((self.key(HEAD).bytes(), block.head));
+        head.chain(chunks).chain(summaries)
+    }
+
+    /// Returns the entry that replaces the columns of a chunk, or of the head if `chunk` is `None`.
+    pub(crate) fn replaced_columns(
+        self,
+        head: &BlockHead,
+        chunk: Option<u16>,
+        columns: Vec<Column>,
+    ) -> Entry {
+        if let Some(number) = chunk {
+            let key = self.key(CHUNK).u16(number).bytes();
+            return (key, head.encode_chunk(&columns));
+        }
+        let mut builder = BlockBuilder::new(head.rows.clone(), head.compression);
+        for column in columns {
+            builder.push(column);
+        }
+        let (_, block) = builder.finish();
+        (self.key(HEAD).bytes(), block.head)
+    }
+
+    /// Deletes the entries of the block with this `head`.
+    pub(crate) fn delete(self, family: &str, head: &BlockHead, batch: &mut Batch) {
+        batch.delete(family, self.key(HEAD).bytes());
+        for number in 0..head.n_chunks() {
+            batch.delete(family, self.key(CHUNK).u16(number).bytes());
+            if head.sealed.is_some() {
+                batch.delete(family, self.summary_key(number));
+            }
+        }
+    }
+
+    pub(crate) fn description(self) -> String {
+        let Self {
+            group,
+            end,
+            dictionary,
+            ..
+        } = self;
+        format!(
+            "the block of group {group} up to {end} with dictionary {}",
+            dictionary.0
+        )
+    }
+}

@@ -1,0 +1,9 @@
+//! Moves stored rows out of the database and into it: for replicas, for remote write, and from other systems.
+pub(super) mod digest;
+pub(super) mod export;
+pub(super) mod graft;
+pub(super) mod history;
+pub(super) mod import;
+pub(super) mod repair;
+pub(super) mod tail;
+pub(super) mod unreplicated;

@@ -1,0 +1,201 @@
+//! Export: all rows of some shards, for an ingester that lacks them.
+use std::collections::{BTreeSet, btree_set};
+
+use model::{GroupKey, GroupSlice, Millis, Shard, TimeRange};
+
+use super::graft::SealedGroup;
+use crate::{
+    db::{
+        Tsdb,
+        state::{
+            arrivals::{Arrival, sampled_range, with_spread},
+            tombstones::TombstoneSet,
+        },
+    },
+    error::TsdbError,
+    keys::FamilyKind,
+    volume::Volume,
+};
+
+/// The data selected by [`Tsdb::export`](crate::Tsdb::export). It is read during the iteration.
+#[derive(Debug)]
+pub struct Export {
+    db: Tsdb,
+    /// The groups and days that are not read yet.
+    parts: btree_set::IntoIter<(GroupKey, i64)>,
+    /// The slots of scraped rows.
+    range: TimeRange,
+    /// The timestamps of pushed samples.
+    sampled: TimeRange,
+    arrivals: Vec<Arrival>,
+    tombstones: TombstoneSet,
+    errors: Vec<TsdbError>,
+    /// The groups of volumes that [`Self::next_sealed`] may still return, and those that it has returned.
+    sealed: BTreeSet<(Volume, GroupKey)>,
+    copied: BTreeSet<(Volume, GroupKey)>,
+}
+
+impl Export {
+    /// Returns the scraped rows of `shards` in `range`, and their pushed samples in `sampled`, which must include `range`.
+    pub(crate) fn new(
+        db: &Tsdb,
+        shards: impl IntoIterator<Item = Shard>,
+        range: TimeRange,
+        sampled: TimeRange,
+        arrivals: Vec<Arrival>,
+    ) -> Result<Self, TsdbError> {
+        let shards: BTreeSet<Shard> = shards.into_iter().collect();
+        // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
+        let tombstones = db.tombstones.current();
+        let mut errors = db
+            .damage
+            .losses(range, |group| shards.contains(&group.shard()));
+        let parts = db.stored_parts(&shards, sampled, &mut |error| errors.push(error))?;
+        let shelf = db.families.volumes.shelf();
+        let is_long =
+            range.end() - range.start() >= FamilyKind::Blocks.span_length() - Millis::new(1);
+        let whole = |(group, day): &(GroupKey, i64)| {
+            let volume = shelf.of_day(*day)?;
+            // More pushed samples do no harm, and a few of a volume would keep its other rows from being copied as they are.
+            let wanted = if group.is_pushed() { sampled } else { range };
+            let is_wanted =
+                wanted.union(volume.range()) == wanted || (group.is_pushed() && is_long);
+            is_wanted.then_some((volume, *group))
+        };
+        Ok(Self {
+            sealed: parts.iter().filter_map(whole).collect(),
+            copied: BTreeSet::new(),
+            db: db.clone(),
+            parts: parts.into_iter(),
+            range,
+            sampled,
+            arrivals,
+            tombstones,
+            errors,
+        })
+    }
+
+    /// Returns the next group that can be copied from a volume without decoding it. The iteration leaves out what this has returned before.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn next_sealed(&mut self) -> Result<Option<SealedGroup>, TsdbError> {
+        while let Some((volume, group)) = self.sealed.pop_first() {
+            if !self.tombstones.values().any(|t| t.concerns(volume))
+                && let Some(sealed) = SealedGroup::read(&self.db, volume, group)?
+            {
+                self.copied.insert((volume, group));
+                return Ok(Some(sealed));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns when pushed samples arrived that are much older or newer than their arrival. [`Tsdb::import`](crate::Tsdb::import) needs it, so
+    /// that the importer can export them in turn.
+    pub fn arrivals(&self) -> &[Arrival] {
+        &self.arrivals
+    }
+}
+
+impl Iterator for Export {
+    type Item = Result<GroupSlice, TsdbError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        loop {
+            if let Some(error) = self.errors.pop() {
+                return Some(Err(error));
+            }
+            let (group, day) = self.parts.next()?;
+            let wanted = if group.is_pushed() {
+                self.sampled
+            } else {
+                self.range
+            };
+            let Some(slots) = common_range(wanted, FamilyKind::Blocks.range(day)) else {
+                continue;
+            };
+            let errors = &mut self.errors;
+            let mut on_damage = |error: TsdbError| {
+                self.db.damage.report(&error);
+                errors.push(error.for_group(group));
+            };
+            let shelf = self.db.families.volumes.shelf();
+            let read = self.db.read_all_series_on(
+                &shelf.filter(|volume| !self.copied.contains(&(volume, group))),
+                group,
+                slots,
+                &self.tombstones,
+                &mut on_damage,
+            );
+            match read {
+                Ok(Some(slice)) => return Some(Ok(slice)),
+                Ok(None) => {}
+                Err(error) => return Some(Err(error.for_group(group))),
+            }
+        }
+    }
+}
+
+fn common_range(a: TimeRange, b: TimeRange) -> Option<TimeRange> {
+    TimeRange::new(a.start().max(b.start()), a.end().min(b.end())).ok()
+}
+
+impl Tsdb {
+    /// Returns all that is stored for the groups in `shards` in `range`, by ascending group and then by UTC day.
+    ///
+    /// For a scraped group, these are all rows with a slot in the range, also those without a sample. A deleted sample
+    /// has the value [`model::DELETED_NAN`]. For a pushed group, these are at least the samples that arrived in the
+    /// range or within 6 s of it, whatever their timestamps; [`Export::arrivals`] must be imported with them.
+    ///
+    /// Each slice has the rows of one group and day. An error of the iterator names damaged data; the intact rows of the
+    /// same day come before it, and other slices follow.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn export(
+        &self,
+        shards: impl IntoIterator<Item = Shard>,
+        range: TimeRange,
+    ) -> Result<Export, TsdbError> {
+        let arrived = with_spread(range);
+        let arrivals = self.arrivals.in_range(arrived);
+        let sampled = sampled_range(arrived, &arrivals);
+        Export::new(self, shards, range, sampled, arrivals)
+    }
+
+    /// Returns the groups in `shards` that may have data with slots in `range`, each with the days of that data.
+    ///
+    /// Memory comes first, then segments, blocks and volumes: data moves in this order, so that none is missed.
+    pub(crate) fn stored_parts(
+        &self,
+        shards: &BTreeSet<Shard>,
+        range: TimeRange,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<BTreeSet<(GroupKey, i64)>, TsdbError> {
+        let shelf = self.families.volumes.shelf();
+        let mut parts = self.head.parts_in_memory();
+        parts.retain(|(group, _)| shards.contains(&group.shard()));
+        for family in self.families.with_slots_in(&shelf, range) {
+            let (slots, day) = (FamilyKind::range_of(&family), |at| {
+                FamilyKind::Blocks.span_at(at)
+            });
+            let days = day(slots.start().max(range.start()))..=day(slots.end().min(range.end()));
+            let mut next = Some(GroupKey(0));
+            while let Some(from) = next {
+                let Some(group) = self.blocks.first_group(&family, from, on_damage)? else {
+                    break;
+                };
+                next = if shards.contains(&group.shard()) {
+                    parts.extend(days.clone().map(|day| (group, day)));
+                    group.0.checked_add(1).map(GroupKey)
+                } else {
+                    // Skips the groups of all shards that are not wanted.
+                    let mut later = shards.range(group.shard()..);
+                    later.next().map(|shard| GroupKey(u64::from(shard.0) << 48))
+                };
+            }
+        }
+        Ok(parts)
+    }
+}

@@ -1,0 +1,446 @@
+//! Import: stores the rows that another ingester exported.
+//!
+//! Imported rows become blocks at once, with dictionaries of their own. Readers merge them with the other rows of their
+//! group, as they merge the head with segments and blocks.
+mod dictionary;
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, Stamp, TimeRange, Timestamp};
+use roaring::RoaringBitmap;
+use store::Batch;
+
+use crate::{
+    block::{BlockBuilder, Compression, compacted_order},
+    db::{
+        EXPLICIT_BEFORE, Tsdb,
+        state::{arrivals::Arrival, block_id::BlockId},
+        upkeep::{compact::MAX_ROWS, seal::has_ended},
+    },
+    dictionary::Dictionary,
+    error::{ErrorKind, TsdbError},
+    index::PresentSeries,
+    keys::FamilyKind,
+    row::{DictionaryId, Ordinal},
+    table::Column,
+    volume::IndexId,
+};
+
+/// What [`Tsdb::import`](crate::Tsdb::import) stored.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ImportOutcome {
+    /// The number of rows.
+    pub n_rows: u64,
+    /// The number of samples.
+    pub n_samples: u64,
+}
+
+/// An import that is not written yet.
+struct PendingImport {
+    batch: Batch,
+    /// The position of the next block. No other import has the same positions, so that blocks with the same dictionary
+    /// have different keys.
+    next_position: i64,
+    /// The series of the blocks, by day.
+    series: BTreeMap<i64, PresentSeries>,
+    dictionaries: HashMap<DictionaryId, Dictionary>,
+    /// The slots of all rows.
+    slots: Option<TimeRange>,
+    outcome: ImportOutcome,
+}
+
+/// The rows and columns of a slice, of which some are new.
+struct ImportedRows {
+    group: GroupKey,
+    rows: Vec<RowHeader>,
+    /// The indexes of the new rows.
+    new: Vec<usize>,
+    columns: Vec<(Labels, Column)>,
+}
+
+type FindNew<'f> = dyn Fn(GroupSlice) -> Result<ImportedRows, TsdbError> + 'f;
+
+impl Tsdb {
+    /// Stores what [`Tsdb::export`] of another database returned, with its [`Arrival`]s.
+    ///
+    /// The rows are visible and durable on return. Of two rows of a scraped group for one slot, the one with the better
+    /// stamp wins. A pushed group gets the samples that it lacks. Rows before [`Tsdb::first_kept`] and data that is stored
+    /// already are skipped, so that an import can be repeated.
+    /// A row of a scraped group counts as stored only if all its series can be read.
+    ///
+    /// Samples that were deleted in the other database stay deleted. `deletion` is the last one that it had applied before the
+    /// export began; later ones that this database knows are applied to the slices.
+    ///
+    /// A call writes one batch, syncs once, and keeps maintenance waiting. Callers pass many groups at once, but only
+    /// some megabytes.
+    ///
+    /// # Errors
+    /// An error of the store. The call can be repeated.
+    pub fn import(
+        &self,
+        slices: Vec<GroupSlice>,
+        arrivals: &[Arrival],
+        deletion: u64,
+    ) -> Result<ImportOutcome, TsdbError> {
+        self.import_with(slices, arrivals, &|slice| {
+            self.find_new_rows(slice, deletion)
+        })
+    }
+
+    /// Stores `slices` of pushed groups without looking for their samples among the stored ones.
+    pub(crate) fn import_new(
+        &self,
+        slices: Vec<GroupSlice>,
+        arrivals: &[Arrival],
+    ) -> Result<ImportOutcome, TsdbError> {
+        self.import_with(slices, arrivals, &|slice| {
+            Ok(ImportedRows {
+                group: slice.group,
+                new: (0..slice.rows.len()).collect(),
+                rows: slice.rows,
+                columns: slice.series.into_iter().map(column).collect(),
+            })
+        })
+    }
+
+    fn import_with(
+        &self,
+        slices: Vec<GroupSlice>,
+        arrivals: &[Arrival],
+        find_new: &FindNew<'_>,
+    ) -> Result<ImportOutcome, TsdbError> {
+        let outcome = {
+            // Nothing else may add to an index, delete samples or drop days meanwhile.
+            let _maintenance = self.maintenance.lock();
+            let slots = slices.iter().filter_map(|slice| slice.rows.first());
+            let first = slots.map(|row| row.slot).min();
+            let pushed = slices.iter().filter(|slice| slice.group.is_pushed());
+            let last_pushed = pushed.filter_map(|slice| Some(slice.rows.last()?.at)).max();
+            let outcome = self.store_slices(slices, arrivals, find_new);
+            if let Some(last) = last_pushed {
+                self.head.hide_until(last);
+            }
+            self.head.dictionary_ids.lock().end_import();
+            if let Some(first) = first {
+                self.changes.lock().record(first - EXPLICIT_BEFORE);
+            }
+            outcome?
+        };
+        // Rows that were skipped must be durable, too.
+        self.store.sync()?;
+        Ok(outcome)
+    }
+
+    /// Stores the new rows and samples of `slices`. The caller must hold the lock of maintenance.
+    fn store_slices(
+        &self,
+        slices: Vec<GroupSlice>,
+        arrivals: &[Arrival],
+        find_new: &FindNew<'_>,
+    ) -> Result<ImportOutcome, TsdbError> {
+        let DictionaryId(number) = self
+            .head
+            .dictionary_ids
+            .lock()
+            .allocate_for_import(&*self.store)?;
+        let mut import = PendingImport {
+            batch: Batch::new(),
+            next_position: i64::from(number) << 32,
+            series: BTreeMap::new(),
+            dictionaries: HashMap::new(),
+            slots: None,
+            outcome: ImportOutcome::default(),
+        };
+        for slice in slices {
+            let imported = find_new(slice)?;
+            if let Some(last) = imported.new.last().filter(|_| imported.group.is_pushed()) {
+                self.head
+                    .invalidate_digest(imported.group, imported.rows[*last].slot);
+            }
+            let day = |row: &usize| FamilyKind::Blocks.span_at(imported.rows[*row].slot);
+            for new in imported.new.chunk_by(|a, b| day(a) == day(b)) {
+                self.stage_day(&mut import, &imported, day(&new[0]), new)?;
+            }
+        }
+        self.stage_index_entries(&mut import)?;
+        let staged = arrivals.iter();
+        let staged = staged.filter_map(|a| self.arrivals.stage(*a, &mut import.batch));
+        let staged: Vec<Arrival> = staged.collect();
+        if import.batch.is_empty() {
+            return Ok(import.outcome);
+        }
+        if let Some(slots) = import.slots {
+            self.times.extend(slots.start());
+            self.times.extend(slots.end());
+            // Before the rows, so that a crash leaves none outside of the range.
+            self.times.save_range(&*self.store)?;
+        }
+        self.families.write(import.batch)?;
+        self.arrivals.confirm(staged);
+        Ok(import.outcome)
+    }
+
+    /// Finds the rows and samples of `slice` that are not stored yet.
+    fn find_new_rows(&self, slice: GroupSlice, deletion: u64) -> Result<ImportedRows, TsdbError> {
+        let GroupSlice {
+            group,
+            rows,
+            series,
+        } = slice;
+        let mut columns: Vec<(Labels, Column)> = series.into_iter().map(column).collect();
+        let tombstones = &self.tombstones;
+        tombstones.delete_imported(group, &rows, &mut columns, deletion);
+        let slots = rows.iter().map(|row| TimeRange::at(row.slot));
+        let slots = slots.reduce(TimeRange::union);
+        let mut is_new = vec![!group.is_pushed(); rows.len()];
+        if let Some(slots) = slots.filter(|_| group.is_pushed()) {
+            self.remove_stored_samples(group, slots, &rows, &mut columns)?;
+            for row in columns.iter().flat_map(|(_, column)| &column.rows) {
+                is_new[row as usize] = true;
+            }
+        } else if let Some(slots) = slots {
+            let stored = self.stored_stamps(group, slots)?;
+            for (row, is_new) in rows.iter().zip(&mut is_new) {
+                let stored = stored.get(&row.slot);
+                *is_new = stored.is_none_or(|stored| row.stamp.supersedes(stored));
+            }
+        }
+        // The caller relies on having all rows from the horizon on, whatever the clock says.
+        let is_new = |row: &usize| is_new[*row] && rows[*row].slot >= self.times.first_kept();
+        Ok(ImportedRows {
+            group,
+            new: (0..rows.len()).filter(is_new).collect(),
+            rows,
+            columns,
+        })
+    }
+
+    /// Returns the stamp of the best intact row that is stored for each slot of a scraped group.
+    fn stored_stamps(
+        &self,
+        group: GroupKey,
+        slots: TimeRange,
+    ) -> Result<HashMap<Timestamp, Stamp>, TsdbError> {
+        let on_damage = &mut |error| self.damage.report(&error);
+        let tombstones = self.tombstones.current();
+        let stored = self.read_all_series(group, slots, &tombstones, on_damage)?;
+        let rows = stored.into_iter().flat_map(|slice| slice.rows);
+        Ok(rows.map(|row| (row.slot, row.stamp)).collect())
+    }
+
+    /// Removes the samples from `columns` that are deleted, or for whose series and time a pushed group has one.
+    fn remove_stored_samples(
+        &self,
+        group: GroupKey,
+        slots: TimeRange,
+        rows: &[RowHeader],
+        columns: &mut [(Labels, Column)],
+    ) -> Result<(), TsdbError> {
+        for (_, column) in &mut *columns {
+            column.retain(|_, value| !model::is_deleted_nan(value));
+        }
+        let on_damage = &mut |error| self.damage.report(&error);
+        let tombstones = self.tombstones.current();
+        let Some(stored) = self.read_all_series(group, slots, &tombstones, on_damage)? else {
+            return Ok(());
+        };
+        let by_labels = stored.series.iter().map(|series| (&series.labels, series));
+        let by_labels: HashMap<&Labels, &SeriesSlice> = by_labels.collect();
+        for (labels, column) in columns {
+            if let Some(series) = by_labels.get(labels) {
+                let times = series.rows.iter().map(|row| stored.rows[row as usize].slot);
+                let times: HashSet<Timestamp> = times.collect();
+                column.retain(|row, _| !times.contains(&rows[row as usize].slot));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the rows `new`, which belong to one day, to `import`.
+    fn stage_day(
+        &self,
+        import: &mut PendingImport,
+        imported: &ImportedRows,
+        day: i64,
+        new: &[usize],
+    ) -> Result<(), TsdbError> {
+        let ImportedRows { group, rows, .. } = imported;
+        let is_new = |row: u32| new.binary_search(&(row as usize)).is_ok();
+        let columns = imported.columns.iter();
+        let columns = columns.filter(|(_, column)| column.rows.iter().any(is_new));
+        let columns: Vec<&(Labels, Column)> = columns.collect();
+        let labels: Vec<Labels> = columns.iter().map(|(labels, _)| labels.clone()).collect();
+        let dictionary = self.imported_dictionary(&mut import.batch, *group, day, &labels)?;
+        self.times.note_inactive_day(day);
+        self.head
+            .add_to_catalog(labels.iter().flat_map(Labels::iter));
+        let mut by_ordinal: Vec<Option<&Column>> = vec![None; dictionary.len()];
+        for ((_, column), found) in columns.into_iter().zip(dictionary.find_all(&labels)) {
+            if let Some(Ordinal(ordinal)) = found {
+                by_ordinal[ordinal as usize] = Some(column);
+            }
+        }
+        let in_order = compacted_order((0..).zip(dictionary.all_labels())).into_iter();
+        let columns = in_order.filter_map(|o| Some((Ordinal(o), by_ordinal[o as usize]?)));
+        let columns: Vec<(Ordinal, &Column)> = columns.collect();
+        let series = import.series.entry(day).or_default();
+        for (Ordinal(ordinal), column) in &columns {
+            let mut own = column.rows.iter().filter(|row| is_new(*row));
+            let slot = |row: u32| TimeRange::at(rows[row as usize].slot);
+            // The last row of the column may be stored already, or belong to a later day.
+            let last = column
+                .rows
+                .last()
+                .unwrap_or(0)
+                .min(new[new.len() - 1] as u32);
+            let slots = slot(own.next().unwrap_or(last)).union(slot(last));
+            series.add((*group, dictionary.id), slots, [*ordinal]);
+        }
+        let period = |row: &usize| FamilyKind::Segments.span_at(rows[*row].slot);
+        let runs = new.chunk_by(|a, b| period(a) == period(b));
+        for new in runs.flat_map(|run| run.chunks(MAX_ROWS)) {
+            let slots = TimeRange::at(rows[new[0]].slot);
+            let slots = slots.union(TimeRange::at(rows[new[new.len() - 1]].slot));
+            import.slots = Some(import.slots.map_or(slots, |all| all.union(slots)));
+            let (builder, n_samples) = build_block(rows, new, &columns, self.compression(day));
+            let (end, block) = builder.finish();
+            let id = BlockId {
+                group: *group,
+                end,
+                dictionary: dictionary.id,
+                position: import.next_position,
+            };
+            import.next_position += 1;
+            let family = FamilyKind::Blocks.family(day);
+            for (key, value) in id.entries(block) {
+                import.batch.put(&family, key, value);
+            }
+            import.outcome.n_rows += new.len() as u64;
+            import.outcome.n_samples += n_samples;
+        }
+        import.dictionaries.insert(dictionary.id, dictionary);
+        Ok(())
+    }
+
+    /// Sealing will encode a day that has ended again. Until then, its size matters only to a size limit.
+    fn compression(&self, day: i64) -> Compression {
+        if has_ended(day, self.times.now()) && self.times.retention.read().bytes.is_none() {
+            Compression::Fast
+        } else {
+            Compression::Small
+        }
+    }
+
+    /// Adds the new series to the indexes of their days.
+    fn stage_index_entries(&self, import: &mut PendingImport) -> Result<(), TsdbError> {
+        let damaged = self.damage.damaged_indexes();
+        let dictionaries = &import.dictionaries;
+        let mut labels = |_, id: DictionaryId, ordinals: &RoaringBitmap| {
+            Ok(dictionaries[&id].labels_of(ordinals, None))
+        };
+        for (day, series) in &import.series {
+            // A damaged index will be rebuilt from all blocks, including the new ones.
+            let index = IndexId::Day(*day);
+            if damaged.contains(&index) {
+                continue;
+            }
+            let family = index.family();
+            match self.families.index(index).additions(series, &mut labels) {
+                Ok(entries) => {
+                    for (key, value) in entries {
+                        import.batch.put(&family, key, value);
+                    }
+                }
+                Err(error) if error.kind() == ErrorKind::Corrupt => {
+                    self.damage.mark_index_damaged(index, &error);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns a series as a column without an ordinal.
+fn column(series: SeriesSlice) -> (Labels, Column) {
+    let mut column = Column {
+        ordinal: Ordinal::default(),
+        rows: series.rows,
+        values: series.values,
+        times: series.times.iter().map(|at| at.as_millis()).collect(),
+        histograms: series.histograms,
+        starts: series.starts,
+        omitted: series.omitted,
+    };
+    // Decodes the values once, since each block needs some of them.
+    column.values.numbers_mut();
+    (series.labels, column)
+}
+
+/// Returns a block of the rows with the indexes `new`, and the number of its samples.
+fn build_block(
+    rows: &[RowHeader],
+    new: &[usize],
+    columns: &[(Ordinal, &Column)],
+    compression: Compression,
+) -> (BlockBuilder, u64) {
+    let (first, last) = (new[0] as u32, new[new.len() - 1] as u32);
+    let mut builder = BlockBuilder::new(new.iter().map(|row| rows[*row]).collect(), compression);
+    let mut n_samples = 0;
+    for (ordinal, column) in columns {
+        let samples = column.samples();
+        let part = column.rows.count_below(first)..column.rows.count_below(last + 1);
+        let mut stored = Column::with_capacity(*ordinal, part.len());
+        let mut next = 0;
+        for (i, row) in part.clone().zip(&column.rows.slice(part)) {
+            while new[next] < row as usize {
+                next += 1;
+            }
+            if new[next] == row as usize {
+                stored.push_sample(next as u32, &samples, i);
+            }
+        }
+        if !stored.rows.is_empty() {
+            n_samples += stored.values.len() as u64;
+            builder.push(stored);
+        }
+    }
+    (builder, n_samples)
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Shard;
+    use store::MemoryStore;
+
+    use super::*;
+    use crate::db::tests::{append, at, head, open, select, series, text};
+
+    #[test]
+    fn a_crash_before_the_sync_leaves_nothing_of_an_import() {
+        let (store, source) = (MemoryStore::new(), open(&MemoryStore::new(), 0));
+        for slot in [10, 20] {
+            append(&source, head(slot), &[(series("a", "1"), 1.0)]).unwrap();
+        }
+        let export = || -> Vec<GroupSlice> {
+            let export = source.export(Shard::all(), TimeRange::ALL).unwrap();
+            export.map(Result::unwrap).collect()
+        };
+        let db = open(&store, 0);
+        db.sync().unwrap();
+        db.store_slices(export(), &[], &|slice| db.find_new_rows(slice, 0))
+            .unwrap();
+        db.head.dictionary_ids.lock().end_import();
+        let expected = ["10: a/1=1", "20: a/1=1"];
+        assert_eq!(text(&select(&db, &[], TimeRange::ALL)), expected);
+        store.crash();
+        let db = open(&store, 0);
+        assert_eq!(select(&db, &[], TimeRange::ALL), []);
+        assert_eq!(db.verify().unwrap().problems, [""; 0]);
+        assert_eq!(db.import(export(), &[], 0).unwrap().n_rows, 2);
+        store.crash();
+        let db = open(&store, 0);
+        assert_eq!(text(&select(&db, &[], TimeRange::ALL)), expected);
+        assert_eq!(db.stats().time_range, TimeRange::new(at(10), at(20)).ok());
+    }
+}

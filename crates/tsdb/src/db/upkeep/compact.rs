@@ -1,0 +1,385 @@
+//! Compaction: the segments of two hours become blocks, and their series part of the day's index.
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::atomic::Ordering::Relaxed,
+};
+
+use model::{GroupKey, TimeRange, Timestamp};
+use roaring::RoaringBitmap;
+use store::{Entry, StoreError, StoreErrorKind};
+
+use super::indexer::{SkippedEntry, add_block};
+use crate::{
+    block::{BlockBuilder, BlockHead, Compression, EncodedBlock, compacted_order},
+    db::{
+        Tsdb,
+        read::{
+            blocks::{ReadPurpose, StoredBlock},
+            series_labels::SeriesLabels,
+        },
+        state::{
+            block_id::BlockId,
+            tombstones::{TombstoneSet, hide_deleted, is_removable},
+        },
+    },
+    error::{ErrorKind, TsdbError},
+    index::{PresentSeries, SeriesSet},
+    keys::FamilyKind,
+    pushed::MAX_RUNS,
+    row::DictionaryId,
+    table::{self, Column, Table},
+    volume::IndexId,
+};
+
+/// The largest number of rows in a block: two hours with more than one row per second. Denser data becomes several
+/// blocks.
+pub(crate) const MAX_ROWS: usize = 8192;
+/// The number of columns that are in memory at once.
+const COLUMNS_AT_ONCE: usize = 960;
+
+/// The segments of one group and dictionary.
+type Segments = Vec<(BlockId, BlockHead)>;
+
+impl Tsdb {
+    /// Compacts the periods that `is_due` accepts, whose rows must be flushed. Returns the number of blocks.
+    ///
+    /// Skips those that `will_be_sealed`, unless they have scraped rows. These must leave the segments in the order of their slots, since a
+    /// start reads a scraped dictionary from the days of its segments, and only later days have all of it.
+    pub(crate) fn compact_periods(
+        &self,
+        is_due: impl Fn(i64) -> bool,
+        will_be_sealed: impl Fn(i64) -> bool,
+    ) -> Result<usize, TsdbError> {
+        let (mut n_blocks, periods) = (0, self.families.spans(FamilyKind::Segments));
+        for period in periods.into_iter().filter(|period| is_due(*period)) {
+            let groups = self.blocks.flushed_groups(period)?;
+            if !will_be_sealed(period) || groups.iter().any(|group| !group.is_pushed()) {
+                // Blocks bypass the log. The dictionaries that they refer to must be durable first.
+                self.store.sync()?;
+                n_blocks += self.compact_period(period, groups)?;
+            }
+        }
+        Ok(n_blocks)
+    }
+
+    /// Compacts the segments of `period`, whose rows must be flushed and synced. Returns the number of blocks.
+    ///
+    /// Writes the blocks, adds their series to the day's index, releases the dictionaries that only the segments
+    /// needed, and drops the segments. All steps can be repeated after a crash.
+    fn compact_period(&self, period: i64, groups: BTreeSet<GroupKey>) -> Result<usize, TsdbError> {
+        let family = FamilyKind::Segments.family(period);
+        let day = FamilyKind::Blocks.span_at(FamilyKind::Segments.start(period));
+        let mut entries = BlockEntries {
+            db: self,
+            indexed: self.indexed_series(day)?,
+            family: &family,
+            groups: groups.iter().copied().collect(),
+            pending: VecDeque::new(),
+            series: PresentSeries::default(),
+            n_blocks: 0,
+            skipped: Vec::new(),
+            error: None,
+        };
+        let blocks = FamilyKind::Blocks.family(day);
+        self.families.ensure(&blocks)?;
+        self.families.note_ingestion(&blocks)?;
+        let ingested = self.families.ingest(&blocks, &mut entries);
+        if let Some(error) = entries.error {
+            return Err(error);
+        }
+        ingested?;
+        self.add_to_index(day, &entries.series, &mut entries.skipped)?;
+        for SkippedEntry { group, error } in entries.skipped {
+            self.times
+                .note_inactive_sample(FamilyKind::Segments.start(period + 1));
+            self.damage
+                .record_loss(group, FamilyKind::Segments.range(period), &error)?;
+        }
+        let n_blocks = entries.n_blocks;
+        self.drop_segments(period, groups)?;
+        self.counters.blocks.fetch_add(n_blocks as u64, Relaxed);
+        Ok(n_blocks)
+    }
+
+    /// Drops the segments of `period`, whose data is stored elsewhere, and releases the dictionaries of `groups` that only they needed.
+    pub(crate) fn drop_segments(
+        &self,
+        period: i64,
+        groups: BTreeSet<GroupKey>,
+    ) -> Result<(), TsdbError> {
+        for group in groups {
+            if group.is_pushed() {
+                self.head.release_compacted_pushed(group, period);
+            } else {
+                self.head.release_compacted(group, period);
+            }
+        }
+        self.families.remove(&FamilyKind::Segments.family(period))
+    }
+
+    /// Returns the series in the index of `day`. The result is empty if there are no tombstones, as it is needed only
+    /// for them.
+    fn indexed_series(&self, day: i64) -> Result<SeriesSet, TsdbError> {
+        if self.tombstones.current().is_empty() {
+            return Ok(SeriesSet::new());
+        }
+        match self.families.index(IndexId::Day(day)).all_series() {
+            Err(error) if error.kind() == ErrorKind::Corrupt => {
+                self.damage.mark_index_damaged(IndexId::Day(day), &error);
+                Ok(SeriesSet::new())
+            }
+            series => series,
+        }
+    }
+
+    /// Returns the blocks that replace the segments of `group` in `family`, and adds their series to `series`.
+    ///
+    /// `indexed` are the series in the day's index.
+    fn compact_group(
+        &self,
+        family: &str,
+        group: GroupKey,
+        indexed: &SeriesSet,
+        series: &mut PresentSeries,
+        skipped: &mut Vec<SkippedEntry>,
+    ) -> Result<Vec<(BlockId, EncodedBlock)>, TsdbError> {
+        let mut on_damage = |error| {
+            let group = Some(group);
+            skipped.push(SkippedEntry { group, error });
+        };
+        let purpose = ReadPurpose::Maintenance;
+        let heads = self
+            .blocks
+            .heads(purpose, family, group, TimeRange::ALL, &mut on_damage)?;
+        let mut by_dictionary: BTreeMap<DictionaryId, Segments> = BTreeMap::new();
+        for (id, head) in heads {
+            self.times.note_inactive_sample(id.end);
+            let segments = by_dictionary.entry(id.dictionary).or_default();
+            segments.push((id, head));
+        }
+        let tombstones = self.tombstones.current();
+        let none_indexed = RoaringBitmap::new();
+        let mut blocks = Vec::new();
+        for (dictionary, segments) in by_dictionary {
+            let ordinals: RoaringBitmap = segments.iter().flat_map(|(_, h)| &*h.ordinals).collect();
+            let order = self.column_order(
+                group,
+                dictionary,
+                &ordinals,
+                FamilyKind::range_of(family).start(),
+            )?;
+            let labels = if tombstones.is_empty() {
+                SeriesLabels::default()
+            } else {
+                let selection = BTreeMap::from([(dictionary, ordinals)]);
+                let bounds = segments.iter().map(|(_, head)| head.bounds);
+                let bounds = bounds.reduce(TimeRange::union).unwrap_or(TimeRange::ALL);
+                self.series_labels(group, &selection, bounds)?
+            };
+            let key = (group, dictionary);
+            let deletions = Deletions {
+                indexed: indexed.get(&key).unwrap_or(&none_indexed),
+                tombstones: &tombstones,
+                labels: &labels,
+            };
+            for part in split_into_blocks(segments, group.is_pushed()) {
+                let mut errors = Vec::new();
+                let (present, (end, block)) =
+                    self.merge_segments(family, &part, &order, &deletions, &mut |error| {
+                        errors.push(error);
+                    })?;
+                if !errors.is_empty() && !group.is_pushed() {
+                    // Rows that lost some of their series would pass for whole ones. The segments stay as they are, so that an
+                    // import can replace the damaged ones.
+                    errors.iter().for_each(|error| self.damage.report(error));
+                    self.damage.note(Some(group), FamilyKind::range_of(family));
+                    for (id, head) in &part {
+                        let id = *id;
+                        add_block(series, id, head);
+                        blocks.push((
+                            id,
+                            self.blocks.copy_block(StoredBlock { family, id, head })?,
+                        ));
+                    }
+                    continue;
+                }
+                errors.into_iter().for_each(&mut on_damage);
+                series.add(key, FamilyKind::range_of(family), present);
+                let positions = part.iter().map(|(id, _)| id.position);
+                let id = BlockId {
+                    group,
+                    end,
+                    dictionary,
+                    position: positions.max().expect("a block has segments"),
+                };
+                blocks.push((id, block));
+            }
+        }
+        Ok(blocks)
+    }
+
+    /// Returns `ordinals` in the order in which a block stores its columns. `start` is within the day of their data.
+    fn column_order(
+        &self,
+        group: GroupKey,
+        id: DictionaryId,
+        ordinals: &RoaringBitmap,
+        start: Timestamp,
+    ) -> Result<Vec<u32>, TsdbError> {
+        // Damaged labels are reported when the series are indexed. Their columns come last.
+        let day = IndexId::Day(FamilyKind::Index.span_at(start));
+        let labels = self.find_labels(day, group, id, ordinals, &mut Vec::new())?;
+        let mut order = compacted_order(labels);
+        order.extend(ordinals - RoaringBitmap::from_iter(&order));
+        Ok(order)
+    }
+
+    /// Merges segments of one dictionary into a block with columns in the given order. Returns the ordinals of the
+    /// block, its latest time and the block.
+    fn merge_segments(
+        &self,
+        family: &str,
+        segments: &[(BlockId, BlockHead)],
+        order: &[u32],
+        deletions: &Deletions<'_>,
+        on_damage: &mut dyn FnMut(TsdbError),
+    ) -> Result<(RoaringBitmap, (Timestamp, EncodedBlock)), TsdbError> {
+        let mut read = |wanted: &RoaringBitmap| {
+            let tables = segments.iter().map(|(id, head)| {
+                let id = *id;
+                let block = StoredBlock { family, id, head };
+                let purpose = ReadPurpose::Maintenance;
+                let mut table = self.blocks.read_block(purpose, block, wanted, on_damage)?;
+                deletions.hide(id.group, &mut table);
+                Ok(table)
+            });
+            tables.collect::<Result<Vec<Table>, TsdbError>>()
+        };
+        let is_pushed = segments.iter().any(|(id, _)| id.group.is_pushed());
+        let concat = if is_pushed {
+            table::union::concat
+        } else {
+            table::concat
+        };
+        let rows = concat(read(&RoaringBitmap::new())?).rows;
+        let dictionary = segments.first().map(|(id, _)| id.dictionary);
+        let first = dictionary.zip(rows.first().map(|row| row.at));
+        let is_deleted = |column: &Column| {
+            first.is_some_and(|(dictionary, at)| deletions.cover(dictionary, at, column))
+        };
+        let mut present = RoaringBitmap::new();
+        let mut builder = BlockBuilder::new(rows, Compression::Small);
+        for ordinals in order.chunks(COLUMNS_AT_ONCE) {
+            let wanted: RoaringBitmap = ordinals.iter().copied().collect();
+            let columns = concat(read(&wanted)?).columns;
+            let mut columns: BTreeMap<u32, _> =
+                columns.into_iter().map(|c| (c.ordinal.0, c)).collect();
+            let in_order = ordinals.iter().filter_map(|o| columns.remove(o));
+            for column in in_order.filter(|column| !is_deleted(column)) {
+                present.insert(column.ordinal.0);
+                builder.push(column);
+            }
+        }
+        Ok((present, builder.finish()))
+    }
+}
+
+/// Distributes segments to blocks of a bounded number of rows.
+fn split_into_blocks(mut segments: Segments, is_pushed: bool) -> Vec<Segments> {
+    let max_rows = if is_pushed { MAX_RUNS } else { MAX_ROWS };
+    // Blocks may overlap in time. The one with the older samples must have the lower position, since the first value of
+    // a pushed sample wins.
+    segments.sort_by_key(|(id, _)| (id.position, id.end));
+    let (mut blocks, mut n_rows): (Vec<Segments>, _) = (Vec::new(), 0);
+    for segment in segments {
+        let n_new = segment.1.rows.len();
+        match blocks.last_mut() {
+            Some(block) if n_rows + n_new <= max_rows => {
+                n_rows += n_new;
+                block.push(segment);
+            }
+            _ => {
+                n_rows = n_new;
+                blocks.push(vec![segment]);
+            }
+        }
+    }
+    blocks
+}
+
+/// The deletions that concern the series of one dictionary.
+struct Deletions<'a> {
+    /// The series in the day's index. They keep their columns, since an index never shrinks.
+    indexed: &'a RoaringBitmap,
+    tombstones: &'a TombstoneSet,
+    labels: &'a SeriesLabels,
+}
+
+impl Deletions<'_> {
+    /// Replaces the deleted samples of `table`.
+    fn hide(&self, group: GroupKey, table: &mut Table) {
+        let dictionary = table.dictionary;
+        let labels = |ordinal| self.labels.get(dictionary, ordinal);
+        hide_deleted(self.tombstones, group, table, labels);
+    }
+
+    /// Returns true if a column can be removed from a block whose first row is at `first`.
+    fn cover(&self, dictionary: DictionaryId, first: Timestamp, column: &Column) -> bool {
+        let labels = self.labels.get(dictionary, column.ordinal);
+        !self.indexed.contains(column.ordinal.0)
+            && labels.is_some_and(|labels| is_removable(self.tombstones, labels, first, column))
+    }
+}
+
+/// Compacts a family of segments group by group and returns the entries of all blocks in the order of their keys.
+struct BlockEntries<'a> {
+    db: &'a Tsdb,
+    /// The series in the day's index.
+    indexed: SeriesSet,
+    family: &'a str,
+    /// The groups that are not compacted yet.
+    groups: VecDeque<GroupKey>,
+    /// The remaining entries of the current group.
+    pending: VecDeque<Entry>,
+    /// The series of all blocks so far.
+    series: PresentSeries,
+    n_blocks: usize,
+    skipped: Vec<SkippedEntry>,
+    /// Why the iteration ended early.
+    error: Option<TsdbError>,
+}
+
+impl Iterator for BlockEntries<'_> {
+    type Item = Result<Entry, StoreError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        loop {
+            if let Some(entry) = self.pending.pop_front() {
+                return Some(Ok(entry));
+            }
+            let group = self.groups.pop_front()?;
+            match self.db.compact_group(
+                self.family,
+                group,
+                &self.indexed,
+                &mut self.series,
+                &mut self.skipped,
+            ) {
+                Ok(blocks) => {
+                    self.n_blocks += blocks.len();
+                    let blocks = blocks.into_iter().flat_map(|(id, b)| id.entries(b));
+                    let mut entries: Vec<Entry> = blocks.collect();
+                    entries.sort();
+                    entries.dedup_by(|a, b| a.0 == b.0);
+                    self.pending = entries.into();
+                }
+                Err(error) => {
+                    // The store needs a `StoreError` to stop; the caller returns the original error.
+                    self.error = Some(error);
+                    let attempt = format!("compact the family {}", self.family);
+                    return Some(Err(StoreError::new(StoreErrorKind::Unavailable, attempt)));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Eviction: series that vanished leave memory before their data is in blocks. From then on the index of the day lists
+//! them, as it does series in blocks.
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::{GroupKey, TimeRange, Timestamp};
+
+use super::indexer::add_block;
+use crate::{
+    db::{Tsdb, read::blocks::ReadPurpose},
+    error::TsdbError,
+    index::PresentSeries,
+    keys::FamilyKind,
+    row::DictionaryId,
+};
+
+/// The dictionaries to evict, by group.
+type IdleDictionaries = BTreeMap<GroupKey, BTreeSet<DictionaryId>>;
+
+impl Tsdb {
+    /// Evicts the dictionaries that no later row is expected to use, and the groups that have no others. Returns the
+    /// number of segments that were flushed for it.
+    ///
+    /// Their series are first added to the indexes of their days and then removed from memory, so that a query, which
+    /// reads memory first, never misses them.
+    pub(crate) fn evict_idle(&self) -> Result<usize, TsdbError> {
+        // An index cannot grow while it is being rebuilt.
+        if !self.damage.damaged_indexes().is_empty() {
+            return Ok(0);
+        }
+        let now = self.times.now();
+        let n_segments = self.flush_all(|group| {
+            if group.is_inactive(now) {
+                return group.rows.len();
+            }
+            // Few rows use an older dictionary: those between the last flush and its replacement.
+            let (current, mut rows) = (group.current().id, group.rows.iter());
+            let last = rows.rposition(|row| row.values.dictionary() != current);
+            last.map_or(0, |last| last + 1)
+        })?;
+        let mut idle = self.idle_dictionaries(now);
+        if idle.is_empty() {
+            return Ok(n_segments);
+        }
+        let mut by_day: BTreeMap<i64, PresentSeries> = BTreeMap::new();
+        for period in self.families.spans(FamilyKind::Segments) {
+            let day = FamilyKind::Index.span_at(FamilyKind::Segments.start(period));
+            let series = by_day.entry(day).or_default();
+            let family = FamilyKind::Segments.family(period);
+            self.find_series_with_data(&family, &mut idle, series)?;
+        }
+        // The index bypasses the log. The segments that it refers to must be durable first.
+        self.store.sync()?;
+        for (day, series) in by_day.into_iter().filter(|(_, series)| !series.is_empty()) {
+            if !self.add_to_index(day, &series, &mut Vec::new())? {
+                return Ok(n_segments);
+            }
+        }
+        self.evict(idle, now);
+        Ok(n_segments)
+    }
+
+    fn idle_dictionaries(&self, now: Timestamp) -> IdleDictionaries {
+        let mut idle = IdleDictionaries::new();
+        for group in self.head.all_groups() {
+            let group = group.lock();
+            let ids: BTreeSet<DictionaryId> = group.idle_dictionaries(now).collect();
+            if !ids.is_empty() {
+                idle.insert(group.key, ids);
+            }
+        }
+        idle
+    }
+
+    /// Adds the series of `idle` dictionaries that have data in a family of segments to `series`.
+    ///
+    /// Removes groups with damaged segments from `idle`: they stay in memory, so that queries for their series report
+    /// the damage.
+    fn find_series_with_data(
+        &self,
+        family: &str,
+        idle: &mut IdleDictionaries,
+        series: &mut PresentSeries,
+    ) -> Result<(), TsdbError> {
+        let mut damaged = Vec::new();
+        for (group, ids) in &*idle {
+            let mut is_intact = true;
+            let mut on_damage = |error: TsdbError| {
+                self.damage.report(&error);
+                is_intact = false;
+            };
+            let purpose = ReadPurpose::Maintenance;
+            let heads =
+                self.blocks
+                    .heads(purpose, family, *group, TimeRange::ALL, &mut on_damage)?;
+            if !is_intact {
+                damaged.push(*group);
+                continue;
+            }
+            for (id, head) in heads {
+                if ids.contains(&id.dictionary) {
+                    self.times.note_inactive_sample(id.end);
+                    add_block(series, id, &head);
+                }
+            }
+        }
+        idle.retain(|group, _| !damaged.contains(group));
+        Ok(())
+    }
+
+    /// Removes the dictionaries that are still idle from memory, and groups without any other.
+    fn evict(&self, idle: IdleDictionaries, now: Timestamp) {
+        for (key, ids) in idle {
+            self.head.remove_dictionaries(key, |group| {
+                let still_idle = group.idle_dictionaries(now);
+                still_idle.filter(|id| ids.contains(id)).collect()
+            });
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Statistics of the database: for placement, for `/api/v1/status/tsdb` and for the metrics of the process.
+use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
+
+use model::{Millis, Shard, TimeRange};
+use store::StoreUsage;
+
+use crate::{
+    db::Tsdb,
+    error::RejectReason,
+    index::{CardinalityStats, LabelUsage},
+};
+
+/// How long after its last sample a pushed series counts as active.
+const ACTIVE: Millis = Millis::from_seconds(15 * 60);
+
+/// The state of a database at one moment.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Stats {
+    /// Groups in memory.
+    pub n_groups: u64,
+    /// Series in memory.
+    pub n_series: u64,
+    /// Series in the newest row of their group, and pushed series with a sample in the last 15 minutes.
+    pub n_active_series: u64,
+    /// Active series by shard, without shards that have none.
+    pub active_series_by_shard: BTreeMap<Shard, u64>,
+    /// Rows in the head.
+    pub n_head_rows: u64,
+    /// Days that have ended and wait to be sealed.
+    pub n_unsealed_days: u64,
+    /// The time range of all stored samples.
+    pub time_range: Option<TimeRange>,
+    /// The counts since the database was opened.
+    pub totals: Totals,
+    /// The memory and disk usage of the store.
+    pub store: StoreUsage,
+}
+
+/// What a database has counted since it was opened.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Totals {
+    /// Rows that were appended.
+    pub rows: u64,
+    /// Samples that were appended.
+    pub samples: u64,
+    /// Rows that were rejected: out of order, out of bounds or with a replaced dictionary.
+    pub rows_rejected: u64,
+    /// Scraped samples that were dropped since their explicit timestamp was too far from their row.
+    pub samples_out_of_window: u64,
+    /// Pushed samples that were already stored with the same value.
+    pub samples_identical: u64,
+    /// Pushed samples that were rejected, by reason.
+    pub samples_rejected: BTreeMap<RejectReason, u64>,
+    /// Segments that were flushed.
+    pub segments: u64,
+    /// Blocks that were written by compactions.
+    pub blocks: u64,
+    /// Days that were sealed, some of them more than once.
+    pub sealed_days: u64,
+    /// Damaged entries that were found.
+    pub damaged: u64,
+}
+
+impl Tsdb {
+    /// Returns the cardinality of the active series in the shards that `wanted` accepts, with the `n_pairs` label pairs
+    /// that have the most series.
+    pub fn cardinality_stats(
+        &self,
+        wanted: impl Fn(Shard) -> bool,
+        n_pairs: usize,
+    ) -> CardinalityStats {
+        self.head.index.read().cardinality(wanted, n_pairs)
+    }
+
+    /// Returns the active series in the shards that `wanted` accepts by the values of `label`, or by label name if it is
+    /// empty.
+    pub fn label_usage(&self, wanted: impl Fn(Shard) -> bool, label: &str) -> Vec<LabelUsage> {
+        let index = self.head.index.read();
+        if label.is_empty() {
+            index.usage_by_name(wanted)
+        } else {
+            index.usage_by_value(wanted, label)
+        }
+    }
+
+    /// Returns the current statistics.
+    pub fn stats(&self) -> Stats {
+        let counters = &self.counters;
+        let rejected = |reason| (reason, counters.rejected_samples(reason).load(Relaxed));
+        let mut stats = Stats {
+            n_series: self.head.index.read().len(),
+            n_unsealed_days: counters.unsealed_days.load(Relaxed),
+            time_range: self.times.range(),
+            totals: Totals {
+                rows: counters.rows.load(Relaxed),
+                samples: counters.samples.load(Relaxed),
+                rows_rejected: counters.rejected_rows.load(Relaxed),
+                samples_out_of_window: counters.samples_out_of_window.load(Relaxed),
+                samples_identical: counters.identical_samples.load(Relaxed),
+                samples_rejected: RejectReason::ALL.map(rejected).into(),
+                segments: counters.segments.load(Relaxed),
+                blocks: counters.blocks.load(Relaxed),
+                sealed_days: counters.sealed_days.load(Relaxed),
+                damaged: self.damage.n_entries(),
+            },
+            // A store that cannot report its usage fails elsewhere too, where the error is handled.
+            store: self.store.usage().unwrap_or_default(),
+            ..Stats::default()
+        };
+        for group in self.head.all_groups() {
+            let group = group.lock();
+            stats.n_groups += 1;
+            stats.n_head_rows += group.rows.len() as u64;
+            stats.add_active_series(group.key.shard(), group.n_active);
+        }
+        let since = self.times.now() - ACTIVE;
+        for group in self.head.all_pushed_groups() {
+            let group = group.lock();
+            stats.n_groups += 1;
+            for page in &group.pages {
+                stats.n_head_rows += page.head.n_rows() as u64;
+                stats.add_active_series(group.key.shard(), page.n_active(since));
+            }
+        }
+        stats
+    }
+}
+
+impl Stats {
+    fn add_active_series(&mut self, shard: Shard, n: usize) {
+        if n > 0 {
+            self.n_active_series += n as u64;
+            *self.active_series_by_shard.entry(shard).or_default() += n as u64;
+        }
+    }
+}

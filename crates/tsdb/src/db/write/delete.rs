@@ -1,0 +1,235 @@
+//! Deletion: a tombstone hides the samples at once; compaction and [`Tsdb::clean_tombstones`](crate::Tsdb::clean_tombstones) remove them from disk.
+//!
+//! The discoverers number all deletions. A database stores the number of the last one with its tombstone, so that each is applied
+//! once, and applies them to what it imports.
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use model::{Deletion, GroupKey, TimeRange};
+use roaring::RoaringBitmap;
+use store::Batch;
+
+use crate::{
+    block::BlockHead,
+    db::{
+        Tsdb,
+        read::{
+            blocks::{ReadPurpose, StoredBlock},
+            select::GroupSelection,
+            series_labels::SeriesLabels,
+        },
+        state::{
+            tombstones::{TombstoneSet, hide_deleted},
+            volumes::Shelf,
+        },
+    },
+    error::TsdbError,
+    index::matching,
+    keys::FamilyKind,
+    row::DictionaryId,
+    tombstone::Tombstone,
+};
+
+impl Tsdb {
+    /// Returns the number of the last deletion that was applied, or 0.
+    pub fn last_deletion(&self) -> u64 {
+        self.tombstones.last_deletion()
+    }
+
+    /// Applies those of `deletions` that are newer than [`Tsdb::last_deletion`]. They are sorted by number, and replace those of the
+    /// last call.
+    ///
+    /// Readers that begin afterwards do not see the deleted samples. Samples that are pushed later are visible, whatever their time.
+    /// The deletions are durable on return.
+    ///
+    /// # Errors
+    /// An error of the store. The call can be repeated.
+    pub fn apply_deletions(&self, deletions: &Arc<Vec<Deletion>>) -> Result<(), TsdbError> {
+        // Nothing else may flush, compact or import meanwhile.
+        let _maintenance = self.maintenance.lock();
+        let last = self.tombstones.last_deletion();
+        for deletion in deletions.iter().filter(|deletion| deletion.number > last) {
+            self.delete(deletion)?;
+        }
+        self.tombstones.set_deletions(deletions);
+        Ok(())
+    }
+
+    /// Removes the samples that `tombstones` cover from segments and blocks, and then the tombstones. No volume may have such samples. The
+    /// caller must hold the lock of maintenance.
+    pub(crate) fn remove_deleted(&self, tombstones: &TombstoneSet) -> Result<(), TsdbError> {
+        let ranges = tombstones.values().map(|tombstone| tombstone.range);
+        let Some(range) = ranges.reduce(TimeRange::union) else {
+            return Ok(());
+        };
+        let mut groups: BTreeMap<GroupKey, GroupSelection> = BTreeMap::new();
+        let (mut damage, no_volumes) = (None, Shelf::default());
+        for tombstone in tombstones.values() {
+            for matchers in &tombstone.selectors {
+                let on_damage = &mut |error| damage = Some(error);
+                self.find_active(|index| matching(index, matchers), &mut groups)?;
+                let days = self.indexes(&no_volumes, tombstone.range);
+                let days = days.map(|index| (index, None));
+                self.find_stored(matchers, days, &mut groups, on_damage)?;
+            }
+        }
+        if let Some(error) = damage {
+            // A damaged index may hide series that must be cleaned.
+            return Err(error);
+        }
+        let mut changed_families = BTreeSet::new();
+        for (group, selection) in &groups {
+            self.flush_group(*group)?;
+            let labels = self.series_labels(*group, selection, range)?;
+            for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
+                for span in self.families.spans_in(kind, range) {
+                    let family = kind.family(span);
+                    if self.clean_group(&family, *group, selection, &labels, tombstones)? {
+                        changed_families.insert(family);
+                    }
+                }
+            }
+        }
+        self.store.sync()?;
+        for family in changed_families {
+            self.store.compact(&family)?;
+        }
+        self.tombstones
+            .forget(&self.families, |number, _| tombstones.contains_key(&number))
+    }
+
+    /// Applies one deletion. The caller must hold the lock of maintenance.
+    fn delete(&self, deletion: &Deletion) -> Result<(), TsdbError> {
+        self.head.dictionary_ids.lock().reserve(&*self.store)?;
+        let tombstone = Tombstone {
+            selectors: deletion.selectors.clone(),
+            range: deletion.range,
+            committed: deletion.committed,
+            next_dictionary: self.head.dictionary_ids.lock().allocate(),
+            positions: BTreeMap::new(),
+        };
+        let saved = self.find_positions(tombstone).and_then(|tombstone| {
+            self.tombstones
+                .save(&*self.store, tombstone, deletion.number)
+        });
+        self.head
+            .invalidate_digests(deletion.range.end().min(self.times.latest()));
+        self.tombstones.finish(saved, deletion.number)
+    }
+
+    /// Adds the current positions of the selected dictionaries to a tombstone.
+    fn find_positions(&self, mut tombstone: Tombstone) -> Result<Tombstone, TsdbError> {
+        // From here on, no selected series is added to an existing dictionary. Those that are in one are in the index.
+        self.tombstones.begin(tombstone.clone());
+        let mut dictionaries: BTreeSet<(GroupKey, DictionaryId)> = BTreeSet::new();
+        {
+            let index = self.head.index.read();
+            for matchers in &tombstone.selectors {
+                let ids = matching(&*index, matchers)?;
+                let series = index.series_refs(&ids);
+                dictionaries.extend(series.map(|series| (series.group, series.dictionary)));
+            }
+        }
+        for (key, id) in dictionaries {
+            let position = if key.is_pushed() {
+                let Some(group) = self.head.pushed_group(key) else {
+                    continue;
+                };
+                let mut group = group.lock();
+                self.flush_pushed(&mut group, |page| page.dictionary.id == id)?;
+                group.forget_newest(id, |labels, at| {
+                    tombstone.range.contains(at) && tombstone.selects(labels)
+                });
+                group.sequence as i64
+            } else {
+                tombstone.committed.as_millis()
+            };
+            tombstone.positions.insert((key, id), position);
+        }
+        Ok(tombstone)
+    }
+
+    /// Flushes the whole head of a group.
+    fn flush_group(&self, key: GroupKey) -> Result<(), TsdbError> {
+        if let Some(group) = self.head.pushed_group(key) {
+            self.flush_pushed(&mut group.lock(), |_| true)?;
+        }
+        if let Some(group) = self.head.group(key) {
+            let mut group = group.lock();
+            let n_rows = group.rows.len();
+            if n_rows > 0 {
+                self.flush(&mut group, n_rows)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Rewrites the chunks of a group's blocks in `family` that contain deleted samples. Returns true if there were
+    /// any.
+    fn clean_group(
+        &self,
+        family: &str,
+        group: GroupKey,
+        selection: &GroupSelection,
+        labels: &SeriesLabels,
+        tombstones: &TombstoneSet,
+    ) -> Result<bool, TsdbError> {
+        let mut batch = Batch::new();
+        let mut on_damage = |error| self.damage.report(&error);
+        let purpose = ReadPurpose::Maintenance;
+        let heads = self
+            .blocks
+            .heads(purpose, family, group, TimeRange::ALL, &mut on_damage)?;
+        for (id, head) in &heads {
+            let id = *id;
+            let Some(selected) = selection.get(&id.dictionary) else {
+                continue;
+            };
+            let block = StoredBlock { family, id, head };
+            for (chunk, ordinals) in chunks_to_clean(head, selected) {
+                let table = self.blocks.read_whole_chunk(
+                    purpose,
+                    block,
+                    chunk,
+                    &ordinals,
+                    &mut on_damage,
+                )?;
+                let Some(mut table) = table else {
+                    continue;
+                };
+                let labels = |ordinal| labels.get(id.dictionary, ordinal);
+                if hide_deleted(tombstones, group, &mut table, labels) {
+                    let (key, value) = id.replaced_columns(head, chunk, table.columns);
+                    batch.put(family, key, value);
+                }
+            }
+        }
+        let has_changes = !batch.is_empty();
+        if has_changes {
+            self.families.write(batch)?;
+        }
+        Ok(has_changes)
+    }
+}
+
+/// Returns the chunks of a block that have a selected column, each with the ordinals of all its columns. The inline
+/// columns of a head count as a chunk without a number.
+fn chunks_to_clean(
+    head: &BlockHead,
+    selected: &RoaringBitmap,
+) -> Vec<(Option<u16>, RoaringBitmap)> {
+    if !head.is_inline() {
+        let numbers = head.chunks_with(&selected.into()).into_iter();
+        return numbers
+            .map(|n| (Some(n), head.chunk_ordinals(n).iter().collect()))
+            .collect();
+    }
+    let all: RoaringBitmap = head.ordinals.iter().copied().collect();
+    if all.is_disjoint(selected) {
+        Vec::new()
+    } else {
+        vec![(None, all)]
+    }
+}

@@ -1,0 +1,113 @@
+//! Flush marks: up to which position the rows of a group and dictionary are in segments or blocks.
+//!
+//! The position is a slot, or the sequence number of a batch in a pushed group. Marks have two uses: in a family of
+//! segments they list the groups that have segments there; in a family of rows they tell a start which records to skip.
+//! They are kept by dictionary, since a group that was evicted may return with a new dictionary and older rows.
+use std::collections::BTreeSet;
+
+use model::{GroupKey, Timestamp};
+
+use crate::{
+    codec::{DecodeError, Reader, open, put_varint, seal},
+    db::{read::blocks::BlockReader, state::damage::skip_damaged},
+    error::TsdbError,
+    keys::{FamilyKind, GroupKeyRange, Key, KeyParts, MARK},
+    row::DictionaryId,
+};
+
+const VERSION: u8 = 1;
+
+pub(crate) const TRUNCATED: DecodeError = DecodeError {
+    offset: 0,
+    what: "key is too short",
+};
+
+pub(crate) fn key(group: GroupKey, dictionary: DictionaryId) -> Vec<u8> {
+    Key::tag(MARK).group(group).dictionary(dictionary).bytes()
+}
+
+/// Encodes a mark: data up to `position` is flushed, and its latest time is `newest`.
+pub(crate) fn value(position: i64, newest: Timestamp) -> Vec<u8> {
+    let mut body = vec![VERSION];
+    put_varint(&mut body, position);
+    put_varint(&mut body, newest.as_millis());
+    seal(body)
+}
+
+/// A flush mark that was read from the store.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FlushMark {
+    pub(crate) group: GroupKey,
+    pub(crate) dictionary: DictionaryId,
+    /// A slot in milliseconds, or the sequence number of a batch in a pushed group.
+    pub(crate) position: i64,
+    /// The latest time of the flushed data; `None` if the mark is corrupt.
+    pub(crate) newest: Option<Timestamp>,
+}
+
+impl BlockReader {
+    /// Returns the groups that have segments in `period`.
+    pub(crate) fn flushed_groups(&self, period: i64) -> Result<BTreeSet<GroupKey>, TsdbError> {
+        let marks = self.flush_marks(&FamilyKind::Segments.family(period), GroupKeyRange::ALL)?;
+        Ok(marks.iter().map(|mark| mark.group).collect())
+    }
+
+    /// Returns the marks in `family` of the groups in `range`.
+    ///
+    /// A corrupt mark has the lowest position, so that a start loads rows a second time, which does no harm. If marks
+    /// are missing in a family of segments, the segments themselves list the groups.
+    pub(crate) fn flush_marks(
+        &self,
+        family: &str,
+        range: GroupKeyRange,
+    ) -> Result<Vec<FlushMark>, TsdbError> {
+        let (mut marks, mut is_intact) = (Vec::new(), true);
+        for entry in self.families.store.scan_once(family, range.keys(&[MARK]))? {
+            let mut on_damage = |error| {
+                is_intact = false;
+                self.damage.report(&error);
+            };
+            let Some((key, value)) = skip_damaged(entry, &mut on_damage)? else {
+                continue;
+            };
+            let mut parts = KeyParts(&key);
+            let (Some(_), Some(group), Some(dictionary)) =
+                (parts.tag(), parts.group(), parts.dictionary())
+            else {
+                self.damage
+                    .report(&TsdbError::corrupt(family, "a mark's key", TRUNCATED));
+                continue;
+            };
+            let read = || {
+                let mut reader = Reader::new(open(&value, VERSION)?);
+                Ok((reader.varint()?, reader.varint()?))
+            };
+            let read = read().map_err(|source| {
+                let what = format!("the mark of group {group}");
+                self.damage
+                    .report(&TsdbError::corrupt(family, what, source));
+            });
+            marks.push(FlushMark {
+                group,
+                dictionary,
+                position: read.map_or(i64::MIN, |(position, _)| position),
+                newest: read.ok().map(|(_, newest)| Timestamp::from_millis(newest)),
+            });
+        }
+        if !is_intact && FamilyKind::Segments.includes(family) {
+            self.for_each_head(family, |head| {
+                match head {
+                    Ok((id, _)) => marks.extend(range.contains(id.group).then_some(FlushMark {
+                        group: id.group,
+                        dictionary: id.dictionary,
+                        position: i64::MIN,
+                        newest: None,
+                    })),
+                    Err(error) => self.damage.report(&error),
+                }
+                Ok(())
+            })?;
+        }
+        Ok(marks)
+    }
+}
