@@ -110,7 +110,7 @@ OF_PROTOCOL = {
     ),
     "history-stays": (
         "leave-after-import",
-        instead("crates/tsdb/src/db/transfer/history.rs", "db.store.get(META, COPIED)?.is_some()", "true"),
+        instead("crates/tsdb/src/db/transfer/history.rs", "self.store.get(META, COPIED)?.is_some()", "true"),
     ),
     "ready-at-once": ("rolling-restart", instead("ingester/src/replication/repair.rs", "self.started.elapsed() > MAX_UNREADY", "true")),
     "no-margin": ("slow-targets", instead("ingester/src/scrape/slot.rs", "CLOCK_MARGIN", "Millis::ZERO", "interval - {}")),

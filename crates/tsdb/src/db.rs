@@ -28,23 +28,6 @@ use model::{Millis, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use store::{Batch, Store};
 
-use self::{
-    read::blocks::BlockReader,
-    state::{
-        arrivals::Arrivals,
-        changes::ChangeLog,
-        counters::Counters,
-        damage::Damage,
-        families::Families,
-        head::{Head, dictionary_ids::DictionaryIds},
-        horizon::Horizon,
-        time_bounds::TimeBounds,
-        tombstones::Tombstones,
-    },
-    transfer::unreplicated::load_unreplicated,
-    upkeep::{maintain::Maintenance, retention::load_dropped},
-    write::load::load_head,
-};
 pub use self::{
     read::{
         group::Needs,
@@ -65,6 +48,22 @@ pub use self::{
         relay::RelayGroup,
         ship::{EncodedRow, OutgoingRow, ReceivedSeries, SentSeries},
     },
+};
+use self::{
+    state::{
+        arrivals::Arrivals,
+        changes::ChangeLog,
+        counters::Counters,
+        damage::Damage,
+        families::Families,
+        head::{Head, dictionary_ids::DictionaryIds},
+        horizon::Horizon,
+        time_bounds::TimeBounds,
+        tombstones::Tombstones,
+    },
+    transfer::unreplicated::load_unreplicated,
+    upkeep::{maintain::Maintenance, retention::load_dropped},
+    write::load::load_head,
 };
 use crate::{
     error::TsdbError,
@@ -144,10 +143,10 @@ impl Deref for Tsdb {
 pub struct Database {
     store: Arc<dyn Store>,
     head: Head,
-    families: Arc<Families>,
-    blocks: BlockReader,
+    families: Families,
+
     times: TimeBounds,
-    damage: Arc<Damage>,
+    damage: Damage,
     tombstones: Tombstones,
     arrivals: Arrivals,
     changes: Mutex<ChangeLog>,
@@ -171,15 +170,11 @@ impl Tsdb {
         let (tombstones, errors) = Tombstones::load(&*store)?;
         let arrivals = Arrivals::load(&*store)?;
         let dictionary_ids = DictionaryIds::load(&*store)?;
-        let families = Arc::new(Families::open(Arc::clone(&store))?);
-        let damage = Arc::new(Damage::new(Arc::clone(&store)));
+        let families = Families::open(Arc::clone(&store))?;
+        let damage = Damage::new(Arc::clone(&store));
         let horizon = Horizon::load(&*store)?;
         let db = Self(Arc::new(Database {
             head: Head::new(dictionary_ids, options.rows_per_segment, now),
-            blocks: BlockReader {
-                families: Arc::clone(&families),
-                damage: Arc::clone(&damage),
-            },
             families,
             times: TimeBounds::new(options, now, load_dropped(&*store)?),
             unreplicated: Mutex::new(load_unreplicated(&*store)?),

@@ -1,6 +1,7 @@
 //! Finds series, and reads their samples and labels. Nothing here changes stored data.
 pub(super) mod blocks;
 pub(super) mod catalog;
+pub(super) mod cursor;
 pub(super) mod group;
 pub(super) mod head;
 pub(super) mod label_queries;
@@ -9,4 +10,5 @@ pub(super) mod select;
 pub(super) mod series_labels;
 pub(super) mod slots;
 pub(super) mod small_queries;
+pub(super) mod store_reader;
 pub(super) mod volume;

@@ -1,22 +1,20 @@
 //! Merges the head, segments, blocks and volumes of one group.
 //!
 //! What is not sealed is read once. Volumes never change, so they can be read for a few series at a time, and again.
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use model::{GroupKey, GroupSlice, Labels, TimeRange, Windows};
 use roaring::RoaringBitmap;
 
 use super::{
-    blocks::BlockReader,
+    head::LastRow,
     select::{GroupSelection, ReadView},
     series_labels::SeriesLabels,
+    store_reader::StoreReader,
     volume::VolumeRead,
 };
 use crate::{
-    db::{
-        Tsdb,
-        state::{families::slots_around, tombstones::hide_deleted},
-    },
+    db::state::{families::slots_around, head::Head, volumes::Volumes},
     error::TsdbError,
     keys::FamilyKind,
     row::{DictionaryId, Ordinal},
@@ -24,11 +22,8 @@ use crate::{
 };
 
 /// The selected series of a group, with their labels and their data outside of volumes.
-///
-/// All methods append an error to `errors` for each damaged entry, which is skipped.
 #[derive(Debug)]
 pub(crate) struct GroupRead<'r> {
-    blocks: &'r BlockReader,
     view: &'r ReadView,
     group: GroupKey,
     selection: &'r GroupSelection,
@@ -51,92 +46,111 @@ pub struct Needs<'n> {
 
 impl<'r> GroupRead<'r> {
     /// Reads what is not sealed.
-    pub(crate) fn begin(
-        reader: &'r Tsdb,
+    pub(super) fn begin(
+        reader: &StoreReader<'_>,
         group: GroupKey,
         selection: &'r GroupSelection,
         range: TimeRange,
         needs: Needs<'_>,
         view: &'r ReadView,
-        errors: &mut Vec<TsdbError>,
     ) -> Result<Self, TsdbError> {
-        let (mut tables, mut labels, mut last_row) = (Vec::new(), SeriesLabels::default(), None);
+        let mut read = Self {
+            view,
+            group,
+            selection,
+            range,
+            labels: SeriesLabels::default(),
+            unsealed: Vec::new(),
+            has_blocks: false,
+        };
+        let mut last_row = read.read_head(&reader.db.head, needs);
+        if let Some(row) = &last_row
+            && reader.db.has_stored(
+                group,
+                TimeRange::at(row.since).union(TimeRange::at(range.end())),
+            )?
+        {
+            last_row = read.read_head(
+                &reader.db.head,
+                Needs {
+                    windows: None,
+                    ..needs
+                },
+            );
+        }
+        reader.add_cached_labels(group, selection, &mut read.labels)?;
+        reader.load_missing_labels(group, selection, range, &mut read.labels)?;
+        match last_row {
+            Some(row) if row.others.is_empty() => {}
+            Some(row) => read.read_unsealed(reader, &row.others)?,
+            None => read.read_unsealed(reader, selection)?,
+        }
+        read.unsealed
+            .retain(|table| view.dictionaries.contains(table.dictionary));
+        Ok(read)
+    }
+
+    /// Replaces the tables by those of the head. Returns the last row if some series were read from that row alone.
+    fn read_head(&mut self, head: &Head, needs: Needs<'_>) -> Option<LastRow> {
+        let Self {
+            view,
+            group,
+            selection,
+            range,
+            ..
+        } = *self;
         // Deletions, and the columns of a series in several dictionaries, are found by whole label sets.
         let names = needs
             .labels
             .filter(|_| selection.len() == 1 && view.tombstones.is_empty());
         let add_labels =
-            &mut |dictionary: &_, ordinals: &_| labels.insert(dictionary, ordinals, names);
+            &mut |dictionary: &_, ordinals: &_| self.labels.insert(dictionary, ordinals, names);
+        let tables = &mut self.unsealed;
+        tables.clear();
         if group.is_pushed() {
-            reader
-                .head
-                .read_pushed_head(group, selection, range, &mut tables, add_labels);
-        } else {
-            let latest = view.latest(needs.windows, range);
-            last_row = reader.head.read_head(
-                group,
-                selection,
-                (range, latest),
-                view,
-                &mut tables,
-                add_labels,
-            );
+            head.read_pushed_head(group, selection, range, tables, add_labels);
+            return None;
         }
-        if let Some(row) = &last_row
-            && reader.has_stored(
-                group,
-                TimeRange::at(row.since).union(TimeRange::at(range.end())),
-            )?
+        let latest = view.latest(needs.windows, range);
+        head.read_head(group, selection, (range, latest), view, tables, add_labels)
+    }
+
+    /// Adds the segments and blocks with data in the range: all their rows, and the columns of `selection`.
+    fn read_unsealed(
+        &mut self,
+        reader: &StoreReader<'_>,
+        selection: &GroupSelection,
+    ) -> Result<(), TsdbError> {
+        for block in reader
+            .cursor(self.group, RowRange::Times(self.range))
+            .unsealed()
         {
-            return Self::begin(
-                reader,
-                group,
-                selection,
-                range,
-                Needs {
-                    windows: None,
-                    ..needs
-                },
-                view,
-                errors,
-            );
-        }
-        let on_damage = &mut reporter(&reader.blocks, group, errors);
-        reader
-            .blocks
-            .add_cached_labels(group, selection, &mut labels, on_damage)?;
-        reader
-            .blocks
-            .load_missing_labels(group, selection, range, &mut labels, on_damage)?;
-        let (stored, mut has_blocks) = (
-            last_row.as_ref().map_or(selection, |row| &row.others),
-            false,
-        );
-        if last_row.is_none() || !stored.is_empty() {
-            for (kind, family) in reader.unsealed_families(range) {
-                let n_before = tables.len();
-                reader
-                    .blocks
-                    .read_blocks(&family, group, stored, range, &mut tables, on_damage)?;
-                has_blocks |= kind == FamilyKind::Blocks && tables.len() > n_before;
+            let mut block = block?;
+            if let Some(wanted) = self.wanted(selection, block.id.dictionary)
+                && block.head.bounds.overlaps(self.range)
+            {
+                block.head.narrow(|row| self.range.contains(row.at));
+                self.unsealed.extend(reader.read(&block, &wanted)?);
+                self.has_blocks |= FamilyKind::Blocks.includes(&block.family);
             }
         }
-        tables.retain(|table| view.dictionaries.contains(table.dictionary));
-        Ok(Self {
-            blocks: &reader.blocks,
-            view,
-            group,
-            selection,
-            range,
-            labels,
-            unsealed: tables,
-            has_blocks,
-        })
+        Ok(())
+    }
+
+    /// Returns the columns to read of `dictionary`, or `None` if not even its rows matter: absence from a pushed row has no meaning.
+    fn wanted<'s>(
+        &self,
+        selection: &'s GroupSelection,
+        dictionary: DictionaryId,
+    ) -> Option<Cow<'s, RoaringBitmap>> {
+        selection
+            .get(&dictionary)
+            .map(Cow::Borrowed)
+            .or_else(|| (!self.group.is_pushed()).then(Cow::default))
     }
 
     /// Divides the series into parts with about `max_days` sealed days each. Returns no part if none of them is in a volume.
-    pub(crate) fn divide(&self, max_days: u64) -> Vec<GroupSelection> {
-        let volumes = &self.blocks.families.volumes;
+    pub(crate) fn divide(&self, volumes: &Volumes, max_days: u64) -> Vec<GroupSelection> {
         let days_of = |id| volumes.with_dictionary(id).map_or(0, |v| v.n_days as u64);
         let all = self.selection.iter();
         match all
@@ -178,10 +192,10 @@ impl<'r> GroupRead<'r> {
     pub(crate) fn into_slice(
         mut self,
         windows: Option<&Windows>,
-        errors: &mut Vec<TsdbError>,
+        reader: &StoreReader<'_>,
     ) -> Result<Option<GroupSlice>, TsdbError> {
         let tables = std::mem::take(&mut self.unsealed);
-        self.merge(tables, self.selection, windows, errors)
+        self.merge(tables, self.selection, windows, reader)
     }
 
     /// Returns the series of `part`, thinned for `windows`.
@@ -189,7 +203,7 @@ impl<'r> GroupRead<'r> {
         &self,
         part: &GroupSelection,
         windows: Option<&Windows>,
-        errors: &mut Vec<TsdbError>,
+        reader: &StoreReader<'_>,
     ) -> Result<Option<GroupSlice>, TsdbError> {
         let copy = |table: &Table| {
             let wanted = part.get(&table.dictionary);
@@ -205,7 +219,7 @@ impl<'r> GroupRead<'r> {
             self.unsealed.iter().map(copy).collect(),
             part,
             windows,
-            errors,
+            reader,
         )
     }
 
@@ -215,7 +229,7 @@ impl<'r> GroupRead<'r> {
         mut tables: Vec<Table>,
         selection: &GroupSelection,
         windows: Option<&Windows>,
-        errors: &mut Vec<TsdbError>,
+        reader: &StoreReader<'_>,
     ) -> Result<Option<GroupSlice>, TsdbError> {
         let Self {
             group,
@@ -225,14 +239,10 @@ impl<'r> GroupRead<'r> {
             mut has_blocks,
             ..
         } = *self;
-        let on_damage = &mut reporter(self.blocks, group, errors);
-        let no_columns = RoaringBitmap::new();
+
         for volume in view.shelf.with_slots_in(slots_around(range)) {
             let id = volume.volume.dictionary;
-            let Some(wanted) = selection
-                .get(&id)
-                .or((!group.is_pushed()).then_some(&no_columns))
-            else {
+            let Some(wanted) = &self.wanted(selection, id) else {
                 continue;
             };
             let mut tombstones = view
@@ -247,14 +257,11 @@ impl<'r> GroupRead<'r> {
                 range,
                 windows: windows.filter(|_| !has_deleted),
             };
-            self.blocks.read_volume(&read, &mut tables, on_damage)?;
+            reader.read_volume(&read, &mut tables)?;
             has_blocks = true;
         }
         for table in &mut tables {
-            let dictionary = table.dictionary;
-            hide_deleted(&view.tombstones, group, table, |ordinal| {
-                labels.get(dictionary, ordinal)
-            });
+            labels.hide_deleted(&view.tombstones, group, table);
         }
         let labels = |dictionary, ordinal| labels.get(dictionary, ordinal);
         let mut slice = if group.is_pushed() {
@@ -271,14 +278,16 @@ impl<'r> GroupRead<'r> {
     }
 }
 
-/// Returns a function that reports a damaged entry of `group`, and appends it to `errors`.
-fn reporter(
-    blocks: &BlockReader,
-    group: GroupKey,
-    errors: &mut Vec<TsdbError>,
-) -> impl FnMut(TsdbError) {
-    move |error| {
-        blocks.damage.report(&error);
-        errors.push(error.for_group(group));
+impl StoreReader<'_> {
+    /// Reads the selected series of one group.
+    pub(super) fn read_group(
+        &self,
+        group: GroupKey,
+        selection: &GroupSelection,
+        range: TimeRange,
+        view: &ReadView,
+    ) -> Result<Option<GroupSlice>, TsdbError> {
+        GroupRead::begin(self, group, selection, range, Needs::default(), view)?
+            .into_slice(None, self)
     }
 }

@@ -134,6 +134,18 @@ impl Head {
         }
     }
 
+    /// Returns the headers of the rows of `group`, among them those in `slots`.
+    pub(super) fn headers(&self, group: GroupKey, slots: TimeRange) -> Vec<RowHeader> {
+        match self.group(group) {
+            Some(scraped) => scraped.lock().rows.iter().map(|row| row.header).collect(),
+            None => self
+                .read_whole_head(group, slots)
+                .into_iter()
+                .flat_map(|table| table.rows)
+                .collect(),
+        }
+    }
+
     /// Returns the head of `group`.
     pub(crate) fn read_whole_head(&self, group: GroupKey, range: TimeRange) -> Vec<Table> {
         if let Some(group) = self.pushed_group(group) {
@@ -161,7 +173,7 @@ impl Head {
     }
 
     /// Returns the groups that have rows in memory, each with the days of these rows.
-    pub(crate) fn parts_in_memory(&self) -> BTreeSet<(GroupKey, i64)> {
+    pub(crate) fn days_in_memory(&self) -> BTreeSet<(GroupKey, i64)> {
         let mut parts = BTreeSet::new();
         for group in self.all_groups() {
             let group = group.lock();

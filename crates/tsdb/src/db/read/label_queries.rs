@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{Labels, Matcher, SeriesQuery, TimeRange};
 use roaring::RoaringBitmap;
 
+use super::store_reader::ReadPurpose;
 use crate::{
     db::{
         Tsdb,
@@ -93,9 +94,8 @@ impl Tsdb {
         } else {
             &query.selectors
         };
-        let mut damage = None;
+        let mut damage = Vec::new();
         for matchers in selectors {
-            let on_damage = &mut |error| damage = Some(error);
             if self.times.has_active_data(query.range) {
                 self.find_active(
                     |index| Ok(matching(index, matchers)? - &index.dormant),
@@ -104,13 +104,15 @@ impl Tsdb {
             }
             let indexes = self.indexes(&shelf, query.range);
             let indexes = indexes.map(|index| (index, periods_of(index, query.range)));
-            self.find_stored(matchers, indexes, &mut groups, on_damage)?;
+            damage.extend(self.find_stored(matchers, indexes, &mut groups)?);
         }
-        if let Some(error) = damage {
+        if let Some(error) = damage.pop() {
             return Err(error);
         }
         for (group, selection) in groups {
-            let labels = self.series_labels(group, &selection, query.range)?;
+            let labels =
+                self.reader(ReadPurpose::Query)
+                    .series_labels(group, &selection, query.range)?;
             series.extend(labels.into_sets());
             // Keeps the list small while groups are added.
             if series.len() / 2 > limit {

@@ -17,6 +17,7 @@ use super::{
     select::{GroupSelection, ReadView, Selection},
     series_labels::SeriesLabels,
     small_queries::MAX_RANGE,
+    store_reader::{ReadPurpose, StoreReader},
 };
 use crate::{db::Tsdb, error::TsdbError, pushed::digest};
 
@@ -117,7 +118,8 @@ impl PinnedSelection {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
         } else if key.is_pushed()
             && options.with_running_digests
-            && let Some(digest) = intact(|errors| self.sealed_digest(key, &group.series, errors))?
+            && let Some(digest) =
+                self.intact(key, |reader| self.sealed_digest(key, &group.series, reader))?
         {
             Some(GroupContent::RunningDigest(digest))
         } else if key.is_pushed() {
@@ -126,7 +128,7 @@ impl PinnedSelection {
                 .map(|slice| group.slice.get_or_init(|| slice.into_owned()));
             slice.map(|slice| GroupContent::Digest(digest::of_slice(slice)))
         } else {
-            let runs = intact(|errors| self.row_runs(key, errors))?;
+            let runs = self.intact(key, |reader| self.row_runs(key, reader))?;
             (!runs.is_empty()).then_some(GroupContent::Rows(runs))
         };
         let Some(content) = content else {
@@ -134,7 +136,7 @@ impl PinnedSelection {
         };
         let instances = options
             .with_instances
-            .then(|| intact(|errors| self.instances(key, &group.series, errors)));
+            .then(|| self.intact(key, |reader| self.instances(key, &group.series, reader)));
         Ok(Some(GroupSummary {
             group: key,
             n_series: self.n_series(key),
@@ -154,9 +156,8 @@ impl PinnedSelection {
         if let Some(slice) = slice.get() {
             return Ok(Some(Cow::Borrowed(slice)));
         }
-        let slice = intact(|errors| {
-            self.db
-                .read_group(key, series, self.range, &self.view, errors)
+        let slice = self.intact(key, |reader| {
+            reader.read_group(key, series, self.range, &self.view)
         })?;
         Ok(slice.map(Cow::Owned))
     }
@@ -176,7 +177,7 @@ impl PinnedSelection {
         else {
             return self.read(key);
         };
-        let slice = intact(|errors| {
+        let slice = self.intact(key, |reader| {
             self.begin(
                 key,
                 series,
@@ -184,9 +185,9 @@ impl PinnedSelection {
                     windows: Some(*windows),
                     labels: None,
                 },
-                errors,
+                reader,
             )?
-            .into_slice(Some(windows), errors)
+            .into_slice(Some(windows), reader)
         })?;
         match slice {
             Some(slice) if !is_exact(&slice) => self.read(key),
@@ -197,11 +198,25 @@ impl PinnedSelection {
     /// Returns what is intact of a group, and adds the errors of the rest to `errors`.
     pub fn read_intact(&self, key: GroupKey, errors: &mut Vec<TsdbError>) -> Option<GroupSlice> {
         let series = &self.groups.get(&key)?.series;
-        let read = self
-            .db
-            .read_group(key, series, self.range, &self.view, errors);
+        let reader = self.db.reader(ReadPurpose::Query);
+        let read = reader.read_group(key, series, self.range, &self.view);
+        errors.extend(reader.take_skipped_of(key));
         read.map_err(|error| errors.push(error.for_group(key)))
             .ok()?
+    }
+
+    /// Returns the result of `read`, unless it skips damaged data of the group `key`.
+    fn intact<T>(
+        &self,
+        key: GroupKey,
+        read: impl FnOnce(&StoreReader<'_>) -> Result<T, TsdbError>,
+    ) -> Result<T, TsdbError> {
+        let reader = self.db.reader(ReadPurpose::Query);
+        let result = read(&reader);
+        reader
+            .require_intact()
+            .map_err(|error| error.for_group(key))
+            .and(result)
     }
 
     fn begin<'p>(
@@ -209,10 +224,9 @@ impl PinnedSelection {
         key: GroupKey,
         series: &'p GroupSelection,
         needs: Needs<'_>,
-        errors: &mut Vec<TsdbError>,
+        reader: &StoreReader<'_>,
     ) -> Result<GroupRead<'p>, TsdbError> {
-        let reader = &self.db;
-        GroupRead::begin(reader, key, series, self.range, needs, &self.view, errors)
+        GroupRead::begin(reader, key, series, self.range, needs, &self.view)
     }
 
     fn running_digest(&self, key: GroupKey) -> Option<u64> {
@@ -224,7 +238,7 @@ impl PinnedSelection {
         &self,
         key: GroupKey,
         series: &GroupSelection,
-        errors: &mut Vec<TsdbError>,
+        reader: &StoreReader<'_>,
     ) -> Result<Vec<InstanceHash>, TsdbError> {
         let (mut instances, mut in_memory) = (Vec::new(), Vec::new());
         self.db.head.for_each_dictionary(key, |dictionary| {
@@ -234,11 +248,11 @@ impl PinnedSelection {
             }
         });
         if in_memory.len() < series.len() {
-            let (blocks, mut labels) = (&self.db.blocks, SeriesLabels::default());
-            let (mut stored, on_damage) = (series.clone(), &mut |error| errors.push(error));
+            let mut labels = SeriesLabels::default();
+            let mut stored = series.clone();
             stored.retain(|id, _| !in_memory.contains(id));
-            blocks.add_cached_labels(key, &stored, &mut labels, on_damage)?;
-            blocks.load_missing_labels(key, &stored, self.range, &mut labels, on_damage)?;
+            reader.add_cached_labels(key, &stored, &mut labels)?;
+            reader.load_missing_labels(key, &stored, self.range, &mut labels)?;
             instances.extend(labels.into_sets().map(|labels| InstanceHash::of(&labels)));
         }
         instances.sort_unstable();
@@ -268,13 +282,4 @@ fn is_exact(slice: &GroupSlice) -> bool {
             && series.starts.is_empty()
             && (series.times.is_empty() || !allows_disorder)
     })
-}
-
-/// Returns the result of `read`, unless it appends errors for damaged data to its argument.
-fn intact<T>(
-    read: impl FnOnce(&mut Vec<TsdbError>) -> Result<T, TsdbError>,
-) -> Result<T, TsdbError> {
-    let mut errors = Vec::new();
-    let result = read(&mut errors);
-    errors.pop().map_or(result, Err)
 }

@@ -4,10 +4,7 @@ use std::{collections::BTreeMap, vec};
 use model::{Changes, DataVersion, GroupKey, GroupSlice, Matcher, TimeRange, Timestamp, Windows};
 use roaring::RoaringBitmap;
 
-use super::{
-    blocks::ReadPurpose,
-    group::{GroupRead, Needs},
-};
+use super::store_reader::ReadPurpose;
 use crate::{
     db::{
         Tsdb,
@@ -21,8 +18,8 @@ use crate::{
     dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
     index::{ActiveIndex, SeriesRef, matching},
-    keys::FamilyKind,
     row::{DictionaryId, PackedRow},
+    table::RowRange,
     volume::IndexId,
 };
 
@@ -78,10 +75,9 @@ impl Iterator for Selection {
                 return Some(Err(error));
             }
             let (group, selection) = self.groups.next()?;
-            let (range, errors) = (self.range, &mut self.errors);
-            let read = self
-                .db
-                .read_group(group, &selection, range, &self.view, errors);
+            let reader = self.db.reader(ReadPurpose::Query);
+            let read = reader.read_group(group, &selection, self.range, &self.view);
+            self.errors.extend(reader.take_skipped_of(group));
             match read {
                 Ok(Some(slice)) => return Some(Ok(slice)),
                 Ok(None) => {}
@@ -115,11 +111,10 @@ impl Tsdb {
             dictionaries: self.head.dictionary_ids.lock().known(),
             index_version,
         };
-        let (mut groups, mut errors) = (BTreeMap::new(), Vec::new());
-        let on_damage = &mut |error| errors.push(error);
+        let mut groups = BTreeMap::new();
         let indexes = self.indexes(&view.shelf, range).map(|index| (index, None));
         self.find_active(|index| matching(index, matchers), &mut groups)?;
-        self.find_stored(matchers, indexes, &mut groups, on_damage)?;
+        let mut errors = self.find_stored(matchers, indexes, &mut groups)?;
         let losses = self
             .damage
             .losses(range, |group| groups.contains_key(&group));
@@ -173,19 +168,19 @@ impl Tsdb {
         Ok(())
     }
 
-    /// Adds the series in `indexes` that match all of `matchers` to `groups`. Skips damaged indexes and reports them to `on_damage`.
+    /// Adds the series in `indexes` that match all of `matchers` to `groups`. Skips damaged indexes and returns their errors.
     pub(crate) fn find_stored(
         &self,
         matchers: &[Matcher],
         indexes: impl Iterator<Item = (IndexId, Periods)>,
         groups: &mut BTreeMap<GroupKey, GroupSelection>,
-        on_damage: &mut dyn FnMut(TsdbError),
-    ) -> Result<(), TsdbError> {
+    ) -> Result<Vec<TsdbError>, TsdbError> {
+        let mut errors = Vec::new();
         let _stable = self.families.index_replacement.read();
         let damaged = self.damage.damaged_indexes();
         for (index, periods) in indexes {
             if damaged.contains(&index) {
-                on_damage(TsdbError::Lost {
+                errors.push(TsdbError::Lost {
                     range: index.range(),
                     what: "the index is being rebuilt".to_owned(),
                 });
@@ -203,64 +198,22 @@ impl Tsdb {
                 }
                 Err(error) if error.kind() == ErrorKind::Corrupt => {
                     self.damage.mark_index_damaged(index, &error);
-                    on_damage(error);
+                    errors.push(error);
                 }
                 Err(error) => return Err(error),
             }
         }
-        Ok(())
-    }
-
-    /// Iterates over the families of segments, then those of blocks, that may have samples in `range`. Those of blocks are listed when the
-    /// iteration reaches them, so that a compaction cannot hide rows.
-    pub(crate) fn unsealed_families(
-        &self,
-        range: TimeRange,
-    ) -> impl Iterator<Item = (FamilyKind, String)> {
-        let kinds = [FamilyKind::Segments, FamilyKind::Blocks].into_iter();
-        let kinds = kinds.filter(move |kind| {
-            *kind == FamilyKind::Segments || self.times.has_inactive_data(range)
-        });
-        kinds.flat_map(move |kind| {
-            let spans = self.families.spans_in(kind, range).into_iter();
-            spans.map(move |span| (kind, kind.family(span)))
-        })
+        Ok(errors)
     }
 
     /// Returns false if no segment or block of `group` has data in `range`.
     pub(crate) fn has_stored(&self, group: GroupKey, range: TimeRange) -> Result<bool, TsdbError> {
-        for (_, family) in self.unsealed_families(range) {
-            let mut is_damaged = false;
-            let heads =
-                self.blocks
-                    .heads(ReadPurpose::Query, &family, group, range, &mut |_| {
-                        is_damaged = true
-                    })?;
-            if is_damaged || !heads.is_empty() {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Reads the selected series of one group. Appends an error to `errors` for each damaged entry, which is skipped.
-    pub(crate) fn read_group(
-        &self,
-        group: GroupKey,
-        selection: &GroupSelection,
-        range: TimeRange,
-        view: &ReadView,
-        errors: &mut Vec<TsdbError>,
-    ) -> Result<Option<GroupSlice>, TsdbError> {
-        GroupRead::begin(
-            self,
-            group,
-            selection,
-            range,
-            Needs::default(),
-            view,
-            errors,
-        )?
-        .into_slice(None, errors)
+        let reader = self.reader(ReadPurpose::Query);
+        let first = reader
+            .cursor(group, RowRange::Times(range))
+            .unsealed()
+            .next()
+            .transpose()?;
+        Ok(first.is_some() || reader.n_skipped() > 0)
     }
 }

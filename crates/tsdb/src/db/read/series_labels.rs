@@ -5,14 +5,15 @@ use model::{GroupKey, Labels, TimeRange};
 use roaring::RoaringBitmap;
 use store::KeyRange;
 
-use super::{blocks::BlockReader, select::GroupSelection};
+use super::{select::GroupSelection, store_reader::StoreReader};
 use crate::{
     codec::DecodeError,
-    db::{Tsdb, state::damage::skip_damaged},
+    db::state::{damage::unless_corrupt, tombstones::TombstoneSet},
     dictionary::{self, Dictionary},
     error::TsdbError,
     keys::{FamilyKind, Key, KeyParts},
     row::{DictionaryId, Ordinal},
+    table::Table,
 };
 
 /// The labels of some series of one group.
@@ -44,6 +45,22 @@ impl SeriesLabels {
         series.any(|(_, labels)| is_wanted(labels))
     }
 
+    /// Replaces the deleted samples of `table` by [`model::DELETED_NAN`]. Returns true if there were any.
+    pub(crate) fn hide_deleted(
+        &self,
+        tombstones: &TombstoneSet,
+        group: GroupKey,
+        table: &mut Table,
+    ) -> bool {
+        let dictionary = table.dictionary;
+        let mut has_deleted = false;
+        for tombstone in tombstones.values() {
+            has_deleted |=
+                tombstone.hide_deleted(group, table, |ordinal| self.get(dictionary, ordinal));
+        }
+        has_deleted
+    }
+
     /// Returns all label sets.
     pub(crate) fn into_sets(self) -> impl Iterator<Item = Labels> {
         self.by_dictionary
@@ -68,7 +85,7 @@ impl SeriesLabels {
     }
 }
 
-impl Tsdb {
+impl StoreReader<'_> {
     /// Returns the labels of the selected series of `group`.
     pub(crate) fn series_labels(
         &self,
@@ -76,31 +93,16 @@ impl Tsdb {
         selection: &GroupSelection,
         range: TimeRange,
     ) -> Result<SeriesLabels, TsdbError> {
-        let on_damage = &mut |error| self.damage.report(&error);
-        self.series_labels_or(group, selection, range, on_damage)
-    }
-
-    /// Like [`Self::series_labels`], but passes the errors of damaged entries to `on_damage`.
-    pub(crate) fn series_labels_or(
-        &self,
-        group: GroupKey,
-        selection: &GroupSelection,
-        range: TimeRange,
-        on_damage: &mut dyn FnMut(TsdbError),
-    ) -> Result<SeriesLabels, TsdbError> {
         let mut labels = SeriesLabels::default();
-        self.head.for_each_dictionary(group, |dictionary| {
+        self.db.head.for_each_dictionary(group, |dictionary| {
             if let Some(ordinals) = selection.get(&dictionary.id) {
                 labels.insert(dictionary, ordinals, None);
             }
         });
-        self.blocks
-            .load_missing_labels(group, selection, range, &mut labels, on_damage)?;
+        self.load_missing_labels(group, selection, range, &mut labels)?;
         Ok(labels)
     }
-}
 
-impl BlockReader {
     /// Loads the labels of those selected series whose dictionary `labels` does not contain.
     pub(crate) fn load_missing_labels(
         &self,
@@ -108,11 +110,10 @@ impl BlockReader {
         selection: &GroupSelection,
         range: TimeRange,
         labels: &mut SeriesLabels,
-        on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<(), TsdbError> {
         for (id, ordinals) in selection {
             if !labels.contains(*id) {
-                let loaded = self.load_labels(group, *id, ordinals, range, on_damage)?;
+                let loaded = self.load_labels(group, *id, ordinals, range)?;
                 labels.by_dictionary.insert(*id, loaded);
             }
         }
@@ -125,21 +126,20 @@ impl BlockReader {
         group: GroupKey,
         selection: &GroupSelection,
         labels: &mut SeriesLabels,
-        on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<(), TsdbError> {
-        let cache = &self.families.day_lookups.labels;
+        let cache = &self.db.families.day_lookups.labels;
         for (id, ordinals) in selection {
             if labels.contains(*id) {
                 continue;
             }
-            let Some(volume) = self.families.volumes.with_dictionary(*id) else {
+            let Some(volume) = self.db.families.volumes.with_dictionary(*id) else {
                 continue;
             };
             let key = (*id, group, Box::from_iter(ordinals));
             let found = match cache.get(&key) {
                 Some(found) => found,
                 None => {
-                    let found = self.load_sealed_labels(volume, group, ordinals, on_damage)?;
+                    let found = self.load_sealed_labels(volume, group, ordinals)?;
                     if found.len() as u64 == ordinals.len() {
                         cache.insert(key, found.clone());
                     }
@@ -158,13 +158,12 @@ impl BlockReader {
         id: DictionaryId,
         ordinals: &RoaringBitmap,
         range: TimeRange,
-        on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Vec<(u32, Labels)>, TsdbError> {
-        if let Some(volume) = self.families.volumes.with_dictionary(id) {
-            return self.load_sealed_labels(volume, group, ordinals, on_damage);
+        if let Some(volume) = self.db.families.volumes.with_dictionary(id) {
+            return self.load_sealed_labels(volume, group, ordinals);
         }
         let (mut wanted, mut found, mut ends) = (ordinals.clone(), Vec::new(), BTreeMap::new());
-        self.for_each_chunk(group, id, range, on_damage, |day, first, chunk| {
+        self.for_each_chunk(group, id, range, |day, first, chunk| {
             let end: &mut u32 = ends.entry(day).or_default();
             if first > *end {
                 return Err(dictionary::OUT_OF_ORDER);
@@ -183,10 +182,9 @@ impl BlockReader {
         group: GroupKey,
         id: DictionaryId,
         range: TimeRange,
-        on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Dictionary, TsdbError> {
         let mut dictionary = Dictionary::new(id);
-        self.for_each_chunk(group, id, range, on_damage, |day, first, chunk| {
+        self.for_each_chunk(group, id, range, |day, first, chunk| {
             dictionary.load(day, first, chunk).map(|()| true)
         })?;
         Ok(dictionary)
@@ -198,23 +196,14 @@ impl BlockReader {
         group: GroupKey,
         id: DictionaryId,
         range: TimeRange,
-        on_damage: &mut dyn FnMut(TsdbError),
         mut decode: impl FnMut(i64, u32, &[u8]) -> Result<bool, DecodeError>,
     ) -> Result<(), TsdbError> {
-        for day in self.families.spans_in(FamilyKind::Series, range) {
+        for day in self.db.families.spans_in(FamilyKind::Series, range) {
             let family = FamilyKind::Series.family(day);
-            let on_damage = &mut |error| {
-                if self.damage.note(Some(group), FamilyKind::Series.range(day)) {
-                    on_damage(error);
-                }
-            };
+            let skip = |error| self.skip_rows(group, FamilyKind::Series.range(day), error);
             let prefix = Key::of(group).dictionary(id).bytes();
-            for entry in self
-                .families
-                .store
-                .scan(&family, KeyRange::prefix(&prefix))?
-            {
-                let Some((key, value)) = skip_damaged(entry, on_damage)? else {
+            for entry in self.db.store.scan(&family, KeyRange::prefix(&prefix))? {
+                let Ok((key, value)) = unless_corrupt(entry)?.map_err(skip) else {
                     continue;
                 };
                 let first = KeyParts(&key[prefix.len()..]).u32().unwrap_or(0);
@@ -223,7 +212,7 @@ impl BlockReader {
                     Ok(false) => return Ok(()),
                     Err(source) => {
                         let what = format!("dictionary {} of group {group} from {first}", id.0);
-                        on_damage(TsdbError::corrupt(&family, what, source));
+                        skip(TsdbError::corrupt(&family, what, source));
                     }
                 }
             }

@@ -1,116 +1,109 @@
-//! Reads whole rows of a group by their slots, for exports and imports.
+//! Reads whole rows of a group by their slots.
+use std::collections::BTreeSet;
 
-use model::{GroupKey, GroupSlice, RowHeader, TimeRange};
-use roaring::RoaringBitmap;
+use model::{GroupKey, GroupSlice, Shard, TimeRange};
 
 use super::{
-    blocks::{ReadPurpose, StoredBlock},
     select::GroupSelection,
+    store_reader::{ReadPurpose, StoreReader},
 };
 use crate::{
     db::{
-        MAX_SLOT_DISTANCE, Tsdb,
-        state::{
-            tombstones::{TombstoneSet, hide_deleted},
-            volumes::Shelf,
-        },
+        Tsdb,
+        state::{tombstones::TombstoneSet, volumes::Shelf},
     },
     error::TsdbError,
-    table::{RowRange, Table, slice, union},
+    keys::FamilyKind,
+    table::{RowRange, slice, union},
 };
 
 impl Tsdb {
-    /// Returns all rows and series of `group` with slots in `slots`, or `None` if there is no such row.
-    pub(crate) fn read_all_series(
+    /// Returns the intact rows of `group` with `slots`, with all their series, or `None` if there is no such row.
+    pub(crate) fn read_slots(
         &self,
         group: GroupKey,
         slots: TimeRange,
-        tombstones: &TombstoneSet,
-        on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Option<GroupSlice>, TsdbError> {
-        let shelf = self.families.volumes.shelf();
-        self.read_all_series_on(&shelf, group, slots, tombstones, on_damage)
+        let tombstones = self.tombstones.current();
+        self.reader(ReadPurpose::Maintenance).read_slots(
+            &self.families.volumes.shelf(),
+            group,
+            slots,
+            &tombstones,
+        )
     }
+}
 
-    /// Like [`Self::read_all_series`], without other volumes than those on `shelf`.
-    pub(crate) fn read_all_series_on(
+impl StoreReader<'_> {
+    /// Like [`Tsdb::read_slots`], without other volumes than those on `shelf`.
+    pub(crate) fn read_slots(
         &self,
         shelf: &Shelf,
         group: GroupKey,
         slots: TimeRange,
         tombstones: &TombstoneSet,
-        on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Option<GroupSlice>, TsdbError> {
-        let mut tables = self.read_slots(shelf, group, slots, on_damage)?;
+        let cursor = self.cursor(group, RowRange::Slots(slots));
+        let mut tables = Vec::new();
+        for part in cursor.parts(shelf) {
+            tables.extend(cursor.read_whole(part?)?);
+        }
         let mut selection = GroupSelection::new();
         for table in &tables {
-            let ordinals = table.columns.iter().map(|column| column.ordinal.0);
-            let selected: &mut RoaringBitmap = selection.entry(table.dictionary).or_default();
-            selected.extend(ordinals);
+            selection
+                .entry(table.dictionary)
+                .or_default()
+                .extend(table.columns.iter().map(|column| column.ordinal.0));
         }
-        let labels = self.series_labels_or(group, &selection, slots, on_damage)?;
-        let has_labels = |table: &Table| {
-            let mut columns = table.columns.iter();
-            columns.all(|column| labels.get(table.dictionary, column.ordinal).is_some())
-        };
-        tables.retain(|table| group.is_pushed() || has_labels(table));
+        let labels = self.series_labels(group, &selection, slots)?;
         for table in &mut tables {
-            let dictionary = table.dictionary;
-            hide_deleted(tombstones, group, table, |ordinal| {
-                labels.get(dictionary, ordinal)
-            });
+            labels.hide_deleted(tombstones, group, table);
         }
         let labels = |dictionary, ordinal| labels.get(dictionary, ordinal);
         if group.is_pushed() {
             return Ok(union::slice(group, tables, slots, labels));
         }
+        tables.retain(|table| {
+            table
+                .columns
+                .iter()
+                .all(|column| labels(table.dictionary, column.ordinal).is_some())
+        });
         let slice = slice(group, tables, RowRange::Slots(slots), labels);
         Ok((!slice.rows.is_empty()).then_some(slice))
     }
 
-    /// Returns the tables of `group` that have rows with slots in `slots`. They may have others, too.
-    fn read_slots(
+    /// Returns the groups in `shards` that may have data with slots in `range`, each with the days of that data.
+    ///
+    /// Memory comes first, then segments, blocks and volumes: data moves in this order, so that none is missed.
+    pub(crate) fn group_days(
         &self,
-        shelf: &Shelf,
-        group: GroupKey,
-        slots: TimeRange,
-        on_damage: &mut dyn FnMut(TsdbError),
-    ) -> Result<Vec<Table>, TsdbError> {
-        let is_in = |row: &RowHeader| slots.contains(row.slot);
-        let mut tables = self.head.read_whole_head(group, slots);
-        // Blocks are found by the times of their rows, which may be some way from the slots.
-        let times = TimeRange::at(slots.start() - MAX_SLOT_DISTANCE)
-            .union(TimeRange::at(slots.end() + MAX_SLOT_DISTANCE));
-        let purpose = ReadPurpose::Maintenance;
-        for family in self.families.with_slots_in(shelf, slots) {
-            for (id, mut head) in self
-                .blocks
-                .heads(purpose, &family, group, times, on_damage)?
-            {
-                if !head.rows.iter().any(is_in) {
-                    continue;
-                }
-                let wanted = head.ordinals.iter().copied().collect();
-                head.narrow(is_in);
-                let block = StoredBlock {
-                    family: &family,
-                    id,
-                    head: &head,
+        shards: &BTreeSet<Shard>,
+        range: TimeRange,
+    ) -> Result<BTreeSet<(GroupKey, i64)>, TsdbError> {
+        let shelf = self.db.families.volumes.shelf();
+        let mut found = self.db.head.days_in_memory();
+        found.retain(|(group, _)| shards.contains(&group.shard()));
+        for family in self.db.families.with_slots_in(&shelf, range) {
+            let (slots, day) = (FamilyKind::range_of(&family), |at| {
+                FamilyKind::Blocks.span_at(at)
+            });
+            let days = day(slots.start().max(range.start()))..=day(slots.end().min(range.end()));
+            let mut next = Some(GroupKey(0));
+            while let Some(from) = next {
+                let Some(group) = self.first_group(&family, from)? else {
+                    break;
                 };
-                let mut is_intact = true;
-                let mut on_damage = |error| {
-                    is_intact = false;
-                    on_damage(error);
+                next = if shards.contains(&group.shard()) {
+                    found.extend(days.clone().map(|day| (group, day)));
+                    group.0.checked_add(1).map(GroupKey)
+                } else {
+                    // Skips the groups of all shards that are not wanted.
+                    let mut later = shards.range(group.shard()..);
+                    later.next().map(|shard| GroupKey(u64::from(shard.0) << 48))
                 };
-                let table =
-                    self.blocks
-                        .read_existing_block(purpose, block, &wanted, &mut on_damage)?;
-                // A row without some of its series would replace whole ones.
-                if is_intact || group.is_pushed() {
-                    tables.extend(table);
-                }
             }
         }
-        Ok(tables)
+        Ok(found)
     }
 }

@@ -1,27 +1,26 @@
 //! Reads the blocks and label sets of volumes.
 use model::{GroupKey, Labels, Statistic, TimeRange, Windows};
 use roaring::RoaringBitmap;
-use store::StoreErrorKind;
 
-use super::blocks::{BlockReader, ReadPurpose, StoredBlock};
+use super::store_reader::StoreReader;
 use crate::{
     block::{
-        BlockHead, OrdinalSet, PackedRows,
+        OrdinalSet, PackedRows,
         summary::{self, Summary},
     },
-    codec::DecodeError,
     db::{
         EXPLICIT_AFTER,
         state::{
-            block_id::{BlockId, LABELS},
+            damage::{MISSING_CHUNK, unless_corrupt},
             families::slots_around,
+            stored_block::{LABELS, StoredBlock},
             volumes::OpenVolume,
         },
     },
     dictionary,
     error::TsdbError,
     keys::{DATA, Key},
-    table::{Column, Table},
+    table::{Column, RowRange, Table},
     thin::{self, Points, Thinner},
     volume::Volume,
 };
@@ -46,66 +45,35 @@ pub(crate) struct VolumeRead<'r> {
     pub(crate) windows: Option<&'r Windows>,
 }
 
-impl BlockReader {
-    /// Returns the heads of the blocks of `group` in `volume` that may have data in `range`, without unpacking their rows.
-    pub(crate) fn sealed_heads(
-        &self,
-        volume: &OpenVolume,
-        group: GroupKey,
-        range: TimeRange,
-        on_damage: &mut dyn FnMut(TsdbError),
-    ) -> Result<Vec<(BlockId, BlockHead)>, TsdbError> {
-        if !volume.may_have(&*self.families.store, group) {
-            return Ok(Vec::new());
-        }
-        self.heads(
-            ReadPurpose::LongQuery,
-            &volume.family,
-            group,
-            range,
-            on_damage,
-        )
-    }
-
+impl StoreReader<'_> {
     /// Appends the blocks with data in the range to `tables`, which has all tables of the group that are not from later volumes.
     pub(crate) fn read_volume(
         &self,
         read: &VolumeRead<'_>,
         tables: &mut Vec<Table>,
-        on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<(), TsdbError> {
         let VolumeRead { group, range, .. } = *read;
-        let family = &read.volume.family;
-        for (id, head) in self.sealed_heads(read.volume, group, range, on_damage)? {
-            let Some(sealed) = head.sealed.clone().filter(|_| head.bounds.overlaps(range)) else {
+        for block in self
+            .cursor(group, RowRange::Times(range))
+            .sealed(read.volume)
+        {
+            let mut block = block?;
+            let bounds = block.head.bounds;
+            let Some(sealed) = block.head.sealed.clone().filter(|_| bounds.overlaps(range)) else {
                 continue;
             };
-            let (rows, block) = (
-                &sealed.rows,
-                StoredBlock {
-                    family,
-                    id,
-                    head: &head,
-                },
-            );
+            let rows = &sealed.rows;
             let near = rows.with_slots_in(slots_around(range));
             let windows = read.windows.filter(|_| is_alone(group, rows, tables));
             if let Some(windows) = windows
-                && let Some(edges) = windows.edges(head.bounds, near.len() / MIN_ROWS_PER_EDGE)
-                && let Some(columns) = self.thinned(block, rows, read.wanted, windows, edges)?
+                && let Some(edges) = windows.edges(bounds, near.len() / MIN_ROWS_PER_EDGE)
+                && let Some(columns) = self.thinned(&block, rows, read.wanted, windows, edges)?
             {
                 tables.push(block.own(thin::table(group, rows, columns)));
                 continue;
             }
-            let mut head = head;
-            head.narrow_to(near.clone());
-            let block = StoredBlock {
-                family,
-                id,
-                head: &head,
-            };
-            let purpose = ReadPurpose::LongQuery;
-            if let Some(table) = self.read_existing_block(purpose, block, read.wanted, on_damage)? {
+            block.head.narrow_to(near.clone());
+            if let Some(table) = self.read(&block, read.wanted)? {
                 let (first, rows) = (near.start as u32, rows.headers(near));
                 tables.push(block.own(Table::cropped(rows, first, table.columns)));
             }
@@ -116,7 +84,7 @@ impl BlockReader {
     /// Returns the `wanted` columns of a block, thinned. Returns `None` if any is damaged or has other samples than plain floats.
     fn thinned(
         &self,
-        block: StoredBlock<'_>,
+        block: &StoredBlock,
         rows: &PackedRows,
         wanted: &RoaringBitmap,
         windows: &Windows,
@@ -129,9 +97,13 @@ impl BlockReader {
         for number in head.chunks_with(&set) {
             let mut lacking = head.chunk_ordinals(number).to_vec();
             lacking.retain(|ordinal| set.contains(*ordinal));
-            let (mut summaries, on_damage) = (Vec::new(), &mut |e| self.damage.report(&e));
+            let mut summaries = Vec::new();
             if may_have_summaries {
-                summaries = self.summaries(block, number, &set, statistic, on_damage)?;
+                // The samples stand in for a damaged summary, so that nothing is skipped.
+                let read = unless_corrupt(self.summaries(block, number, &set, statistic))?;
+                summaries = read
+                    .inspect_err(|error| self.db.damage.report(error))
+                    .unwrap_or_default();
             }
             for summary in summaries {
                 let ordinal = summary.column.ordinal;
@@ -143,17 +115,12 @@ impl BlockReader {
             if lacking.is_empty() {
                 continue;
             }
-            let Some(whole) = self.read_whole_chunk(
-                ReadPurpose::LongQuery,
-                block,
-                Some(number),
-                &lacking.into_iter().collect(),
-                &mut drop,
-            )?
-            else {
+            let lacking = OrdinalSet::from(&lacking.into_iter().collect());
+            let mut decoded = Vec::new();
+            if unless_corrupt(self.decode_chunk(block, number, &lacking, &mut decoded))?.is_err() {
                 return Ok(None);
-            };
-            for whole in whole.columns {
+            }
+            for whole in decoded {
                 let (ordinal, points) = (whole.ordinal, Points::all(&whole, whole.values.tail()));
                 match thinner.thin(rows, points, statistic) {
                     Some(column) if whole.is_plain() => columns.push(Column { ordinal, ..column }),
@@ -164,14 +131,13 @@ impl BlockReader {
         Ok(Some(columns))
     }
 
-    /// Returns the `wanted` columns of the summary of a chunk that have `statistic`. The samples can stand in for a damaged summary.
+    /// Returns the `wanted` columns of the summary of a chunk that have `statistic`.
     fn summaries(
         &self,
-        block: StoredBlock<'_>,
+        block: &StoredBlock,
         number: u16,
         wanted: &OrdinalSet,
         statistic: Statistic,
-        on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Vec<Summary>, TsdbError> {
         let StoredBlock { family, id, head } = block;
         let (Some(sealed), Some(stored)) =
@@ -180,46 +146,24 @@ impl BlockReader {
             return Ok(Vec::new());
         };
         let what = || format!("summary {number} of {}", id.description());
-        let decode = |stored: Vec<u8>| {
-            summary::decode(
-                &stored,
-                &sealed.rows,
-                head.chunk_ordinals(number),
-                wanted,
-                statistic,
-            )
-            .map_err(|source| TsdbError::corrupt(family, what(), source))
-        };
-        Ok(stored
-            .and_then(decode)
-            .map_err(on_damage)
-            .unwrap_or_default())
+        summary::decode(
+            &stored,
+            &sealed.rows,
+            head.chunk_ordinals(number),
+            wanted,
+            statistic,
+        )
+        .map_err(|source| TsdbError::corrupt(family, what(), source))
     }
 
     /// Decodes the summaries of a block.
-    pub(crate) fn check_summaries(
-        &self,
-        block: StoredBlock<'_>,
-        on_damage: &mut dyn FnMut(TsdbError),
-    ) -> Result<(), TsdbError> {
-        let all = OrdinalSet::from(&block.head.ordinals.iter().collect());
+    pub(crate) fn check_summaries(&self, block: &StoredBlock) -> Result<(), TsdbError> {
+        let all = OrdinalSet::from(&block.ordinals());
         let mut chunks = 0..block.head.n_chunks();
         chunks.try_for_each(|i| {
-            self.summaries(block, i, &all, Statistic::Sum, on_damage)
+            self.or_skip(self.summaries(block, i, &all, Statistic::Sum))
                 .map(drop)
         })
-    }
-
-    /// Returns the value of `key`, or the error of a corrupt one.
-    fn get(
-        &self,
-        family: &str,
-        key: &[u8],
-    ) -> Result<Option<Result<Vec<u8>, TsdbError>>, TsdbError> {
-        match self.families.store.get(family, key) {
-            Err(error) if error.kind() == StoreErrorKind::Corrupt => Ok(Some(Err(error.into()))),
-            read => Ok(read?.map(Ok)),
-        }
     }
 
     /// Returns the labels of `ordinals` of `group` in `volume`, ascending.
@@ -228,7 +172,6 @@ impl BlockReader {
         volume: Volume,
         group: GroupKey,
         ordinals: &RoaringBitmap,
-        on_damage: &mut dyn FnMut(TsdbError),
     ) -> Result<Vec<(u32, Labels)>, TsdbError> {
         let (family, mut found, mut next) = (volume.family(), Vec::new(), ordinals.min());
         while let Some(ordinal) = next {
@@ -237,17 +180,16 @@ impl BlockReader {
                 let what = format!("the labels of group {group} from {first}");
                 TsdbError::corrupt(&family, what, source)
             };
-            let (offset, what) = (0, "chunk is missing");
-            let chunk = self.get(&family, &labels_key(group, first))?;
-            let chunk = chunk.unwrap_or_else(|| Err(corrupt(DecodeError { offset, what })));
-            let decode = |chunk: Vec<u8>| {
-                dictionary::decode_some(&chunk, first, ordinals, &mut found).map_err(corrupt)
+            let chunk = unless_corrupt(self.db.store.get(&family, &labels_key(group, first)))?;
+            let decode = |chunk: Option<Vec<u8>>| {
+                dictionary::decode_some(&chunk.ok_or(MISSING_CHUNK)?, first, ordinals, &mut found)
             };
-            if let Err(error) = chunk.and_then(decode)
-                && self.families.contains(&family)
-                && self.damage.note(Some(group), volume.range())
+            if let Err(error) = chunk
+                .map(decode)
+                .and_then(|decoded| decoded.map_err(corrupt))
+                && self.db.families.contains(&family)
             {
-                on_damage(error);
+                self.skip_rows(group, volume.range(), error);
             }
             next = ordinals
                 .range(first.saturating_add(LABELS_PER_CHUNK)..)

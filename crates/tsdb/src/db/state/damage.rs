@@ -10,7 +10,7 @@ use std::{
 
 use model::{GroupKey, TimeRange, Timestamp};
 use parking_lot::Mutex;
-use store::{Batch, Entry, KeyRange, Store, StoreError};
+use store::{Batch, KeyRange, Store};
 
 use crate::{
     codec::{DecodeError, Reader, open, put_bytes, put_varint, seal},
@@ -24,6 +24,16 @@ const LOST: &[u8] = b"lost/";
 const VERSION: u8 = 1;
 /// The largest number of damaged entries and of losses that are remembered.
 const MAX_DAMAGE: usize = 1000;
+
+pub(crate) const TRUNCATED: DecodeError = DecodeError {
+    offset: 0,
+    what: "key is too short",
+};
+
+pub(crate) const MISSING_CHUNK: DecodeError = DecodeError {
+    offset: 0,
+    what: "chunk is missing",
+};
 
 /// The known damage of a database.
 #[derive(Debug)]
@@ -136,8 +146,8 @@ impl Damage {
     /// Loads the losses that earlier runs recorded.
     pub(crate) fn load_losses(&self) -> Result<(), TsdbError> {
         for entry in self.store.scan(META, KeyRange::prefix(LOST))? {
-            let on_damage = &mut |error| self.report(&error);
-            let Some((key, value)) = skip_damaged(entry, on_damage)? else {
+            let Ok((key, value)) = unless_corrupt(entry)?.inspect_err(|error| self.report(error))
+            else {
                 continue;
             };
             let number = key[LOST.len()..].try_into().map_or(0, u32::from_be_bytes);
@@ -228,18 +238,13 @@ impl Damage {
     }
 }
 
-/// Returns the entry of a scan, or `None` if it is damaged, after passing the error to `on_damage`.
-pub(crate) fn skip_damaged(
-    entry: Result<Entry, StoreError>,
-    on_damage: &mut dyn FnMut(TsdbError),
-) -> Result<Option<Entry>, TsdbError> {
-    match entry.map_err(TsdbError::from) {
-        Ok(entry) => Ok(Some(entry)),
-        Err(error) if error.kind() == ErrorKind::Corrupt => {
-            on_damage(error);
-            Ok(None)
-        }
-        Err(error) => Err(error),
+/// Tells corrupt data, which a read may skip, from an error that must end the read.
+pub(crate) fn unless_corrupt<T>(
+    read: Result<T, impl Into<TsdbError>>,
+) -> Result<Result<T, TsdbError>, TsdbError> {
+    match read.map_err(Into::into) {
+        Err(error) if error.kind() != ErrorKind::Corrupt => Err(error),
+        read => Ok(read),
     }
 }
 

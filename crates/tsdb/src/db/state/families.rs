@@ -80,17 +80,30 @@ impl Families {
         days.map(IndexId::Day).chain(volumes).collect()
     }
 
-    /// Returns the families of segments, then those of blocks, then those on `shelf`, that may have rows with slots in `range`.
-    pub(crate) fn with_slots_in(&self, shelf: &Shelf, range: TimeRange) -> Vec<String> {
-        let kinds = [FamilyKind::Segments, FamilyKind::Blocks].into_iter();
-        let unsealed = kinds.flat_map(move |kind| {
-            let wanted = kind.span_at(range.start())..=kind.span_at(range.end());
-            let mut spans = self.spans(kind);
-            spans.retain(|span| wanted.contains(span));
-            spans.into_iter().map(move |span| kind.family(span))
-        });
-        let sealed = shelf.with_slots_in(range).map(|open| open.family.clone());
-        unsealed.chain(sealed).collect()
+    /// Returns the families of `kind` that may have rows with `slots`.
+    pub(crate) fn of_slots(
+        &self,
+        kind: FamilyKind,
+        slots: TimeRange,
+    ) -> impl Iterator<Item = String> {
+        let wanted = kind.span_at(slots.start())..=kind.span_at(slots.end());
+        self.spans(kind)
+            .into_iter()
+            .filter(move |span| wanted.contains(span))
+            .map(move |span| kind.family(span))
+    }
+
+    /// Iterates over the families of segments, then those of blocks, then those on `shelf`, that may have rows with slots in `range`. Those
+    /// of blocks are listed when the iteration reaches them, so that a compaction cannot hide rows.
+    pub(crate) fn with_slots_in(
+        &self,
+        shelf: &Shelf,
+        range: TimeRange,
+    ) -> impl Iterator<Item = String> {
+        let unsealed = [FamilyKind::Segments, FamilyKind::Blocks]
+            .into_iter()
+            .flat_map(move |kind| self.of_slots(kind, range));
+        unsealed.chain(shelf.with_slots_in(range).map(|open| open.family.clone()))
     }
 
     /// Creates the column family `name` if it does not exist.

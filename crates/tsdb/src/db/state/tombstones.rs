@@ -18,8 +18,8 @@ use super::families::Families;
 use crate::{
     error::TsdbError,
     keys::META,
-    row::{DictionaryId, Ordinal},
-    table::{Column, Table},
+    row::DictionaryId,
+    table::Column,
     tombstone::{Tombstone, delete_samples},
 };
 
@@ -210,20 +210,6 @@ impl Tombstones {
 
 fn key(number: u64) -> Vec<u8> {
     [PREFIX, &number.to_be_bytes()].concat()
-}
-
-/// Replaces all deleted samples of `table` by [`model::DELETED_NAN`]. Returns true if there were any.
-pub(crate) fn hide_deleted<'a>(
-    tombstones: &TombstoneSet,
-    group: GroupKey,
-    table: &mut Table,
-    labels: impl Fn(Ordinal) -> Option<&'a Labels>,
-) -> bool {
-    let mut has_deleted = false;
-    for tombstone in tombstones.values() {
-        has_deleted |= tombstone.hide_deleted(group, table, &labels);
-    }
-    has_deleted
 }
 
 /// Returns true if the column of the series `labels` can be removed from a block whose first row is at `first`.

@@ -7,6 +7,7 @@ use super::graft::SealedGroup;
 use crate::{
     db::{
         Tsdb,
+        read::store_reader::ReadPurpose,
         state::{
             arrivals::{Arrival, sampled_range, with_spread},
             tombstones::TombstoneSet,
@@ -22,7 +23,7 @@ use crate::{
 pub struct Export {
     db: Tsdb,
     /// The groups and days that are not read yet.
-    parts: btree_set::IntoIter<(GroupKey, i64)>,
+    group_days: btree_set::IntoIter<(GroupKey, i64)>,
     /// The slots of scraped rows.
     range: TimeRange,
     /// The timestamps of pushed samples.
@@ -50,7 +51,9 @@ impl Export {
         let mut errors = db
             .damage
             .losses(range, |group| shards.contains(&group.shard()));
-        let parts = db.stored_parts(&shards, sampled, &mut |error| errors.push(error))?;
+        let reader = db.reader(ReadPurpose::Maintenance);
+        let group_days = reader.group_days(&shards, sampled)?;
+        errors.extend(reader.take_skipped());
         let shelf = db.families.volumes.shelf();
         let is_long =
             range.end() - range.start() >= FamilyKind::Blocks.span_length() - Millis::new(1);
@@ -63,10 +66,10 @@ impl Export {
             is_wanted.then_some((volume, *group))
         };
         Ok(Self {
-            sealed: parts.iter().filter_map(whole).collect(),
+            sealed: group_days.iter().filter_map(whole).collect(),
             copied: BTreeSet::new(),
             db: db.clone(),
-            parts: parts.into_iter(),
+            group_days: group_days.into_iter(),
             range,
             sampled,
             arrivals,
@@ -106,7 +109,7 @@ impl Iterator for Export {
             if let Some(error) = self.errors.pop() {
                 return Some(Err(error));
             }
-            let (group, day) = self.parts.next()?;
+            let (group, day) = self.group_days.next()?;
             let wanted = if group.is_pushed() {
                 self.sampled
             } else {
@@ -115,19 +118,11 @@ impl Iterator for Export {
             let Some(slots) = common_range(wanted, FamilyKind::Blocks.range(day)) else {
                 continue;
             };
-            let errors = &mut self.errors;
-            let mut on_damage = |error: TsdbError| {
-                self.db.damage.report(&error);
-                errors.push(error.for_group(group));
-            };
+            let reader = self.db.reader(ReadPurpose::Maintenance);
             let shelf = self.db.families.volumes.shelf();
-            let read = self.db.read_all_series_on(
-                &shelf.filter(|volume| !self.copied.contains(&(volume, group))),
-                group,
-                slots,
-                &self.tombstones,
-                &mut on_damage,
-            );
+            let uncopied = shelf.filter(|volume| !self.copied.contains(&(volume, group)));
+            let read = reader.read_slots(&uncopied, group, slots, &self.tombstones);
+            self.errors.extend(reader.take_skipped_of(group));
             match read {
                 Ok(Some(slice)) => return Some(Ok(slice)),
                 Ok(None) => {}
@@ -162,40 +157,5 @@ impl Tsdb {
         let arrivals = self.arrivals.in_range(arrived);
         let sampled = sampled_range(arrived, &arrivals);
         Export::new(self, shards, range, sampled, arrivals)
-    }
-
-    /// Returns the groups in `shards` that may have data with slots in `range`, each with the days of that data.
-    ///
-    /// Memory comes first, then segments, blocks and volumes: data moves in this order, so that none is missed.
-    pub(crate) fn stored_parts(
-        &self,
-        shards: &BTreeSet<Shard>,
-        range: TimeRange,
-        on_damage: &mut dyn FnMut(TsdbError),
-    ) -> Result<BTreeSet<(GroupKey, i64)>, TsdbError> {
-        let shelf = self.families.volumes.shelf();
-        let mut parts = self.head.parts_in_memory();
-        parts.retain(|(group, _)| shards.contains(&group.shard()));
-        for family in self.families.with_slots_in(&shelf, range) {
-            let (slots, day) = (FamilyKind::range_of(&family), |at| {
-                FamilyKind::Blocks.span_at(at)
-            });
-            let days = day(slots.start().max(range.start()))..=day(slots.end().min(range.end()));
-            let mut next = Some(GroupKey(0));
-            while let Some(from) = next {
-                let Some(group) = self.blocks.first_group(&family, from, on_damage)? else {
-                    break;
-                };
-                next = if shards.contains(&group.shard()) {
-                    parts.extend(days.clone().map(|day| (group, day)));
-                    group.0.checked_add(1).map(GroupKey)
-                } else {
-                    // Skips the groups of all shards that are not wanted.
-                    let mut later = shards.range(group.shard()..);
-                    later.next().map(|shard| GroupKey(u64::from(shard.0) << 48))
-                };
-            }
-        }
-        Ok(parts)
     }
 }

@@ -12,11 +12,11 @@ use crate::{
     db::{
         EXPLICIT_BEFORE, Options, Tsdb,
         state::{
-            block_id::{BlockId, CHUNK, HEAD, LABELS},
+            damage::TRUNCATED,
+            stored_block::{BlockId, CHUNK, HEAD, LABELS},
             volumes::{OpenVolume, groups_entry},
         },
         upkeep::indexer::add_block,
-        write::flush_marks::TRUNCATED,
     },
     dictionary,
     error::TsdbError,

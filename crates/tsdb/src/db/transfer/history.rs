@@ -6,16 +6,17 @@ use std::{
 };
 
 use model::{
-    GroupKey, GroupSlice, Labels, Matcher, Presence, RowHeader, Sample, Series, SeriesSlice,
+    GroupKey, GroupSlice, Labels, Matcher, Presence, RowHeader, Sample, Series, SeriesSlice, Shard,
     SparseColumn, Stamp, TimeRange,
 };
 use store::Batch;
 
 use crate::{
     codec::histograms::fits,
-    db::{MAX_AHEAD, Tsdb, read::blocks::ReadPurpose, state::arrivals::Arrival},
+    db::{MAX_AHEAD, Tsdb, read::store_reader::ReadPurpose, state::arrivals::Arrival},
     error::TsdbError,
     keys::{FamilyKind, META},
+    table::RowRange,
 };
 
 /// The key in [`META`] that says that the replicas have all history that was imported without a cluster.
@@ -86,48 +87,32 @@ impl Tsdb {
     /// # Errors
     /// An error of the store.
     pub fn uncopied_history(&self) -> Result<Vec<(GroupKey, TimeRange)>, TsdbError> {
-        let (db, mut found) = (self, BTreeSet::new());
-        if db.store.get(META, COPIED)?.is_some() {
+        if self.store.get(META, COPIED)?.is_some() {
             return Ok(Vec::new());
         }
-        let mut add = |group: GroupKey, rows: &[RowHeader]| {
-            let imported = rows.iter().filter(|row| row.stamp == Stamp::HISTORY);
-            found.extend(imported.map(|row| (FamilyKind::Blocks.span_at(row.slot), group)));
-        };
         // No rows move meanwhile.
-        let (_maintenance, on_damage) =
-            (db.maintenance.lock(), &mut |error| db.damage.report(&error));
-        for group in db.head.all_pushed_groups() {
-            let group = group.lock().key;
-            db.head
-                .read_whole_head(group, TimeRange::ALL)
-                .iter()
-                .for_each(|table| add(group, &table.rows));
-        }
-        for family in db
-            .families
-            .with_slots_in(&db.families.volumes.shelf(), TimeRange::ALL)
+        let _maintenance = self.maintenance.lock();
+        let shelf = self.families.volumes.shelf();
+        let reader = self.reader(ReadPurpose::Maintenance);
+        let mut found = BTreeSet::new();
+        for group in self
+            .groups(Shard::all(), TimeRange::ALL)?
+            .into_iter()
+            .filter(|group| group.is_pushed())
         {
-            for group in db
-                .blocks
-                .groups(&family, on_damage)?
-                .into_iter()
-                .filter(|group| group.is_pushed())
-            {
-                for (_, head) in db.blocks.heads(
-                    ReadPurpose::Maintenance,
-                    &family,
-                    group,
-                    TimeRange::ALL,
-                    on_damage,
-                )? {
-                    add(group, &head.rows);
-                }
+            let cursor = reader.cursor(group, RowRange::Slots(TimeRange::ALL));
+            for part in cursor.parts(&shelf) {
+                let imported = cursor
+                    .headers(part?)
+                    .into_iter()
+                    .filter(|row| row.stamp == Stamp::HISTORY);
+                found.extend(imported.map(|row| (FamilyKind::Blocks.span_at(row.slot), group)));
             }
         }
-        Ok(Vec::from_iter(found.into_iter().map(|(day, group)| {
-            (group, FamilyKind::Blocks.range(day))
-        })))
+        Ok(found
+            .into_iter()
+            .map(|(day, group)| (group, FamilyKind::Blocks.range(day)))
+            .collect())
     }
 
     /// Records that the replicas have all of [`Self::uncopied_history`].

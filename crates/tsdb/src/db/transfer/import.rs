@@ -14,7 +14,7 @@ use crate::{
     block::{BlockBuilder, Compression, compacted_order},
     db::{
         EXPLICIT_BEFORE, Tsdb,
-        state::{arrivals::Arrival, block_id::BlockId},
+        state::{arrivals::Arrival, stored_block::BlockId},
         upkeep::{compact::MAX_ROWS, seal::has_ended},
     },
     dictionary::Dictionary,
@@ -221,9 +221,7 @@ impl Tsdb {
         group: GroupKey,
         slots: TimeRange,
     ) -> Result<HashMap<Timestamp, Stamp>, TsdbError> {
-        let on_damage = &mut |error| self.damage.report(&error);
-        let tombstones = self.tombstones.current();
-        let stored = self.read_all_series(group, slots, &tombstones, on_damage)?;
+        let stored = self.read_slots(group, slots)?;
         let rows = stored.into_iter().flat_map(|slice| slice.rows);
         Ok(rows.map(|row| (row.slot, row.stamp)).collect())
     }
@@ -239,9 +237,7 @@ impl Tsdb {
         for (_, column) in &mut *columns {
             column.retain(|_, value| !model::is_deleted_nan(value));
         }
-        let on_damage = &mut |error| self.damage.report(&error);
-        let tombstones = self.tombstones.current();
-        let Some(stored) = self.read_all_series(group, slots, &tombstones, on_damage)? else {
+        let Some(stored) = self.read_slots(group, slots)? else {
             return Ok(());
         };
         let by_labels = stored.series.iter().map(|series| (&series.labels, series));

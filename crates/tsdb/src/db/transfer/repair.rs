@@ -2,19 +2,18 @@
 use std::collections::HashSet;
 
 use model::{GroupKey, TimeRange, Timestamp};
-use roaring::RoaringBitmap;
 use store::Batch;
 
 use crate::{
     db::{
         Tsdb,
-        read::{
-            blocks::{ReadPurpose, StoredBlock},
-            select::GroupSelection,
-        },
+        read::{cursor::Part, select::GroupSelection, store_reader::ReadPurpose},
+        state::stored_block::StoredBlock,
     },
     error::TsdbError,
     keys::FamilyKind,
+    row::Ordinal,
+    table::RowRange,
     volume::{IndexId, Volume},
 };
 
@@ -75,34 +74,24 @@ impl Tsdb {
     /// Deletes the damaged blocks of a scraped group with slots in `slots` whose rows are all stored in intact blocks, too.
     /// Returns false if another damaged block remains.
     fn remove_replaced_blocks(&self, group: GroupKey, slots: TimeRange) -> Result<bool, TsdbError> {
-        let on_damage = &mut |error| self.damage.report(&error);
-        let intact = self.read_all_series(group, slots, &self.tombstones.current(), on_damage)?;
+        let intact = self.read_slots(group, slots)?;
         let intact = intact.iter().flat_map(|slice| &slice.rows);
         let intact: HashSet<Timestamp> = intact.map(|row| row.slot).collect();
         let (mut batch, mut indexes, mut are_all_replaced) = (Batch::new(), HashSet::new(), true);
         let shelf = self.families.volumes.shelf();
-        for family in &self.families.with_slots_in(&shelf, slots) {
-            let purpose = ReadPurpose::Maintenance;
-            for (id, head) in
-                self.blocks
-                    .heads(purpose, family, group, TimeRange::ALL, on_damage)?
-            {
-                let block = StoredBlock {
-                    family,
-                    id,
-                    head: &head,
-                };
-                let is_in = head.rows.iter().any(|row| slots.contains(row.slot));
-                if !is_in || self.is_intact(block)? {
-                    continue;
-                }
-                if head.rows.iter().all(|row| intact.contains(&row.slot)) {
-                    id.delete(family, &head, &mut batch);
-                    let day = IndexId::Day(FamilyKind::Index.span_at(head.rows[0].slot));
-                    indexes.insert(Volume::of_family(family).map_or(day, IndexId::Volume));
-                } else {
-                    are_all_replaced = false;
-                }
+        let reader = self.reader(ReadPurpose::Maintenance);
+        for part in reader.cursor(group, RowRange::Slots(slots)).parts(&shelf) {
+            let Part::Stored(block) = part? else { continue };
+            let StoredBlock { family, id, head } = &block;
+            if !head.rows.iter().any(|row| slots.contains(row.slot)) || self.is_intact(&block)? {
+                continue;
+            }
+            if head.rows.iter().all(|row| intact.contains(&row.slot)) {
+                id.delete(family, head, &mut batch);
+                let day = IndexId::Day(FamilyKind::Index.span_at(head.rows[0].slot));
+                indexes.insert(Volume::of_family(family).map_or(day, IndexId::Volume));
+            } else {
+                are_all_replaced = false;
             }
         }
         if !batch.is_empty() {
@@ -115,16 +104,13 @@ impl Tsdb {
     }
 
     /// Returns true if all columns of `block` and their labels can be read.
-    pub(crate) fn is_intact(&self, block: StoredBlock<'_>) -> Result<bool, TsdbError> {
-        let (mut is_intact, head) = (true, block.head);
-        let on_damage = &mut |_| is_intact = false;
-        let ordinals: RoaringBitmap = head.ordinals.iter().copied().collect();
-        self.blocks
-            .read_block(ReadPurpose::Maintenance, block, &ordinals, on_damage)?;
-        let dictionary = block.id.dictionary;
-        let selection = GroupSelection::from([(dictionary, ordinals)]);
-        let labels = self.series_labels_or(block.id.group, &selection, head.bounds, &mut |_| {})?;
-        let mut ordinals = head.ordinals.iter().copied().map(crate::row::Ordinal);
-        Ok(is_intact && ordinals.all(|ordinal| labels.get(dictionary, ordinal).is_some()))
+    pub(crate) fn is_intact(&self, block: &StoredBlock) -> Result<bool, TsdbError> {
+        let reader = self.reader(ReadPurpose::Maintenance);
+        let StoredBlock { id, head, .. } = block;
+        let (_, errors) = reader.decode(block, &block.ordinals())?;
+        let selection = GroupSelection::from([(id.dictionary, block.ordinals())]);
+        let labels = reader.series_labels(id.group, &selection, head.bounds)?;
+        let has_labels = |ordinal: &u32| labels.get(id.dictionary, Ordinal(*ordinal)).is_some();
+        Ok(errors.is_empty() && head.ordinals.iter().all(has_labels))
     }
 }

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use model::{GroupKey, GroupSlice, Shard, TimeRange, Timestamp};
 
 use crate::{
-    db::{MAX_SLOT_DISTANCE, Tsdb, read::blocks::ReadPurpose},
+    db::{MAX_SLOT_DISTANCE, Tsdb, read::store_reader::ReadPurpose},
     error::TsdbError,
+    table::RowRange,
 };
 
 impl Tsdb {
@@ -18,9 +19,10 @@ impl Tsdb {
         shards: impl IntoIterator<Item = Shard>,
         slots: TimeRange,
     ) -> Result<BTreeSet<GroupKey>, TsdbError> {
-        let on_damage = &mut |error| self.damage.report(&error);
-        let parts = self.stored_parts(&BTreeSet::from_iter(shards), slots, on_damage)?;
-        Ok(parts.into_iter().map(|(group, _)| group).collect())
+        let days = self
+            .reader(ReadPurpose::Maintenance)
+            .group_days(&BTreeSet::from_iter(shards), slots)?;
+        Ok(days.into_iter().map(|(group, _)| group).collect())
     }
 
     /// Returns the rows of `group` in `slots`, or `None` if there are none. Damaged data is reported and skipped.
@@ -34,23 +36,14 @@ impl Tsdb {
         group: GroupKey,
         mut slots: TimeRange,
     ) -> Result<Option<GroupSlice>, TsdbError> {
-        let (reader, tombstones) = (self, self.tombstones.current());
-        let on_damage = &mut |error| reader.damage.report(&error);
         if !group.is_pushed() {
             let around = slots.union(TimeRange::at(slots.start() - MAX_SLOT_DISTANCE));
             let mut all: Vec<Timestamp> = Vec::new();
-            if let Some(group) = reader.head.group(group) {
-                all.extend(group.lock().rows.iter().map(|row| row.header.slot));
-            }
-            let shelf = reader.families.volumes.shelf();
-            for family in reader.families.with_slots_in(&shelf, around) {
-                for (_, head) in
-                    reader
-                        .blocks
-                        .heads(ReadPurpose::Query, &family, group, around, on_damage)?
-                {
-                    all.extend(head.rows.iter().map(|row| row.slot));
-                }
+            let shelf = self.families.volumes.shelf();
+            let reader = self.reader(ReadPurpose::Query);
+            let cursor = reader.cursor(group, RowRange::Times(around));
+            for part in cursor.parts(&shelf) {
+                all.extend(cursor.headers(part?).iter().map(|row| row.slot));
             }
             if !all.iter().any(|slot| slots.contains(*slot)) {
                 return Ok(None);
@@ -64,6 +57,6 @@ impl Tsdb {
                 .into_iter()
                 .fold(slots, TimeRange::union);
         }
-        reader.read_all_series(group, slots, &tombstones, on_damage)
+        self.read_slots(group, slots)
     }
 }

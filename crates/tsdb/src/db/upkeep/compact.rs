@@ -10,16 +10,13 @@ use store::{Entry, StoreError, StoreErrorKind};
 
 use super::indexer::{SkippedEntry, add_block};
 use crate::{
-    block::{BlockBuilder, BlockHead, Compression, EncodedBlock, compacted_order},
+    block::{BlockBuilder, Compression, EncodedBlock, compacted_order},
     db::{
         Tsdb,
-        read::{
-            blocks::{ReadPurpose, StoredBlock},
-            series_labels::SeriesLabels,
-        },
+        read::{series_labels::SeriesLabels, store_reader::ReadPurpose},
         state::{
-            block_id::BlockId,
-            tombstones::{TombstoneSet, hide_deleted, is_removable},
+            stored_block::{BlockId, StoredBlock},
+            tombstones::{TombstoneSet, is_removable},
         },
     },
     error::{ErrorKind, TsdbError},
@@ -38,7 +35,7 @@ pub(crate) const MAX_ROWS: usize = 8192;
 const COLUMNS_AT_ONCE: usize = 960;
 
 /// The segments of one group and dictionary.
-type Segments = Vec<(BlockId, BlockHead)>;
+type Segments = Vec<StoredBlock>;
 
 impl Tsdb {
     /// Compacts the periods that `is_due` accepts, whose rows must be flushed. Returns the number of blocks.
@@ -52,7 +49,7 @@ impl Tsdb {
     ) -> Result<usize, TsdbError> {
         let (mut n_blocks, periods) = (0, self.families.spans(FamilyKind::Segments));
         for period in periods.into_iter().filter(|period| is_due(*period)) {
-            let groups = self.blocks.flushed_groups(period)?;
+            let groups = self.flushed_groups(period)?;
             if !will_be_sealed(period) || groups.iter().any(|group| !group.is_pushed()) {
                 // Blocks bypass the log. The dictionaries that they refer to must be durable first.
                 self.store.sync()?;
@@ -143,25 +140,24 @@ impl Tsdb {
         series: &mut PresentSeries,
         skipped: &mut Vec<SkippedEntry>,
     ) -> Result<Vec<(BlockId, EncodedBlock)>, TsdbError> {
-        let mut on_damage = |error| {
-            let group = Some(group);
-            skipped.push(SkippedEntry { group, error });
-        };
-        let purpose = ReadPurpose::Maintenance;
-        let heads = self
-            .blocks
-            .heads(purpose, family, group, TimeRange::ALL, &mut on_damage)?;
+        let reader = self.reader(ReadPurpose::Maintenance);
         let mut by_dictionary: BTreeMap<DictionaryId, Segments> = BTreeMap::new();
-        for (id, head) in heads {
-            self.times.note_inactive_sample(id.end);
-            let segments = by_dictionary.entry(id.dictionary).or_default();
-            segments.push((id, head));
+        for segment in reader.blocks(family, group, TimeRange::ALL)? {
+            self.times.note_inactive_sample(segment.id.end);
+            by_dictionary
+                .entry(segment.id.dictionary)
+                .or_default()
+                .push(segment);
         }
+        skipped.extend(SkippedEntry::all(Some(group), reader.take_skipped()));
         let tombstones = self.tombstones.current();
         let none_indexed = RoaringBitmap::new();
         let mut blocks = Vec::new();
         for (dictionary, segments) in by_dictionary {
-            let ordinals: RoaringBitmap = segments.iter().flat_map(|(_, h)| &*h.ordinals).collect();
+            let ordinals: RoaringBitmap = segments
+                .iter()
+                .flat_map(|segment| &*segment.head.ordinals)
+                .collect();
             let order = self.column_order(
                 group,
                 dictionary,
@@ -172,9 +168,9 @@ impl Tsdb {
                 SeriesLabels::default()
             } else {
                 let selection = BTreeMap::from([(dictionary, ordinals)]);
-                let bounds = segments.iter().map(|(_, head)| head.bounds);
+                let bounds = segments.iter().map(|segment| segment.head.bounds);
                 let bounds = bounds.reduce(TimeRange::union).unwrap_or(TimeRange::ALL);
-                self.series_labels(group, &selection, bounds)?
+                reader.series_labels(group, &selection, bounds)?
             };
             let key = (group, dictionary);
             let deletions = Deletions {
@@ -185,27 +181,21 @@ impl Tsdb {
             for part in split_into_blocks(segments, group.is_pushed()) {
                 let mut errors = Vec::new();
                 let (present, (end, block)) =
-                    self.merge_segments(family, &part, &order, &deletions, &mut |error| {
-                        errors.push(error);
-                    })?;
+                    self.merge_segments(&part, &order, &deletions, &mut errors)?;
                 if !errors.is_empty() && !group.is_pushed() {
                     // Rows that lost some of their series would pass for whole ones. The segments stay as they are, so that an
                     // import can replace the damaged ones.
                     errors.iter().for_each(|error| self.damage.report(error));
                     self.damage.note(Some(group), FamilyKind::range_of(family));
-                    for (id, head) in &part {
-                        let id = *id;
-                        add_block(series, id, head);
-                        blocks.push((
-                            id,
-                            self.blocks.copy_block(StoredBlock { family, id, head })?,
-                        ));
+                    for segment in &part {
+                        add_block(series, segment.id, &segment.head);
+                        blocks.push((segment.id, reader.copy(segment)?));
                     }
                     continue;
                 }
-                errors.into_iter().for_each(&mut on_damage);
+                skipped.extend(SkippedEntry::all(Some(group), errors));
                 series.add(key, FamilyKind::range_of(family), present);
-                let positions = part.iter().map(|(id, _)| id.position);
+                let positions = part.iter().map(|segment| segment.id.position);
                 let id = BlockId {
                     group,
                     end,
@@ -238,31 +228,32 @@ impl Tsdb {
     /// block, its latest time and the block.
     fn merge_segments(
         &self,
-        family: &str,
-        segments: &[(BlockId, BlockHead)],
+        segments: &[StoredBlock],
         order: &[u32],
         deletions: &Deletions<'_>,
-        on_damage: &mut dyn FnMut(TsdbError),
+        errors: &mut Vec<TsdbError>,
     ) -> Result<(RoaringBitmap, (Timestamp, EncodedBlock)), TsdbError> {
         let mut read = |wanted: &RoaringBitmap| {
-            let tables = segments.iter().map(|(id, head)| {
-                let id = *id;
-                let block = StoredBlock { family, id, head };
-                let purpose = ReadPurpose::Maintenance;
-                let mut table = self.blocks.read_block(purpose, block, wanted, on_damage)?;
-                deletions.hide(id.group, &mut table);
+            let tables = segments.iter().map(|segment| {
+                let (mut table, damaged) = self
+                    .reader(ReadPurpose::Maintenance)
+                    .decode(segment, wanted)?;
+                errors.extend(damaged);
+                deletions
+                    .labels
+                    .hide_deleted(deletions.tombstones, segment.id.group, &mut table);
                 Ok(table)
             });
             tables.collect::<Result<Vec<Table>, TsdbError>>()
         };
-        let is_pushed = segments.iter().any(|(id, _)| id.group.is_pushed());
+        let is_pushed = segments.iter().any(|segment| segment.id.group.is_pushed());
         let concat = if is_pushed {
             table::union::concat
         } else {
             table::concat
         };
         let rows = concat(read(&RoaringBitmap::new())?).rows;
-        let dictionary = segments.first().map(|(id, _)| id.dictionary);
+        let dictionary = segments.first().map(|segment| segment.id.dictionary);
         let first = dictionary.zip(rows.first().map(|row| row.at));
         let is_deleted = |column: &Column| {
             first.is_some_and(|(dictionary, at)| deletions.cover(dictionary, at, column))
@@ -289,10 +280,10 @@ fn split_into_blocks(mut segments: Segments, is_pushed: bool) -> Vec<Segments> {
     let max_rows = if is_pushed { MAX_RUNS } else { MAX_ROWS };
     // Blocks may overlap in time. The one with the older samples must have the lower position, since the first value of
     // a pushed sample wins.
-    segments.sort_by_key(|(id, _)| (id.position, id.end));
+    segments.sort_by_key(|segment| (segment.id.position, segment.id.end));
     let (mut blocks, mut n_rows): (Vec<Segments>, _) = (Vec::new(), 0);
     for segment in segments {
-        let n_new = segment.1.rows.len();
+        let n_new = segment.head.rows.len();
         match blocks.last_mut() {
             Some(block) if n_rows + n_new <= max_rows => {
                 n_rows += n_new;
@@ -316,13 +307,6 @@ struct Deletions<'a> {
 }
 
 impl Deletions<'_> {
-    /// Replaces the deleted samples of `table`.
-    fn hide(&self, group: GroupKey, table: &mut Table) {
-        let dictionary = table.dictionary;
-        let labels = |ordinal| self.labels.get(dictionary, ordinal);
-        hide_deleted(self.tombstones, group, table, labels);
-    }
-
     /// Returns true if a column can be removed from a block whose first row is at `first`.
     fn cover(&self, dictionary: DictionaryId, first: Timestamp, column: &Column) -> bool {
         let labels = self.labels.get(dictionary, column.ordinal);

@@ -6,7 +6,7 @@ use model::{GroupKey, TimeRange, Timestamp};
 
 use super::indexer::add_block;
 use crate::{
-    db::{Tsdb, read::blocks::ReadPurpose},
+    db::{Tsdb, read::store_reader::ReadPurpose, state::stored_block::StoredBlock},
     error::TsdbError,
     index::PresentSeries,
     keys::FamilyKind,
@@ -83,20 +83,13 @@ impl Tsdb {
     ) -> Result<(), TsdbError> {
         let mut damaged = Vec::new();
         for (group, ids) in &*idle {
-            let mut is_intact = true;
-            let mut on_damage = |error: TsdbError| {
-                self.damage.report(&error);
-                is_intact = false;
-            };
-            let purpose = ReadPurpose::Maintenance;
-            let heads =
-                self.blocks
-                    .heads(purpose, family, *group, TimeRange::ALL, &mut on_damage)?;
-            if !is_intact {
+            let reader = self.reader(ReadPurpose::Maintenance);
+            let segments = reader.blocks(family, *group, TimeRange::ALL)?;
+            if reader.n_skipped() > 0 {
                 damaged.push(*group);
                 continue;
             }
-            for (id, head) in heads {
+            for StoredBlock { id, head, .. } in segments {
                 if ids.contains(&id.dictionary) {
                     self.times.note_inactive_sample(id.end);
                     add_block(series, id, &head);

@@ -5,7 +5,11 @@ use store::{Batch, MemoryStore};
 
 use crate::{
     block::BlockHead,
-    db::{Tsdb, read::blocks::ReadPurpose, state::block_id::BlockId},
+    db::{
+        Tsdb,
+        read::store_reader::ReadPurpose,
+        state::stored_block::{BlockId, StoredBlock},
+    },
     error::{ErrorKind, TsdbError},
     index::{DayIndex, PresentSeries},
     keys::{FamilyKind, META},
@@ -22,6 +26,15 @@ pub(crate) struct SkippedEntry {
     /// The group of the entry, if it is known.
     pub(crate) group: Option<GroupKey>,
     pub(crate) error: TsdbError,
+}
+
+impl SkippedEntry {
+    pub(super) fn all(
+        group: Option<GroupKey>,
+        errors: Vec<TsdbError>,
+    ) -> impl Iterator<Item = Self> {
+        errors.into_iter().map(move |error| Self { group, error })
+    }
 }
 
 impl Tsdb {
@@ -103,38 +116,35 @@ impl Tsdb {
         skipped: &mut Vec<SkippedEntry>,
     ) -> Result<PresentSeries, TsdbError> {
         let mut series = PresentSeries::default();
-        let mut skip = |error| skipped.push(SkippedEntry { group: None, error });
         let day = match index {
             IndexId::Day(day) => day,
             IndexId::Volume(volume) => {
-                // A scan would read all samples, too.
-                let (family, purpose) = (&volume.family(), ReadPurpose::LongQuery);
-                for group in self.blocks.groups(family, &mut skip)? {
-                    let heads =
-                        self.blocks
-                            .heads(purpose, family, group, TimeRange::ALL, &mut skip)?;
-                    (heads.iter()).for_each(|(id, head)| add_block(&mut series, *id, head));
+                // A scan would read all samples, too, and maintenance would unpack all rows.
+                let reader = self.reader(ReadPurpose::Query);
+                for group in reader.groups(&volume.family())? {
+                    for block in reader.blocks(&volume.family(), group, TimeRange::ALL)? {
+                        add_block(&mut series, block.id, &block.head);
+                    }
                 }
+                skipped.extend(SkippedEntry::all(None, reader.take_skipped()));
                 return Ok(series);
             }
         };
-        self.blocks
-            .for_each_head(&FamilyKind::Blocks.family(day), |head| {
-                head.map_or_else(&mut skip, |(id, head)| add_block(&mut series, id, &head));
-                Ok(())
-            })?;
+        let reader = self.reader(ReadPurpose::Maintenance);
+        for block in reader.all_blocks(&FamilyKind::Blocks.family(day))? {
+            let block = block?;
+            add_block(&mut series, block.id, &block.head);
+        }
+        skipped.extend(SkippedEntry::all(None, reader.take_skipped()));
         // Segments count only if their dictionary was evicted: otherwise the active index lists their series.
         let periods = self.families.spans(FamilyKind::Segments).into_iter();
         for period in periods.filter(|period| FamilyKind::Segments.day_of(*period) == day) {
-            self.blocks
-                .for_each_head(&FamilyKind::Segments.family(period), |head| {
-                    match head {
-                        Ok((id, _)) if self.head.is_in_memory(id.group, id.dictionary) => {}
-                        Ok((id, head)) => add_block(&mut series, id, &head),
-                        Err(error) => self.damage.report(&error),
-                    }
-                    Ok(())
-                })?;
+            for segment in reader.all_blocks(&FamilyKind::Segments.family(period))? {
+                let StoredBlock { id, head, .. } = segment?;
+                if !self.head.is_in_memory(id.group, id.dictionary) {
+                    add_block(&mut series, id, &head);
+                }
+            }
         }
         Ok(series)
     }
@@ -148,19 +158,24 @@ impl Tsdb {
         ordinals: &RoaringBitmap,
         skipped: &mut Vec<SkippedEntry>,
     ) -> Result<Vec<(u32, Labels)>, TsdbError> {
+        let reader = self.reader(ReadPurpose::Maintenance);
         let mut found = None;
         self.head.for_each_dictionary(group, |in_memory| {
             if in_memory.id == dictionary {
                 found = Some(in_memory.labels_of(ordinals, None));
             }
         });
-        let on_damage = &mut |error| {
-            let group = Some(group);
-            skipped.push(SkippedEntry { group, error });
+        let load = || {
+            reader.load_labels(
+                group,
+                dictionary,
+                ordinals,
+                TimeRange::at(index.range().start()),
+            )
         };
-        let (blocks, start) = (&self.blocks, TimeRange::at(index.range().start()));
-        let load = || blocks.load_labels(group, dictionary, ordinals, start, on_damage);
-        found.map_or_else(load, Ok)
+        let labels = found.map_or_else(load, Ok);
+        skipped.extend(SkippedEntry::all(Some(group), reader.take_skipped()));
+        labels
     }
 }
 

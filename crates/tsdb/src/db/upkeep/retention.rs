@@ -6,7 +6,7 @@ use store::{Batch, Store};
 
 use super::seal::Sealing;
 use crate::{
-    db::{MAX_AHEAD, Tsdb},
+    db::{MAX_AHEAD, Tsdb, read::store_reader::ReadPurpose, state::stored_block::StoredBlock},
     error::TsdbError,
     keys::{FamilyKind, META},
     volume::{IndexId, Volume, range_of_days},
@@ -59,9 +59,7 @@ impl Tsdb {
             tombstone.end(MAX_AHEAD) < oldest && !shelf.iter().any(|v| tombstone.concerns(v))
         })?;
         let families = self.families.with_slots_in(&shelf, TimeRange::ALL);
-        let starts = families
-            .iter()
-            .map(|family| FamilyKind::range_of(family).start());
+        let starts = families.map(|family| FamilyKind::range_of(&family).start());
         if let Some(first) = starts.min().filter(|_| n_dropped > 0) {
             self.times.min_time.fetch_max(first.as_millis(), Relaxed);
         }
@@ -142,16 +140,12 @@ impl Tsdb {
             return Ok(());
         }
         let (family, mut batch) = (FamilyKind::Blocks.family(day), Batch::new());
-        self.blocks.for_each_head(&family, |head| {
-            match head {
-                Ok((id, head)) if head.slots().end() < until => {
-                    id.delete(&family, &head, &mut batch)
-                }
-                Ok(_) => {}
-                Err(error) => self.damage.report(&error),
+        for block in self.reader(ReadPurpose::Maintenance).all_blocks(&family)? {
+            let StoredBlock { id, head, .. } = block?;
+            if head.slots().end() < until {
+                id.delete(&family, &head, &mut batch);
             }
-            Ok(())
-        })?;
+        }
         if !batch.is_empty() {
             self.head.invalidate_digests(until);
             self.families.write_synced(batch)?;

@@ -24,6 +24,7 @@ use self::{job::Job, plan::Writes};
 use crate::{
     db::{
         Tsdb,
+        read::store_reader::ReadPurpose,
         state::{
             families::written_days::WrittenDays,
             volumes::{groups_entry, sealing_key},
@@ -197,8 +198,8 @@ impl Tsdb {
     /// Lists the groups and the series of the blocks of `volume`, so that it can be published.
     pub(crate) fn complete_volume(&self, volume: Volume) -> Result<(), TsdbError> {
         let groups = self
-            .blocks
-            .groups(&volume.family(), &mut |error| self.damage.report(&error))?;
+            .reader(ReadPurpose::Maintenance)
+            .groups(&volume.family())?;
         self.families
             .ingest(&volume.family(), [Ok(groups_entry(&groups))].into_iter())?;
         self.times.note_inactive_day(volume.days().end - 1);
@@ -315,7 +316,7 @@ impl Tsdb {
                 .absorbed
                 .contains(&FamilyKind::Segments.day_of(period))
             {
-                self.drop_segments(period, self.blocks.flushed_groups(period)?)?;
+                self.drop_segments(period, self.flushed_groups(period)?)?;
             }
         }
         while let Some(day) = state.absorbed.first() {
@@ -341,7 +342,7 @@ impl Tsdb {
             unused
                 .iter()
                 .for_each(|day| self.head.forget_labels_of(*day));
-            let in_memory = self.head.parts_in_memory();
+            let in_memory = self.head.days_in_memory();
             unused.retain(|day| in_memory.iter().all(|(_, other)| other != day));
         }
         for day in unused {

@@ -10,11 +10,8 @@ use crate::{
     codec::DecodeError,
     db::{
         Tsdb,
-        read::{
-            blocks::{ReadPurpose, StoredBlock},
-            series_labels::SeriesLabels,
-        },
-        state::damage::skip_damaged,
+        read::{series_labels::SeriesLabels, store_reader::ReadPurpose},
+        state::damage::unless_corrupt,
     },
     error::TsdbError,
     index::{DayIndex, SeriesRef, SeriesSet},
@@ -42,6 +39,10 @@ pub struct VerifyReport {
 }
 
 impl VerifyReport {
+    fn add_errors(&mut self, errors: &[TsdbError]) {
+        self.problems.extend(errors.iter().map(TsdbError::chain));
+    }
+
     fn add_error(&mut self, error: &TsdbError) {
         self.problems.push(error.chain());
     }
@@ -97,14 +98,15 @@ impl Tsdb {
         }
         self.verify_active_index(&mut report);
         let losses = self.damage.losses(TimeRange::ALL, |_| true);
-        report.problems.extend(losses.iter().map(TsdbError::chain));
+        report.add_errors(&losses);
         Ok(report)
     }
 
     fn verify_rows(&self, family: &str, report: &mut VerifyReport) -> Result<(), TsdbError> {
         for entry in self.store.scan_once(family, KeyRange::prefix(&[DATA]))? {
-            let on_damage = &mut |error: TsdbError| report.add_error(&error);
-            let Some((key, value)) = skip_damaged(entry, on_damage)? else {
+            let Ok((key, value)) =
+                unless_corrupt(entry)?.inspect_err(|error| report.add_error(error))
+            else {
                 continue;
             };
             report.n_rows += 1;
@@ -126,31 +128,23 @@ impl Tsdb {
         report: &mut VerifyReport,
     ) -> Result<(), TsdbError> {
         let mut series = SeriesSet::new();
-        self.blocks.for_each_head(family, |head| {
-            let Ok((id, head)) = head.map_err(|error| report.add_error(&error)) else {
-                return Ok(());
-            };
-            let ordinals: RoaringBitmap = head.ordinals.iter().copied().collect();
-            let block = StoredBlock {
-                family,
-                id,
-                head: &head,
-            };
-            let on_damage = &mut |error: TsdbError| report.add_error(&error);
-            let table =
-                self.blocks
-                    .read_block(ReadPurpose::Maintenance, block, &ordinals, on_damage)?;
-            self.blocks.check_summaries(block, on_damage)?;
+        let reader = self.reader(ReadPurpose::Maintenance);
+        for block in reader.all_blocks(family)? {
+            let block = block?;
+            let ordinals = block.ordinals();
+            let (table, errors) = reader.decode(&block, &ordinals)?;
+            report.add_errors(&errors);
+            reader.check_summaries(&block)?;
             report.n_blocks += 1;
             report.n_columns += table.columns.len() as u64;
-            let key = (id.group, id.dictionary);
-            if is_indexed(&head) {
+            let key = (block.id.group, block.id.dictionary);
+            if is_indexed(&block.head) {
                 *expected.required.entry(key).or_default() |= &ordinals;
             }
             *expected.allowed.entry(key).or_default() |= &ordinals;
             *series.entry(key).or_default() |= ordinals;
-            Ok(())
-        })?;
+        }
+        report.add_errors(&reader.take_skipped());
         for ((group, id), ordinals) in &series {
             let labels =
                 self.stored_labels(*group, *id, ordinals, FamilyKind::range_of(family), report)?;
@@ -175,20 +169,16 @@ impl Tsdb {
         range: TimeRange,
         report: &mut VerifyReport,
     ) -> Result<SeriesLabels, TsdbError> {
-        let on_damage = &mut |error: TsdbError| report.add_error(&error);
+        let reader = self.reader(ReadPurpose::Maintenance);
         let mut labels = SeriesLabels::default();
         if self.families.volumes.with_dictionary(id).is_some() {
             let selection = BTreeMap::from([(id, ordinals.clone())]);
-            self.blocks
-                .load_missing_labels(group, &selection, range, &mut labels, on_damage)?;
+            reader.load_missing_labels(group, &selection, range, &mut labels)?;
         } else {
             // Unlike a query, this reads all chunks of the dictionary.
-            labels.insert(
-                &self.blocks.load_dictionary(group, id, range, on_damage)?,
-                ordinals,
-                None,
-            );
+            labels.insert(&reader.load_dictionary(group, id, range)?, ordinals, None);
         }
+        report.add_errors(&reader.take_skipped());
         Ok(labels)
     }
 

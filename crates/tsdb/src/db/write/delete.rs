@@ -15,15 +15,8 @@ use crate::{
     block::BlockHead,
     db::{
         Tsdb,
-        read::{
-            blocks::{ReadPurpose, StoredBlock},
-            select::GroupSelection,
-            series_labels::SeriesLabels,
-        },
-        state::{
-            tombstones::{TombstoneSet, hide_deleted},
-            volumes::Shelf,
-        },
+        read::{select::GroupSelection, series_labels::SeriesLabels, store_reader::ReadPurpose},
+        state::{stored_block::StoredBlock, tombstones::TombstoneSet, volumes::Shelf},
     },
     error::TsdbError,
     index::matching,
@@ -65,24 +58,25 @@ impl Tsdb {
             return Ok(());
         };
         let mut groups: BTreeMap<GroupKey, GroupSelection> = BTreeMap::new();
-        let (mut damage, no_volumes) = (None, Shelf::default());
+        let (mut damage, no_volumes) = (Vec::new(), Shelf::default());
         for tombstone in tombstones.values() {
             for matchers in &tombstone.selectors {
-                let on_damage = &mut |error| damage = Some(error);
                 self.find_active(|index| matching(index, matchers), &mut groups)?;
                 let days = self.indexes(&no_volumes, tombstone.range);
                 let days = days.map(|index| (index, None));
-                self.find_stored(matchers, days, &mut groups, on_damage)?;
+                damage.extend(self.find_stored(matchers, days, &mut groups)?);
             }
         }
-        if let Some(error) = damage {
+        if let Some(error) = damage.pop() {
             // A damaged index may hide series that must be cleaned.
             return Err(error);
         }
         let mut changed_families = BTreeSet::new();
         for (group, selection) in &groups {
             self.flush_group(*group)?;
-            let labels = self.series_labels(*group, selection, range)?;
+            let labels = self
+                .reader(ReadPurpose::Maintenance)
+                .series_labels(*group, selection, range)?;
             for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
                 for span in self.families.spans_in(kind, range) {
                     let family = kind.family(span);
@@ -177,30 +171,17 @@ impl Tsdb {
         tombstones: &TombstoneSet,
     ) -> Result<bool, TsdbError> {
         let mut batch = Batch::new();
-        let mut on_damage = |error| self.damage.report(&error);
-        let purpose = ReadPurpose::Maintenance;
-        let heads = self
-            .blocks
-            .heads(purpose, family, group, TimeRange::ALL, &mut on_damage)?;
-        for (id, head) in &heads {
-            let id = *id;
+        let reader = self.reader(ReadPurpose::Maintenance);
+        for block in reader.blocks(family, group, TimeRange::ALL)? {
+            let StoredBlock { id, head, .. } = &block;
             let Some(selected) = selection.get(&id.dictionary) else {
                 continue;
             };
-            let block = StoredBlock { family, id, head };
             for (chunk, ordinals) in chunks_to_clean(head, selected) {
-                let table = self.blocks.read_whole_chunk(
-                    purpose,
-                    block,
-                    chunk,
-                    &ordinals,
-                    &mut on_damage,
-                )?;
-                let Some(mut table) = table else {
-                    continue;
-                };
-                let labels = |ordinal| labels.get(id.dictionary, ordinal);
-                if hide_deleted(tombstones, group, &mut table, labels) {
+                let (mut table, mut errors) = reader.decode(&block, &ordinals)?;
+                if let Some(error) = errors.pop() {
+                    reader.skip(error);
+                } else if labels.hide_deleted(tombstones, group, &mut table) {
                     let (key, value) = id.replaced_columns(head, chunk, table.columns);
                     batch.put(family, key, value);
                 }

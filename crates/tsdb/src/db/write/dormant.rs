@@ -8,8 +8,8 @@ use crate::{
     block::OrdinalSet,
     db::{
         Tsdb,
-        read::blocks::{BlockReader, ReadPurpose},
-        state::head::Head,
+        read::store_reader::ReadPurpose,
+        state::{head::Head, stored_block::StoredBlock},
     },
     dictionary::Dictionary,
     error::TsdbError,
@@ -28,7 +28,7 @@ impl Tsdb {
                 let absent = absent(dictionary, |ordinal| {
                     rows.clone().any(|row| row.has(ordinal))
                 });
-                let dormant = without_segments(&self.blocks, group.key, dictionary.id, absent)?;
+                let dormant = without_segments(self, group.key, dictionary.id, absent)?;
                 set(&self.head, dictionary, dormant);
             }
         }
@@ -36,8 +36,7 @@ impl Tsdb {
             let group = &mut *group.lock();
             for page in &mut group.pages {
                 let absent = absent(&page.dictionary, |ordinal| page.head.has(ordinal));
-                let dormant =
-                    without_segments(&self.blocks, group.key, page.dictionary.id, absent)?;
+                let dormant = without_segments(self, group.key, page.dictionary.id, absent)?;
                 set(&self.head, &mut page.dictionary, dormant);
             }
         }
@@ -72,36 +71,28 @@ fn absent(dictionary: &Dictionary, is_present: impl Fn(usize) -> bool) -> Roarin
 
 /// Returns those `ordinals` of a dictionary that certainly have no column in a segment.
 fn without_segments(
-    blocks: &BlockReader,
+    db: &Tsdb,
     group: GroupKey,
     dictionary: DictionaryId,
     mut ordinals: RoaringBitmap,
 ) -> Result<RoaringBitmap, TsdbError> {
-    for period in blocks
-        .families
-        .spans(FamilyKind::Segments)
-        .into_iter()
-        .rev()
-    {
+    let reader = db.reader(ReadPurpose::Maintenance);
+    for period in db.families.spans(FamilyKind::Segments).into_iter().rev() {
         if ordinals.is_empty() {
             break;
         }
-        let (family, on_damage) = (FamilyKind::Segments.family(period), &mut |_| {
-            ordinals.clear()
-        });
-        for (id, head) in blocks.heads(
-            ReadPurpose::Maintenance,
-            &family,
-            group,
-            TimeRange::ALL,
-            on_damage,
-        )? {
+        for StoredBlock { id, head, .. } in
+            reader.blocks(&FamilyKind::Segments.family(period), group, TimeRange::ALL)?
+        {
             if id.dictionary == dictionary && !ordinals.is_empty() {
                 let wanted = OrdinalSet::from(&ordinals);
                 ordinals -=
                     RoaringBitmap::from_iter(head.ordinals.iter().filter(|o| wanted.contains(**o)));
             }
         }
+    }
+    if reader.n_skipped() > 0 {
+        ordinals.clear();
     }
     Ok(ordinals)
 }

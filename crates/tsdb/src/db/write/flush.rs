@@ -9,7 +9,7 @@ use store::Batch;
 use super::flush_marks;
 use crate::{
     block::{BlockBuilder, Compression},
-    db::{Tsdb, state::block_id::BlockId},
+    db::{Tsdb, state::stored_block::BlockId},
     dictionary::{Dictionary, PendingLabels},
     error::TsdbError,
     group::{Group, HeadRow},

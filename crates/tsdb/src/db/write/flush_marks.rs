@@ -8,19 +8,18 @@ use std::collections::BTreeSet;
 use model::{GroupKey, Timestamp};
 
 use crate::{
-    codec::{DecodeError, Reader, open, put_varint, seal},
-    db::{read::blocks::BlockReader, state::damage::skip_damaged},
+    codec::{Reader, open, put_varint, seal},
+    db::{
+        Tsdb,
+        read::store_reader::ReadPurpose,
+        state::{damage::TRUNCATED, stored_block::BlockId},
+    },
     error::TsdbError,
     keys::{FamilyKind, GroupKeyRange, Key, KeyParts, MARK},
     row::DictionaryId,
 };
 
 const VERSION: u8 = 1;
-
-pub(crate) const TRUNCATED: DecodeError = DecodeError {
-    offset: 0,
-    what: "key is too short",
-};
 
 pub(crate) fn key(group: GroupKey, dictionary: DictionaryId) -> Vec<u8> {
     Key::tag(MARK).group(group).dictionary(dictionary).bytes()
@@ -45,7 +44,7 @@ pub(crate) struct FlushMark {
     pub(crate) newest: Option<Timestamp>,
 }
 
-impl BlockReader {
+impl Tsdb {
     /// Returns the groups that have segments in `period`.
     pub(crate) fn flushed_groups(&self, period: i64) -> Result<BTreeSet<GroupKey>, TsdbError> {
         let marks = self.flush_marks(&FamilyKind::Segments.family(period), GroupKeyRange::ALL)?;
@@ -61,13 +60,10 @@ impl BlockReader {
         family: &str,
         range: GroupKeyRange,
     ) -> Result<Vec<FlushMark>, TsdbError> {
-        let (mut marks, mut is_intact) = (Vec::new(), true);
-        for entry in self.families.store.scan_once(family, range.keys(&[MARK]))? {
-            let mut on_damage = |error| {
-                is_intact = false;
-                self.damage.report(&error);
-            };
-            let Some((key, value)) = skip_damaged(entry, &mut on_damage)? else {
+        let reader = self.reader(ReadPurpose::Maintenance);
+        let mut marks = Vec::new();
+        for entry in self.store.scan_once(family, range.keys(&[MARK]))? {
+            let Some((key, value)) = reader.or_skip(entry)? else {
                 continue;
             };
             let mut parts = KeyParts(&key);
@@ -94,19 +90,18 @@ impl BlockReader {
                 newest: read.ok().map(|(_, newest)| Timestamp::from_millis(newest)),
             });
         }
-        if !is_intact && FamilyKind::Segments.includes(family) {
-            self.for_each_head(family, |head| {
-                match head {
-                    Ok((id, _)) => marks.extend(range.contains(id.group).then_some(FlushMark {
-                        group: id.group,
-                        dictionary: id.dictionary,
-                        position: i64::MIN,
-                        newest: None,
-                    })),
-                    Err(error) => self.damage.report(&error),
-                }
-                Ok(())
-            })?;
+        if reader.n_skipped() > 0 && FamilyKind::Segments.includes(family) {
+            for block in reader.all_blocks(family)? {
+                let BlockId {
+                    group, dictionary, ..
+                } = block?.id;
+                marks.extend(range.contains(group).then_some(FlushMark {
+                    group,
+                    dictionary,
+                    position: i64::MIN,
+                    newest: None,
+                }));
+            }
         }
         Ok(marks)
     }

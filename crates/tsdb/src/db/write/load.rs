@@ -11,9 +11,12 @@ use parking_lot::Mutex;
 use rayon::prelude::*;
 
 use self::pushed::LoadedPushedGroup;
-use super::flush_marks::{FlushMark, TRUNCATED};
+use super::flush_marks::FlushMark;
 use crate::{
-    db::{Tsdb, state::damage::skip_damaged},
+    db::{
+        Tsdb,
+        state::damage::{TRUNCATED, unless_corrupt},
+    },
     dictionary::Dictionary,
     error::TsdbError,
     group::{Group, HeadRow},
@@ -60,10 +63,7 @@ fn load_groups(db: &Tsdb, families: &[String], range: GroupKeyRange) -> Result<(
     let generations = FamilyKind::Rows.spans(families);
     // All marks come before the rows, since they tell which rows to skip.
     for generation in &generations {
-        for mark in db
-            .blocks
-            .flush_marks(&FamilyKind::Rows.family(*generation), range)?
-        {
+        for mark in db.flush_marks(&FamilyKind::Rows.family(*generation), range)? {
             groups.add_mark(db, &mark);
         }
     }
@@ -117,10 +117,7 @@ impl LoadedGroups {
     ) -> Result<(), TsdbError> {
         let start = FamilyKind::Segments.start(period);
         self.days.insert(FamilyKind::Series.span_at(start));
-        for mark in db
-            .blocks
-            .flush_marks(&FamilyKind::Segments.family(period), range)?
-        {
+        for mark in db.flush_marks(&FamilyKind::Segments.family(period), range)? {
             self.add_mark(db, &mark);
             if mark.group.is_pushed() {
                 let group = self.pushed.entry(mark.group).or_default();
@@ -143,7 +140,8 @@ impl LoadedGroups {
         let family = FamilyKind::Rows.family(generation);
         let mut damaged = Vec::new();
         for entry in db.store.scan_once(&family, range.keys(&[DATA]))? {
-            let Some((key, value)) = skip_damaged(entry, &mut |e| damaged.push(e))? else {
+            let Ok((key, value)) = unless_corrupt(entry)?.map_err(|error| damaged.push(error))
+            else {
                 continue;
             };
             let mut parts = KeyParts(&key);
@@ -194,7 +192,8 @@ impl LoadedGroups {
         let family = FamilyKind::Series.family(day);
         let mut damaged = Vec::new();
         for entry in db.store.scan_once(&family, range.keys(&[]))? {
-            let Some((key, value)) = skip_damaged(entry, &mut |e| damaged.push(e))? else {
+            let Ok((key, value)) = unless_corrupt(entry)?.map_err(|error| damaged.push(error))
+            else {
                 continue;
             };
             let mut parts = KeyParts(&key);

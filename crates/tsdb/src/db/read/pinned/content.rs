@@ -8,12 +8,12 @@ use crate::{
     block::{PackedRows, SealedHead},
     db::{
         EXPLICIT_AFTER, EXPLICIT_BEFORE,
-        read::{blocks::ReadPurpose, select::GroupSelection},
+        read::{select::GroupSelection, store_reader::StoreReader},
         state::families::slots_around,
     },
     error::TsdbError,
-    keys::FamilyKind,
     pushed::digest,
+    table::RowRange,
 };
 
 impl PinnedSelection {
@@ -22,14 +22,20 @@ impl PinnedSelection {
         &self,
         key: GroupKey,
         range: TimeRange,
-        errors: &mut Vec<TsdbError>,
+        reader: &StoreReader<'_>,
     ) -> Result<Vec<Arc<SealedHead>>, TsdbError> {
-        let (mut all, on_damage) = (Vec::new(), &mut |error| errors.push(error));
-        for volume in self.view.shelf.with_slots_in(slots_around(range)) {
-            let heads = self.db.blocks.sealed_heads(volume, key, range, on_damage)?;
-            let heads = heads.into_iter().map(|(_, head)| head);
-            let heads = heads.filter(|head| head.slots().overlaps(slots_around(range)));
-            all.extend(heads.filter_map(|head| head.sealed));
+        let mut all = Vec::new();
+        let cursor = reader.cursor(key, RowRange::Times(range));
+        for block in self
+            .view
+            .shelf
+            .with_slots_in(slots_around(range))
+            .flat_map(|volume| cursor.sealed(volume))
+        {
+            let head = block?.head;
+            if head.slots().overlaps(slots_around(range)) {
+                all.extend(head.sealed);
+            }
         }
         Ok(all)
     }
@@ -40,7 +46,7 @@ impl PinnedSelection {
         &self,
         key: GroupKey,
         series: &GroupSelection,
-        errors: &mut Vec<TsdbError>,
+        reader: &StoreReader<'_>,
     ) -> Result<Option<u64>, TsdbError> {
         let mut volumes = self.view.shelf.with_slots_in(self.range);
         if volumes.any(|open| {
@@ -51,14 +57,13 @@ impl PinnedSelection {
         }) {
             return Ok(None);
         }
-        let heads = self.sealed_heads(key, self.range, errors)?;
+        let heads = self.sealed_heads(key, self.range, reader)?;
         if heads.is_empty() {
             return Ok(None);
         }
         let (volumes, mut unsealed) = (&self.db.families.volumes, series.clone());
         unsealed.retain(|id, _| volumes.with_dictionary(*id).is_none());
-        let reader = &self.db;
-        let rest = reader.read_group(key, &unsealed, self.range, &self.view, errors)?;
+        let rest = reader.read_group(key, &unsealed, self.range, &self.view)?;
         let rest = rest.as_ref().map_or(0, digest::of_slice);
         Ok(Some(
             heads
@@ -71,7 +76,7 @@ impl PinnedSelection {
     pub(super) fn row_runs(
         &self,
         key: GroupKey,
-        errors: &mut Vec<TsdbError>,
+        reader: &StoreReader<'_>,
     ) -> Result<Vec<RowRun>, TsdbError> {
         let (db, range, known) = (&self.db, self.range, &self.view.dictionaries);
         let slots = TimeRange::at(range.start() - EXPLICIT_AFTER)
@@ -90,25 +95,15 @@ impl PinnedSelection {
             rows.extend(head.map(|row| row.header));
         }
         let times = range.union(TimeRange::at(slots.start()));
-        let on_damage = &mut |error| errors.push(error);
-        for kind in [FamilyKind::Segments, FamilyKind::Blocks] {
-            for span in db.families.spans_in(kind, range) {
-                let heads = db.blocks.heads(
-                    ReadPurpose::Query,
-                    &kind.family(span),
-                    key,
-                    times,
-                    on_damage,
-                )?;
-                let heads = heads
-                    .into_iter()
-                    .filter(|(id, _)| known.contains(id.dictionary));
-                rows.extend(heads.flat_map(|(_, head)| head.rows));
+        for block in reader.cursor(key, RowRange::Times(times)).unsealed() {
+            let block = block?;
+            if known.contains(block.id.dictionary) {
+                rows.extend(block.head.rows);
             }
         }
         let (mut runs, first_unsealed) = (Vec::new(), rows.iter().map(|row| row.slot).min());
         let mut sealed = Vec::new();
-        for head in self.sealed_heads(key, times, errors)? {
+        for head in self.sealed_heads(key, times, reader)? {
             let all = head.rows.slots_of(0, head.rows.len() - 1);
             let is_before = first_unsealed.is_none_or(|first| all.end() < first);
             if sealed.is_empty() && is_before {

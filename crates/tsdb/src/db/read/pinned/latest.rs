@@ -3,7 +3,7 @@ use model::{GroupKey, RowHeader, TimeRange, Timestamp, Windows};
 use roaring::RoaringBitmap;
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::{PinnedSelection, intact};
+use super::PinnedSelection;
 use crate::db::read::head::{last_row, times_of};
 
 /// The latest values of some series.
@@ -66,8 +66,8 @@ impl PinnedSelection {
         drop(group);
         others.extend((!absent.is_empty()).then_some((id, absent)));
 
-        let reader = &self.db;
-        if reader
+        if self
+            .db
             .has_stored(
                 key,
                 TimeRange::at(since).union(TimeRange::at(self.range.end())),
@@ -76,8 +76,11 @@ impl PinnedSelection {
         {
             return None;
         }
-        let read =
-            || intact(|errors| reader.read_group(key, &others, self.range, &self.view, errors));
+        let read = || {
+            self.intact(key, |reader| {
+                reader.read_group(key, &others, self.range, &self.view)
+            })
+        };
         let rest = if others.is_empty() {
             None
         } else {

@@ -3,7 +3,7 @@ use std::borrow::Cow;
 
 use model::{GroupKey, GroupSlice, Windows};
 
-use super::{PinnedSelection, intact, is_exact};
+use super::{PinnedSelection, is_exact};
 use crate::{
     db::read::{
         group::{GroupRead, Needs},
@@ -15,6 +15,8 @@ use crate::{
 /// A group whose parts have the same rows, however often they are read.
 #[derive(Debug)]
 pub struct OpenGroup<'p> {
+    selection: &'p PinnedSelection,
+    key: GroupKey,
     /// The group, if it was read as a whole.
     whole: Option<Cow<'p, GroupSlice>>,
     /// Otherwise, the group and the series of its parts.
@@ -37,16 +39,21 @@ impl PinnedSelection {
         match self.groups.get(&key).filter(|g| g.slice.get().is_none()) {
             None => whole = self.read(key)?,
             Some(group) => {
-                let read = intact(|errors| self.begin(key, &group.series, needs, errors))?;
-                let parts = read.divide(max_days);
+                let read =
+                    self.intact(key, |reader| self.begin(key, &group.series, needs, reader))?;
+                let parts = read.divide(&self.db.families.volumes, max_days);
                 if parts.is_empty() {
-                    whole = intact(|errors| read.into_slice(None, errors))?.map(Cow::Owned);
+                    whole = self
+                        .intact(key, |reader| read.into_slice(None, reader))?
+                        .map(Cow::Owned);
                 } else {
                     divided = Some((read, parts));
                 }
             }
         }
         Ok(OpenGroup {
+            selection: self,
+            key,
             whole,
             divided,
             windows: needs.windows,
@@ -57,11 +64,13 @@ impl PinnedSelection {
 impl OpenGroup<'_> {
     /// Reads the parts that have a selected sample. Each series is in one of them.
     pub fn parts(&self) -> impl Iterator<Item = Result<Cow<'_, GroupSlice>, TsdbError>> {
-        let divided = self.divided.iter().flat_map(|(read, parts)| {
-            let slice = |part| match intact(|errors| {
-                read.part(part, self.windows.as_ref(), errors)
-            })? {
-                Some(slice) if !is_exact(&slice) => intact(|errors| read.part(part, None, errors)),
+        let divided = self.divided.iter().flat_map(move |(read, parts)| {
+            let read = move |part, windows| {
+                self.selection
+                    .intact(self.key, |reader| read.part(part, windows, reader))
+            };
+            let slice = move |part| match read(part, self.windows.as_ref())? {
+                Some(slice) if !is_exact(&slice) => read(part, None),
                 slice => Ok(slice),
             };
             parts.iter().map(slice).filter_map(Result::transpose)

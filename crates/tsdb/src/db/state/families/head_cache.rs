@@ -8,7 +8,7 @@ use quick_cache::{
     sync::{Cache, GuardResult},
 };
 
-use crate::{block::BlockHead, db::state::block_id::BlockId};
+use crate::db::state::stored_block::StoredBlock;
 
 /// The size of the cache in bytes.
 const MAX_BYTES: u64 = 32 << 20;
@@ -19,7 +19,7 @@ const OVERHEAD_BYTES: usize = 128;
 /// The number of entries that is expected of a full cache.
 const N_EXPECTED: usize = 8192;
 
-type Heads = Arc<[(BlockId, BlockHead)]>;
+type Heads = Arc<[StoredBlock]>;
 
 /// The heads by family and group.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl HeadCache {
         family: &str,
         group: GroupKey,
         since: Timestamp,
-    ) -> Result<Heads, impl FnOnce(&[(BlockId, BlockHead)])> {
+    ) -> Result<Heads, impl FnOnce(&[StoredBlock])> {
         let key = (family.to_owned(), group);
         let place = loop {
             match self.0.get_value_or_guard(&key, Some(Duration::ZERO)) {
@@ -69,8 +69,11 @@ impl HeadCache {
                 GuardResult::Timeout => break None,
             }
         };
-        Err(move |heads: &[(BlockId, BlockHead)]| {
-            let n_bytes = heads.iter().map(|(_, head)| head.n_bytes()).sum::<usize>();
+        Err(move |heads: &[StoredBlock]| {
+            let n_bytes = heads
+                .iter()
+                .map(|block| block.head.n_bytes())
+                .sum::<usize>();
             let n_bytes = (OVERHEAD_BYTES + n_bytes) as u64;
             if let Some(place) = place.filter(|_| n_bytes <= MAX_ENTRY_BYTES) {
                 let heads = heads.into();

@@ -4,7 +4,7 @@ use store::Batch;
 
 use crate::{
     codec::{DecodeError, Reader, open, put_uvarint, seal},
-    db::Tsdb,
+    db::{Tsdb, read::store_reader::ReadPurpose},
     dictionary::Dictionary,
     error::TsdbError,
     keys::{FamilyKind, Key, MARK},
@@ -67,9 +67,10 @@ impl Tsdb {
         if tombstones.values().any(|t| id < t.next_dictionary) {
             return Ok(None);
         }
-        let on_damage = &mut |error| self.damage.report(&error);
         let range = TimeRange::at(FamilyKind::Blocks.start(day));
-        let mut dictionary = self.blocks.load_dictionary(group, id, range, on_damage)?;
+        let mut dictionary = self
+            .reader(ReadPurpose::Maintenance)
+            .load_dictionary(group, id, range)?;
         dictionary.sort();
         Ok(Some(dictionary))
     }

@@ -7,18 +7,18 @@ use roaring::RoaringBitmap;
 
 use super::job::Output;
 use crate::{
-    block::{BlockBuilder, BlockHead, compacted_order},
+    block::{BlockBuilder, compacted_order},
     db::{
-        MAX_SLOT_DISTANCE, Tsdb,
+        Tsdb,
         read::{
-            blocks::{ReadPurpose, StoredBlock},
             select::GroupSelection,
             series_labels::SeriesLabels,
+            store_reader::ReadPurpose,
             volume::{LABELS_PER_CHUNK, labels_key},
         },
         state::{
-            block_id::BlockId,
-            tombstones::{TombstoneSet, hide_deleted, is_removable},
+            stored_block::{BlockId, StoredBlock},
+            tombstones::{TombstoneSet, is_removable},
         },
         upkeep::compact::MAX_ROWS,
     },
@@ -27,7 +27,7 @@ use crate::{
     keys::FamilyKind,
     pushed::digest,
     row::{DictionaryId, Ordinal},
-    table::{self, Column, Table},
+    table::{self, Column, RowRange, Table},
     volume::{Volume, range_of_days},
 };
 
@@ -49,17 +49,10 @@ pub(super) struct GroupSealer {
     ordinals: HashMap<Labels, u32>,
 }
 
-/// A block that has rows of the group.
-struct Source<'f> {
-    family: &'f str,
-    id: BlockId,
-    head: BlockHead,
-}
-
 /// The sources of some days, and the series in them.
-struct Sources<'f> {
+struct Sources {
     group: GroupKey,
-    blocks: Vec<Source<'f>>,
+    blocks: Vec<StoredBlock>,
     labels: SeriesLabels,
     tombstones: TombstoneSet,
     /// The label sets in the order of the new columns, each with its places in the dictionaries of the sources.
@@ -85,7 +78,7 @@ impl GroupSealer {
         output: &mut Output<'_>,
     ) -> Result<bool, TsdbError> {
         let (mut blocks, mut slots, mut max_rows) =
-            (Vec::<Source<'_>>::new(), Vec::new(), MAX_ROWS);
+            (Vec::<StoredBlock>::new(), Vec::new(), MAX_ROWS);
         while self.volume.days().contains(&self.next_day) {
             let (mut new, of_day) = self.sources_of_day(db, families)?;
             let n_columns = new.iter().map(|source| source.head.ordinals.len()).max();
@@ -115,30 +108,29 @@ impl GroupSealer {
     }
 
     /// Returns the blocks with rows of the next day, and the distinct slots of these rows.
-    fn sources_of_day<'f>(
+    fn sources_of_day(
         &self,
         db: &Tsdb,
-        families: &'f [String],
-    ) -> Result<(Vec<Source<'f>>, Vec<Timestamp>), TsdbError> {
+        families: &[String],
+    ) -> Result<(Vec<StoredBlock>, Vec<Timestamp>), TsdbError> {
         let day = range_of_days(&(self.next_day..self.next_day + 1));
-        let times = TimeRange::at(day.start() - MAX_SLOT_DISTANCE).union(day);
-        let (mut sources, mut slots, purpose) = (Vec::new(), Vec::new(), ReadPurpose::Maintenance);
-        for family in families
+        let reader = db.reader(ReadPurpose::Maintenance);
+        let (mut sources, mut slots) = (Vec::new(), Vec::new());
+        let families = families
             .iter()
-            .filter(|f| FamilyKind::range_of(f).overlaps(day))
+            .filter(|family| FamilyKind::range_of(family).overlaps(day));
+        for block in reader
+            .cursor(self.group, RowRange::Slots(day))
+            .within(families)
         {
-            let blocks = &db.blocks;
-            let heads =
-                intact(|on_damage| blocks.heads(purpose, family, self.group, times, on_damage))?;
-            for (id, head) in heads
-                .into_iter()
-                .filter(|(_, head)| head.slots().overlaps(day))
-            {
-                let own = head.rows.iter().map(|row| row.slot);
+            let block = block?;
+            if block.head.slots().overlaps(day) {
+                let own = block.head.rows.iter().map(|row| row.slot);
                 slots.extend(own.filter(|slot| day.contains(*slot) && self.since <= *slot));
-                sources.push(Source { family, id, head });
+                sources.push(block);
             }
         }
+        reader.require_intact()?;
         slots.sort();
         slots.dedup();
         Ok((sources, slots))
@@ -148,7 +140,7 @@ impl GroupSealer {
     fn write_block(
         &mut self,
         db: &Tsdb,
-        sources: &Sources<'_>,
+        sources: &Sources,
         range: TimeRange,
         output: &mut Output<'_>,
     ) -> Result<(), TsdbError> {
@@ -192,17 +184,19 @@ impl GroupSealer {
     }
 }
 
-impl<'f> Sources<'f> {
+impl Sources {
     /// Finds the series of `blocks`. Those whose labels were lost are left out.
-    fn load(db: &Tsdb, group: GroupKey, blocks: Vec<Source<'f>>) -> Result<Self, TsdbError> {
+    fn load(db: &Tsdb, group: GroupKey, blocks: Vec<StoredBlock>) -> Result<Self, TsdbError> {
         let mut selection = GroupSelection::new();
-        for Source { id, head, .. } in &blocks {
+        for StoredBlock { id, head, .. } in &blocks {
             let ordinals = selection.entry(id.dictionary).or_default();
             ordinals.extend(&*head.ordinals);
         }
         let slots = blocks.iter().map(|source| source.head.slots());
         let slots = slots.reduce(TimeRange::union).unwrap_or(TimeRange::ALL);
-        let labels = intact(|on_damage| db.series_labels_or(group, &selection, slots, on_damage))?;
+        let reader = db.reader(ReadPurpose::Maintenance);
+        let labels = reader.series_labels(group, &selection, slots)?;
+        reader.require_intact()?;
         let mut places: BTreeMap<&Labels, Vec<(DictionaryId, u32)>> = BTreeMap::new();
         for (id, ordinals) in &selection {
             for ordinal in ordinals {
@@ -242,32 +236,20 @@ impl<'f> Sources<'f> {
             }
         }
         let (mut tables, none) = (Vec::new(), RoaringBitmap::new());
-        for Source { family, id, head } in self
+        let reader = db.reader(ReadPurpose::Maintenance);
+        for block in self
             .blocks
             .iter()
-            .filter(|s| s.head.slots().overlaps(range))
+            .filter(|block| block.head.slots().overlaps(range))
         {
-            let (block, dictionary) = (
-                StoredBlock {
-                    family,
-                    id: *id,
-                    head,
-                },
-                id.dictionary,
-            );
-            let (wanted, purpose) = (
-                wanted.get(&dictionary).unwrap_or(&none),
-                ReadPurpose::Maintenance,
-            );
-            let table = intact(|on_damage| {
-                db.blocks
-                    .read_existing_block(purpose, block, wanted, on_damage)
-            })?;
-            let Some(mut table) = table else {
+            let dictionary = block.id.dictionary;
+            let Some(mut table) = reader.read(block, wanted.get(&dictionary).unwrap_or(&none))?
+            else {
                 continue;
             };
-            let labels = |ordinal| self.labels.get(dictionary, ordinal);
-            hide_deleted(&self.tombstones, self.group, &mut table, labels);
+            reader.require_intact()?;
+            self.labels
+                .hide_deleted(&self.tombstones, self.group, &mut table);
             let renumber =
                 |column: &mut Column| column.ordinal = indexes[&(dictionary, column.ordinal)];
             table.columns.iter_mut().for_each(renumber);
@@ -284,13 +266,4 @@ impl<'f> Sources<'f> {
             table::concat(tables)
         })
     }
-}
-
-/// Returns the result of `read`, unless it reports damage to its argument.
-fn intact<T>(
-    read: impl FnOnce(&mut dyn FnMut(TsdbError)) -> Result<T, TsdbError>,
-) -> Result<T, TsdbError> {
-    let mut damage = None;
-    let result = read(&mut |error| damage = Some(error));
-    damage.map_or(result, Err)
 }

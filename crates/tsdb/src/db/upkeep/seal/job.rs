@@ -13,7 +13,8 @@ use crate::{
     codec::{DecodeError, Reader, open, put_uvarint, put_varint, seal},
     db::{
         Tsdb,
-        state::{block_id::BlockId, families::written_days::WrittenDays, volumes::sealing_key},
+        read::store_reader::ReadPurpose,
+        state::{families::written_days::WrittenDays, stored_block::BlockId, volumes::sealing_key},
     },
     error::TsdbError,
     keys::{DATA, FamilyKind, Key, META},
@@ -137,16 +138,18 @@ impl Job {
 
     /// Finds the sources of the groups from `first` on.
     fn find_groups(&mut self, db: &Tsdb, first: GroupKey) -> Result<(), TsdbError> {
-        let (families, blocks) = (&db.families, &db.blocks);
-        let (shelf, mut damage) = (families.volumes.shelf(), None);
-        for family in families.with_slots_in(&shelf, self.volume.range()) {
+        let reader = db.reader(ReadPurpose::Maintenance);
+        let shelf = db.families.volumes.shelf();
+        let mut damage = Vec::new();
+        for family in db.families.with_slots_in(&shelf, self.volume.range()) {
+            let groups = reader.groups(&family)?.into_iter();
             // Repaired damage may remain in the files, and is no reason to stop.
-            let on_damage = &mut |error| {
-                if db.damage.note(None, FamilyKind::range_of(&family)) {
-                    damage = Some(error);
-                }
-            };
-            let groups = blocks.groups(&family, on_damage)?.into_iter();
+            damage.extend(
+                reader
+                    .take_skipped()
+                    .pop()
+                    .filter(|_| db.damage.note(None, FamilyKind::range_of(&family))),
+            );
             for group in groups.filter(|group| *group >= first) {
                 self.groups.entry(group).or_default().push(family.clone());
             }
@@ -159,12 +162,11 @@ impl Job {
             let concerning = tombstones.values().filter(|t| t.concerns(old));
             for matchers in concerning.flat_map(|tombstone| &tombstone.selectors) {
                 let index = [(IndexId::Volume(old), None)].into_iter();
-                let on_damage = &mut |error| damage = Some(error);
-                (db).find_stored(matchers, index, &mut with_deleted, on_damage)?;
+                damage.extend(db.find_stored(matchers, index, &mut with_deleted)?);
             }
             self.predecessor = Some((old.family(), with_deleted.into_keys().collect()));
         }
-        damage.map_or(Ok(()), Err)
+        damage.pop().map_or(Ok(()), Err)
     }
 
     pub(super) fn is_done(&self) -> bool {
@@ -216,7 +218,7 @@ impl Job {
         output: &mut Output<'_>,
     ) -> Result<(), TsdbError> {
         let (db, keys) = (output.db, Key::tag(DATA).group(group).bytes());
-        for entry in (db.store).scan_once(family, KeyRange::prefix(&keys))? {
+        for entry in db.store.scan_once(family, KeyRange::prefix(&keys))? {
             let (mut key, value) = entry?;
             BlockId::set_dictionary(&mut key, self.volume.dictionary);
             output.n_samples += value.len();

@@ -4,10 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{GroupKey, Sample, Stamp, TimeRange};
 
 use crate::{
-    db::{
-        Tsdb,
-        write::flush_marks::{FlushMark, TRUNCATED},
-    },
+    db::{Tsdb, state::damage::TRUNCATED, write::flush_marks::FlushMark},
     dictionary::Dictionary,
     error::TsdbError,
     keys::{FamilyKind, KeyParts},

@@ -42,8 +42,7 @@ impl Tsdb {
         // Samples from before the clock was set back keep no current ones out.
         let now = self.times.now();
         let is_current = !pushed.end().is_ahead_of(now) && range.end() >= now + MAX_AHEAD;
-        let on_damage = &mut |error| self.damage.report(&error);
-        let slice = self.read_all_series(group, range, &self.tombstones.current(), on_damage)?;
+        let slice = self.read_slots(group, range)?;
         let (mut recalled, mut until) = (Recalled::default(), range.start() - Millis::new(1));
         for (slice, series) in slice
             .iter()

@@ -1,12 +1,17 @@
-//! The keys of segments and blocks.
-use model::{GroupKey, Timestamp};
-use store::{Batch, Entry};
+//! Segments and blocks as entries of a column family.
+use std::sync::Arc;
 
+use model::{GroupKey, Timestamp};
+use roaring::RoaringBitmap;
+use store::{Batch, Entry, StoreError};
+
+use super::damage::TRUNCATED;
 use crate::{
     block::{BlockBuilder, BlockHead, EncodedBlock},
+    error::TsdbError,
     keys::{DATA, Key, KeyParts},
     row::DictionaryId,
-    table::Column,
+    table::{Column, Table},
 };
 
 pub(crate) const HEAD: u8 = 0;
@@ -113,5 +118,55 @@ impl BlockId {
             "the block of group {group} up to {end} with dictionary {}",
             dictionary.0
         )
+    }
+}
+
+/// A segment or block whose head was read. Its columns are read on demand.
+#[derive(Clone, Debug)]
+pub(crate) struct StoredBlock {
+    pub(crate) family: Arc<str>,
+    pub(crate) id: BlockId,
+    pub(crate) head: BlockHead,
+}
+
+impl StoredBlock {
+    /// Decodes the entry of a head.
+    pub(crate) fn decode(
+        family: &Arc<str>,
+        entry: Result<Entry, StoreError>,
+    ) -> Result<Self, TsdbError> {
+        let (key, value) = entry?;
+        let id = BlockId::from_key(&key)
+            .ok_or_else(|| TsdbError::corrupt(family, "a block's key", TRUNCATED))?;
+        let head = BlockHead::decode(&value)
+            .map_err(|source| TsdbError::corrupt(family, id.description(), source))?;
+        Ok(Self {
+            family: Arc::clone(family),
+            id,
+            head,
+        })
+    }
+
+    pub(crate) fn ordinals(&self) -> RoaringBitmap {
+        self.head.ordinals.iter().collect()
+    }
+
+    /// Returns the rows of the block with `columns`.
+    pub(crate) fn table(&self, columns: Vec<Column>) -> Table {
+        self.own(Table {
+            rows: self.head.rows.clone(),
+            columns,
+            ..Table::default()
+        })
+    }
+
+    /// Marks `table` as a part of this block.
+    pub(crate) fn own(&self, table: Table) -> Table {
+        Table {
+            dictionary: self.id.dictionary,
+            position: self.id.position,
+            is_sealed: self.head.sealed.is_some(),
+            ..table
+        }
     }
 }
