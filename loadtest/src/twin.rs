@@ -5,7 +5,7 @@
 //!                          └> the same, and renames and kills  -> Pleiades   -> timelines ─┴> differences -> shortest script
 //! ```
 //!
-//! `docs/guides/rules.md` and `docs/guides/scraping.md` list the intended differences. Prometheus is spared the events behind them, so that it shows an undisturbed course.
+//! `docs/reference/differences.md` lists the intended differences. Prometheus is spared the events behind them, so that it shows an undisturbed course.
 mod backtest;
 mod exporters;
 mod installation;

@@ -211,12 +211,24 @@ fn edited(rng: &mut Rng, rule: Option<AlertRule>, step: usize) -> Option<AlertRu
 
 fn of_station(rng: &mut Rng, installation: &Installation, station: usize) -> Event {
     let state = installation.stations[station];
-    if rng.usize(..3) == 0 {
-        let job = state.job.changed(rng);
-        Event::Job { station, job }
-    } else {
-        let page = state.page.changed(rng);
-        Event::Page { station, page }
+    loop {
+        let mut next = state;
+        let event = if rng.usize(..3) == 0 {
+            next.job = state.job.changed(rng);
+            Event::Job {
+                station,
+                job: next.job,
+            }
+        } else {
+            next.page = state.page.changed(rng);
+            Event::Page {
+                station,
+                page: next.page,
+            }
+        };
+        if !state.begins_tracking_while_rejected(&next) {
+            return event;
+        }
     }
 }
 

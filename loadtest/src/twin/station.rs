@@ -121,6 +121,17 @@ const TIMESTAMPS: [Timestamps; 3] = [
 ];
 
 impl Station {
+    /// Returns true if a series ends when it leaves the page.
+    fn is_tracked(&self) -> bool {
+        self.page.stamps == Stamps::None || self.job.timestamps != Timestamps::Honored
+    }
+
+    /// Returns true if `next` would make Prometheus track the staleness of series that it only sees on a rejected page.
+    pub(super) fn begins_tracking_while_rejected(&self, next: &Self) -> bool {
+        let is_too_long = matches!(next.job.limit, Some(("sample_limit", limit)) if next.page.text("m", 0).lines().count() > limit as usize);
+        (is_too_long || next.page.reply == Reply::Broken) && next.is_tracked() && !self.is_tracked()
+    }
+
     /// Returns the station `number` at the start. Stations differ, so that a few events reach many combinations.
     pub(super) const fn new(number: usize) -> Self {
         Self {
