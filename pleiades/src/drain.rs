@@ -41,7 +41,7 @@ pub(crate) async fn keep_first(discoverers: &Discoverers, n: usize) -> anyhow::R
     }
 }
 
-/// Removes the ingester `id`, which will not return, so that others import its shards now.
+/// Removes the ingester `id`, which will not return, so that others copy its shards now.
 ///
 /// # Errors
 /// If no discoverer leads, the ingester is unknown or has a lease, or fewer ingesters than the replication factor would remain.
@@ -65,7 +65,7 @@ pub(crate) async fn give_up(discoverers: &Discoverers, id: &str) -> anyhow::Resu
         tokio::time::sleep(POLL).await;
     }
     print(&format!(
-        "{id} is no member any more; the others import its shards"
+        "{id} is no member any more; the others copy its shards"
     ));
     Ok(())
 }

@@ -51,7 +51,7 @@ struct Cli {
     command: Command,
     #[command(flatten)]
     telemetry: TelemetryArgs,
-    /// promtool needs it for `promql`.
+    /// Accepted and ignored, since promtool requires this flag for its `promql` commands.
     #[arg(long, global = true, hide = true)]
     experimental: bool,
 }
@@ -81,7 +81,7 @@ enum Command {
     Compare(compare::Compare),
     /// Show the members of a cluster and their shares of shards, targets and series.
     Ring(ring::Ring),
-    /// Add or remove ingesters of a cluster in Kubernetes, or change its replication factor. Run it in a discoverer's pod.
+    /// Add or remove ingesters of a cluster in Kubernetes, from a discoverer's pod. In any cluster, give up an ingester or change the replication factor.
     Scale(scale::Scale),
     Size(size::Size),
     /// Run promtool's unit tests for rules.

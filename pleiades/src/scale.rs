@@ -36,7 +36,7 @@ pub(crate) struct Change {
     /// The new number of ingesters.
     #[arg(long)]
     pub(crate) ingesters: Option<usize>,
-    /// The new number of copies of each sample. Ingesters import additional copies of stored samples in the background.
+    /// The new number of copies of each sample. Ingesters make additional copies of stored samples in the background.
     #[arg(long)]
     replication_factor: Option<u32>,
     /// Remove an unhealthy ingester that will not return, so that its shards get new copies now. What it alone had is lost.

@@ -49,7 +49,7 @@ pub struct ApiArgs {
     /// The messages of remote write that are accepted. May be repeated.
     #[arg(long = "web.remote-write-receiver.accepted-protobuf-messages", env = "PLEIADES_WEB_REMOTE_WRITE_RECEIVER_ACCEPTED_PROTOBUF_MESSAGES", value_delimiter = ',', default_values_t = PushSettings::default().versions)]
     messages: Vec<remote::Version>,
-    /// Of the senders that differ only in this label, such as __replica__, store one at a time, without the label.
+    /// The label that tells the replicas of an HA pair apart, such as __replica__. Only the samples of one replica are stored, without this label.
     #[arg(long = "ha.replica-label", env = "PLEIADES_HA_REPLICA_LABEL")]
     ha_replica_label: Option<String>,
     /// The label whose value the senders of one HA pair share.
@@ -68,7 +68,7 @@ pub struct ApiArgs {
         env = "PLEIADES_WEB_ENABLE_OTLP_RECEIVER"
     )]
     web_enable_otlp_receiver: bool,
-    /// Let clients delete series and take snapshots below /api/v1/admin.
+    /// Let clients delete series, take snapshots, import history and backfill rules below /api/v1/admin.
     #[arg(long = "web.enable-admin-api", env = "PLEIADES_WEB_ENABLE_ADMIN_API")]
     web_enable_admin_api: bool,
     /// A regular expression for the origins whose pages may read the API. It must match the whole origin.
@@ -166,7 +166,7 @@ pub struct QueryArgs {
         value_parser = at_least_one
     )]
     pub query_max_concurrency: usize,
-    /// How queries get their data from ingesters in other processes.
+    /// How queries get their data from ingesters.
     #[arg(
         long = "query.strategy",
         env = "PLEIADES_QUERY_STRATEGY",

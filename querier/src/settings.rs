@@ -72,7 +72,7 @@ pub struct HaSettings {
     pub failover_timeout: Millis,
 }
 
-/// How a query gets its data from ingesters in other processes. The result is the same; where a strategy cannot guarantee that, the
+/// How a query gets its data from ingesters. The result is the same; where a strategy cannot guarantee that, the
 /// next one is used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum Strategy {

@@ -6,7 +6,7 @@
 //!                                                            ──> Sink: samples, notifications, the new state
 //! ```
 //!
-//! [`replay`] and [`backtest`] do the same for past times, and [`Memory`] for unit tests. The crate performs no IO and reads no clock. `docs/guides/rules.md` describes the behavior, and where it differs from Prometheus on purpose.
+//! [`replay`] and [`backtest`] do the same for past times, and [`Memory`] for unit tests. The crate performs no IO and reads no clock. `docs/reference/differences.md` describes the behavior, and where it differs from Prometheus on purpose.
 //!
 //! Source: `rules/` in Prometheus.
 mod alert;

@@ -19,7 +19,7 @@ pub struct WebArgs {
     /// The path below which everything is served. Defaults to that of --web.external-url.
     #[arg(long = "web.route-prefix", env = "PLEIADES_WEB_ROUTE_PREFIX")]
     pub route_prefix: Option<String>,
-    /// How many HTTP connections may be open at once.
+    /// How many HTTP requests may be in progress at once.
     #[arg(
         long = "web.max-connections",
         env = "PLEIADES_WEB_MAX_CONNECTIONS",

@@ -89,7 +89,7 @@ pub(crate) async fn run(
             own.add_import(import.from, &theirs, &import.shards, first_kept..end);
         });
     let (n_shards, from) = (import.shards.len(), import.from.0);
-    info!(from, n_shards, range = ?import.range, n_samples, "rows imported");
+    info!(from, n_shards, start = %import.range.start, end = %import.range.end, n_samples, "rows copied from a replica");
     let until = import.range.end.min(theirs.watermark + Millis::new(1));
     Ok(ImportResult {
         complete: theirs.rows.within(import.range.start..until),

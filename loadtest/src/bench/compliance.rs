@@ -1,7 +1,7 @@
 //! Runs the queries of PromLabs' compliance suite on Pleiades and the distribution's Prometheus with the same series.
 //!
 //! Pleiades implements PromQL of Prometheus 3.x, while the distribution's Prometheus is older. Intended changes between
-//! the two are listed in [`changes`] and do not count as differences. `docs/reference/promql.md` lists them, too.
+//! the two are listed in [`changes`] and do not count as differences. `docs/reference/differences.md` lists them, too.
 mod changes;
 mod demo;
 

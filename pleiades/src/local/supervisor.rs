@@ -30,7 +30,7 @@ const START_WAIT: Duration = Duration::from_secs(20);
 pub(crate) struct Up {
     #[command(flatten)]
     counts: Counts,
-    /// The number of ingesters that scrape and store each target.
+    /// The number of ingesters that store each sample.
     #[arg(long, default_value_t = 2)]
     replication_factor: u8,
     /// The prometheus.yml to use. By default the cluster scrapes itself and, if there is one on

@@ -79,7 +79,7 @@ fn released_calls_and_fields_of_messages_exist() {
 }
 
 /// Appends the section of `command`, and those of its subcommands.
-fn document_command(parent: &str, command: &Command, page: &mut String) {
+fn document_command(parent: &str, inherited: &[&Arg], command: &Command, page: &mut String) {
     let name = format!("{parent}{}", command.get_name());
     let cell = |text: Option<String>| {
         text.unwrap_or_default()
@@ -88,7 +88,8 @@ fn document_command(parent: &str, command: &Command, page: &mut String) {
     };
     let about = cell(command.get_about().map(ToString::to_string));
     *page += &format!("\n## {name}\n\n{about}.\n");
-    let is_own = |a: &&Arg| !a.is_hide_set() && (parent.is_empty() || !a.is_global_set());
+    let is_own =
+        |a: &&Arg| !a.is_hide_set() && !inherited.iter().any(|other| other.get_id() == a.get_id());
     let arguments = command.get_arguments().filter(is_own);
     for (i, argument) in arguments.filter(|a| a.get_id() != "help").enumerate() {
         if i == 0 {
@@ -102,17 +103,31 @@ fn document_command(parent: &str, command: &Command, page: &mut String) {
             let text = text.filter(|text| !text.is_empty());
             text.map_or(String::new(), |text| format!("`{}`", text.display()))
         };
-        let default = argument.get_default_values().first();
-        let (default, variable) = (
-            code(default.map(|value| &**value)),
-            code(argument.get_env()),
-        );
-        let help = cell(argument.get_help().map(ToString::to_string));
+        let defaults = argument
+            .get_default_values()
+            .iter()
+            .map(|value| code(Some(value)));
+        let default = defaults.collect::<Vec<_>>().join(", ");
+        let variable = code(argument.get_env());
+        let mut help = cell(argument.get_help().map(ToString::to_string));
+        let values: Vec<_> = argument
+            .get_possible_values()
+            .iter()
+            .filter(|value| !value.is_hide_set())
+            .map(|value| format!("`{}`", value.get_name()))
+            .collect();
+        if values.first().is_some_and(|first| first != "`true`") {
+            help += &format!(". One of {}", values.join(", "));
+        }
         *page += &format!("| `{name}` | {default} | {variable} | {help} |\n");
     }
+    let global: Vec<_> = command
+        .get_arguments()
+        .filter(|a| a.is_global_set())
+        .collect();
     for subcommand in command.get_subcommands() {
         if subcommand.get_name() != "help" && !subcommand.is_hide_set() {
-            document_command(&format!("{name} "), subcommand, page);
+            document_command(&format!("{name} "), &global, subcommand, page);
         }
     }
 }
@@ -122,10 +137,10 @@ fn the_reference_has_all_commands_and_flags() {
     let mut cli = Cli::command();
     cli.build();
     let mut page = "# Commands and flags\n\n\
-        `UPDATE_EXPECT=1 cargo test -p pleiades reference` generates this page from the help texts. The flags of `pleiades` itself apply to all\n\
-        commands. [flags.md](flags.md) says what `pleiades all` does with the other flags of Prometheus.\n"
+        `UPDATE_EXPECT=1 cargo test -p pleiades reference` generates this page from the help texts. The flags of a command apply to its\n\
+        subcommands. [flags.md](flags.md) says what `pleiades all` does with the other flags of Prometheus.\n"
         .to_owned();
-    document_command("", &cli, &mut page);
+    document_command("", &[], &cli, &mut page);
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/commands.md");
     expect_test::expect_file![path].assert_eq(&page);
 }

@@ -1,4 +1,4 @@
-//! Rules over series in memory. `docs/guides/rules.md` maps the tests of Prometheus to these.
+//! Rules over series in memory. `docs/internals/testing.md` maps the tests of Prometheus to these.
 mod alerts;
 mod backtests;
 mod edits;
