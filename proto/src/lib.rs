@@ -13,12 +13,14 @@ mod packed;
 mod slice;
 mod summary;
 mod thinning;
+mod write_kind;
 
 pub use convert::{WireError, metric_type};
 pub use extras::{SampleExtras, histogram, sample_extras, sample_extras_message};
 pub use joiner::SliceJoiner;
 pub use label_sets::LabelFormat;
 pub use thinning::windows;
+pub use write_kind::WriteKind;
 
 /// Returns the last word of the name of a protobuf enum value in lower case: `active` for `MEMBER_STATE_ACTIVE`.
 pub fn short_name(name: &str) -> String {

@@ -220,7 +220,7 @@ impl Outbox {
 fn push(queue: &[Queued]) -> Push {
     let mut push = Push {
         // Repetitions and other rulers write older samples.
-        backfill: true,
+        kind: proto::WriteKind::AnyOrder,
         ..Push::default()
     };
     for queued in queue {

@@ -4,7 +4,8 @@
 //! series -> shard -> replicas with a lease, at least one -> messages of bounded size, one after the other
 //! ```
 //!
-//! Samples may conflict with stored ones. One replica decides about them, and the others then store what it has accepted.
+//! Samples may conflict with stored ones. One replica, the arbiter, decides about them, and the others then store what it has accepted.
+//! If all replicas may lack older samples, the other ingesters are asked for conflicts first, as witnesses.
 mod known;
 mod messages;
 mod refused;
@@ -20,7 +21,7 @@ use futures::{
 use model::{
     Exemplar, HistogramSample, Labels, Sample, Series, StartTimestamp, protocol::PUSH_ATTEMPT,
 };
-use proto::v1;
+use proto::{WriteKind, v1};
 use runtime::Components;
 use tokio::{
     sync::watch,
@@ -63,10 +64,8 @@ pub struct Push {
     pub series: Vec<PushedSeries>,
     /// Metric metadata, without a target.
     pub metadata: Vec<v1::MetricMetadata>,
-    /// Whether samples may be older than the newest sample of their series.
-    pub backfill: bool,
-    /// Whether the samples are [history](Self::history).
-    pub is_history: bool,
+    /// How the replicas treat the samples: checked, in any order, or as history.
+    pub kind: WriteKind,
 }
 
 impl From<PushedSeries> for Series {
@@ -95,8 +94,7 @@ impl Push {
                 .filter(|series| !series.is_empty())
                 .map(pushed)
                 .collect(),
-            backfill: true,
-            is_history: true,
+            kind: WriteKind::History,
             ..Self::default()
         }
     }
@@ -204,7 +202,7 @@ async fn write_by(
         deadline: Instant::now() + PUSH_ATTEMPT,
     };
     let (mut verdicts, mut outcome) = (Vec::new(), WriteOutcome::default());
-    while !push.backfill
+    while push.kind == WriteKind::Checked
         && let mut routes = writer.plan.ask_arbiters()?
         && !routes.is_empty()
     {
@@ -212,7 +210,7 @@ async fn write_by(
         let rest =
             (outcome.n_refused > 0).then(|| refused::without(push, &verdicts, &mut routes).0);
         for verdict in writer
-            .deliver(rest.as_ref().unwrap_or(push), false, routes)
+            .deliver(rest.as_ref().unwrap_or(push), routes)
             .await?
         {
             outcome.add(&verdict);
@@ -240,7 +238,13 @@ async fn write_by(
         Some((accepted, n_removed)) => (accepted, *n_removed >= outcome.n_refused),
         None => (push, true),
     };
-    let answers = writer.deliver(push, is_decided, routes).await?;
+    if is_decided && push.kind == WriteKind::Checked {
+        routes = routes
+            .into_iter()
+            .map(|((node, _), route)| ((node, WriteKind::Accepted), route))
+            .collect();
+    }
+    let answers = writer.deliver(push, routes).await?;
     writer.plan.check_replicas()?;
     if is_decided && let Some(worst) = answers.iter().max_by_key(|answer| answer.n_refused) {
         outcome.add(worst);
@@ -275,10 +279,10 @@ impl Writer<'_> {
     /// Asks ingesters that are no replicas which samples of `push` conflict with theirs. The push does not depend on their answers.
     async fn consult(&self, push: &Push, routes: &Routes) -> Vec<Delivery> {
         let deadline = self.deadline.min(Instant::now() + WITNESS_WAIT);
-        let calls = routes.iter().filter_map(|((node, _), route)| {
+        let calls = routes.iter().filter_map(|((node, kind), route)| {
             let (member, messages) = (
                 self.cluster.member(*node)?,
-                Messages::new(push, route, false, true),
+                Messages::new(push, route, *kind),
             );
             Some(timeout_at(
                 deadline,
@@ -294,17 +298,12 @@ impl Writer<'_> {
     }
 
     /// Sends `push` along `routes`. Returns the answers of the replicas that have stored their part.
-    async fn deliver(
-        &mut self,
-        push: &Push,
-        is_decided: bool,
-        routes: Routes,
-    ) -> Result<Vec<Delivery>, WriteError> {
+    async fn deliver(&mut self, push: &Push, routes: Routes) -> Result<Vec<Delivery>, WriteError> {
         let (cluster, on_stored) = (self.cluster, self.on_stored);
         let mut calls = Vec::new();
-        for (&(node, may_decline), route) in &routes {
+        for (&(node, kind), route) in &routes {
             let member = cluster.member(node).expect("routes lead to members");
-            let messages = Messages::new(push, route, is_decided, may_decline);
+            let messages = Messages::new(push, route, kind);
             let sent = send(member, messages, self.deadline, cluster, self.components);
             calls.push(sent.inspect_ok(|delivery| {
                 if delivery.disk_error.is_none() && delivery.declined.is_empty() {

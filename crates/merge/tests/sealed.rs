@@ -138,7 +138,7 @@ fn push(db: &Tsdb, kind: &str, samples: impl Iterator<Item = (Timestamp, f64)>) 
     };
     let samples: Vec<Sample> = samples.map(|(at, value)| Sample { at, value }).collect();
     let labels = labels(kind, "pushed");
-    db.backfill(&[PushedSamples::floats(&labels, &samples)], &|_| stamp)
+    db.append_unordered(&[PushedSamples::floats(&labels, &samples)], &|_| stamp)
         .unwrap();
 }
 

@@ -83,7 +83,7 @@ mod tests {
                 value: 1.0,
             }],
         );
-        db.backfill(&[PushedSamples::floats(&labels, &samples)], &|_| {
+        db.append_unordered(&[PushedSamples::floats(&labels, &samples)], &|_| {
             Stamp::HISTORY
         })
         .unwrap();

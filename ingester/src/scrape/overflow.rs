@@ -57,7 +57,7 @@ pub(crate) async fn write_overflow(scraping: Arc<Scraping>) {
         let series = pages.iter_mut().flat_map(|page| page.series.drain(..));
         let push = Push {
             series: series.collect(),
-            backfill: true,
+            kind: proto::WriteKind::AnyOrder,
             ..Push::default()
         };
         let deadline = Instant::now() + MAX_WAIT;

@@ -11,7 +11,7 @@ use model::{
     Exemplar, HistogramSample, Labels, Outcome, Sample, SamplesById, Series, SeriesId,
     StartTimestamp, Timestamp,
 };
-use proto::{SKIP_KEY, v1};
+use proto::{SKIP_KEY, WriteKind, v1};
 use tonic::Status;
 use tsdb::{PushedSamples, RejectReason, RejectedSample, Tsdb, TsdbError};
 
@@ -33,8 +33,7 @@ struct Push {
     series: Vec<PushedSeries>,
     exemplars: Vec<(Labels, Exemplar)>,
     metadata: Vec<MetricMetadata>,
-    /// Whether samples can be older than the newest of their series.
-    backfill: bool,
+    kind: WriteKind,
 }
 
 /// A pushed series.
@@ -70,16 +69,14 @@ pub(crate) async fn write(
         let status = Status::unavailable("the disk does not respond");
         return Err(skip(serving, status));
     }
-    if request.is_history {
+    if request.kind() == WriteKind::History {
         return write_history(serving, request).await;
     }
-    let may_decline = request.may_decline;
-    let is_from_querier = !request.backfill || request.is_decided;
     let mut push = Push::try_from(request)?;
     let now = serving.node.now();
     serving.storage.db.set_clock(now);
     if push.times().any(|at| at > now + tsdb::MAX_AHEAD) {
-        if is_from_querier {
+        if push.kind != WriteKind::AnyOrder {
             // The querier has checked the samples by its own clock. Refusing them would make their sender drop them.
             let status =
                 Status::unavailable("the clock of this ingester is behind that of the querier");
@@ -89,7 +86,7 @@ pub(crate) async fn write(
         serving.storage.coverage().lose_push(now);
     }
     let n_stored_by_id = push.by_id.iter().len() as u64;
-    let declined = if may_decline {
+    let declined = if push.kind == WriteKind::Declinable {
         push.groups_to_decline(serving).await
     } else {
         BTreeSet::new()
@@ -112,7 +109,7 @@ pub(crate) async fn write(
             .iter()
             .all(|(id, _)| serving.storage.db.has_pushed_series(id))
     {
-        return Ok(v1::WriteResponse::default());
+        return Ok(unknown_ids());
     }
     let by_limits = reject_new_series(serving, &mut push);
     let store = {
@@ -121,7 +118,7 @@ pub(crate) async fn write(
     };
     let stored = serving.node.offload().run(store).await;
     if matches!(stored, Err(TsdbError::UnknownSeries { .. })) {
-        return Ok(v1::WriteResponse::default());
+        return Ok(unknown_ids());
     }
     let by_database = check_disk(serving, stored)?;
     let rejected = [conflicts, by_limits, by_database];
@@ -139,6 +136,11 @@ pub(crate) async fn write(
             .find_map(|part| part.reason)
             .unwrap_or_default(),
     })
+}
+
+/// Returns the answer that makes the writer repeat its request with labels: no series was stored by its ID.
+fn unknown_ids() -> v1::WriteResponse {
+    v1::WriteResponse::default()
 }
 
 /// Stores history, whose series do not become active, so that no limit applies.
@@ -236,8 +238,8 @@ impl Push {
                 .stamp(Outcome::Success, serving.node.rank(group))
         };
         let open = serving.forwarding.begin_push(&series);
-        let outcome = if self.backfill {
-            serving.storage.db.backfill(&series, &stamp)?
+        let outcome = if matches!(self.kind, WriteKind::Accepted | WriteKind::AnyOrder) {
+            serving.storage.db.append_unordered(&series, &stamp)?
         } else {
             serving.storage.db.append_pushed(&series, &stamp)?
         };
@@ -312,11 +314,11 @@ impl TryFrom<v1::WriteRequest> for Push {
     fn try_from(request: v1::WriteRequest) -> Result<Self, Status> {
         let series = request.series.iter().map(TryInto::try_into);
         Ok(Self {
+            kind: request.kind(),
             by_id: request.by_id.unwrap_or_default().try_into()?,
             series: series.collect::<Result<_, _>>()?,
             exemplars: exemplars::pushed(&request.series),
             metadata: request.metadata.into_iter().map(from_message).collect(),
-            backfill: request.backfill,
         })
     }
 }

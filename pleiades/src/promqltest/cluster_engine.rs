@@ -107,7 +107,7 @@ impl Engine for ClusterEngine {
         let push = Push {
             series: series.collect(),
             // A script may load samples that are older than those it has already loaded.
-            backfill: true,
+            kind: proto::WriteKind::AnyOrder,
             ..Push::default()
         };
         let was_filled = self.is_filled.replace(!push.series.is_empty());

@@ -90,7 +90,7 @@ impl Database {
             node: NodeId(1),
             timestamps: model::TimestampRules::NONE,
         };
-        let written = self.tsdb.backfill(&series, &|_| stamp)?;
+        let written = self.tsdb.append_unordered(&series, &|_| stamp)?;
         if let Some(rejected) = written.rejected.first() {
             let labels = self
                 .tsdb

@@ -94,7 +94,7 @@ impl Import<'_> {
         if let Some(newest) = samples.map(|sample| sample.at).max() {
             self.db.record_unreplicated(newest.min(open::now()))?;
         }
-        let written = self.db.backfill(&pushed, &|_| Stamp::HISTORY)?;
+        let written = self.db.append_unordered(&pushed, &|_| Stamp::HISTORY)?;
         self.n_samples += series.iter().map(Series::n_samples).sum::<usize>();
         self.n_rejected += written.rejected.len();
         if let (None, Some(rejection)) = (&self.first_rejection, written.rejected.first()) {

@@ -2,7 +2,7 @@
 use std::{slice::Iter, sync::Arc};
 
 use model::{HistogramSample, Labels, Sample, SparseColumn, StartTimestamp, Timestamp};
-use proto::{sample_extras_message, v1};
+use proto::{WriteKind, sample_extras_message, v1};
 
 use super::{Push, PushedSeries, Route};
 
@@ -27,18 +27,11 @@ pub(super) struct Messages<'a> {
     rest: Option<(&'a PushedSeries, &'a [Sample], &'a [HistogramSample])>,
     /// Whether known series are named by their IDs.
     uses_ids: bool,
-    is_decided: bool,
-    may_decline: bool,
+    kind: WriteKind,
 }
 
 impl<'a> Messages<'a> {
-    /// `is_decided` says that another replica has accepted the samples, and `may_decline` that another one can decide.
-    pub(super) fn new(
-        push: &'a Push,
-        route: &'a Route,
-        is_decided: bool,
-        may_decline: bool,
-    ) -> Self {
+    pub(super) fn new(push: &'a Push, route: &'a Route, kind: WriteKind) -> Self {
         Self {
             push,
             known: route.known.iter(),
@@ -46,8 +39,7 @@ impl<'a> Messages<'a> {
             metadata: route.metadata.iter(),
             rest: None,
             uses_ids: true,
-            is_decided,
-            may_decline,
+            kind,
         }
     }
 
@@ -140,7 +132,7 @@ impl Iterator for Messages<'_> {
         }
         let (push, mut room) = (
             self.push,
-            if self.push.is_history {
+            if self.kind == WriteKind::History {
                 HISTORY_BYTES
             } else {
                 MESSAGE_BYTES
@@ -157,11 +149,7 @@ impl Iterator for Messages<'_> {
                 .by_ref()
                 .map(|i| push.metadata[*i].clone())
                 .collect(),
-            backfill: push.backfill || self.is_decided,
-            is_decided: self.is_decided && !push.backfill,
-            may_decline: self.may_decline,
-            is_history: push.is_history,
-            ..v1::WriteRequest::default()
+            ..v1::WriteRequest::of_kind(self.kind)
         })
     }
 }
@@ -207,7 +195,7 @@ mod tests {
             known: (0..8).collect(),
             ..Route::default()
         };
-        let mut messages = Messages::new(&push, &route, false, false);
+        let mut messages = Messages::new(&push, &route, push.kind);
         let first = SamplesById::try_from(messages.next().unwrap().by_id.unwrap()).unwrap();
         assert!(first.iter().eq(push.known.samples.iter().take(6)));
         let rest: Vec<_> = messages
@@ -265,7 +253,7 @@ mod tests {
             series: vec![0, 1, 0],
             metadata: vec![0],
         };
-        let messages: Vec<_> = Messages::new(&push, &route, false, false).collect();
+        let messages: Vec<_> = Messages::new(&push, &route, push.kind).collect();
         let metadata = messages.iter().map(|message| message.metadata.len());
         assert!(metadata.eq([1, 0, 0, 0]));
         let messages: Vec<_> = messages.into_iter().map(|message| message.series).collect();

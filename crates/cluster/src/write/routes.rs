@@ -5,6 +5,7 @@ use std::{
 };
 
 use model::{GroupKey, Labels, METRIC_NAME, NodeId};
+use proto::WriteKind;
 
 use super::{Push, WriteError};
 use crate::Cluster;
@@ -17,8 +18,8 @@ pub(super) struct Route {
     pub(super) metadata: Vec<usize>,
 }
 
-/// The number of an ingester, and whether it may decline to check the samples for conflicts, because another replica follows.
-type Receiver = (NodeId, bool);
+/// The number of an ingester, and how it treats the samples.
+type Receiver = (NodeId, WriteKind);
 pub(super) type Routes = BTreeMap<Receiver, Route>;
 
 /// The progress of a push.
@@ -38,7 +39,7 @@ struct Part {
     group: GroupKey,
     /// The replicas that did not want to decide.
     declined_by: Vec<NodeId>,
-    /// The replica that was asked to decide last.
+    /// The current arbiter: the latest replica that was asked to check the samples.
     asked: Option<Receiver>,
     /// Whether the ingesters that are no replicas were asked for conflicts.
     is_witnessed: bool,
@@ -106,10 +107,21 @@ impl<'a> Plan<'a> {
             let asked = {
                 let mut next = self.undecided(part);
                 match next.next() {
-                    Some(node) => (node, next.chain(self.witnesses(part)).next().is_some()),
+                    Some(node)
+                        if next
+                            .next()
+                            .or_else(|| self.witnesses(part).next())
+                            .is_some() =>
+                    {
+                        (node, WriteKind::Declinable)
+                    }
+                    Some(node) => (node, WriteKind::Checked),
                     None => {
                         let last = self.replicas(part).last();
-                        (last.ok_or_else(|| self.no_replica(part))?, false)
+                        (
+                            last.ok_or_else(|| self.no_replica(part))?,
+                            WriteKind::Checked,
+                        )
                     }
                 }
             };
@@ -128,7 +140,7 @@ impl<'a> Plan<'a> {
                 continue;
             }
             for node in self.witnesses(part) {
-                part.add_to(routes.entry((node, true)).or_default());
+                part.add_to(routes.entry((node, WriteKind::Declinable)).or_default());
             }
             self.parts[index].is_witnessed = true;
         }
@@ -159,7 +171,7 @@ impl<'a> Plan<'a> {
         for part in &self.parts {
             let arbiter = part.asked.map(|(node, _)| node);
             for node in self.replicas(part).filter(|node| Some(*node) != arbiter) {
-                part.add_to(routes.entry((node, false)).or_default());
+                part.add_to(routes.entry((node, self.push.kind)).or_default());
             }
         }
         routes

@@ -37,7 +37,7 @@ fn push(db: &Tsdb, name: &str, minute: i64, value: f64) {
     let (labels, at) = (series(name, "1"), at(minute * MINUTE));
     let samples = [Sample { at, value }];
     let pushed = PushedSamples::floats(&labels, &samples);
-    let written = db.backfill(&[pushed], &|_| head(0).stamp).unwrap();
+    let written = db.append_unordered(&[pushed], &|_| head(0).stamp).unwrap();
     assert_eq!(written.n_stored, 1);
 }
 

@@ -375,7 +375,7 @@ impl Harness {
             .collect();
         let stamp = |_| head(0).stamp;
         let written = if anywhere {
-            self.db.backfill(&pushed, &stamp).unwrap()
+            self.db.append_unordered(&pushed, &stamp).unwrap()
         } else {
             self.db.append_pushed(&pushed, &stamp).unwrap()
         };

@@ -294,7 +294,7 @@ fn an_import_brings_no_deleted_samples_back() {
         let (labels, at) = (series("y", "pushed"), at(12));
         let samples = [Sample { at, value }];
         let pushed = PushedSamples::floats(&labels, &samples);
-        b.backfill(&[pushed], &|_| head(0).stamp).unwrap();
+        b.append_unordered(&[pushed], &|_| head(0).stamp).unwrap();
     };
     push(1.0);
     apply(&b, &[&x]);
@@ -372,7 +372,7 @@ fn a_repeated_push_counts_as_arrived_again() {
     };
     let push = || {
         let pushed = PushedSamples::floats(&labels, std::slice::from_ref(&sample));
-        db.backfill(&[pushed], &|_| head(0).stamp).unwrap()
+        db.append_unordered(&[pushed], &|_| head(0).stamp).unwrap()
     };
     let n_exported = |db: &Tsdb, from, to| {
         let (slices, _) = export(db, from_to(from, to));

@@ -133,7 +133,7 @@ fn samples_are_accepted_within_retention_and_out_of_order_within_the_window() {
         at: at(10 * HOUR),
         value: 1.0,
     }];
-    let written = db.backfill(&[PushedSamples::floats(&a, &samples)], &stamp);
+    let written = db.append_unordered(&[PushedSamples::floats(&a, &samples)], &stamp);
     assert_eq!(written.unwrap().n_stored, 1);
     let found = select(&db, &[Matcher::equal("pod", "1")], TimeRange::ALL);
     let hours: Vec<i64> = found[0]
@@ -287,7 +287,7 @@ fn a_long_backfill_leaves_neither_segments_nor_log_records() {
         };
         let samples: Vec<Sample> = (0..24).map(sample).collect();
         let pushed = PushedSamples::floats(&labels, &samples);
-        let written = db.backfill(&[pushed], &stamp).unwrap();
+        let written = db.append_unordered(&[pushed], &stamp).unwrap();
         assert_eq!(written.n_stored, 24);
     };
     // Each batch is older than all others.
@@ -378,7 +378,7 @@ fn run(steps: Vec<Step>) {
                     .map(|(labels, samples)| PushedSamples::floats(labels, samples))
                     .collect();
                 let written = if anywhere {
-                    db.backfill(&pushed, &stamp).unwrap()
+                    db.append_unordered(&pushed, &stamp).unwrap()
                 } else {
                     db.append_pushed(&pushed, &stamp).unwrap()
                 };

@@ -49,7 +49,7 @@ fn empty() -> Tsdb {
 
 fn store(db: &Tsdb, labels: &Labels, at: Timestamp, value: f64) {
     let samples = [Sample { at, value }];
-    db.backfill(&[PushedSamples::floats(labels, &samples)], &|_| {
+    db.append_unordered(&[PushedSamples::floats(labels, &samples)], &|_| {
         head(0).stamp
     })
     .unwrap();

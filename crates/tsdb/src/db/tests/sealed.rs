@@ -32,7 +32,7 @@ fn push(db: &Tsdb, labels: &Labels, times: impl IntoIterator<Item = i64>, value:
     });
     let samples: Vec<Sample> = samples.collect();
     let pushed = [PushedSamples::floats(labels, &samples)];
-    db.backfill(&pushed, &|_| head(0).stamp).unwrap();
+    db.append_unordered(&pushed, &|_| head(0).stamp).unwrap();
 }
 
 fn hours(days: std::ops::Range<i64>) -> impl Iterator<Item = i64> {
@@ -313,7 +313,7 @@ fn the_size_limit_takes_the_first_hours_of_a_single_large_day() {
             value: (time as f64).sin(),
         };
         let noise: Vec<Sample> = (0..20 * 240).map(|i| noise(i * 15_000)).collect();
-        db.backfill(&[PushedSamples::floats(&pod("a"), &noise)], &|_| {
+        db.append_unordered(&[PushedSamples::floats(&pod("a"), &noise)], &|_| {
             head(0).stamp
         })
         .unwrap();

@@ -13,7 +13,7 @@
 //!
 //! A second sample of the same series and time changes nothing: it is ignored if the values are identical and rejected otherwise.
 //!
-//! [`Tsdb::backfill`](crate::Tsdb::backfill) accepts samples anywhere within retention, and compares them with memory alone. If the first of two samples is
+//! [`Tsdb::append_unordered`](crate::Tsdb::append_unordered) accepts samples anywhere within retention, and compares them with memory alone. If the first of two samples is
 //! in a segment already, both are stored, and readers return the first.
 mod append;
 mod check;
@@ -160,7 +160,7 @@ impl Tsdb {
     ///
     /// # Errors
     /// As [`Tsdb::append_pushed`].
-    pub fn backfill(
+    pub fn append_unordered(
         &self,
         series: &[PushedSamples<'_>],
         stamp: &dyn Fn(GroupKey) -> Stamp,

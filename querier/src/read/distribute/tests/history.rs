@@ -165,7 +165,7 @@ impl History {
                     at,
                     value: self.value(dice),
                 }];
-                db.backfill(&[PushedSamples::floats(labels, &samples)], &|_| stamp)
+                db.append_unordered(&[PushedSamples::floats(labels, &samples)], &|_| stamp)
                     .unwrap();
             }
             return;

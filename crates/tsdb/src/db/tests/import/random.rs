@@ -270,7 +270,10 @@ impl Harness {
             });
         let pushed: Vec<PushedSamples<'_>> = pushed.collect();
         let replica = &mut self.replicas[db];
-        let written = replica.db.backfill(&pushed, &|_| head(0).stamp).unwrap();
+        let written = replica
+            .db
+            .append_unordered(&pushed, &|_| head(0).stamp)
+            .unwrap();
         // A push counts when it is acknowledged.
         replica.db.sync().unwrap();
         let rejected: BTreeSet<usize> = written.rejected.iter().map(|r| r.series).collect();

@@ -47,15 +47,15 @@ struct GroupBatch<'g> {
 }
 
 impl Tsdb {
-    /// See [`Tsdb::append_pushed`]; `is_backfill` accepts out-of-order samples of any age.
+    /// See [`Tsdb::append_pushed`]; `is_unordered` accepts out-of-order samples of any age.
     pub(crate) fn push(
         &self,
         series: &[PushedSamples<'_>],
         stamp: &dyn Fn(GroupKey) -> Stamp,
-        is_backfill: bool,
+        is_unordered: bool,
     ) -> Result<PushOutcome, TsdbError> {
         self.head.dictionary_ids.lock().reserve(&*self.store)?;
-        let bounds = Bounds::new(&self.times, is_backfill);
+        let bounds = Bounds::new(&self.times, is_unordered);
         let mut outcome = PushOutcome::default();
         let mut by_group: Vec<(GroupKey, usize)> = Vec::with_capacity(series.len());
         for (i, pushed) in series.iter().enumerate() {
@@ -124,7 +124,7 @@ impl Tsdb {
                 };
                 for ((_, i), location) in part.iter().zip(&mut locations) {
                     let stored = match recalled {
-                        _ if is_backfill => Stored::Recalled(&[]),
+                        _ if is_unordered => Stored::Recalled(&[]),
                         Some(recalled) => {
                             Stored::Recalled(recalled.of(location.fingerprint(&batch.group.pages)))
                         }

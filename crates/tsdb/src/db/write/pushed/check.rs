@@ -42,15 +42,15 @@ pub(super) enum Stored<'a> {
 }
 
 impl Bounds {
-    /// Returns the current bounds. `is_backfill` accepts out-of-order samples of any age.
-    pub(super) fn new(times: &TimeBounds, is_backfill: bool) -> Self {
+    /// Returns the current bounds. `is_unordered` accepts out-of-order samples of any age.
+    pub(super) fn new(times: &TimeBounds, is_unordered: bool) -> Self {
         let newest = times.newest().unwrap_or(Timestamp::MIN);
         let window = times.out_of_order_window();
         let has_window = window.as_millis() > 0;
         Self {
             oldest: times.retention_start(),
             newest: times.now() + MAX_AHEAD,
-            out_of_order_since: if is_backfill {
+            out_of_order_since: if is_unordered {
                 Timestamp::MIN
             } else if has_window {
                 newest - window
