@@ -144,7 +144,7 @@ pub fn run(
             targets: targets.clone(),
             limiter,
             shipping: Arc::clone(&shipping),
-            resources: serve::QueryResources::new(&node, &serve_metrics),
+            resources: serve::QueryResources::new(&node),
             metrics: serve_metrics,
             declined: Default::default(),
         });

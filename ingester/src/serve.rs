@@ -7,7 +7,6 @@ mod local;
 mod metadata;
 mod pinned;
 mod pushdown;
-mod remembered;
 mod sample_messages;
 mod scrapes;
 mod senders;
@@ -83,12 +82,13 @@ pub(crate) struct ServeMetrics {
     calls: Family<Method, Counter>,
     rejected_samples: ByReason,
     open_selects: Gauge,
-    remembered: Counter,
     sent_bytes: Counter,
 }
 
 impl ServeMetrics {
     pub(crate) fn new(r: &mut Registrar) -> Self {
+        // Dashboards may name this metric.
+        let _: Counter = r.add("remembered_aggregations", "Deprecated, and always 0");
         Self {
             calls: r.add("calls", "Calls, by method"),
             rejected_samples: r.add(
@@ -96,7 +96,6 @@ impl ServeMetrics {
                 "Pushed samples that were rejected, by reason",
             ),
             open_selects: r.add("open_streams", "Selections that queries have open"),
-remembered: r.add("remembered_aggregations", "Aggregations of rules that were not computed again, since their series had the same values"),
             sent_bytes: r.bytes(
                 "sent",
                 "Size of the samples, summaries and aggregates sent to queriers",

@@ -33,8 +33,6 @@ pub struct Aggregation {
     pub text: Arc<str>,
     /// The steps, windows and functions.
     pub plan: Arc<Plan>,
-    /// Whether it is the query of a rule, whose states ingesters may remember.
-    pub is_rule: bool,
 }
 
 /// What [`Pin::read`] returns of each group.

@@ -31,7 +31,7 @@ use store::{Batch, Store};
 pub use self::{
     read::{
         group::Needs,
-        pinned::{LatestValues, OpenGroup, PinnedSelection},
+        pinned::{OpenGroup, PinnedSelection},
         select::Selection,
     },
     state::{arrivals::Arrival, horizon::DelayedDeletion},

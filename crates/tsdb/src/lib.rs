@@ -36,10 +36,10 @@ mod volume;
 pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT,
-    ImportOutcome, LatestValues, MAX_AHEAD, MaintenanceStats, Needs, OpenGroup, Options,
-    OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries, RejectedSample,
-    RelayGroup, Retention, SealedGroup, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats,
-    StoredDay, Totals, Tsdb, VerifyReport, explicit_times,
+    ImportOutcome, MAX_AHEAD, MaintenanceStats, Needs, OpenGroup, Options, OutgoingRow,
+    PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries, RejectedSample, RelayGroup,
+    Retention, SealedGroup, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay,
+    Totals, Tsdb, VerifyReport, explicit_times,
 };
 pub use error::{ErrorKind, RejectReason, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

@@ -16,7 +16,7 @@ use tokio::{
 use tonic::Status;
 use tsdb::{ErrorKind, Needs, PinnedSelection, TsdbError};
 
-use super::{ServeMetrics, batches::Messages, remembered::Remembered};
+use super::batches::Messages;
 use crate::{error::status, node::Node};
 
 /// Queries may take one of this many parts of the memory.
@@ -43,7 +43,6 @@ pub(crate) struct QueryResources {
     pub(super) threads: NonZeroUsize,
     of_rules: Allowance,
     of_others: Allowance,
-    remembered: Remembered,
 }
 
 /// What one class of queries may use at once.
@@ -53,7 +52,7 @@ struct Allowance {
 }
 
 impl QueryResources {
-    pub(crate) fn new(node: &Node, metrics: &ServeMetrics) -> Arc<Self> {
+    pub(crate) fn new(node: &Node) -> Arc<Self> {
         let process = &node.components.memory;
         let memory = MemoryLimits::within(process, None, process.capacity() / MEMORY_PARTS);
         let allowance = |memory| Allowance {
@@ -65,7 +64,6 @@ impl QueryResources {
             threads: node.offload().n_threads(),
             of_rules: allowance(memory.with_priority()),
             of_others: allowance(memory),
-            remembered: Remembered::new(metrics.remembered.clone()),
         })
     }
 }
@@ -297,12 +295,7 @@ impl PinnedQuery {
         let begun = Instant::now();
         let clock = || begun.elapsed();
         let clock: Option<&Clock<'_>> = plan.options.measure_parts.then_some(&clock);
-        let aggregated = self.resources.remembered.get_or(
-            query,
-            selection,
-            || pinned.latest_values(keys, needs.windows),
-            || merge::aggregate(plan, &groups, check, clock).map_err(decline),
-        )?;
+        let aggregated = merge::aggregate(plan, &groups, check, clock).map_err(decline)?;
         let last = ReadBatch {
             empty: aggregated.empty,
             n_series: aggregated.n_series,

@@ -111,7 +111,6 @@ impl Pushdown for PushdownService {
                     Ok(Aggregation {
                         plan: Arc::new(partial::plan(&query, threads).map_err(decline)?),
                         text: query.text.into(),
-                        is_rule: request.is_rule,
                     })
                 };
                 pinned.aggregates(selection, keys, query, encode)

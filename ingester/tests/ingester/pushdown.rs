@@ -27,15 +27,6 @@ async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, 
         range,
         step: NonZeroU64::MIN,
     };
-    aggregate_at(harness, text, steps).await
-}
-
-/// Like [`aggregate`], for the last selection of a rule at `steps`.
-async fn aggregate_at(
-    harness: &Harness,
-    text: &str,
-    steps: Steps,
-) -> (Arc<dyn Pin>, Result<f64, IngesterError>) {
     let plan = promql::plan(
         &promql::parse(text).unwrap(),
         steps,
@@ -69,7 +60,6 @@ async fn aggregate_at(
     let pin = client.summarize(request, take).await.unwrap().1.unwrap();
     let last = plan.selections.len() - 1;
     let aggregation = Aggregation {
-        is_rule: true,
         text: text.into(),
         plan: Arc::new(plan),
     };
@@ -118,30 +108,4 @@ async fn an_ingester_does_not_answer_for_its_predecessor() {
     };
     assert!(ask(NODE).await.is_ok());
     assert!(ask(NodeId(NODE.0 - 1)).await.is_err());
-}
-
-#[tokio::test(start_paused = true)]
-async fn rules_share_an_aggregation_until_a_value_changes() {
-    let harness = ingester().await;
-    let check = async |text, value, n_hits| {
-        let (_, found) = aggregate_at(&harness, text, Steps::Instant(harness.now())).await;
-        assert_eq!(found, Ok(value), "{text}");
-        let line = format!("_remembered_aggregations_total {n_hits}\n");
-        assert!(
-            harness.page("/metrics").await.contains(&line),
-            "{text}: {line}"
-        );
-    };
-    check("sum(m)", 200.0, 0).await;
-    check("sum(m)", 200.0, 0).await;
-    seconds(30).await;
-    check("count(other) or sum(m)", 200.0, 1).await;
-    check("sum(m) by (i)", 2.0, 1).await;
-    harness.exporter.page("/metrics", "m{i=\"7\"} 2\n");
-    seconds(30).await;
-    check("sum(m)", 2.0, 1).await;
-    check("sum(m)", 2.0, 2).await;
-    harness.exporter.page("/metrics", "m{i=\"7\"} 3\n");
-    seconds(30).await;
-    check("sum(m)", 3.0, 2).await;
 }

@@ -73,7 +73,6 @@ impl Execution<'_> {
             aggregation: self.overlay(plan).is_none().then(|| Aggregation {
                 text: query.text.as_str().into(),
                 plan: Arc::clone(plan),
-                is_rule: self.purpose() == Purpose::Rule,
             }),
             foreign: self.foreign.as_ref().map_or(&[], |foreign| &foreign.slices),
             strategy,

@@ -205,7 +205,7 @@ impl Pin for RemotePin {
                 }
                 ReadMode::Raw | ReadMode::Thinned => None,
             },
-            is_rule: matches!(&mode, ReadMode::Aggregated(query) if query.is_rule),
+            is_rule: false,
             accepts_encoded: true,
             accepts_thinned: matches!(mode, ReadMode::Thinned),
         };

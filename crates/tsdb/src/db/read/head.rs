@@ -23,7 +23,7 @@ pub(crate) struct LastRow {
 }
 
 /// Returns the last row of `group` up to the time `at`, and the times up to `at` that follow all samples and markers of earlier rows.
-pub(crate) fn last_row(group: &Group, at: Timestamp) -> Option<(&HeadRow, TimeRange)> {
+fn last_row(group: &Group, at: Timestamp) -> Option<(&HeadRow, TimeRange)> {
     let index = group.rows.iter().rposition(|row| row.header.at <= at)?;
     let earlier = group.rows[..index].iter().map(|row| times_of(row).end());
     let first = earlier
@@ -35,7 +35,7 @@ pub(crate) fn last_row(group: &Group, at: Timestamp) -> Option<(&HeadRow, TimeRa
 }
 
 /// Returns the range of the slot, the time and the explicit timestamps of `row`.
-pub(crate) fn times_of(row: &HeadRow) -> TimeRange {
+fn times_of(row: &HeadRow) -> TimeRange {
     let own = TimeRange::at(row.header.slot).union(TimeRange::at(row.header.at));
     row.values
         .time_bounds()

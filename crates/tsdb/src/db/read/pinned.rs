@@ -1,6 +1,5 @@
 //! Selections whose groups are summarized first, and read later if the caller needs them.
 mod content;
-mod latest;
 mod open_group;
 
 use std::{borrow::Cow, collections::BTreeMap, sync::OnceLock};
@@ -11,7 +10,7 @@ use model::{
 };
 use roaring::RoaringBitmap;
 
-pub use self::{latest::LatestValues, open_group::OpenGroup};
+pub use self::open_group::OpenGroup;
 use super::{
     group::{GroupRead, Needs},
     select::{GroupSelection, ReadView, Selection},

@@ -1,5 +1,5 @@
-//! Reads of the last row alone, and the digests by which ingesters remember the aggregations of rules.
-use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
+//! Reads of the last row alone.
+use std::{borrow::Cow, sync::Arc};
 
 use model::{
     Deletion, GroupKey, GroupSlice, Labels, Matcher, Millis, NodeId, Outcome, RowHeader, Stamp,
@@ -47,11 +47,11 @@ fn append(db: &Tsdb, key: GroupKey, now: i64, dice: &mut Dice) {
 }
 
 #[test]
-fn the_last_row_gives_what_all_rows_give_and_equal_digests_stand_for_equal_results() {
-    let (key, mut n_repeats) = (GroupKey::for_target(1), 0);
+fn the_last_row_gives_what_all_rows_give() {
+    let key = GroupKey::for_target(1);
     // In the last seeds, a row before the range has a timestamp in it.
     for seed in (0..n_seeds()).chain([834, 1078, 1471]) {
-        let (dice, mut results) = (&mut Dice(seed), BTreeMap::new());
+        let dice = &mut Dice(seed);
         let options = Options {
             rows_per_segment: dice.pick(&[3, 5, 32]),
             ..Options::default()
@@ -102,16 +102,8 @@ fn the_last_row_gives_what_all_rows_give_and_equal_digests_stand_for_equal_resul
                     evaluate(pinned.read(key).unwrap()),
                     "seed {seed}, {now}, {time}"
                 );
-                let Some(latest) = pinned.latest_values(&[key], selection.windows) else {
-                    continue;
-                };
-                if let Some(earlier) = results.insert(latest.digest, found.clone()) {
-                    assert_eq!(found, earlier, "seed {seed}, {now}, {time}");
-                    n_repeats += 1;
-                }
             }
             db.maintain(at(now)).unwrap();
         }
     }
-    assert!(n_repeats > 5 * n_seeds(), "{n_repeats}");
 }
