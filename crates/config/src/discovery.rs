@@ -5,7 +5,6 @@ mod docker;
 mod http;
 mod polled;
 mod target_file;
-mod unsupported;
 
 pub use self::{
     consul::ConsulDiscovery,
@@ -87,6 +86,10 @@ impl FileDiscovery {
 /// The supported mechanisms, besides static targets and [`polled::MECHANISMS`].
 const SUPPORTED: [&str; 6] = ["file", "kubernetes", "http", "dns", "consul", "docker"];
 
+/// The other mechanisms of Prometheus. Their sections are refused or skipped, and so are not read.
+const UNSUPPORTED: &str = "aws digitalocean ecs elasticache eureka hetzner ionos kuma lightsail linode marathon msk nerve \
+    oci openstack outscale ovhcloud puppetdb rds scaleway serverset stackit triton uyuni vultr";
+
 /// Returns whether `field` is a service discovery field of Prometheus.
 fn is_mechanism(field: &str) -> bool {
     let mechanism = field.strip_suffix("_sd_configs");
@@ -94,7 +97,7 @@ fn is_mechanism(field: &str) -> bool {
         || mechanism.is_some_and(|name| {
             SUPPORTED.contains(&name)
                 || polled::MECHANISMS.contains(&name)
-                || unsupported::is_known(name)
+                || UNSUPPORTED.split(' ').any(|other| other == name)
         })
 }
 
@@ -143,8 +146,7 @@ impl Discovery {
                     }
                 }
                 _ => {
-                    for section in sections {
-                        fields.defer_errors(unsupported::check(name, section))?;
+                    for _ in sections {
                         found.push(Self::Unsupported {
                             field: field.to_owned(),
                             line,

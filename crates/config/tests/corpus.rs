@@ -52,7 +52,10 @@ fn load(path: &Path) -> Result<(), String> {
 fn check(path: &Path) -> Result<(), String> {
     let report = check_config(
         &[path],
-        &CheckOptions::default(),
+        &CheckOptions {
+            rejects_unsupported_sd: true,
+            ..CheckOptions::default()
+        },
         &ParseContext::default(),
         &|_| Ok(()),
     );
@@ -82,7 +85,7 @@ fn reason(promtool: &str) -> Option<String> {
 struct Differences {
     /// Files on whose validity Prometheus disagrees.
     verdicts: Vec<String>,
-    /// Files that are rejected for another reason than in promtool 2.42.
+    /// Files that are rejected for another reason than in promtool 2.42. An error in an unsupported mechanism is not seen, so a later one shows.
     reasons: Vec<String>,
 }
 
@@ -92,6 +95,7 @@ impl Differences {
         match (case.valid, verdict) {
             (Some(true), Err(error)) => self.verdicts.push(format!("{file}: refused: {error}")),
             (Some(false), Ok(())) => self.verdicts.push(format!("{file}: accepted")),
+            (Some(false), Err(error)) if error.contains("--config.skip-unsupported-sd") => {}
             (Some(false), Err(error)) => {
                 if let Some(reason) = reason(&case.promtool).filter(|text| !error.contains(text)) {
                     self.reasons.push(format!("{file}: {error} | {reason}"));
@@ -121,6 +125,7 @@ fn configurations_have_the_verdicts_of_prometheus() {
     .assert_eq(&printed(&differences.verdicts));
     expect![[r#"
         prometheus-config/azure_authentication_method.bad.yml: parsing YAML file /prometheus-config/azure_authentication_method.bad.yml: unknown authentication_type "invalid". Supported types are "OAuth", "ManagedIdentity", "SDK" or "WorkloadIdentity" | unknown authentication_type "invalid". Supported types are "OAuth" or "ManagedIdentity"
+        prometheus-config/ionos_datacenter.bad.yml: parsing YAML file /prometheus-config/ionos_datacenter.bad.yml: job_name is empty | datacenter id can't be empty
         prometheus-config/jobname_dup.bad.yml: parsing YAML file /prometheus-config/jobname_dup.bad.yml: found multiple scrape configs with job name "prometheus" | line 3: field metric_name_validation_scheme not found in type config.plain
         prometheus-config/kubernetes_api_server_with_own_namespace.bad.yml: parsing YAML file /prometheus-config/kubernetes_api_server_with_own_namespace.bad.yml: cannot use 'api_server' and 'namespaces.own_namespace' simultaneously | line 3: field kubernetes_sd_configs not found in type config.ScrapeConfig
         prometheus-config/kubernetes_bearertoken.bad.yml: parsing YAML file /prometheus-config/kubernetes_bearertoken.bad.yml: at most one of bearer_token & bearer_token_file must be configured | line 4: field kubernetes_sd_configs not found in type config.ScrapeConfig
@@ -137,21 +142,27 @@ fn configurations_have_the_verdicts_of_prometheus() {
         prometheus-config/kubernetes_selectors_service.bad.yml: parsing YAML file /prometheus-config/kubernetes_selectors_service.bad.yml: service role supports only service selectors | line 3: field kubernetes_sd_configs not found in type config.ScrapeConfig
         prometheus-config/labelname.bad.yml: parsing YAML file /prometheus-config/labelname.bad.yml: !!binary is not UTF-8 in base64 | "\xff" is not a valid label name
         prometheus-config/metric_name_validation_scheme.bad.yml: parsing YAML file /prometheus-config/metric_name_validation_scheme.bad.yml: unrecognized ValidationScheme: "invalid_scheme" | line 2: field metric_name_validation_scheme not found in type config.plain
-        prometheus-config/oci_authentication_method.bad.yml: parsing YAML file /prometheus-config/oci_authentication_method.bad.yml: oci_sd: unknown auth method "invalid", expected "api_key" or "instance_principal" | line 2: field oci_sd_configs not found in type config.ScrapeConfig
+        prometheus-config/oci_authentication_method.bad.yml: parsing YAML file /prometheus-config/oci_authentication_method.bad.yml: job_name is empty | line 2: field oci_sd_configs not found in type config.ScrapeConfig
+        prometheus-config/openstack_availability.bad.yml: parsing YAML file /prometheus-config/openstack_availability.bad.yml: job_name is empty | unknown availability invalid, must be one of admin, internal or public
         prometheus-config/otlp_allow_utf8.incompatible.yml: parsing YAML file /prometheus-config/otlp_allow_utf8.incompatible.yml: OTLP translation strategy "NoUTF8EscapingWithSuffixes" is not allowed when UTF8 is disabled | line 2: field metric_name_validation_scheme not found in type config.plain line 3: field otlp not found in type config.plain
         prometheus-config/otlp_ignore_resource_attributes_without_promote_all.bad.yml: parsing YAML file /prometheus-config/otlp_ignore_resource_attributes_without_promote_all.bad.yml: 'ignore_resource_attributes' cannot be configured unless 'promote_all_resource_attributes' is true | line 1: field otlp not found in type config.plain
         prometheus-config/otlp_no_translation.incompatible.yml: parsing YAML file /prometheus-config/otlp_no_translation.incompatible.yml: OTLP translation strategy "NoTranslation" is not allowed when UTF8 is disabled | line 2: field metric_name_validation_scheme not found in type config.plain line 3: field otlp not found in type config.plain
         prometheus-config/otlp_promote_all_resource_attributes.bad.yml: parsing YAML file /prometheus-config/otlp_promote_all_resource_attributes.bad.yml: 'promote_all_resource_attributes' and 'promote_resource_attributes' cannot be configured simultaneously | line 1: field otlp not found in type config.plain
         prometheus-config/otlp_sanitize_promote_resource_attributes.bad.yml: parsing YAML file /prometheus-config/otlp_sanitize_promote_resource_attributes.bad.yml: invalid 'promote_resource_attributes': duplicated promoted OTel resource attribute "k8s.job.name"
         empty promoted OTel resource attribute | line 1: field otlp not found in type config.plain
-        prometheus-config/outscale_no_secret.bad.yml: parsing YAML file /prometheus-config/outscale_no_secret.bad.yml: one of secret_key & secret_key_file must be configured | line 3: field outscale_sd_configs not found in type config.ScrapeConfig
+        prometheus-config/puppetdb_bad_url.bad.yml: parsing YAML file /prometheus-config/puppetdb_bad_url.bad.yml: job_name is empty | host is missing in URL
+        prometheus-config/puppetdb_no_query.bad.yml: parsing YAML file /prometheus-config/puppetdb_no_query.bad.yml: job_name is empty | query missing
+        prometheus-config/puppetdb_no_scheme.bad.yml: parsing YAML file /prometheus-config/puppetdb_no_scheme.bad.yml: job_name is empty | URL scheme must be 'http' or 'https'
+        prometheus-config/puppetdb_no_url.bad.yml: parsing YAML file /prometheus-config/puppetdb_no_url.bad.yml: job_name is empty | URL is missing
         prometheus-config/regex.bad.yml: parsing YAML file /prometheus-config/regex.bad.yml: error parsing regexp: missing closing ): `^(?s:abc(def)$` | error parsing regexp: missing closing ): `^(?:abc(def)$`
+        prometheus-config/scaleway_no_secret.bad.yml: parsing YAML file /prometheus-config/scaleway_no_secret.bad.yml: job_name is empty | one of secret_key & secret_key_file must be configured
+        prometheus-config/scaleway_role.bad.yml: parsing YAML file /prometheus-config/scaleway_role.bad.yml: job_name is empty | unknown role "invalid"
+        prometheus-config/scaleway_two_secrets.bad.yml: parsing YAML file /prometheus-config/scaleway_two_secrets.bad.yml: job_name is empty | at most one of secret_key & secret_key_file must be configured
         prometheus-config/scrape_config_files_fallback_scrape_protocol2.bad.yml: parsing YAML file /prometheus-config/scrape_config_files_fallback_scrape_protocol2.bad.yml: yaml: unmarshal errors:
           line 3: cannot unmarshal !!seq into string | line 3: field fallback_scrape_protocol not found in type config.ScrapeConfig
         prometheus-config/scrape_config_files_glob.bad.yml: parsing YAML file /prometheus-config/scrape_config_files_glob.bad.yml: invalid scrape config file path "scrape_configs/*/*" | line 1: field scrape_config_files not found in type config.plain
         prometheus-config/scrape_config_files_global.bad.yml: error loading scrape configs: "/prometheus-config/scrape_config_files.bad.yml": scrape timeout greater than scrape interval for scrape config with job name "prometheus" | line 1: field scrape_config_files not found in type config.plain
         prometheus-config/scrape_config_files_scrape_protocols.bad.yml: parsing YAML file /prometheus-config/scrape_config_files_scrape_protocols.bad.yml: scrape_protocols: unknown scrape protocol prometheusproto, supported: [OpenMetricsText0.0.1 OpenMetricsText1.0.0 PrometheusProto PrometheusText0.0.4 PrometheusText1.0.0] for scrape config with job name "node" | line 3: field scrape_protocols not found in type config.ScrapeConfig
-        prometheus-config/stackit_endpoint.bad.yml: parsing YAML file /prometheus-config/stackit_endpoint.bad.yml: stackit_sd: invalid endpoint "://invalid": parse "://invalid": missing protocol scheme | line 3: field stackit_sd_configs not found in type config.ScrapeConfig
         prometheus-config/static_config.bad.yml: parsing YAML file /prometheus-config/static_config.bad.yml: !!binary is not UTF-8 in base64 | line 1: field targets not found in type config.plain line 2: field labels not found in type config.plain
         prometheus-config/tsdb_chunk_encoding_floats_wrong_case.bad.yml: parsing YAML file /prometheus-config/tsdb_chunk_encoding_floats_wrong_case.bad.yml: 'storage.tsdb.chunk_encoding.floats' must be 'xor' or 'xor2', or the field must be omitted entirely, got "XOR" | line 3: field chunk_encoding not found in type config.plain
         prometheus-config/tsdb_chunk_encoding_floats_wrong_case_xor2.bad.yml: parsing YAML file /prometheus-config/tsdb_chunk_encoding_floats_wrong_case_xor2.bad.yml: 'storage.tsdb.chunk_encoding.floats' must be 'xor' or 'xor2', or the field must be omitted entirely, got "XOR2" | line 3: field chunk_encoding not found in type config.plain
