@@ -3,36 +3,16 @@
 //! The binary has a subcommand for each role, for the whole cluster in one process (`all`) or in several processes on
 //! this machine (`local`), and for the tools of promtool.
 
-mod all;
 mod api;
-mod backfill;
-mod backtest;
-mod certificates;
-mod check;
 mod client;
-mod clock;
-mod compare;
 mod data_dir;
-mod debug;
-mod drain;
-mod expression;
-mod flags;
-mod import;
-mod local;
-mod memory;
-mod promqltest;
-mod push;
-mod query;
-mod ring;
-mod roles;
-mod rule_files;
-mod rule_tests;
-mod scale;
-mod shutdown;
-mod size;
+mod migrate;
+mod openmetrics;
+mod progress;
+mod promtool;
+mod run;
 mod table;
-mod test_alert;
-mod tsdb;
+mod time;
 mod version;
 
 use std::process::ExitCode;
@@ -41,7 +21,15 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, error::
 use runtime::{Chain, Telemetry, TelemetryArgs};
 use rustix::fs::Mode;
 
-use crate::memory::WithMemory;
+use crate::{
+    migrate::{compare, import},
+    promtool::{
+        backfill, backtest, check, debug, expression, promqltest, push, query, rule_tests, tsdb,
+    },
+    run::{
+        all, certificates, flags, local, memory::WithMemory, ring, roles, scale, size, test_alert,
+    },
+};
 
 /// Prometheus-compatible monitoring that scales by adding ingesters.
 #[derive(Debug, Parser)]

@@ -1,0 +1,3 @@
+//! The commands with which users move in from Prometheus.
+pub(crate) mod compare;
+pub(crate) mod import;

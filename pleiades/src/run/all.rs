@@ -1,0 +1,178 @@
+//! `pleiades all`: every role in one process, with Prometheus' flags.
+//!
+//! The roles exchange the same messages as separate processes do, over an in-process network. Only the HTTP API
+//! listens on a port.
+pub(crate) mod command_line;
+
+use std::{path::PathBuf, sync::Arc};
+
+use anyhow::Context as _;
+use clap::{ArgMatches, Args, parser::ValueSource};
+use cluster::MemberSettings;
+use model::{Millis, ReplicationFactor};
+use proto::v1::Role;
+use runtime::{Components, InProcess, Offload, SystemClock};
+use tokio::{signal::unix, task::JoinSet};
+use tokio_util::sync::CancellationToken;
+use tracing::{info, warn};
+
+use crate::{
+    data_dir::{DataDir, Kind},
+    run::{memory::MemoryArgs, roles},
+};
+
+/// Run every role in one process, with Prometheus' flags.
+#[derive(Clone, Debug, Args)]
+#[command(args_override_self = true)]
+pub(crate) struct All {
+    #[command(flatten)]
+    config: discoverer::ConfigArgs,
+    /// The directory of all data.
+    #[arg(
+        long = "storage.tsdb.path",
+        env = "PLEIADES_STORAGE_TSDB_PATH",
+        default_value = "data/"
+    )]
+    storage_path: PathBuf,
+    #[command(flatten)]
+    storage: ingester::StorageSettings,
+    #[command(flatten)]
+    scrape: ingester::ScrapeLimits,
+    /// Where the API, the UI and /metrics are served. May be repeated.
+    #[arg(
+        long = "web.listen-address",
+        env = "PLEIADES_WEB_LISTEN_ADDRESS",
+        default_value = "0.0.0.0:9090"
+    )]
+    web_listen_address: Vec<String>,
+    /// Limits of the HTTP server, and its configuration file.
+    #[command(flatten)]
+    web: web::WebArgs,
+    #[command(flatten)]
+    api: querier::ApiArgs,
+    #[command(flatten)]
+    alerts: ruler::AlertArgs,
+    /// Limits on new series.
+    #[command(flatten)]
+    limits: ingester::Limits,
+    /// Limits and options of queries.
+    #[command(flatten)]
+    query: querier::QueryArgs,
+    #[command(flatten)]
+    memory: MemoryArgs,
+}
+
+/// The address of the discoverer on the in-process network.
+const DISCOVERER: &str = "discoverer.inside:1";
+
+/// Runs every role until SIGTERM.
+pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<()> {
+    let source = matches
+        .subcommand()
+        .and_then(|(_, all)| all.value_source("retention_time"));
+    if args.storage.retention_size > 0 && source == Some(ValueSource::DefaultValue) {
+        args.storage.retention_time = Millis::ZERO;
+    }
+    let (address, further_addresses) =
+        (args.web_listen_address.split_first()).expect("the flag has a default");
+    let network = Arc::new(InProcess::default());
+    let components = Components::new(Arc::new(SystemClock), network, Offload::Threads);
+    let components = args.memory.apply(components);
+    let stop = roles::until_signal();
+    let member = |name: &str, role| MemberSettings::in_process(name, role, DISCOVERER);
+    let mut tasks = JoinSet::new();
+
+    let discoverer = discoverer::Settings {
+        member: member("discoverer", Role::Discoverer),
+        peers: vec![discoverer::raft::Peer {
+            id: "discoverer-0".to_owned(),
+            grpc: DISCOVERER.to_owned(),
+        }],
+        auto_reload: args.config.reload_interval(),
+        config_file: args.config.config_file,
+        needs_valid_files: true,
+        language: args.query.features.language(),
+        skip_unsupported_sd: args.config.skip_unsupported_sd,
+        replication: ReplicationFactor::new(1).expect("one is above zero"),
+        operator_file: args.config.operator_file,
+    };
+    let data = DataDir::new("--storage.tsdb.path", &args.storage_path);
+    let [store, samples] = data.open_all()?;
+    let discoverer = discoverer::run(discoverer, components.clone(), store, stop.clone());
+    tasks.spawn(async { Ok(discoverer.await?) });
+
+    let ingester = ingester::Settings {
+        member: member("ingester", Role::Ingester),
+        storage: args.storage,
+        scrape: args.scrape,
+        limits: args.limits,
+        features: (&args.query.features).into(),
+        snapshot_dir: args.storage_path.join("snapshots"),
+        snapshot_subdir: Kind::Ingester.name(),
+        is_only_ingester: true,
+        adopt_disk: false,
+    };
+    let ingester = ingester::run(ingester, components.clone(), samples, stop.clone());
+    tasks.spawn(async move { ingester.await.map_err(|error| data.explain(error)) });
+
+    // The querier is the only role that listens on a port.
+    let mut querier = member("querier", Role::Querier);
+    let external_url = args.api.web_external_url.clone();
+    querier.web = args.web.settings(&external_url);
+    querier.web.further_addresses = further_addresses.to_vec();
+    querier.identity.http.clone_from(address);
+    querier.web_listen_address.clone_from(address);
+    let querier = querier::Settings {
+        flags: crate::run::flags::list(matches),
+        waits_for_ingester: true,
+        ..args.api.settings(querier, args.query)
+    };
+    let querier = querier::run(querier, components.clone(), stop.clone());
+    tasks.spawn(async { Ok(querier.await?) });
+
+    let ruler = ruler::Settings {
+        member: member("ruler", Role::Ruler),
+        external_url: external_url.or_of_listener(address),
+        timing: args.alerts.timing(),
+        queue: args.alerts.queue(),
+        queriers: Vec::new(),
+    };
+    let ruler = ruler::run(ruler, components.clone(), stop.clone());
+    tasks.spawn(async { Ok(ruler.await?) });
+    tokio::spawn(reload_on_hangup(components, stop.clone()));
+
+    info!(address, "server is listening");
+    let mut outcome = Ok(());
+    while let Some(ended) = tasks.join_next().await {
+        outcome = outcome.and(ended.context("a role panicked")?);
+        // The first role that ends stops all others.
+        stop.cancel();
+    }
+    outcome.map_err(roles::restart_if_needed)
+}
+
+/// Reloads the configuration at each SIGHUP.
+async fn reload_on_hangup(components: Components, stop: CancellationToken) {
+    let Ok(mut hangup) = unix::signal(unix::SignalKind::hangup()) else {
+        warn!("cannot listen for SIGHUP");
+        return;
+    };
+    let discoverers = cluster::Discoverers::new([DISCOVERER.to_owned()], components.channels);
+    loop {
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => return,
+            received = hangup.recv() => if received.is_none() { return },
+        }
+        let reload = discoverers.on_leader(|mut client| async move {
+            client.reload(proto::v1::ReloadRequest {}).await
+        });
+        match reload.await {
+            Ok(_) => info!("configuration reloaded"),
+            Err(status) => warn!(
+                error = status.message(),
+                "configuration reload failed; the previous configuration stays in effect"
+            ),
+        }
+    }
+}

@@ -1,0 +1,282 @@
+//! `pleiades local up`: starts the members, watches them, serves control requests and stops the members gracefully.
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use anyhow::{Context as _, bail};
+use clap::Args;
+use runtime::TelemetryArgs;
+use rustix::process::Signal;
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    control::{self, PendingRequest, Request},
+    layout::{self, ClusterSettings, Counts},
+    processes::Processes,
+    roster::{self, Member, Roster, State},
+    settle,
+};
+use crate::{
+    print,
+    run::{certificates, shutdown},
+};
+
+/// How long `local start` waits until a member is ready. An ingester that has lost its lease needs about 12 s.
+const START_WAIT: Duration = Duration::from_secs(20);
+
+/// Start a cluster and stay in the foreground. SIGTERM or Ctrl-C stops it gracefully.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Up {
+    #[command(flatten)]
+    counts: Counts,
+    /// The number of ingesters that store each sample.
+    #[arg(long, default_value_t = 2)]
+    replication_factor: u8,
+    /// The prometheus.yml to use. By default the cluster scrapes itself and, if there is one on
+    /// 127.0.0.1:9100, a node exporter.
+    #[arg(long = "config.file")]
+    config_file: Option<PathBuf>,
+    /// The directory for the data, logs and state of all members.
+    #[arg(long, default_value = "data")]
+    data_dir: PathBuf,
+    /// Address of the first querier, which serves the UI and API. If it is a loopback address, the other members use its host, too.
+    #[arg(long = "web.listen-address", default_value = "127.0.0.1:9090")]
+    web_listen_address: String,
+    /// Additional flag of each discoverer. Can be specified multiple times.
+    #[arg(long = "discoverer-arg", allow_hyphen_values = true)]
+    discoverer_args: Vec<String>,
+    /// Additional flag of each ingester. Can be specified multiple times.
+    #[arg(long = "ingester-arg", allow_hyphen_values = true)]
+    ingester_args: Vec<String>,
+    /// Additional flag of each querier. Can be specified multiple times.
+    #[arg(long = "querier-arg", allow_hyphen_values = true)]
+    querier_args: Vec<String>,
+}
+
+/// Runs the cluster until SIGTERM or Ctrl-C.
+pub(super) async fn run(up: Up, telemetry: &TelemetryArgs) -> anyhow::Result<()> {
+    fs::create_dir_all(&up.data_dir)
+        .with_context(|| format!("create {}", up.data_dir.display()))?;
+    let data_dir = up.data_dir.canonicalize()?;
+    let listener = control::listen(&data_dir).await?;
+    let mut cluster = Cluster::prepare(&up, data_dir, telemetry)?;
+
+    let stop = CancellationToken::new();
+    tokio::spawn(shutdown::on_signal(stop.clone()));
+    let (sender, mut requests) = mpsc::channel(1);
+    tokio::spawn(control::serve(listener, sender));
+
+    let starting = async {
+        for id in cluster.processes.ids() {
+            cluster.processes.spawn(&id)?;
+        }
+        cluster.processes.wait_until_all_running().await
+    };
+    tokio::select! {
+        biased;
+        () = stop.cancelled() => {}
+        started = starting => match started {
+            Ok(()) => {
+                print(&cluster.processes.roster.table());
+                print(&format!("web interface: http://{}", up.web_listen_address));
+                print("ready");
+            }
+            Err(error) => {
+                cluster.processes.stop_all().await?;
+                return Err(error);
+            }
+        },
+    }
+    while !stop.is_cancelled() {
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => {}
+            event = cluster.processes.event() => cluster.processes.apply(event)?,
+            Some(PendingRequest { request, reply }) = requests.recv() => {
+                let result = tokio::select! {
+                    biased;
+                    () = stop.cancelled() => Err(anyhow::anyhow!("the cluster is shutting down")),
+                    result = cluster.serve(request) => result,
+                };
+                // The command that sent the request may have been interrupted.
+                let _ = reply.send(result);
+            }
+        }
+    }
+    cluster.processes.stop_all().await
+}
+
+/// A running cluster.
+struct Cluster {
+    processes: Processes,
+    counts: Counts,
+    web: String,
+}
+
+impl Cluster {
+    /// Checks the arguments and writes the roster and the configuration. Starts no process yet.
+    fn prepare(up: &Up, data_dir: PathBuf, telemetry: &TelemetryArgs) -> anyhow::Result<Self> {
+        let counts = up.counts;
+        if ![1, 3, 5].contains(&counts.discoverers) {
+            bail!("--discoverers must be 1, 3 or 5: a Raft group needs an odd number of members");
+        }
+        if counts.ingesters < usize::from(up.replication_factor) || up.replication_factor == 0 {
+            bail!(
+                "--replication-factor={} must be at least 1 and at most the number of --ingesters, which is {}",
+                up.replication_factor,
+                counts.ingesters
+            );
+        }
+        let previous = if Roster::path(&data_dir).exists() {
+            Roster::read(&data_dir)?
+        } else {
+            Roster::default()
+        };
+        if let Some(member) = previous.members.iter().find(|member| still_runs(member)) {
+            bail!(
+                "{} of an earlier `local up` is still running as process {}: stop it first",
+                member.id,
+                member.pid
+            );
+        }
+        let n_ingesters = previous.of_role("ingester").count();
+        if n_ingesters > counts.ingesters {
+            bail!(
+                "the cluster has {n_ingesters} ingesters: start all of them, then remove some with `pleiades local scale`"
+            );
+        }
+        let mut roster = layout::roster(counts, &up.web_listen_address, &previous)
+            .context("find free ports on loopback")?;
+        for member in &mut roster.members {
+            member.state = State::Down;
+        }
+        let config_file = match &up.config_file {
+            Some(file) => file
+                .canonicalize()
+                .with_context(|| format!("read {}", file.display()))?,
+            None => write_default_config(&data_dir)?,
+        };
+        certificates::renew_in(&layout::certificates_dir(&data_dir))?;
+        tokio::spawn(certificates::keep_renewed(layout::certificates_dir(
+            &data_dir,
+        )));
+        let settings = ClusterSettings {
+            data_dir,
+            config_file,
+            replication_factor: up.replication_factor,
+            telemetry: telemetry.clone(),
+            discoverer_args: up.discoverer_args.clone(),
+            ingester_args: up.ingester_args.clone(),
+            querier_args: up.querier_args.clone(),
+        };
+        Ok(Self {
+            processes: Processes::new(settings, roster)?,
+            counts,
+            web: up.web_listen_address.clone(),
+        })
+    }
+
+    /// Executes a control request and returns a message for the user.
+    async fn serve(&mut self, request: Request) -> anyhow::Result<String> {
+        let processes = &mut self.processes;
+        match request {
+            Request::Kill { id } => {
+                processes.signal(&id, Signal::KILL)?;
+                processes.wait_until_down(&id).await?;
+                Ok(format!("{id} killed"))
+            }
+            Request::Stop { id } => {
+                processes.stop(&id).await?;
+                Ok(format!("{id} stopped"))
+            }
+            Request::Pause { id } => {
+                processes.signal(&id, Signal::STOP)?;
+                processes.update(&id, |member| member.state = State::Paused)?;
+                Ok(format!("{id} paused"))
+            }
+            Request::Resume { id } => {
+                if processes.state(&id)? != State::Paused {
+                    bail!("{id} is not paused");
+                }
+                processes.signal(&id, Signal::CONT)?;
+                processes.update(&id, |member| member.state = State::Running)?;
+                Ok(format!("{id} resumed"))
+            }
+            Request::Start { id } => {
+                if processes.state(&id)? != State::Down {
+                    bail!("{id} is already running");
+                }
+                processes.spawn(&id)?;
+                // A discoverer becomes ready only when a quorum of discoverers is running.
+                match tokio::time::timeout(START_WAIT, processes.wait_until_running(&id)).await {
+                    Ok(running) => running.map(|()| format!("{id} is ready")),
+                    Err(_) => Ok(format!("{id} started, but is not ready yet")),
+                }
+            }
+            Request::Scale { ingesters } => self.scale(ingesters).await,
+        }
+    }
+
+    /// Starts or stops ingesters and waits until the cluster has settled. Those to stop must have left it.
+    async fn scale(&mut self, ingesters: usize) -> anyhow::Result<String> {
+        let processes = &mut self.processes;
+        for ordinal in ingesters..self.counts.ingesters {
+            let id = format!("ingester-{ordinal}");
+            if processes.state(&id)? != State::Down {
+                processes.stop(&id).await?;
+            }
+        }
+        let existing: BTreeSet<String> = processes.ids().into_iter().collect();
+        self.counts.ingesters = ingesters;
+        let roster = layout::roster(self.counts, &self.web, &processes.roster)?;
+        processes.set_roster(roster)?;
+        let mut added = processes.ids();
+        added.retain(|id| !existing.contains(id));
+        for id in &added {
+            processes.spawn(id)?;
+        }
+        for id in &added {
+            processes.wait_until_running(id).await?;
+        }
+        let channels = super::tls(&processes.settings.data_dir, "querier")
+            .components([])?
+            .channels;
+        let discoverers = processes.roster.discoverers();
+        let settling = settle::wait_until_settled(discoverers, channels, ingesters);
+        tokio::pin!(settling);
+        loop {
+            tokio::select! {
+                settled = &mut settling => {
+                    settled?;
+                    return Ok(format!("scaled to {ingesters} ingesters"));
+                }
+                event = processes.event() => processes.apply(event)?,
+            }
+        }
+    }
+}
+
+/// Returns true if the process of `member` is running. The flags are checked because process IDs are reused.
+fn still_runs(member: &Member) -> bool {
+    let command = fs::read(format!("/proc/{}/cmdline", member.pid)).unwrap_or_default();
+    let flag = format!("--id={}", member.id);
+    member.pid != 0 && command.split(|b| *b == 0).any(|arg| arg == flag.as_bytes())
+}
+
+/// Writes the default configuration and returns its path.
+fn write_default_config(data_dir: &Path) -> anyhow::Result<PathBuf> {
+    let node_exporter = std::net::TcpStream::connect_timeout(
+        &std::net::SocketAddr::from(([127, 0, 0, 1], 9100)),
+        Duration::from_millis(200),
+    );
+    let path = data_dir.join("prometheus.yml");
+    roster::replace(
+        &path,
+        &layout::default_config(data_dir, node_exporter.is_ok()),
+    )?;
+    Ok(path)
+}

@@ -1,0 +1,168 @@
+//! `pleiades ring`: the members of a cluster with their states and shares of shards, targets and series.
+use clap::Args;
+use hashring::ShardMap;
+use model::{N_SHARDS, Shard, Timestamp};
+use proto::{short_name, v1};
+use serde_json::{Value, json};
+
+use crate::{
+    run::local::ClusterArgs,
+    table::{Align, table},
+};
+
+/// Arguments of `ring`.
+#[derive(Debug, Args)]
+pub(crate) struct Ring {
+    #[command(flatten)]
+    cluster: ClusterArgs,
+    /// Print JSON instead of a table.
+    #[arg(long)]
+    json: bool,
+    /// Also print the owners of each shard as lists of nodes, sorted by rank.
+    #[arg(long, requires = "json")]
+    shards: bool,
+}
+
+/// Prints the members of the cluster.
+pub(crate) async fn run(args: Ring) -> anyhow::Result<()> {
+    let has_tls = args.cluster.has_tls();
+    let (discoverers, _) = args.cluster.connect("querier")?;
+    let state = discoverers.state().await.map_err(|status| {
+        let hint = if !has_tls {
+            ". If the cluster uses TLS, set --cluster.tls-cert-file, --cluster.tls-key-file and --cluster.tls-ca-file"
+        } else {
+            ""
+        };
+        anyhow::anyhow!("{}{hint}", status.message())
+    })?;
+    let map = match state.maps.last() {
+        Some(map) => ShardMap::decode(&map.map)?,
+        None => ShardMap::empty(),
+    };
+    let rows = rows(&state, &map);
+    let n_short = cluster::n_underreplicated_in(&state, map.clone());
+    if args.json {
+        let mut ring = as_json(&state, &rows);
+        ring["underreplicatedShards"] = n_short.into();
+        if args.shards {
+            ring["shards"] = shards(&map);
+        }
+        crate::print(&ring.to_string());
+    } else {
+        crate::print(&as_table(&state, &rows, n_short))
+    }
+    Ok(())
+}
+
+/// A member with its share of the cluster.
+struct MemberRow<'a> {
+    member: &'a v1::Member,
+    n_shards: usize,
+    load: v1::MemberLoad,
+}
+
+fn rows<'a>(state: &'a v1::ClusterState, map: &ShardMap) -> Vec<MemberRow<'a>> {
+    let shards = map.n_shards();
+    let row = |member| {
+        let member: &v1::Member = member;
+        let share = shards.iter().find(|(node, _)| node.0 == member.node);
+        let n_shards = share.map_or(0, |(_, n)| *n);
+        let load = state.loads.iter().find(|load| load.node == member.node);
+        let mut load = load.cloned().unwrap_or_default();
+        if member
+            .away
+            .is_some_and(|away| away.end_millis == Timestamp::MAX.as_millis())
+        {
+            load.n_lacking_shards = n_shards as u64;
+        }
+        MemberRow {
+            member,
+            n_shards,
+            load,
+        }
+    };
+    state.members.iter().map(row).collect()
+}
+
+/// Returns the owners of each shard as a list of nodes, sorted by rank.
+fn shards(map: &ShardMap) -> Value {
+    let nodes = |shard| map.owners(shard).map(|node| node.0).collect::<Vec<u32>>();
+    match map.members() {
+        [] => json!([]),
+        _ => Shard::all().map(nodes).collect(),
+    }
+}
+
+fn as_json(state: &v1::ClusterState, rows: &[MemberRow<'_>]) -> Value {
+    let member = |row: &MemberRow<'_>| {
+        json!({
+            "node": row.member.node,
+            "id": row.member.id,
+            "role": short_name(row.member.role().as_str_name()),
+            "state": short_name(row.member.state().as_str_name()),
+            "http": row.member.http,
+            "grpc": row.member.grpc,
+            "zone": row.member.zone,
+            "leader": row.member.id == state.leader,
+            "shards": row.n_shards,
+            "targets": row.load.n_targets,
+            "series": row.load.n_series,
+            "lackingShards": row.load.n_lacking_shards,
+        })
+    };
+    let members: Vec<_> = rows.iter().map(member).collect();
+    json!({
+        "epoch": state.epoch,
+        "replicationFactor": state.replication_factor,
+        "leader": state.leader,
+        "members": members,
+    })
+}
+
+fn as_table(state: &v1::ClusterState, rows: &[MemberRow<'_>], n_short: usize) -> String {
+    let total: usize = rows.iter().map(|row| row.n_shards).sum();
+    let columns = [
+        ("NODE", Align::Left),
+        ("ID", Align::Left),
+        ("ROLE", Align::Left),
+        ("STATE", Align::Left),
+        ("ZONE", Align::Left),
+        ("SHARE", Align::Right),
+        ("TARGETS", Align::Right),
+        ("SERIES", Align::Right),
+        ("LACKING", Align::Right),
+        ("ADDRESS", Align::Left),
+    ];
+    let or = |text: &str, other: &str| if text.is_empty() { other } else { text }.to_owned();
+    let percent = |n: u64, of: u64| match n {
+        0 => "-".to_owned(),
+        n => format!("{:.1} %", 100.0 * n as f64 / of.max(1) as f64),
+    };
+    let cells = |row: &MemberRow<'_>| {
+        let (member, load) = (row.member, &row.load);
+        [
+            member.node.to_string(),
+            member.id.clone(),
+            short_name(member.role().as_str_name()),
+            short_name(member.state().as_str_name()),
+            or(&member.zone, "-"),
+            percent(row.n_shards as u64, total as u64),
+            load.n_targets.to_string(),
+            load.n_series.to_string(),
+            percent(load.n_lacking_shards, row.n_shards as u64),
+            member.http.clone(),
+        ]
+    };
+    let cells: Vec<_> = rows.iter().map(cells).collect();
+    let copies = match n_short {
+        0 => String::new(),
+        n => format!("\n{n} of {N_SHARDS} shards have too few copies"),
+    };
+    format!(
+        "epoch {}, replication factor {}, leader {}{copies}\n\n{}",
+        state.epoch,
+        state.replication_factor,
+        or(&state.leader, "none"),
+        table(columns, &cells)
+    )
+}

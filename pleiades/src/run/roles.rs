@@ -1,0 +1,79 @@
+//! The subcommands that run one role as a process.
+use std::{env, os::unix::process::CommandExt as _, process::Command};
+
+use cluster::Discoverers;
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    data_dir::{DataDir, Kind},
+    run::{clock::without_jumps, drain, memory::MemoryArgs, shutdown},
+};
+
+/// Runs a discoverer until SIGTERM.
+pub(crate) async fn discoverer(args: discoverer::Args, memory: MemoryArgs) -> anyhow::Result<()> {
+    let components = memory.apply(without_jumps(args.components()?));
+    let data = DataDir::new("--data-dir", &args.data_dir);
+    let store = data.open(Kind::Discoverer)?;
+    let result = discoverer::run(args.into(), components, store, until_signal()).await;
+    Ok(result?)
+}
+
+/// Runs an ingester until SIGTERM. If it was removed by scaling down, it first leaves the cluster.
+pub(crate) async fn ingester(args: ingester::Args, memory: MemoryArgs) -> anyhow::Result<()> {
+    let components = memory.apply(without_jumps(args.member.components()?));
+    let addresses = args.member.discoverers.iter().cloned();
+    let discoverers = Discoverers::new(addresses, components.channels.clone());
+    let (id, signal) = (args.member.own.id.clone(), until_signal());
+    let stop = CancellationToken::new();
+    let stopped = stop.clone();
+    tokio::spawn(async move {
+        signal.cancelled().await;
+        drain::before_exit(&discoverers, &id).await;
+        stopped.cancel();
+    });
+    let data = DataDir::new("--data-dir", &args.data_dir);
+    let store = data.open(Kind::Ingester)?;
+    let result = ingester::run(args.into(), components, store, stop).await;
+    result.map_err(|error| restart_if_needed(data.explain(error)))
+}
+
+/// Replaces this process by a new one with the same command line if `error` asks for that. Otherwise returns the error.
+pub(crate) fn restart_if_needed(error: anyhow::Error) -> anyhow::Error {
+    let (Some(ingester::Error::Restart(reason)), Ok(binary)) =
+        (error.downcast_ref(), env::current_exe())
+    else {
+        return error;
+    };
+    tracing::warn!(reason, "starting again");
+    let failure = Command::new(binary).args(env::args_os().skip(1)).exec();
+    error.context(format!("start again: {failure}"))
+}
+
+/// Runs a querier until SIGTERM.
+pub(crate) async fn querier(
+    args: querier::Args,
+    memory: MemoryArgs,
+    flags: Vec<(String, String)>,
+) -> anyhow::Result<()> {
+    let components = memory.apply(without_jumps(args.member.components()?));
+    let settings = querier::Settings {
+        flags,
+        ..args.into()
+    };
+    querier::run(settings, components, until_signal()).await?;
+    Ok(())
+}
+
+/// Runs a ruler until SIGTERM.
+pub(crate) async fn ruler(args: ruler::Args) -> anyhow::Result<()> {
+    let components = without_jumps(args.member.components()?);
+    ruler::run(args.into(), components, until_signal()).await?;
+    Ok(())
+}
+
+/// Returns a token that SIGTERM or Ctrl-C cancels.
+pub(crate) fn until_signal() -> CancellationToken {
+    let stop = CancellationToken::new();
+    tokio::spawn(shutdown::on_signal(stop.clone()));
+    stop
+}
