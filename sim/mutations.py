@@ -87,7 +87,7 @@ OF_PROTOCOL = {
     ),
     "import-undeletes": (
         "unnoticed-deletion",
-        skip("crates/tsdb/src/db/transfer/import.rs", "tombstones.delete_imported(group, &rows, &mut columns, deletion)"),
+        skip("crates/tsdb/src/db/transfer/receive.rs", "tombstones.delete_received(group, &rows, &mut columns, deletion)"),
     ),
     "stale-querier": ("stale-querier", instead("querier/src/read/fanout.rs", "newest <= asked.version", "true")),
     "delete-late": ("unnoticed-deletion", instead("ingester/src/replication/deletions.rs", "db.last_deletion() >= last", "true")),

@@ -415,6 +415,6 @@ fn the_last_row_stands_alone_unless_an_import_supersedes_it() {
         .select(&[], TimeRange::ALL)
         .unwrap()
         .map(Result::unwrap);
-    db.import(Vec::from_iter(better), &[], 0).unwrap();
+    db.receive(Vec::from_iter(better), &[], 0).unwrap();
     assert_same_instant(&db, now);
 }

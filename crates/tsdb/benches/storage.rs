@@ -1,4 +1,4 @@
-//! Benchmarks of the way of a sample: append, flush, encode, decode, select, export and import.
+//! Benchmarks of the way of a sample: append, flush, encode, decode, select, export and transfer.
 //!
 //! `cargo bench -p tsdb` first prints the sizes of the encodings. With `--test`, each benchmark runs once.
 use std::{
@@ -192,10 +192,10 @@ fn transfer(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("transfer");
     group.throughput(Throughput::Elements((SERIES * ROWS) as u64));
     group.bench_function("export", |bencher| bencher.iter(&export));
-    group.bench_function("import", |bencher| {
+    group.bench_function("transfer", |bencher| {
         bencher.iter_batched(
             || (prepared().0, export()),
-            |(db, slices)| db.import(slices, &[], 0).expect("memory does not fail"),
+            |(db, slices)| db.receive(slices, &[], 0).expect("memory does not fail"),
             BatchSize::LargeInput,
         );
     });

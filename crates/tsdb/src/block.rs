@@ -52,7 +52,7 @@ const EXTRAS: u8 = 4;
 /// How the columns of a block are encoded. The number is the version of its entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Compression {
-    /// For segments, which are short-lived and read often, and for imported blocks that are about to be sealed.
+    /// For segments, which are short-lived and read often, and for received blocks that are about to be sealed.
     Fast = 1,
     /// For compacted blocks: with entropy coding, and with columns that are relative to the one before.
     Small = 2,

@@ -35,7 +35,9 @@ pub use self::{
         select::Selection,
     },
     state::{arrivals::Arrival, horizon::DelayedDeletion},
-    transfer::{export::Export, graft::SealedGroup, import::ImportOutcome, repair::DamagedRange},
+    transfer::{
+        export::Export, graft::SealedGroup, receive::TransferOutcome, repair::DamagedRange,
+    },
     upkeep::{
         days::StoredDay,
         maintain::MaintenanceStats,
@@ -152,7 +154,7 @@ pub struct Database {
     changes: Mutex<ChangeLog>,
     counters: Counters,
     unreplicated: Mutex<Option<Timestamp>>,
-    /// Locked while data is flushed, compacted, imported or deleted.
+    /// Locked while data is flushed, compacted, received or deleted.
     maintenance: Mutex<Maintenance>,
 }
 

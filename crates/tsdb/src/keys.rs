@@ -9,7 +9,7 @@
 //! segments-<period>   00 | group 8 | dictionary 4                  -> flush mark
 //!                     01 | group 8 | 00 | block 20                 -> head of a block of 32 rows
 //!                     01 | group 8 | 01 | block 20 | chunk 2       -> chunk of its columns
-//! blocks-<day>        00 | group 8                                 -> dictionary of imported rows
+//! blocks-<day>        00 | group 8                                 -> dictionary of received rows
 //!                     01 as in segments-<period>, of two hours
 //! index-<day>         see index/day_index.rs
 //! sealed-<volume>     00                                           -> the groups
@@ -20,7 +20,7 @@
 //! ```
 //!
 //! A block's key consists of its latest time 8, its dictionary 4 and its position 8. The position says up to where the
-//! group was flushed with the block: a slot for a scraped group, a sequence number for a pushed one. A block of imported
+//! group was flushed with the block: a slot for a scraped group, a sequence number for a pushed one. A block of received
 //! rows has a number that no other block has.
 //!
 //! Numbers are big-endian and times have their sign flipped, so that keys sort as numbers do.

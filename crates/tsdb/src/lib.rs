@@ -12,7 +12,7 @@
 //! Pushed samples ([`Tsdb::append_pushed`]) take the same path in groups of their own, whose rows are partial: the
 //! samples of several batches are united when they are read, flushed or compacted.
 //!
-//! [`Tsdb::export`] returns all rows of some shards, and [`Tsdb::import`] stores them in another database. A new row
+//! [`Tsdb::export`] returns all rows of some shards, and [`Tsdb::receive`] stores them in another database. A new row
 //! gets there as an [`OutgoingRow`].
 //!
 //! The crate has no clock, no async runtime and no file access: callers pass `now` and the store.
@@ -35,11 +35,11 @@ mod volume;
 
 pub use codec::DecodeError;
 pub use db::{
-    AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT,
-    ImportOutcome, MAX_AHEAD, MaintenanceStats, Needs, OpenGroup, Options, OutgoingRow,
-    PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries, RejectedSample, RelayGroup,
-    Retention, SealedGroup, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay,
-    Totals, Tsdb, VerifyReport, explicit_times,
+    AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT, MAX_AHEAD,
+    MaintenanceStats, Needs, OpenGroup, Options, OutgoingRow, PinnedSelection, PushOutcome,
+    PushedSamples, ReceivedSeries, RejectedSample, RelayGroup, Retention, SealedGroup, Selection,
+    SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay, Totals, TransferOutcome, Tsdb,
+    VerifyReport, explicit_times,
 };
 pub use error::{ErrorKind, RejectReason, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

@@ -53,7 +53,7 @@ pub(crate) struct PushedGroup {
     locations: HashTable<SeriesLocation>,
 }
 
-/// The stored samples that may be newer than those which pages know: imported ones, those of earlier runs, and those of removed pages.
+/// The stored samples that may be newer than those which pages know: those of transfers, those of earlier runs, and those of removed pages.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Hidden {
     /// Increases whenever there are more.

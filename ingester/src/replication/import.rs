@@ -108,8 +108,8 @@ async fn store(
     deletion: u64,
 ) -> Result<u64, Status> {
     let import = move |db: &Tsdb| -> Result<u64, TsdbError> {
-        let n_sealed = db.import_sealed(sealed, deletion)?.n_samples;
-        Ok(n_sealed + db.import(groups, &arrivals, deletion)?.n_samples)
+        let n_sealed = db.receive_sealed(sealed, deletion)?.n_samples;
+        Ok(n_sealed + db.receive(groups, &arrivals, deletion)?.n_samples)
     };
     let imported = replica.storage.with_db(import).await;
     let n_samples = imported.map_err(|error| status(&error))?;

@@ -3,7 +3,7 @@ pub(super) mod digest;
 pub(super) mod export;
 pub(super) mod graft;
 pub(super) mod history;
-pub(super) mod import;
+pub(super) mod receive;
 pub(super) mod repair;
 pub(super) mod tail;
 pub(super) mod unreplicated;

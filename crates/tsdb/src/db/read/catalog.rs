@@ -62,13 +62,13 @@ mod tests {
     }
 
     #[test]
-    fn appended_and_imported_names_are_in_the_catalog() {
+    fn appended_and_received_names_are_in_the_catalog() {
         let source = open(&MemoryStore::new(), 0);
         append(&source, head(10), &[(series("a", "1"), 1.0)]).unwrap();
         let store = MemoryStore::new();
         let db = open(&store, 0);
         assert_eq!(names(&db), "");
-        db.import(select(&source, &[], TimeRange::ALL), &[], 0)
+        db.receive(select(&source, &[], TimeRange::ALL), &[], 0)
             .unwrap();
         assert_eq!(names(&db), "a");
         append(
@@ -85,7 +85,7 @@ mod tests {
         let (source, store) = (open(&MemoryStore::new(), 0), MemoryStore::new());
         append(&source, head(10), &[(series("a", "1"), 1.0)]).unwrap();
         open(&store, 0)
-            .import(select(&source, &[], TimeRange::ALL), &[], 0)
+            .receive(select(&source, &[], TimeRange::ALL), &[], 0)
             .unwrap();
         let db = open(&store, 0);
         assert_eq!(names(&db), "a");

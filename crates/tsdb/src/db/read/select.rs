@@ -128,7 +128,7 @@ impl Tsdb {
         })
     }
 
-    /// Returns what was appended, imported or dropped since `version`. Deletions are not included.
+    /// Returns what was appended, received or dropped since `version`. Deletions are not included.
     ///
     /// A later selection has all writes up to the version in the result.
     pub fn changes_since(&self, version: DataVersion) -> Changes {

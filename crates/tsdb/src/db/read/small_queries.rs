@@ -169,10 +169,10 @@ mod tests {
     #[test]
     fn a_list_from_the_index_of_a_day_is_small_once_it_is_cached() {
         let (source, db) = (open(&MemoryStore::new(), 0), open(&MemoryStore::new(), 0));
-        let import = |slot, n_pods: usize| {
+        let receive = |slot, n_pods: usize| {
             let pods = (0..n_pods).map(|i| (series("m", &format!("p{i}")), 0.0));
             append(&source, head(slot), &pods.collect::<Vec<_>>()).unwrap();
-            db.import(select(&source, &[], TimeRange::ALL), &[], 0)
+            db.receive(select(&source, &[], TimeRange::ALL), &[], 0)
                 .unwrap();
         };
         let all = SeriesQuery {
@@ -191,7 +191,7 @@ mod tests {
             ]
         };
         for (slot, n_pods, is_small) in [(0, MAX_ITEMS, true), (1, MAX_ITEMS + 1, false)] {
-            import(slot, n_pods);
+            receive(slot, n_pods);
             assert_eq!(are_small(), [false; 2]);
             assert_eq!(db.label_values("pod", &all).unwrap().len(), n_pods);
             assert_eq!(db.series(&of_metric).unwrap().len(), n_pods);

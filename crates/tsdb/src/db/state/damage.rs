@@ -85,7 +85,7 @@ impl Damage {
         self.state.lock().places.take_new()
     }
 
-    /// Records that all rows of `place` were imported again.
+    /// Records that all rows of `place` were received again.
     pub(crate) fn set_repaired(&self, place: Place) {
         self.state.lock().places.set_repaired(place);
     }
@@ -96,7 +96,7 @@ impl Damage {
     }
 
     /// Records where data is damaged: with slots in `slots`, and of any group if `group` is `None`. Returns false if the rows
-    /// were imported again, so that the damage is not worth a report.
+    /// were received again, so that the damage is not worth a report.
     pub(crate) fn note(&self, group: Option<GroupKey>, slots: TimeRange) -> bool {
         self.state.lock().places.add(group, slots)
     }
@@ -174,7 +174,7 @@ impl Damage {
         self.delete_losses(|loss| loss.range.end() < oldest)
     }
 
-    /// Deletes the records of losses of `group` in `range`, whose rows were imported again.
+    /// Deletes the records of losses of `group` in `range`, whose rows were received again.
     pub(crate) fn forget_lost(
         &self,
         group: Option<GroupKey>,
@@ -291,7 +291,7 @@ enum PlaceState {
     /// [`Tsdb::take_damaged_ranges`](crate::Tsdb::take_damaged_ranges) has not returned it yet.
     New,
     Reported,
-    /// All rows were imported again. Entries that cannot be read may remain in the files.
+    /// All rows were received again. Entries that cannot be read may remain in the files.
     Repaired,
 }
 
@@ -314,7 +314,7 @@ impl DamagedPlaces {
         .collect()
     }
 
-    /// Records that all rows of `place` were imported again.
+    /// Records that all rows of `place` were received again.
     fn set_repaired(&mut self, place: Place) {
         self.0.insert(place, PlaceState::Repaired);
     }

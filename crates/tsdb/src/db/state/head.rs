@@ -201,7 +201,7 @@ impl Head {
         }
     }
 
-    /// Tells the dictionaries in memory that `day` has no label sets. Imports and late pushes may still write to that day.
+    /// Tells the dictionaries in memory that `day` has no label sets. Transfers and late pushes may still write to that day.
     pub(crate) fn forget_labels_of(&self, day: i64) {
         for group in self.all_groups() {
             for dictionary in &mut group.lock().dictionaries {

@@ -28,7 +28,7 @@ pub(crate) struct BlockId {
     pub(crate) end: Timestamp,
     pub(crate) dictionary: DictionaryId,
     /// Up to where the group was flushed with the block: a slot, or the sequence number of a batch in a pushed group. For
-    /// imported rows, a number that no other block has.
+    /// received rows, a number that no other block has.
     pub(crate) position: i64,
 }
 

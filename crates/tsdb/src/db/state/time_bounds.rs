@@ -150,7 +150,7 @@ impl TimeBounds {
 
     /// Like [`Self::note_inactive_sample`], for any sample of `day`.
     ///
-    /// An import marks its whole day, because later imports reuse its dictionary. A query that runs meanwhile reads their rows,
+    /// A transfer marks its whole day, because later transfers reuse its dictionary. A query that runs meanwhile reads their rows,
     /// so it must already have looked up the series of that dictionary.
     pub(crate) fn note_inactive_day(&self, day: i64) {
         self.note_inactive_sample(FamilyKind::Blocks.start(day + 1) + MAX_SLOT_DISTANCE);

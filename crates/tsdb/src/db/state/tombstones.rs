@@ -46,7 +46,7 @@ struct State {
     /// The tombstone of the deletion that is in progress. It hides nothing yet, but it already keeps the series that it
     /// selects out of existing dictionaries.
     pending: Option<Tombstone>,
-    /// The last deletions, for imports from databases that have not applied them.
+    /// The last deletions, for transfers from databases that have not applied them.
     deletions: Arc<Vec<Deletion>>,
 }
 
@@ -169,7 +169,7 @@ impl Tombstones {
     }
 
     /// Deletes the samples of `columns` that the deletions after the one with the number `applied` cover.
-    pub(crate) fn delete_imported(
+    pub(crate) fn delete_received(
         &self,
         group: GroupKey,
         rows: &[RowHeader],

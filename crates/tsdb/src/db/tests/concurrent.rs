@@ -143,7 +143,7 @@ fn a_selection_does_not_return_half_of_a_row_with_newer_series() {
 fn a_query_finds_the_series_of_an_index_that_is_being_replaced() {
     let (source, db) = (open(&MemoryStore::new(), 0), open(&MemoryStore::new(), 0));
     append(&source, head(0), &[(series("a", "1"), 1.0)]).unwrap();
-    db.import(select(&source, &[], TimeRange::ALL), &[], 0)
+    db.receive(select(&source, &[], TimeRange::ALL), &[], 0)
         .unwrap();
     let rebuild = |_| db.build_index(crate::volume::IndexId::Day(0)).unwrap();
     thread::scope(|scope| {

@@ -283,22 +283,22 @@ fn read_all(db: &Tsdb) -> (Vec<String>, usize) {
     (text(&slices), errors.len())
 }
 
-/// Imports the rows of `source` in `range`. Returns the number of new rows.
-fn import(db: &Tsdb, source: &Tsdb, range: TimeRange) -> u64 {
+/// Transfers the rows of `source` in `range`. Returns the number of new rows.
+fn receive(db: &Tsdb, source: &Tsdb, range: TimeRange) -> u64 {
     let export = source.export(Shard::all(), range).unwrap();
     let slices = export.map(Result::unwrap).collect();
-    db.import(slices, &[], source.last_deletion())
+    db.receive(slices, &[], source.last_deletion())
         .unwrap()
         .n_rows
 }
 
-/// Imports what is damaged, and checks that nothing is missing and nothing is reported afterwards.
+/// Transfers what is damaged, and checks that nothing is missing and nothing is reported afterwards.
 fn repair(db: &Tsdb, store: &MemoryStore, source: &Tsdb, now: i64) {
     let damaged = db.take_damaged_ranges();
     assert!(!damaged.is_empty());
     for damaged in &damaged {
         assert_eq!(damaged.group, Some(GROUP));
-        import(db, source, damaged.range);
+        receive(db, source, damaged.range);
         db.finish_repair(damaged).unwrap();
     }
     // Rebuilds the index.
@@ -312,7 +312,7 @@ fn repair(db: &Tsdb, store: &MemoryStore, source: &Tsdb, now: i64) {
 }
 
 #[test]
-fn an_import_replaces_blocks_and_segments_with_damaged_columns() {
+fn a_transfer_replaces_blocks_and_segments_with_damaged_columns() {
     let columns = [&segment_of(GROUP)[..], &[1]].concat();
     for (flipped_at, family) in [
         (8 * HOUR, "blocks-0"),
@@ -332,7 +332,7 @@ fn an_import_replaces_blocks_and_segments_with_damaged_columns() {
 }
 
 #[test]
-fn a_damaged_block_remains_until_all_its_rows_are_imported() {
+fn a_damaged_block_remains_until_all_its_rows_are_received() {
     let (store, source) = (MemoryStore::new(), open(&MemoryStore::new(), 0));
     let db = open(&store, 0);
     scrape_many(&source, 0, 8 * HOUR);
@@ -351,20 +351,20 @@ fn a_damaged_block_remains_until_all_its_rows_are_imported() {
         TimeRange::new(at(0), at(2 * HOUR - 1)).unwrap()
     );
     assert_eq!(
-        import(&db, &source, TimeRange::new(at(0), at(HOUR - 1)).unwrap()),
+        receive(&db, &source, TimeRange::new(at(0), at(HOUR - 1)).unwrap()),
         15
     );
     db.finish_repair(&damaged).unwrap();
     let (text, n_errors) = read_all(&db);
     assert_eq!((text.len(), n_errors), (damaged_text.len(), 1));
-    assert_eq!(import(&db, &source, damaged.range), 15);
+    assert_eq!(receive(&db, &source, damaged.range), 15);
     db.finish_repair(&damaged).unwrap();
     db.maintain(at(8 * HOUR)).unwrap();
     assert_eq!(read_all(&db), read_all(&source));
 }
 
 #[test]
-fn an_import_replaces_unreadable_blocks_and_lost_log_records() {
+fn a_transfer_replaces_unreadable_blocks_and_lost_log_records() {
     let (store, source) = (MemoryStore::new(), open(&MemoryStore::new(), 0));
     scrape_many(&source, 0, 8 * HOUR);
     let db = open(&store, 0);
@@ -376,7 +376,7 @@ fn an_import_replaces_unreadable_blocks_and_lost_log_records() {
     let db = open(&store, 8 * HOUR);
     assert!(read_all(&db).1 > 0);
     for damaged in db.take_damaged_ranges() {
-        import(&db, &source, damaged.range);
+        receive(&db, &source, damaged.range);
         db.finish_repair(&damaged).unwrap();
     }
     db.maintain(at(8 * HOUR)).unwrap();

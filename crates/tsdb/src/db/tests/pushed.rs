@@ -524,7 +524,7 @@ fn a_backfill_is_compacted_when_it_has_ended() {
 }
 
 #[test]
-fn flushed_and_imported_samples_decide_like_those_in_memory() {
+fn flushed_and_received_samples_decide_like_those_in_memory() {
     let of = |samples: &[(i64, f64)]| {
         Vec::from_iter(
             samples
@@ -551,7 +551,7 @@ fn flushed_and_imported_samples_decide_like_those_in_memory() {
     push(&replica, &of(&[(10, 1.0)]));
     let slices = db.export(model::Shard::all(), TimeRange::ALL).unwrap();
     replica
-        .import(slices.map(Result::unwrap).collect(), &[], 0)
+        .receive(slices.map(Result::unwrap).collect(), &[], 0)
         .unwrap();
     check(&replica);
 

@@ -19,7 +19,7 @@ type TestSample = (u8, i64, u8);
 #[derive(Clone, Debug)]
 enum Operation {
     Push(TestSample),
-    Import(TestSample),
+    Transfer(TestSample),
     /// Deletes a series up to a step.
     Delete(u8, i64),
     Compact,
@@ -31,7 +31,7 @@ fn operation() -> impl Strategy<Value = Operation> {
     let sample = || (0..3_u8, 0..N_STEPS, 0..2_u8);
     prop_oneof![
         12 => sample().prop_map(Operation::Push),
-        1 => sample().prop_map(Operation::Import),
+        1 => sample().prop_map(Operation::Transfer),
         1 => (0..3_u8, 0..N_STEPS).prop_map(|(pod, step)| Operation::Delete(pod, step)),
         4 => Just(Operation::Compact),
         1 => Just(Operation::DropFirstDay),
@@ -92,11 +92,11 @@ fn is_running(content: Option<&GroupContent>) -> bool {
 fn apply(operation: &Operation, db: &mut Tsdb, store: &MemoryStore) {
     match *operation {
         Operation::Push(sample) => push(db, sample),
-        Operation::Import(sample) => {
+        Operation::Transfer(sample) => {
             let other = empty();
             push(&other, sample);
             let slices = select(&other, &[], TimeRange::ALL);
-            db.import(slices, &[], db.last_deletion()).unwrap();
+            db.receive(slices, &[], db.last_deletion()).unwrap();
         }
         Operation::Delete(pod, step) => {
             let range = TimeRange::new(time(0), time(step)).unwrap();

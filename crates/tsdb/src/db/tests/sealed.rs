@@ -211,7 +211,7 @@ fn only_volume(db: &Tsdb) -> Volume {
 }
 
 #[test]
-fn a_damaged_volume_is_reported_kept_and_repaired_by_an_import() {
+fn a_damaged_volume_is_reported_kept_and_repaired_by_a_transfer() {
     let stores = [MemoryStore::new(), MemoryStore::new()];
     let [db, replica] = stores.each_ref().map(|store| {
         let db = open_with(store, None, DAY + 3 * HOUR);
@@ -235,7 +235,7 @@ fn a_damaged_volume_is_reported_kept_and_repaired_by_an_import() {
         panic!("one range is damaged");
     };
     let export = replica.export([GROUP.shard()], damaged.range).unwrap();
-    db.import(export.map(Result::unwrap).collect(), &[], 0)
+    db.receive(export.map(Result::unwrap).collect(), &[], 0)
         .unwrap();
     db.finish_repair(&damaged).unwrap();
     settle(&db, 4 * DAY + 4 * HOUR);

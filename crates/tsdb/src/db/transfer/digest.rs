@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn digests_differ_until_the_missing_rows_are_imported() {
+    fn digests_differ_until_the_missing_rows_are_received() {
         let complete = replica(&[10, 20, 30], &[10, 20, 30], 1.0);
         let expected = digests(&complete);
         assert_eq!(digests(&replica(&[10, 20], &[10, 20], 2.0)), expected);
@@ -106,7 +106,7 @@ mod tests {
         ] {
             assert_ne!(digests(&db), expected);
             let export = complete.export(Shard::all(), TimeRange::ALL).unwrap();
-            db.import(export.map(Result::unwrap).collect(), &[], 0)
+            db.receive(export.map(Result::unwrap).collect(), &[], 0)
                 .unwrap();
             assert_eq!(digests(&db), expected);
         }

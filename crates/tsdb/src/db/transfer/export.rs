@@ -94,8 +94,8 @@ impl Export {
         Ok(None)
     }
 
-    /// Returns when pushed samples arrived that are much older or newer than their arrival. [`Tsdb::import`](crate::Tsdb::import) needs it, so
-    /// that the importer can export them in turn.
+    /// Returns when pushed samples arrived that are much older or newer than their arrival. [`Tsdb::receive`](crate::Tsdb::receive) needs it, so
+    /// that the receiver can export them in turn.
     pub fn arrivals(&self) -> &[Arrival] {
         &self.arrivals
     }
@@ -141,7 +141,7 @@ impl Tsdb {
     ///
     /// For a scraped group, these are all rows with a slot in the range, also those without a sample. A deleted sample
     /// has the value [`model::DELETED_NAN`]. For a pushed group, these are at least the samples that arrived in the
-    /// range or within 6 s of it, whatever their timestamps; [`Export::arrivals`] must be imported with them.
+    /// range or within 6 s of it, whatever their timestamps; [`Export::arrivals`] must be received with them.
     ///
     /// Each slice has the rows of one group and day. An error of the iterator names damaged data; the intact rows of the
     /// same day come before it, and other slices follow.

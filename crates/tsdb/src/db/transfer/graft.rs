@@ -5,7 +5,7 @@ use model::{GroupKey, Labels};
 use roaring::RoaringBitmap;
 use store::{Batch, Entry, KeyRange, MemoryStore};
 
-use super::import::ImportOutcome;
+use super::receive::TransferOutcome;
 use crate::{
     block::BlockHead,
     codec::{DecodeError, open_any},
@@ -118,7 +118,7 @@ fn graft<'g>(
     db: &Tsdb,
     groups: &'g [SealedGroup],
     deletion: u64,
-    outcome: &mut ImportOutcome,
+    outcome: &mut TransferOutcome,
 ) -> Result<Vec<&'g SealedGroup>, TsdbError> {
     let corrupt = |sealed: &SealedGroup, e| {
         TsdbError::corrupt("an export", "a sealed group", e).for_group(sealed.group)
@@ -241,17 +241,17 @@ fn volume_for(
 }
 
 impl Tsdb {
-    /// Like [`Tsdb::import`], for what [`Export::next_sealed`](crate::Export::next_sealed) returned. Groups are decoded only if the volume
+    /// Like [`Tsdb::receive`], for what [`Export::next_sealed`](crate::Export::next_sealed) returned. Groups are decoded only if the volume
     /// here has other days, other rows of them, or samples that wait for their deletion.
     ///
     /// # Errors
     /// An error of the store, or a damaged group. The call can be repeated.
-    pub fn import_sealed(
+    pub fn receive_sealed(
         &self,
         mut groups: Vec<SealedGroup>,
         deletion: u64,
-    ) -> Result<ImportOutcome, TsdbError> {
-        let mut outcome = ImportOutcome::default();
+    ) -> Result<TransferOutcome, TsdbError> {
+        let mut outcome = TransferOutcome::default();
         groups.retain(|sealed| self.times.first_kept() <= range_of_days(&sealed.days).end());
         groups.sort_by_key(|sealed| (sealed.days.start, sealed.days.end, sealed.group));
         for alike in groups.chunk_by(|a, b| a.days == b.days) {
@@ -266,10 +266,10 @@ impl Tsdb {
                     &decoder,
                     std::slice::from_ref(sealed),
                     0,
-                    &mut ImportOutcome::default(),
+                    &mut TransferOutcome::default(),
                 )?;
                 for slice in decoder.export([sealed.group.shard()], range_of_days(&sealed.days))? {
-                    let day = self.import(vec![slice?], &[], deletion)?;
+                    let day = self.receive(vec![slice?], &[], deletion)?;
                     outcome.n_rows += day.n_rows;
                     outcome.n_samples += day.n_samples;
                 }

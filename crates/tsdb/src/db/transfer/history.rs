@@ -78,7 +78,7 @@ impl Tsdb {
             .into_iter()
             .map(|(group, all)| slice_of(group, &all))
             .collect();
-        self.import_new(slices, Arrival::of_push(times.now(), range).as_slice())?;
+        self.receive_new(slices, Arrival::of_push(times.now(), range).as_slice())?;
         Ok(n_refused)
     }
 

@@ -1,4 +1,4 @@
-//! Repair of damaged data: says what to import again, and removes the blocks that an import has replaced.
+//! Repair of damaged data: says what to transfer again, and removes the blocks that a transfer has replaced.
 use std::collections::HashSet;
 
 use model::{GroupKey, TimeRange, Timestamp};
@@ -22,7 +22,7 @@ use crate::{
 pub struct DamagedRange {
     /// The group of the data, if it is known.
     pub group: Option<GroupKey>,
-    /// The range to import again: the slots of scraped rows, or the time in which pushed samples arrived.
+    /// The range to transfer again: the slots of scraped rows, or the time in which pushed samples arrived.
     pub range: TimeRange,
     /// The slots of the damaged rows.
     stored: TimeRange,
@@ -31,7 +31,7 @@ pub struct DamagedRange {
 impl Tsdb {
     /// Returns where damaged data was found since the last call. Each range is returned once.
     ///
-    /// Another database may have the rows. Once they are imported, [`Tsdb::finish_repair`] must be called.
+    /// Another database may have the rows. Once they are received, [`Tsdb::finish_repair`] must be called.
     pub fn take_damaged_ranges(&self) -> Vec<DamagedRange> {
         let new = self.damage.take_new_places();
         let new = new.into_iter().map(|(group, first, last)| {
@@ -51,7 +51,7 @@ impl Tsdb {
         new.collect()
     }
 
-    /// Ends the repair of `damaged`, of which all rows were imported again: removes the damaged blocks, and reports the
+    /// Ends the repair of `damaged`, of which all rows were received again: removes the damaged blocks, and reports the
     /// damage no longer. A damaged block with a row that is not stored elsewhere remains.
     ///
     /// # Errors

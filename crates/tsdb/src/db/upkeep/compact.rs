@@ -183,8 +183,8 @@ impl Tsdb {
                 let (present, (end, block)) =
                     self.merge_segments(&part, &order, &deletions, &mut errors)?;
                 if !errors.is_empty() && !group.is_pushed() {
-                    // Rows that lost some of their series would pass for whole ones. The segments stay as they are, so that an
-                    // import can replace the damaged ones.
+                    // Rows that lost some of their series would pass for whole ones. The segments stay as they are, so that a
+                    // transfer can replace the damaged ones.
                     errors.iter().for_each(|error| self.damage.report(error));
                     self.damage.note(Some(group), FamilyKind::range_of(family));
                     for segment in &part {

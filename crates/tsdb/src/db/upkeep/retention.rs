@@ -103,7 +103,7 @@ impl Tsdb {
         FamilyKind::Segments.start((period(end - kept) + 1).min(period(end)))
     }
 
-    /// Calls `drop`, and records that the size limit has cost the data before `until`, so that no repair imports it again.
+    /// Calls `drop`, and records that the size limit has cost the data before `until`, so that no repair copies it again.
     fn record_drop<T>(
         &self,
         until: Timestamp,

@@ -1,7 +1,7 @@
 //! Deletion: a tombstone hides the samples at once; compaction and [`Tsdb::clean_tombstones`](crate::Tsdb::clean_tombstones) remove them from disk.
 //!
 //! The discoverers number all deletions. A database stores the number of the last one with its tombstone, so that each is applied
-//! once, and applies them to what it imports.
+//! once, and applies them to what it receives.
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -40,7 +40,7 @@ impl Tsdb {
     /// # Errors
     /// An error of the store. The call can be repeated.
     pub fn apply_deletions(&self, deletions: &Arc<Vec<Deletion>>) -> Result<(), TsdbError> {
-        // Nothing else may flush, compact or import meanwhile.
+        // Nothing else may flush, compact or receive meanwhile.
         let _maintenance = self.maintenance.lock();
         let last = self.tombstones.last_deletion();
         for deletion in deletions.iter().filter(|deletion| deletion.number > last) {

@@ -15,8 +15,8 @@ const RESERVE: u32 = 1 << 16;
 pub(crate) struct DictionaryIds {
     next: u32,
     reserved: u32,
-    /// The IDs of the import that is in progress, ascending.
-    importing: Vec<u32>,
+    /// The IDs of the transfer that is in progress, ascending.
+    receiving: Vec<u32>,
 }
 
 /// The dictionaries whose data a reader sees: those that existed when it began to look for series.
@@ -25,12 +25,12 @@ pub(crate) struct DictionaryIds {
 #[derive(Clone, Debug)]
 pub(crate) struct KnownDictionaries {
     next: u32,
-    importing: Vec<u32>,
+    receiving: Vec<u32>,
 }
 
 impl KnownDictionaries {
     pub(crate) fn contains(&self, id: DictionaryId) -> bool {
-        id.0 < self.next && self.importing.binary_search(&id.0).is_err()
+        id.0 < self.next && self.receiving.binary_search(&id.0).is_err()
     }
 }
 
@@ -43,7 +43,7 @@ impl DictionaryIds {
         let mut ids = Self {
             next,
             reserved: next,
-            importing: Vec::new(),
+            receiving: Vec::new(),
         };
         ids.reserve(store)?;
         Ok(ids)
@@ -74,27 +74,27 @@ impl DictionaryIds {
         id
     }
 
-    /// Returns an ID that was never used. New readers do not see its data until [`DictionaryIds::end_import`].
-    pub(crate) fn allocate_for_import(
+    /// Returns an ID that was never used. New readers do not see its data until [`DictionaryIds::end_transfer`].
+    pub(crate) fn allocate_for_transfer(
         &mut self,
         store: &dyn Store,
     ) -> Result<DictionaryId, TsdbError> {
         self.reserve(store)?;
         let id = self.allocate();
-        self.importing.push(id.0);
+        self.receiving.push(id.0);
         Ok(id)
     }
 
-    /// Makes the data of the import visible to new readers.
-    pub(crate) fn end_import(&mut self) {
-        self.importing = Vec::new();
+    /// Makes the data of the transfer visible to new readers.
+    pub(crate) fn end_transfer(&mut self) {
+        self.receiving = Vec::new();
     }
 
     /// Returns the dictionaries that exist now.
     pub(crate) fn known(&self) -> KnownDictionaries {
         KnownDictionaries {
             next: self.next,
-            importing: self.importing.clone(),
+            receiving: self.receiving.clone(),
         }
     }
 }
@@ -131,13 +131,13 @@ mod tests {
         let mut ids = DictionaryIds::load(&store).unwrap();
         let before = ids.allocate();
         let at_first = ids.known();
-        let imported = ids.allocate_for_import(&store).unwrap();
+        let received = ids.allocate_for_transfer(&store).unwrap();
         let later = ids.allocate();
         let meanwhile = ids.known();
-        ids.end_import();
+        ids.end_transfer();
         let afterwards = ids.known();
         let contains =
-            |known: &KnownDictionaries| [before, imported, later].map(|id| known.contains(id));
+            |known: &KnownDictionaries| [before, received, later].map(|id| known.contains(id));
         assert_eq!(contains(&at_first), [true, false, false]);
         assert_eq!(contains(&meanwhile), [true, false, true]);
         assert_eq!(contains(&afterwards), [true; 3]);

@@ -15,16 +15,16 @@ fn source() -> Tsdb {
     db
 }
 
-/// Imports `range` as an ingester does. Returns the number of new samples, and the number of those that were sent decoded.
+/// Transfers `range` as an ingester does. Returns the number of new samples, and the number of those that were sent decoded.
 fn transfer(from: &Tsdb, to: &Tsdb, range: TimeRange) -> (u64, usize) {
     let shards = [GROUP, GroupKey::for_pushed(&pod("a"))].map(GroupKey::shard);
     let (mut export, deletion) = (from.export(shards, range).unwrap(), from.last_deletion());
     let sealed = std::iter::from_fn(|| export.next_sealed().unwrap()).collect();
     let slices: Vec<GroupSlice> = export.map(Result::unwrap).collect();
     let n_decoded = samples(slices.clone()).len();
-    let n_new = to.import_sealed(sealed, deletion).unwrap().n_samples;
+    let n_new = to.receive_sealed(sealed, deletion).unwrap().n_samples;
     (
-        n_new + to.import(slices, &[], deletion).unwrap().n_samples,
+        n_new + to.receive(slices, &[], deletion).unwrap().n_samples,
         n_decoded,
     )
 }
@@ -107,7 +107,7 @@ fn a_damaged_group_is_neither_sent_nor_accepted() {
     sealed.entries.remove(1);
     let to = open_with(&MemoryStore::new(), None, NOW);
     assert_eq!(
-        to.import_sealed(vec![sealed], 0).unwrap_err().kind(),
+        to.receive_sealed(vec![sealed], 0).unwrap_err().kind(),
         ErrorKind::Corrupt
     );
 

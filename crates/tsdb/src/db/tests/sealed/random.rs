@@ -11,8 +11,8 @@ enum Step {
     Scrape(i64, Vec<u8>),
     /// Pushes a sample of a series, some hours ago.
     Push(u8, i64),
-    /// Imports a row of some hours ago.
-    Import(i64, Vec<u8>),
+    /// Transfers a row of some hours ago.
+    Transfer(i64, Vec<u8>),
     /// Deletes a pod from some hours ago on.
     Delete(u8, i64),
     Clean,
@@ -28,7 +28,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
         8 => (1i64..30, pods()).prop_map(|(hours, pods)| Step::Scrape(hours, pods)),
         8 => (0u8..5, 0i64..140).prop_map(|(pod, age)| Step::Push(pod, age)),
-        3 => (0i64..140, pods()).prop_map(|(age, pods)| Step::Import(age, pods)),
+        3 => (0i64..140, pods()).prop_map(|(age, pods)| Step::Transfer(age, pods)),
         1 => (0u8..5, 0i64..140).prop_map(|(pod, age)| Step::Delete(pod, age)),
         1 => Just(Step::Clean),
         30 => prop_oneof![Just(0), Just(11), Just(3000)].prop_map(Step::Maintain),
@@ -68,12 +68,12 @@ fn run(steps: Vec<Step>) {
                     let labels = Labels::from_pairs([("instance", &*instance), ("pod", &*pod)]);
                     push(db, &labels, [ago(age)], value);
                 }
-                Step::Import(age, pods) => {
+                Step::Transfer(age, pods) => {
                     let source = open_with(&MemoryStore::new(), None, now);
                     append(&source, head(ago(age)), &row(pods, value)).unwrap();
                     let slices = source.export([GROUP.shard()], TimeRange::ALL).unwrap();
                     let slices = slices.map(Result::unwrap).collect();
-                    db.import(slices, &[], db.last_deletion()).unwrap();
+                    db.receive(slices, &[], db.last_deletion()).unwrap();
                 }
                 Step::Delete(pod, age) => {
                     let selector = [Matcher::equal("pod", &pod.to_string())];

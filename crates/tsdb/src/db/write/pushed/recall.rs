@@ -1,7 +1,7 @@
 //! Reads stored samples in order to check pushed ones for conflicts.
 //!
 //! Memory suffices for nearly all checks: a page has the newest sample of each series since the start, and all unflushed samples.
-//! The store is read for a pushed sample that is older than those, or not newer than what was imported or stored before the start.
+//! The store is read for a pushed sample that is older than those, or not newer than what a transfer has stored, or an earlier process.
 use std::collections::HashMap;
 
 use model::{Fingerprint, GroupKey, Millis, Sample, TimeRange};

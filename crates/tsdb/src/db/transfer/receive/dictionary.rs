@@ -1,4 +1,4 @@
-//! The dictionaries of imported rows. An import uses the last one of its group and day again if it can.
+//! The dictionaries of received rows. A transfer uses the last one of its group and day again if it can.
 use model::{GroupKey, Labels, TimeRange};
 use store::Batch;
 
@@ -14,18 +14,18 @@ use crate::{
 const VERSION: u8 = 1;
 
 impl Tsdb {
-    /// Returns a dictionary for rows of `group` that are imported on `day`: the last one if it contains all of `labels`,
+    /// Returns a dictionary for rows of `group` that are received on `day`: the last one if it contains all of `labels`,
     /// or else a new one, which is put into `batch`.
     ///
     /// It never changes, so that all its series are in the index of the day before any other rows use it.
-    pub(super) fn imported_dictionary(
+    pub(super) fn received_dictionary(
         &self,
         batch: &mut Batch,
         group: GroupKey,
         day: i64,
         labels: &[Labels],
     ) -> Result<Dictionary, TsdbError> {
-        if let Some(last) = self.last_imported_dictionary(group, day)?
+        if let Some(last) = self.last_received_dictionary(group, day)?
             && last.find_all(labels).all(|found| found.is_some())
         {
             return Ok(last);
@@ -34,7 +34,7 @@ impl Tsdb {
             .head
             .dictionary_ids
             .lock()
-            .allocate_for_import(&*self.store)?;
+            .allocate_for_transfer(&*self.store)?;
         let mut dictionary = Dictionary::new(id);
         dictionary.extend(labels);
         let stored = dictionary.store(group, day, batch);
@@ -44,8 +44,8 @@ impl Tsdb {
         Ok(dictionary)
     }
 
-    /// Returns the dictionary of the last rows of `group` that were imported on `day`, unless a deletion covers it.
-    fn last_imported_dictionary(
+    /// Returns the dictionary of the last rows of `group` that were received on `day`, unless a deletion covers it.
+    fn last_received_dictionary(
         &self,
         group: GroupKey,
         day: i64,
@@ -57,7 +57,7 @@ impl Tsdb {
         let id = match decode_id(&id) {
             Ok(id) => id,
             Err(source) => {
-                let what = format!("the dictionary of imported rows of group {group}");
+                let what = format!("the dictionary of received rows of group {group}");
                 self.damage
                     .report(&TsdbError::corrupt(&family, what, source));
                 return Ok(None);
@@ -76,7 +76,7 @@ impl Tsdb {
     }
 }
 
-/// Returns the key of the dictionary of imported rows in a family of blocks.
+/// Returns the key of the dictionary of received rows in a family of blocks.
 fn dictionary_key(group: GroupKey) -> Vec<u8> {
     Key::tag(MARK).group(group).bytes()
 }

@@ -1,4 +1,4 @@
-//! Compares random sequences of scrapes, pushes and imports with a model.
+//! Compares random sequences of scrapes, pushes and transfers with a model.
 use proptest::prelude::*;
 
 use super::*;
@@ -37,8 +37,8 @@ enum Step {
     Crash {
         db: usize,
     },
-    /// Imports what another database has from some minutes ago on, with the pushes that arrived 6 s before and after.
-    Import {
+    /// Transfers what another database has from some minutes ago on, with the pushes that arrived 6 s before and after.
+    Transfer {
         from: usize,
         to: usize,
         before: i64,
@@ -69,8 +69,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     });
     let samples = prop::collection::vec((0u8..3, 0u32..12, -400i64..59, 0u32..8), 1..10);
     let push = (db.clone(), samples).prop_map(|(db, samples)| Step::Push { db, samples });
-    let import = (db.clone(), 1..N_DBS, 0i64..600, 0i64..600);
-    let import = import.prop_map(|(from, other, before, span)| Step::Import {
+    let transfer = (db.clone(), 1..N_DBS, 0i64..600, 0i64..600);
+    let transfer = transfer.prop_map(|(from, other, before, span)| Step::Transfer {
         from,
         to: (from + other) % N_DBS,
         before,
@@ -80,7 +80,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         40 => scrape,
         10 => push,
         10 => (0i64..90).prop_map(|minutes| Step::Maintain { minutes }),
-        6 => import,
+        6 => transfer,
         1 => (0u8..4, 0i64..400).prop_map(|(name, before)| Step::Delete { name, before }),
         1 => db.clone().prop_map(|db| Step::Clean { db }),
         1 => db.clone().prop_map(|db| Step::Restart { db }),
@@ -94,7 +94,7 @@ struct Replica {
     db: Tsdb,
     /// The slots that were scraped last.
     last_slots: BTreeMap<GroupKey, i64>,
-    /// When the pushed samples arrived, here or where they were imported from.
+    /// When the pushed samples arrived, here or where they were received from.
     arrivals: BTreeMap<(Labels, i64), BTreeSet<i64>>,
 }
 
@@ -179,7 +179,7 @@ impl Harness {
                 replica.store.crash();
                 replica.db = Self::open(&replica.store, self.now);
             }
-            Step::Import {
+            Step::Transfer {
                 from,
                 to,
                 before,
@@ -187,7 +187,7 @@ impl Harness {
             } => {
                 let start = self.now - before * MINUTE;
                 let end = start + (span + 1) * MINUTE;
-                self.import(from, to, from_to(start, end));
+                self.receive(from, to, from_to(start, end));
             }
         }
     }
@@ -285,8 +285,8 @@ impl Harness {
         }
     }
 
-    /// Imports the pushes that arrived in `arrived`, and the scraped rows of a range that is 6 s shorter on both sides.
-    fn import(&mut self, from: usize, to: usize, arrived: TimeRange) {
+    /// Transfers the pushes that arrived in `arrived`, and the scraped rows of a range that is 6 s shorter on both sides.
+    fn receive(&mut self, from: usize, to: usize, arrived: TimeRange) {
         let spread = Millis::from_seconds(6);
         let range = TimeRange::new(arrived.start() + spread, arrived.end() - spread).unwrap();
         let source = &self.replicas[from];
@@ -311,14 +311,14 @@ impl Harness {
         expected.merge(&exported);
         target
             .db
-            .import(slices.clone(), &arrivals, deletion)
+            .receive(slices.clone(), &arrivals, deletion)
             .unwrap();
         for (key, arrivals) in all_arrivals {
             target.arrivals.entry(key).or_default().extend(arrivals);
         }
         assert_eq!(contents(&target.db), expected);
-        let again = target.db.import(slices, &arrivals, deletion).unwrap();
-        assert_eq!(again, ImportOutcome::default());
+        let again = target.db.receive(slices, &arrivals, deletion).unwrap();
+        assert_eq!(again, TransferOutcome::default());
         target.store.crash();
         target.db = Self::open(&target.store, self.now);
         assert_eq!(contents(&target.db), expected);
@@ -330,7 +330,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(cases()))]
 
     #[test]
-    fn an_import_merges_both_databases_by_the_rules_of_the_stamps(steps in steps()) {
+    fn a_transfer_merges_both_databases_by_the_rules_of_the_stamps(steps in steps()) {
         let mut harness = Harness::new();
         for step in steps {
             harness.run(step);

@@ -1,4 +1,4 @@
-//! Export and import between databases that scraped the same targets and received the same pushes, each with gaps.
+//! Export and transfer between databases that scraped the same targets and received the same pushes, each with gaps.
 mod random;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +11,7 @@ use super::{
     differential::{cases, fingerprint, pushed_name, pushed_sample},
     *,
 };
-use crate::{ImportOutcome, PushedSamples};
+use crate::{PushedSamples, TransferOutcome};
 use store::Store;
 
 const MINUTE: i64 = 60_000;
@@ -106,9 +106,9 @@ fn contents(db: &Tsdb) -> Contents {
     Contents::of(&exported)
 }
 
-fn import(from: &Tsdb, to: &Tsdb, range: TimeRange) -> ImportOutcome {
+fn receive(from: &Tsdb, to: &Tsdb, range: TimeRange) -> TransferOutcome {
     let (slices, arrivals) = export(from, range);
-    to.import(slices, &arrivals, from.last_deletion()).unwrap()
+    to.receive(slices, &arrivals, from.last_deletion()).unwrap()
 }
 
 /// Appends a row with the value `slot` for each series of `names`.
@@ -127,7 +127,7 @@ fn stamped(slot: i64, outcome: Outcome, node: u32) -> RowHeader {
 }
 
 #[test]
-fn imported_rows_are_found_at_once_after_a_crash_and_after_compaction() {
+fn received_rows_are_found_at_once_after_a_crash_and_after_compaction() {
     let (store, now) = (MemoryStore::new(), 30 * HOUR);
     let (a, b) = (open(&store, now), open(&MemoryStore::new(), now));
     // Node 1 missed most of the time, and for the rest its rows are better.
@@ -139,7 +139,7 @@ fn imported_rows_are_found_at_once_after_a_crash_and_after_compaction() {
         }
     }
     b.compact(at(now)).unwrap();
-    let outcome = import(&b, &a, TimeRange::ALL);
+    let outcome = receive(&b, &a, TimeRange::ALL);
     assert_eq!((outcome.n_rows, outcome.n_samples), (27 * 6, 27 * 12));
     let check = |db: &Tsdb| {
         let query = |selectors| SeriesQuery {
@@ -171,21 +171,21 @@ fn imported_rows_are_found_at_once_after_a_crash_and_after_compaction() {
     store.crash();
     let a = open(&store, now);
     let lost = from_to(0, now);
-    assert_eq!(import(&b, &a, lost), ImportOutcome::default());
+    assert_eq!(receive(&b, &a, lost), TransferOutcome::default());
     a.compact(at(now + HOUR)).unwrap();
     assert_eq!(check(&a), first);
     assert_eq!(check(&open(&store, now)), first);
 }
 
 #[test]
-fn rows_without_samples_end_series_after_an_import() {
+fn rows_without_samples_end_series_after_a_transfer() {
     let (a, b) = (
         open(&MemoryStore::new(), HOUR),
         open(&MemoryStore::new(), HOUR),
     );
     scrape(&a, stamped(10, Outcome::Success, 1), &["up"]);
     scrape(&b, stamped(20, Outcome::End, 2), &[]);
-    let outcome = import(&b, &a, from_to(0, 30));
+    let outcome = receive(&b, &a, from_to(0, 30));
     assert_eq!((outcome.n_rows, outcome.n_samples), (1, 0));
     assert_eq!(
         text(&select(&a, &[], TimeRange::ALL)),
@@ -194,7 +194,7 @@ fn rows_without_samples_end_series_after_an_import() {
     // A success is better than an end.
     scrape(&b, stamped(30, Outcome::Success, 2), &["up"]);
     scrape(&a, stamped(30, Outcome::End, 1), &[]);
-    import(&b, &a, from_to(25, 30));
+    receive(&b, &a, from_to(25, 30));
     let rows = text(&select(&a, &[], TimeRange::ALL));
     assert_eq!(rows, ["10: up/1=10", "20:", "30: up/1=30"]);
 }
@@ -235,7 +235,7 @@ fn only_the_wanted_shards_and_slots_are_exported() {
 }
 
 #[test]
-fn a_select_that_began_before_an_import_has_no_rows_without_its_series() {
+fn a_select_that_began_before_a_transfer_has_no_rows_without_its_series() {
     let (a, b) = (
         open(&MemoryStore::new(), HOUR),
         open(&MemoryStore::new(), HOUR),
@@ -245,7 +245,7 @@ fn a_select_that_began_before_an_import_has_no_rows_without_its_series() {
         scrape(&b, stamped(slot, Outcome::Success, 1), &["up"]);
     }
     let before = a.select(&[], TimeRange::ALL).unwrap();
-    assert_eq!(import(&b, &a, from_to(10, 20)).n_rows, 2);
+    assert_eq!(receive(&b, &a, from_to(10, 20)).n_rows, 2);
     let nodes = |slices: &[GroupSlice]| {
         assert_eq!(text(slices), ["10: up/1=10", "20: up/1=20", "30: up/1=30"]);
         slices[0]
@@ -260,20 +260,20 @@ fn a_select_that_began_before_an_import_has_no_rows_without_its_series() {
 }
 
 #[test]
-fn a_select_after_the_first_import_has_the_series_of_the_second() {
+fn a_select_after_the_first_transfer_has_the_series_of_the_second() {
     let [from, to] = [(); 2].map(|()| open(&MemoryStore::new(), HOUR));
     scrape(&from, head(10), &["a"]);
-    import(&from, &to, from_to(0, 10));
+    receive(&from, &to, from_to(0, 10));
     scrape(&from, head(30), &["a"]);
     scrape(&to, head(40), &["a"]);
     let mut selection = to.select(&[], from_to(20, 40)).unwrap();
-    import(&from, &to, from_to(20, 40));
+    receive(&from, &to, from_to(20, 40));
     let slice = selection.next().unwrap().unwrap();
     assert_eq!(slice.series[0].rows.len(), slice.rows.len());
 }
 
 #[test]
-fn an_import_brings_no_deleted_samples_back() {
+fn a_transfer_brings_no_deleted_samples_back() {
     let (a, b) = (
         open(&MemoryStore::new(), HOUR),
         open(&MemoryStore::new(), HOUR),
@@ -301,7 +301,7 @@ fn an_import_brings_no_deleted_samples_back() {
     // The other one has applied more, even if the samples of its tombstones are gone.
     apply(&a, &[&x, &y]);
     a.clean_tombstones().unwrap();
-    import(&b, &a, TimeRange::ALL);
+    receive(&b, &a, TimeRange::ALL);
     let visible = |db: &Tsdb| {
         let contents = contents(db);
         let samples = contents
@@ -318,13 +318,13 @@ fn an_import_brings_no_deleted_samples_back() {
     assert_eq!(visible(&a), [""; 0]);
     a.clean_tombstones().unwrap();
     assert_eq!(visible(&a), [""; 0]);
-    // The row exists, so that nothing is imported again.
-    assert_eq!(import(&b, &a, TimeRange::ALL).n_rows, 0);
+    // The row exists, so that nothing is received again.
+    assert_eq!(receive(&b, &a, TimeRange::ALL).n_rows, 0);
     // What is stored after a deletion stays, whatever its time.
     scrape(&b, head(20), &["y"]);
     apply(&b, &[&x, &y, &z]);
     push(2.0);
-    import(&b, &a, TimeRange::ALL);
+    receive(&b, &a, TimeRange::ALL);
     assert_eq!(visible(&a), ["y"]);
     assert_eq!(contents(&a).pushed.len(), 1);
 }
@@ -396,7 +396,7 @@ fn a_repeated_push_counts_as_arrived_again() {
 }
 
 #[test]
-fn rows_outside_of_retention_are_not_imported() {
+fn rows_outside_of_retention_are_not_received() {
     let options = Options {
         retention: Some(Millis::new(24 * HOUR)),
         ..Options::default()
@@ -409,7 +409,7 @@ fn rows_outside_of_retention_are_not_imported() {
     for hour in [50, 71, 72, 100] {
         scrape(&b, stamped(hour * HOUR, Outcome::Success, 2), &["up"]);
     }
-    assert_eq!(import(&b, &a, TimeRange::ALL).n_rows, 1);
+    assert_eq!(receive(&b, &a, TimeRange::ALL).n_rows, 1);
     let slots: Vec<i64> = contents(&a)
         .rows
         .keys()

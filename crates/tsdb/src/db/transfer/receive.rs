@@ -1,6 +1,6 @@
-//! Import: stores the rows that another ingester exported.
+//! Stores the rows that another ingester has exported, or that come from another system.
 //!
-//! Imported rows become blocks at once, with dictionaries of their own. Readers merge them with the other rows of their
+//! Received rows become blocks at once, with dictionaries of their own. Readers merge them with the other rows of their
 //! group, as they merge the head with segments and blocks.
 mod dictionary;
 
@@ -26,19 +26,19 @@ use crate::{
     volume::IndexId,
 };
 
-/// What [`Tsdb::import`](crate::Tsdb::import) stored.
+/// What [`Tsdb::receive`](crate::Tsdb::receive) stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ImportOutcome {
+pub struct TransferOutcome {
     /// The number of rows.
     pub n_rows: u64,
     /// The number of samples.
     pub n_samples: u64,
 }
 
-/// An import that is not written yet.
-struct PendingImport {
+/// A transfer that is not written yet.
+struct PendingTransfer {
     batch: Batch,
-    /// The position of the next block. No other import has the same positions, so that blocks with the same dictionary
+    /// The position of the next block. No other transfer has the same positions, so that blocks with the same dictionary
     /// have different keys.
     next_position: i64,
     /// The series of the blocks, by day.
@@ -46,11 +46,11 @@ struct PendingImport {
     dictionaries: HashMap<DictionaryId, Dictionary>,
     /// The slots of all rows.
     slots: Option<TimeRange>,
-    outcome: ImportOutcome,
+    outcome: TransferOutcome,
 }
 
 /// The rows and columns of a slice, of which some are new.
-struct ImportedRows {
+struct ReceivedRows {
     group: GroupKey,
     rows: Vec<RowHeader>,
     /// The indexes of the new rows.
@@ -58,14 +58,14 @@ struct ImportedRows {
     columns: Vec<(Labels, Column)>,
 }
 
-type FindNew<'f> = dyn Fn(GroupSlice) -> Result<ImportedRows, TsdbError> + 'f;
+type FindNew<'f> = dyn Fn(GroupSlice) -> Result<ReceivedRows, TsdbError> + 'f;
 
 impl Tsdb {
     /// Stores what [`Tsdb::export`] of another database returned, with its [`Arrival`]s.
     ///
     /// The rows are visible and durable on return. Of two rows of a scraped group for one slot, the one with the better
     /// stamp wins. A pushed group gets the samples that it lacks. Rows before [`Tsdb::first_kept`] and data that is stored
-    /// already are skipped, so that an import can be repeated.
+    /// already are skipped, so that a transfer can be repeated.
     /// A row of a scraped group counts as stored only if all its series can be read.
     ///
     /// Samples that were deleted in the other database stay deleted. `deletion` is the last one that it had applied before the
@@ -76,25 +76,25 @@ impl Tsdb {
     ///
     /// # Errors
     /// An error of the store. The call can be repeated.
-    pub fn import(
+    pub fn receive(
         &self,
         slices: Vec<GroupSlice>,
         arrivals: &[Arrival],
         deletion: u64,
-    ) -> Result<ImportOutcome, TsdbError> {
-        self.import_with(slices, arrivals, &|slice| {
+    ) -> Result<TransferOutcome, TsdbError> {
+        self.receive_with(slices, arrivals, &|slice| {
             self.find_new_rows(slice, deletion)
         })
     }
 
     /// Stores `slices` of pushed groups without looking for their samples among the stored ones.
-    pub(crate) fn import_new(
+    pub(crate) fn receive_new(
         &self,
         slices: Vec<GroupSlice>,
         arrivals: &[Arrival],
-    ) -> Result<ImportOutcome, TsdbError> {
-        self.import_with(slices, arrivals, &|slice| {
-            Ok(ImportedRows {
+    ) -> Result<TransferOutcome, TsdbError> {
+        self.receive_with(slices, arrivals, &|slice| {
+            Ok(ReceivedRows {
                 group: slice.group,
                 new: (0..slice.rows.len()).collect(),
                 rows: slice.rows,
@@ -103,12 +103,12 @@ impl Tsdb {
         })
     }
 
-    fn import_with(
+    fn receive_with(
         &self,
         slices: Vec<GroupSlice>,
         arrivals: &[Arrival],
         find_new: &FindNew<'_>,
-    ) -> Result<ImportOutcome, TsdbError> {
+    ) -> Result<TransferOutcome, TsdbError> {
         let outcome = {
             // Nothing else may add to an index, delete samples or drop days meanwhile.
             let _maintenance = self.maintenance.lock();
@@ -120,7 +120,7 @@ impl Tsdb {
             if let Some(last) = last_pushed {
                 self.head.hide_until(last);
             }
-            self.head.dictionary_ids.lock().end_import();
+            self.head.dictionary_ids.lock().end_transfer();
             if let Some(first) = first {
                 self.changes.lock().record(first - EXPLICIT_BEFORE);
             }
@@ -137,51 +137,51 @@ impl Tsdb {
         slices: Vec<GroupSlice>,
         arrivals: &[Arrival],
         find_new: &FindNew<'_>,
-    ) -> Result<ImportOutcome, TsdbError> {
+    ) -> Result<TransferOutcome, TsdbError> {
         let DictionaryId(number) = self
             .head
             .dictionary_ids
             .lock()
-            .allocate_for_import(&*self.store)?;
-        let mut import = PendingImport {
+            .allocate_for_transfer(&*self.store)?;
+        let mut transfer = PendingTransfer {
             batch: Batch::new(),
             next_position: i64::from(number) << 32,
             series: BTreeMap::new(),
             dictionaries: HashMap::new(),
             slots: None,
-            outcome: ImportOutcome::default(),
+            outcome: TransferOutcome::default(),
         };
         for slice in slices {
-            let imported = find_new(slice)?;
-            if let Some(last) = imported.new.last().filter(|_| imported.group.is_pushed()) {
+            let received = find_new(slice)?;
+            if let Some(last) = received.new.last().filter(|_| received.group.is_pushed()) {
                 self.head
-                    .invalidate_digest(imported.group, imported.rows[*last].slot);
+                    .invalidate_digest(received.group, received.rows[*last].slot);
             }
-            let day = |row: &usize| FamilyKind::Blocks.span_at(imported.rows[*row].slot);
-            for new in imported.new.chunk_by(|a, b| day(a) == day(b)) {
-                self.stage_day(&mut import, &imported, day(&new[0]), new)?;
+            let day = |row: &usize| FamilyKind::Blocks.span_at(received.rows[*row].slot);
+            for new in received.new.chunk_by(|a, b| day(a) == day(b)) {
+                self.stage_day(&mut transfer, &received, day(&new[0]), new)?;
             }
         }
-        self.stage_index_entries(&mut import)?;
+        self.stage_index_entries(&mut transfer)?;
         let staged = arrivals.iter();
-        let staged = staged.filter_map(|a| self.arrivals.stage(*a, &mut import.batch));
+        let staged = staged.filter_map(|a| self.arrivals.stage(*a, &mut transfer.batch));
         let staged: Vec<Arrival> = staged.collect();
-        if import.batch.is_empty() {
-            return Ok(import.outcome);
+        if transfer.batch.is_empty() {
+            return Ok(transfer.outcome);
         }
-        if let Some(slots) = import.slots {
+        if let Some(slots) = transfer.slots {
             self.times.extend(slots.start());
             self.times.extend(slots.end());
             // Before the rows, so that a crash leaves none outside of the range.
             self.times.save_range(&*self.store)?;
         }
-        self.families.write(import.batch)?;
+        self.families.write(transfer.batch)?;
         self.arrivals.confirm(staged);
-        Ok(import.outcome)
+        Ok(transfer.outcome)
     }
 
     /// Finds the rows and samples of `slice` that are not stored yet.
-    fn find_new_rows(&self, slice: GroupSlice, deletion: u64) -> Result<ImportedRows, TsdbError> {
+    fn find_new_rows(&self, slice: GroupSlice, deletion: u64) -> Result<ReceivedRows, TsdbError> {
         let GroupSlice {
             group,
             rows,
@@ -189,7 +189,7 @@ impl Tsdb {
         } = slice;
         let mut columns: Vec<(Labels, Column)> = series.into_iter().map(column).collect();
         let tombstones = &self.tombstones;
-        tombstones.delete_imported(group, &rows, &mut columns, deletion);
+        tombstones.delete_received(group, &rows, &mut columns, deletion);
         let slots = rows.iter().map(|row| TimeRange::at(row.slot));
         let slots = slots.reduce(TimeRange::union);
         let mut is_new = vec![!group.is_pushed(); rows.len()];
@@ -207,7 +207,7 @@ impl Tsdb {
         }
         // The caller relies on having all rows from the horizon on, whatever the clock says.
         let is_new = |row: &usize| is_new[*row] && rows[*row].slot >= self.times.first_kept();
-        Ok(ImportedRows {
+        Ok(ReceivedRows {
             group,
             new: (0..rows.len()).filter(is_new).collect(),
             rows,
@@ -252,21 +252,21 @@ impl Tsdb {
         Ok(())
     }
 
-    /// Adds the rows `new`, which belong to one day, to `import`.
+    /// Adds the rows `new`, which belong to one day, to `transfer`.
     fn stage_day(
         &self,
-        import: &mut PendingImport,
-        imported: &ImportedRows,
+        transfer: &mut PendingTransfer,
+        received: &ReceivedRows,
         day: i64,
         new: &[usize],
     ) -> Result<(), TsdbError> {
-        let ImportedRows { group, rows, .. } = imported;
+        let ReceivedRows { group, rows, .. } = received;
         let is_new = |row: u32| new.binary_search(&(row as usize)).is_ok();
-        let columns = imported.columns.iter();
+        let columns = received.columns.iter();
         let columns = columns.filter(|(_, column)| column.rows.iter().any(is_new));
         let columns: Vec<&(Labels, Column)> = columns.collect();
         let labels: Vec<Labels> = columns.iter().map(|(labels, _)| labels.clone()).collect();
-        let dictionary = self.imported_dictionary(&mut import.batch, *group, day, &labels)?;
+        let dictionary = self.received_dictionary(&mut transfer.batch, *group, day, &labels)?;
         self.times.note_inactive_day(day);
         self.head
             .add_to_catalog(labels.iter().flat_map(Labels::iter));
@@ -279,7 +279,7 @@ impl Tsdb {
         let in_order = compacted_order((0..).zip(dictionary.all_labels())).into_iter();
         let columns = in_order.filter_map(|o| Some((Ordinal(o), by_ordinal[o as usize]?)));
         let columns: Vec<(Ordinal, &Column)> = columns.collect();
-        let series = import.series.entry(day).or_default();
+        let series = transfer.series.entry(day).or_default();
         for (Ordinal(ordinal), column) in &columns {
             let mut own = column.rows.iter().filter(|row| is_new(*row));
             let slot = |row: u32| TimeRange::at(rows[row as usize].slot);
@@ -297,24 +297,24 @@ impl Tsdb {
         for new in runs.flat_map(|run| run.chunks(MAX_ROWS)) {
             let slots = TimeRange::at(rows[new[0]].slot);
             let slots = slots.union(TimeRange::at(rows[new[new.len() - 1]].slot));
-            import.slots = Some(import.slots.map_or(slots, |all| all.union(slots)));
+            transfer.slots = Some(transfer.slots.map_or(slots, |all| all.union(slots)));
             let (builder, n_samples) = build_block(rows, new, &columns, self.compression(day));
             let (end, block) = builder.finish();
             let id = BlockId {
                 group: *group,
                 end,
                 dictionary: dictionary.id,
-                position: import.next_position,
+                position: transfer.next_position,
             };
-            import.next_position += 1;
+            transfer.next_position += 1;
             let family = FamilyKind::Blocks.family(day);
             for (key, value) in id.entries(block) {
-                import.batch.put(&family, key, value);
+                transfer.batch.put(&family, key, value);
             }
-            import.outcome.n_rows += new.len() as u64;
-            import.outcome.n_samples += n_samples;
+            transfer.outcome.n_rows += new.len() as u64;
+            transfer.outcome.n_samples += n_samples;
         }
-        import.dictionaries.insert(dictionary.id, dictionary);
+        transfer.dictionaries.insert(dictionary.id, dictionary);
         Ok(())
     }
 
@@ -328,13 +328,13 @@ impl Tsdb {
     }
 
     /// Adds the new series to the indexes of their days.
-    fn stage_index_entries(&self, import: &mut PendingImport) -> Result<(), TsdbError> {
+    fn stage_index_entries(&self, transfer: &mut PendingTransfer) -> Result<(), TsdbError> {
         let damaged = self.damage.damaged_indexes();
-        let dictionaries = &import.dictionaries;
+        let dictionaries = &transfer.dictionaries;
         let mut labels = |_, id: DictionaryId, ordinals: &RoaringBitmap| {
             Ok(dictionaries[&id].labels_of(ordinals, None))
         };
-        for (day, series) in &import.series {
+        for (day, series) in &transfer.series {
             // A damaged index will be rebuilt from all blocks, including the new ones.
             let index = IndexId::Day(*day);
             if damaged.contains(&index) {
@@ -344,7 +344,7 @@ impl Tsdb {
             match self.families.index(index).additions(series, &mut labels) {
                 Ok(entries) => {
                     for (key, value) in entries {
-                        import.batch.put(&family, key, value);
+                        transfer.batch.put(&family, key, value);
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::Corrupt => {
@@ -413,7 +413,7 @@ mod tests {
     use crate::db::tests::{append, at, head, open, select, series, text};
 
     #[test]
-    fn a_crash_before_the_sync_leaves_nothing_of_an_import() {
+    fn a_crash_before_the_sync_leaves_nothing_of_a_transfer() {
         let (store, source) = (MemoryStore::new(), open(&MemoryStore::new(), 0));
         for slot in [10, 20] {
             append(&source, head(slot), &[(series("a", "1"), 1.0)]).unwrap();
@@ -426,14 +426,14 @@ mod tests {
         db.sync().unwrap();
         db.store_slices(export(), &[], &|slice| db.find_new_rows(slice, 0))
             .unwrap();
-        db.head.dictionary_ids.lock().end_import();
+        db.head.dictionary_ids.lock().end_transfer();
         let expected = ["10: a/1=1", "20: a/1=1"];
         assert_eq!(text(&select(&db, &[], TimeRange::ALL)), expected);
         store.crash();
         let db = open(&store, 0);
         assert_eq!(select(&db, &[], TimeRange::ALL), []);
         assert_eq!(db.verify().unwrap().problems, [""; 0]);
-        assert_eq!(db.import(export(), &[], 0).unwrap().n_rows, 2);
+        assert_eq!(db.receive(export(), &[], 0).unwrap().n_rows, 2);
         store.crash();
         let db = open(&store, 0);
         assert_eq!(text(&select(&db, &[], TimeRange::ALL)), expected);
