@@ -168,6 +168,11 @@ impl TimeRange {
         Ok(Self { start, end })
     }
 
+    /// Returns the range from the earlier of two instants to the later one.
+    pub fn between(a: Timestamp, b: Timestamp) -> Self {
+        Self::at(a).union(Self::at(b))
+    }
+
     /// Creates the range that contains only `at`.
     pub const fn at(at: Timestamp) -> Self {
         Self { start: at, end: at }

@@ -88,7 +88,7 @@ pub(crate) const EXPLICIT_AFTER: Millis = Millis::from_seconds(600);
 
 /// Returns the explicit timestamps that the row of `slot` can have.
 pub fn explicit_times(slot: Timestamp) -> TimeRange {
-    TimeRange::at(slot - EXPLICIT_BEFORE).union(TimeRange::at(slot + EXPLICIT_AFTER))
+    TimeRange::between(slot - EXPLICIT_BEFORE, slot + EXPLICIT_AFTER)
 }
 
 /// The settings of a database.

@@ -142,8 +142,10 @@ impl Cursor<'_> {
     /// Returns the times of the rows, by which the blocks of a family are found.
     fn times(self) -> TimeRange {
         match self.range {
-            RowRange::Slots(slots) => TimeRange::at(slots.start() - MAX_SLOT_DISTANCE)
-                .union(TimeRange::at(slots.end() + MAX_SLOT_DISTANCE)),
+            RowRange::Slots(slots) => TimeRange::between(
+                slots.start() - MAX_SLOT_DISTANCE,
+                slots.end() + MAX_SLOT_DISTANCE,
+            ),
             RowRange::Times(times) => times,
         }
     }

@@ -65,10 +65,9 @@ impl<'r> GroupRead<'r> {
         };
         let mut last_row = read.read_head(&reader.db.head, needs);
         if let Some(row) = &last_row
-            && reader.db.has_stored(
-                group,
-                TimeRange::at(row.since).union(TimeRange::at(range.end())),
-            )?
+            && reader
+                .db
+                .has_stored(group, TimeRange::between(row.since, range.end()))?
         {
             last_row = read.read_head(
                 &reader.db.head,

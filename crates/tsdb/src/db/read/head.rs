@@ -36,7 +36,7 @@ fn last_row(group: &Group, at: Timestamp) -> Option<(&HeadRow, TimeRange)> {
 
 /// Returns the range of the slot, the time and the explicit timestamps of `row`.
 fn times_of(row: &HeadRow) -> TimeRange {
-    let own = TimeRange::at(row.header.slot).union(TimeRange::at(row.header.at));
+    let own = TimeRange::between(row.header.slot, row.header.at);
     row.values
         .time_bounds()
         .map_or(own, |explicit| explicit.union(own))

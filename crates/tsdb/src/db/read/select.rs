@@ -26,7 +26,7 @@ use crate::{
 /// The selected series of one group, as ordinals by dictionary.
 pub(crate) type GroupSelection = BTreeMap<DictionaryId, RoaringBitmap>;
 
-/// The groups selected by [`Tsdb::select`](crate::Tsdb::select). They are read during the iteration.
+/// The groups selected by [`Tsdb::select`]. They are read during the iteration.
 #[derive(Debug)]
 pub struct Selection {
     pub(crate) db: Tsdb,

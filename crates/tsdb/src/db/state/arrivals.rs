@@ -140,7 +140,7 @@ impl Arrivals {
     /// Returns a range in which all samples with timestamps in `sampled` arrived.
     pub(crate) fn arrived_range(&self, sampled: TimeRange) -> TimeRange {
         let (start, end) = (sampled.start() - MAX_AFTER, sampled.end() + MAX_BEFORE);
-        let usual = TimeRange::at(start).union(TimeRange::at(end));
+        let usual = TimeRange::between(start, end);
         let all = self.0.lock();
         let recorded = all.iter().filter(|a| a.sampled.overlaps(sampled));
         recorded.fold(usual, |range, arrival| range.union(arrival.arrived))
@@ -149,13 +149,13 @@ impl Arrivals {
 
 /// Returns when samples may have arrived here that arrived in `range` at another replica.
 pub(crate) fn with_spread(range: TimeRange) -> TimeRange {
-    TimeRange::at(range.start() - PUSH_SPREAD).union(TimeRange::at(range.end() + PUSH_SPREAD))
+    TimeRange::between(range.start() - PUSH_SPREAD, range.end() + PUSH_SPREAD)
 }
 
 /// Returns a range with the timestamps of all samples that arrived in `range`, of which `arrivals` are the records.
 pub(crate) fn sampled_range(range: TimeRange, arrivals: &[Arrival]) -> TimeRange {
     let (start, end) = (range.start() - MAX_BEFORE, range.end() + MAX_AFTER);
-    let usual = TimeRange::at(start).union(TimeRange::at(end));
+    let usual = TimeRange::between(start, end);
     let recorded = arrivals.iter().map(|arrival| arrival.sampled);
     recorded.fold(usual, TimeRange::union)
 }

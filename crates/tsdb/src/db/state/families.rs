@@ -246,7 +246,7 @@ impl Families {
 
 /// Returns the slots of the rows that may have samples in `range`.
 pub(crate) fn slots_around(range: TimeRange) -> TimeRange {
-    TimeRange::at(range.start() - MAX_AHEAD).union(TimeRange::at(range.end() + EXPLICIT_BEFORE))
+    TimeRange::between(range.start() - MAX_AHEAD, range.end() + EXPLICIT_BEFORE)
 }
 
 /// Returns the groups whose entries `batch` changes in a family of segments or blocks.

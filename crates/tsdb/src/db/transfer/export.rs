@@ -18,7 +18,7 @@ use crate::{
     volume::Volume,
 };
 
-/// The data selected by [`Tsdb::export`](crate::Tsdb::export). It is read during the iteration.
+/// The data selected by [`Tsdb::export`]. It is read during the iteration.
 #[derive(Debug)]
 pub struct Export {
     db: Tsdb,
@@ -94,7 +94,7 @@ impl Export {
         Ok(None)
     }
 
-    /// Returns when pushed samples arrived that are much older or newer than their arrival. [`Tsdb::receive`](crate::Tsdb::receive) needs it, so
+    /// Returns when pushed samples arrived that are much older or newer than their arrival. [`Tsdb::receive`] needs it, so
     /// that the receiver can export them in turn.
     pub fn arrivals(&self) -> &[Arrival] {
         &self.arrivals

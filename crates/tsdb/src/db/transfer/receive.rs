@@ -26,7 +26,7 @@ use crate::{
     volume::IndexId,
 };
 
-/// What [`Tsdb::receive`](crate::Tsdb::receive) stored.
+/// What [`Tsdb::receive`] stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransferOutcome {
     /// The number of rows.

@@ -35,7 +35,7 @@ impl Tsdb {
     pub fn take_damaged_ranges(&self) -> Vec<DamagedRange> {
         let new = self.damage.take_new_places();
         let new = new.into_iter().map(|(group, first, last)| {
-            let stored = TimeRange::at(first).union(TimeRange::at(last));
+            let stored = TimeRange::between(first, last);
             let is_scraped = group.is_some_and(|group| !group.is_pushed());
             let range = if is_scraped {
                 stored

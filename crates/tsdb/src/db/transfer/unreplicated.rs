@@ -7,7 +7,7 @@ use crate::{db::Tsdb, error::TsdbError, keys::META};
 
 const KEY: &[u8] = b"unreplicated";
 
-/// Reads the time that [`Tsdb::record_unreplicated`](crate::Tsdb::record_unreplicated) has stored.
+/// Reads the time that [`Tsdb::record_unreplicated`] has stored.
 pub(crate) fn load_unreplicated(store: &dyn Store) -> Result<Option<Timestamp>, TsdbError> {
     let decode = |bytes: Vec<u8>| bytes.try_into().map_or(i64::MAX, i64::from_be_bytes);
     Ok(store

@@ -53,7 +53,7 @@ impl Maintenance {
     }
 }
 
-/// What one call of [`Tsdb::maintain`](crate::Tsdb::maintain) did.
+/// What one call of [`Tsdb::maintain`] did.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MaintenanceStats {
     /// The number of segments that were flushed from the head.

@@ -12,13 +12,13 @@ use crate::{
     volume::{IndexId, Volume, range_of_days},
 };
 
-/// The key of [`Tsdb::dropped_until`](crate::Tsdb::dropped_until).
+/// The key of [`Tsdb::dropped_until`].
 const DROPPED_KEY: &[u8] = b"dropped until";
 
 /// The oldest days are dropped as a whole if they take at most one of this many parts of the size limit.
 const PARTS_OF_LIMIT: u64 = 4;
 
-/// Reads [`Tsdb::dropped_until`](crate::Tsdb::dropped_until) in milliseconds.
+/// Reads [`Tsdb::dropped_until`] in milliseconds.
 pub(crate) fn load_dropped(store: &dyn Store) -> Result<i64, TsdbError> {
     let bytes = store.get(META, DROPPED_KEY)?.unwrap_or_default();
     Ok(bytes.try_into().map_or(0, i64::from_be_bytes))

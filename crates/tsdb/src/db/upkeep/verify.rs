@@ -21,7 +21,7 @@ use crate::{
     volume::IndexId,
 };
 
-/// What [`Tsdb::verify`](crate::Tsdb::verify) checked and found.
+/// What [`Tsdb::verify`] checked and found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VerifyReport {
     /// The number of records in the log.

@@ -27,7 +27,7 @@ pub struct SeriesOrdinals {
 /// The number of new series after which queries and other targets get the lock of the index.
 const INDEXED_AT_ONCE: usize = 1 << 15;
 
-/// What [`Tsdb::append`](crate::Tsdb::append) did with a row.
+/// What [`Tsdb::append`] did with a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppendOutcome {
     /// The row was appended as the newest of its group.

@@ -1,4 +1,4 @@
-//! Deletion: a tombstone hides the samples at once; compaction and [`Tsdb::clean_tombstones`](crate::Tsdb::clean_tombstones) remove them from disk.
+//! Deletion: a tombstone hides the samples at once; compaction and [`Tsdb::clean_tombstones`] remove them from disk.
 //!
 //! The discoverers number all deletions. A database stores the number of the last one with its tombstone, so that each is applied
 //! once, and applies them to what it receives.

@@ -13,7 +13,7 @@
 //!
 //! A second sample of the same series and time changes nothing: it is ignored if the values are identical and rejected otherwise.
 //!
-//! [`Tsdb::append_unordered`](crate::Tsdb::append_unordered) accepts samples anywhere within retention, and compares them with memory alone. If the first of two samples is
+//! [`Tsdb::append_unordered`] accepts samples anywhere within retention, and compares them with memory alone. If the first of two samples is
 //! in a segment already, both are stored, and readers return the first.
 mod append;
 mod check;
@@ -68,7 +68,7 @@ pub struct PushedSamples<'a> {
     pub starts: &'a [StartTimestamp],
 }
 
-/// What [`Tsdb::append_pushed`](crate::Tsdb::append_pushed) did with the samples.
+/// What [`Tsdb::append_pushed`] did with the samples.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PushOutcome {
     /// The number of stored samples.

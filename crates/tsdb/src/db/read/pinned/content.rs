@@ -79,8 +79,10 @@ impl PinnedSelection {
         reader: &StoreReader<'_>,
     ) -> Result<Vec<RowRun>, TsdbError> {
         let (db, range, known) = (&self.db, self.range, &self.view.dictionaries);
-        let slots = TimeRange::at(range.start() - EXPLICIT_AFTER)
-            .union(TimeRange::at(range.end() + EXPLICIT_BEFORE));
+        let slots = TimeRange::between(
+            range.start() - EXPLICIT_AFTER,
+            range.end() + EXPLICIT_BEFORE,
+        );
         let mut rows = Vec::new();
         if let Some(group) = db.head.group(key) {
             let group = group.lock();

@@ -96,7 +96,7 @@ impl GroupSealer {
         if !slots.is_empty() {
             let sources = Sources::load(db, self.group, blocks)?;
             for slots in slots.chunks(slots.len().div_ceil(slots.len().div_ceil(max_rows))) {
-                let range = TimeRange::at(slots[0]).union(TimeRange::at(slots[slots.len() - 1]));
+                let range = TimeRange::between(slots[0], slots[slots.len() - 1]);
                 self.write_block(db, &sources, range, output)?;
             }
         }
