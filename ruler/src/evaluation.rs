@@ -1,4 +1,7 @@
 //! Evaluates one group at each of its slots, and passes the outcomes on.
+//!
+//! A rule sees the samples of the rules before it. The group waits for a write only if a later rule may select it
+//! (`Rule::has_dependents`).
 use std::sync::Arc;
 
 use cluster::Cluster;

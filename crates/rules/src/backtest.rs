@@ -5,6 +5,7 @@
 //! ```
 //!
 //! The costs follow the changes of alerts, and not their evaluations. A property test holds the results to those of [`crate::evaluate`].
+//! A change to the states of alerts therefore belongs in both.
 mod courses;
 mod gaps;
 mod spans;

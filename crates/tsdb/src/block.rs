@@ -3,6 +3,9 @@
 //! The head contains the rows and lists the series of the columns. The columns follow in chunks of a few dozen, each
 //! under a key of its own, so that a query reads only the chunks it needs. A block with a single chunk stores it in the
 //! head.
+//!
+//! Only compacted blocks trade time for space, by entropy coding and columns that are relative to their neighbor
+//! (`crates/tsdb/src/block/chain.rs`). Segments and gRPC use encodings that are faster to read.
 mod builder;
 mod chain;
 mod order;

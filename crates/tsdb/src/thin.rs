@@ -1,6 +1,9 @@
 //! Thins the columns of a sealed block: keeps the samples that windows need one by one, and sums up the others. See [`model::Omitted`].
 //!
 //! The input is a whole column, or a stored summary, which is a column that was thinned for windows of whole hours.
+//!
+//! Thinning is exact. It omits only ordinary samples that no edge of a window separates, and only from a block that no other
+//! data of its group overlaps.
 use model::{GroupKey, KahanSum, Omitted, Presence, SparseColumn, Statistic};
 
 use crate::{

@@ -1,4 +1,7 @@
 //! The names of volumes and indexes.
+//!
+//! Volumes are ordered by group, then by metric, since replication, pushdown and repair all work by group. The price is a seek
+//! and a block's head for each group and volume, which a query of one series per group cannot share.
 use std::ops::Range;
 
 use model::{Millis, TimeRange, protocol::MAX_VOLUME_DAYS};

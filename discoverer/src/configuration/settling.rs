@@ -1,4 +1,6 @@
 //! How long changed files must stay as they are before an automatic reload applies them. A file that is being written is often valid.
+//!
+//! Only a start or a requested reload applies files at once. An automatic one waits until they have settled.
 use std::{collections::BTreeSet, time::Duration};
 
 use config::Config;

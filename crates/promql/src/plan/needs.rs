@@ -1,4 +1,6 @@
 //! What the cuts of a selection depend on, so that the storage can leave out the rest.
+//!
+//! Series lose labels only on their way into an aggregation that cannot tell.
 use super::{
     CutOp, Plan,
     tree::{AggregateCall, AggregateKind, SampleSource, VectorOp},

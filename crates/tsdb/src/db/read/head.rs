@@ -1,4 +1,7 @@
 //! Reads the rows that are not flushed yet.
+//!
+//! The last row stands alone only if nothing older can matter: its sample follows all earlier ones, no stored block reaches its
+//! time, and no other replica is merged with it.
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{GroupKey, Millis, RowHeader, TimeRange, Timestamp};

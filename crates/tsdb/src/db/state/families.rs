@@ -1,4 +1,5 @@
-//! The column families of the store. Changes to segments, blocks and indexes go through here, which invalidates the caches afterwards.
+//! The column families of the store. Changes to segments, blocks and indexes go through here, which invalidates the caches afterwards,
+//! before the data leaves its previous place.
 pub(crate) mod day_lookups;
 mod head_cache;
 pub(crate) mod written_days;

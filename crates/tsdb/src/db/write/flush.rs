@@ -1,4 +1,7 @@
 //! Flushing: the oldest rows of a group's head become segments.
+//!
+//! Synced data survives. A segment is written before the rows it replaces are dropped, and loading skips rows that a segment
+//! has.
 mod pushed;
 
 use std::{collections::BTreeMap, ops::RangeInclusive, sync::atomic::Ordering::Relaxed};

@@ -1,4 +1,7 @@
 //! Invalidates the [running digests](crate::pushed::RunningDigest) of pushed groups when samples change in another way than by a push.
+//!
+//! A running digest counts each stored sample of a pushed group exactly once, or it is invalid. Whatever changes samples other
+//! than an in-order push invalidates it first.
 use std::sync::atomic::Ordering::SeqCst;
 
 use model::{GroupKey, Timestamp};
