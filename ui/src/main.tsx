@@ -11,7 +11,6 @@ import { Frame } from "./frame/Frame";
 import { Alerts } from "./pages/alerts/Alerts";
 import { Cardinality } from "./pages/cardinality/Cardinality";
 import { Cluster } from "./pages/cluster/Cluster";
-import { Explore } from "./pages/explore/Explore";
 import { Overview } from "./pages/overview/Overview";
 import { Licenses } from "./pages/status/Licenses";
 import { Status } from "./pages/status/Status";
@@ -21,8 +20,8 @@ import "./style/main.css";
 
 const CONTENT: Record<Page, () => preact.JSX.Element> = {
   "": Overview,
-  query: Query,
-  explore: Explore,
+  query: onDemand(async () => (await import("./pages/query/Query")).Query),
+  explore: onDemand(async () => (await import("./pages/explore/Explore")).Explore),
   targets: Targets,
   alerts: Alerts,
   cardinality: Cardinality,
@@ -31,11 +30,13 @@ const CONTENT: Record<Page, () => preact.JSX.Element> = {
   licenses: Licenses,
 };
 
-/** The code of this page is loaded on demand, which keeps the others small. */
-function Query() {
-  const { data: module, error } = useLoad("query", () => import("./pages/query/Query"));
-  if (module) return <module.Query />;
-  return error ? <Note level="now" title="Not loaded">Reload this page. Pleiades may have been upgraded.</Note> : <Skeleton />;
+/** Returns a page whose code is loaded on demand, which keeps the others small. */
+function onDemand(load: () => Promise<() => preact.JSX.Element>): () => preact.JSX.Element {
+  return function OnDemand() {
+    const { data: Content, error } = useLoad("page", load);
+    if (Content) return <Content />;
+    return error ? <Note level="now" title="Not loaded">Reload this page. Pleiades may have been upgraded.</Note> : <Skeleton />;
+  };
 }
 
 function App() {

@@ -10,8 +10,9 @@ test("pages are small", () => {
   const html = readFileSync("dist/index.html").toString();
   const page = size(all.filter((name) => html.includes(name.replace(".gz", ""))));
   ok(page < 90_000, `a page has ${page} bytes`);
-  // The editor and the backtest are on different pages.
+  // The editor, Explore and the backtest are on different pages.
   const without = (parts: RegExp) => size(all.filter((name) => !parts.test(name)));
-  ok(without(/^(code|Query)-/) < 90_000, `a page with the backtest has ${without(/^(code|Query)-/)} bytes`);
-  ok(without(/^Backtest-/) < 250_000, `a page with the editor has ${without(/^Backtest-/)} bytes`);
+  ok(without(/^(code|Query|Explore)-/) < 90_000, `a page with the backtest has ${without(/^(code|Query|Explore)-/)} bytes`);
+  ok(without(/^(code|Query|Backtest)-/) < 90_000, `Explore has ${without(/^(code|Query|Backtest)-/)} bytes`);
+  ok(without(/^(Backtest|Explore)-/) < 250_000, `a page with the editor has ${without(/^(Backtest|Explore)-/)} bytes`);
 });
