@@ -19,8 +19,8 @@ let nRunning = 0;
 /** Returns true while any part of the page is loading. */
 export const isLoading = () => nRunning > 0;
 
-/** Calls `load` when `key` changes; null loads nothing. */
-export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Promise<T>): Loaded<T> {
+/** Calls `load` when `key` changes; null loads nothing. `load` may `show` partial results before it ends. */
+export function useLoad<T>(key: string | null, load: (signal: AbortSignal, show: (partial: T) => void) => Promise<T>): Loaded<T> {
   const [state, setState] = useState<Omit<Loaded<T>, "cancel">>({});
   const running = useRef<AbortController | null>(null);
   useEffect(() => {
@@ -39,7 +39,10 @@ export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Pr
       running.current = null;
       setState((last) => ({ ...(last.data === undefined ? {} : { data: last.data }), ...next }));
     };
-    load(attempt.signal).then(
+    const show = (data: T): void => {
+      if (running.current === attempt) setState({ data, since });
+    };
+    load(attempt.signal, show).then(
       (data) => end({ data, took: performance.now() - since }),
       (error: Error) => end(error.name === "AbortError" ? { isCancelled: true } : { error }),
     );

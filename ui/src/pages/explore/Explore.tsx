@@ -8,7 +8,7 @@ import { fixedEnd, now, refreshes, span, view } from "../../core/range";
 import { matches } from "../../core/search";
 import { Answer, Filter, Note, Segments, Skeleton } from "../../parts/basics";
 import { Card, changeOf } from "./Card";
-import { cropped, difference, draw, metricsOf, type Drawn } from "./metrics";
+import { difference, drawAll, metricsOf, type Charts, type Drawn } from "./metrics";
 import { loadSplits, loadWorkloads, SELECTING, selectorOf, type Workload } from "./workloads";
 
 export function Explore() {
@@ -73,19 +73,17 @@ function Metrics({ labels }: { labels: Labels }) {
   const splits = useLoad(version, (signal) => loadSplits(labels, view.peek().end, signal)).data;
   const { data: all, error } = useLoad(version, (signal) => metricsOf(labels, view.peek(), signal));
   const wanted = all && all.length > MOST ? matches(all, filter, (metric) => metric.name).slice(0, MOST) : all;
-  const { data: metrics, since } = useLoad(wanted ? JSON.stringify([version, split, wanted]) : null, async (signal) => {
-    const drawn = await Promise.all((wanted ?? []).map((metric) => draw(metric, split, view.peek(), signal).catch(() => undefined)));
-    return cropped(drawn.filter((metric) => metric !== undefined && metric.lines.length > 0) as Drawn[]);
-  });
+  const { data: charts, since } = useLoad<Charts>(wanted ? JSON.stringify([version, split, wanted]) : null, (signal, show) => drawAll(wanted ?? [], split, view.peek(), signal, show));
   const name = SELECTING.map((label) => labels[label]).find(Boolean) ?? "";
-  if (!all || !metrics) return <div class="metrics">{error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />}</div>;
+  if (!all || !charts) return <div class="metrics">{error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />}</div>;
+  const { metrics, nPending } = charts;
   const found = matches(metrics, filter, (metric) => metric.name).sort(order === "name" ? (a, b) => (a.name < b.name ? -1 : 1) : (a, b) => difference(b) - difference(a));
   const shown = isAll ? found : found.slice(0, FEW);
   const names = [...new Set(shown.flatMap(({ lines }) => lines.map((line) => line.name)))].filter(Boolean).slice(0, 12);
   const offered = [...new Set(["", ...(splits?.suggested ?? []), split])];
   return (
-    <div class={`metrics ${since === undefined ? "" : "old"}`}>
-      <Sentence name={name} metrics={metrics} />
+    <div class={`metrics ${since === undefined || nPending > 0 ? "" : "old"}`}>
+      {nPending > 0 ? <Answer more={`${whole(nPending)} to go.`}>Comparing the metrics of {name}.</Answer> : <Sentence name={name} metrics={metrics} />}
       {all.length > MOST && (
         <Note level="fine" title="Many metrics">
           At most {MOST} of {whole(all.length)} are compared. Filter to choose them.

@@ -30,6 +30,12 @@ export interface Drawn extends Metric {
   ratio: number | undefined;
 }
 
+export interface Charts {
+  metrics: Drawn[];
+  /** The number of metrics whose queries have not ended. */
+  nPending: number;
+}
+
 const N_POINTS = 60;
 /** The number of points whose mean is compared, since a single one is noisy. */
 const N_COMPARED = 5;
@@ -72,7 +78,22 @@ export function expressionOf(name: string, type: string, matchers: string, split
   return `${type === "summary" ? "max" : "avg"}${by(split)}(${series})`;
 }
 
-export async function draw(metric: Metric, split: string, view: Range, signal: AbortSignal): Promise<Drawn> {
+/** Calls `show` each time a metric arrives. Metrics that fail or have no values are left out. */
+export async function drawAll(metrics: Metric[], split: string, view: Range, signal: AbortSignal, show: (charts: Charts) => void): Promise<Charts> {
+  const drawn: (Drawn | undefined)[] = [];
+  let nPending = metrics.length;
+  const charts = (): Charts => ({ metrics: cropped(drawn.flatMap((metric) => (metric?.lines.length ? [metric] : []))), nPending });
+  await Promise.all(
+    metrics.map(async (metric, i) => {
+      drawn[i] = await draw(metric, split, view, signal).catch(() => undefined);
+      nPending--;
+      show(charts());
+    }),
+  );
+  return charts();
+}
+
+async function draw(metric: Metric, split: string, view: Range, signal: AbortSignal): Promise<Drawn> {
   const step = niceStep(view, N_POINTS);
   const ask = async (by: string, shift = 0) => {
     const range = { start: Math.ceil(view.start) - shift, end: Math.ceil(view.end) - shift };
@@ -89,7 +110,7 @@ export async function draw(metric: Metric, split: string, view: Range, signal: A
 }
 
 /** Removes the time before the first value of all metrics, in which the workload did not exist. */
-export function cropped(metrics: Drawn[]): Drawn[] {
+function cropped(metrics: Drawn[]): Drawn[] {
   if (metrics.some(({ before }) => before)) return metrics;
   const starts = metrics.flatMap(({ lines }) => lines.map(({ values }) => values.findIndex((value) => value !== null))).filter((start) => start >= 0);
   const first = starts.length > 0 ? Math.min(...starts) : 0;
