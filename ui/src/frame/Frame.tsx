@@ -48,12 +48,14 @@ export function Frame({ children }: { children: ComponentChildren }) {
       </header>
       <Day />
       <main class="page" id="main" tabIndex={-1}>
-        {isOffline.value && (
-          <Note level="now" title="Offline">
-            Pleiades does not answer. This page may show old data.
-          </Note>
-        )}
-        <Shadow />
+        <div class="banners">
+          {isOffline.value && (
+            <Note level="now" title="Offline">
+              Pleiades does not answer. This page may show old data.
+            </Note>
+          )}
+          <Shadow />
+        </div>
         {children}
       </main>
       <Help />
