@@ -29,9 +29,13 @@ export interface Member {
   lackingShards: number;
   /** What an active member reports with its heartbeats. */
   version?: string;
+  shadow?: boolean;
   cpuCores?: number;
   memoryBytes?: number;
   diskBytes?: number;
 }
 
 export const N_SHARDS = 65_536;
+
+/** Returns true for `pleiades all`, whose roles have addresses in an in-process network (`MemberSettings::in_process`). */
+export const isOneProcess = (members: Member[]): boolean => members.some(({ role, address }) => address === `${role}.inside:2`);

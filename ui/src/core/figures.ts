@@ -1,6 +1,6 @@
 // Figures of the members, from the metrics that the cluster scrapes of itself.
-import type { Labels } from "./api";
-import type { Member } from "./cluster";
+import { get, type Labels } from "./api";
+import { isOneProcess, type ClusterState, type Member } from "./cluster";
 import { numbers } from "./promql";
 
 const QUERIES = {
@@ -16,12 +16,15 @@ export type Figure = keyof typeof QUERIES;
 /** Formats a figure of a member; a dash if it is unknown. */
 export type Figures = (name: Figure, member: Member, format: (value: number) => string) => string;
 
-export async function loadFigures(names: Figure[], time: number, signal: AbortSignal): Promise<Figures> {
-  const results = await Promise.all(names.map((name) => numbers(QUERIES[name], time, signal)));
-  return (name, member, format) => {
-    const found = results[names.indexOf(name)]?.find(({ labels }) => isOf(member, labels));
+export async function loadCluster(names: Figure[], time: number, signal: AbortSignal): Promise<{ state: ClusterState; figures: Figures }> {
+  const [{ data: state }, ...results] = await Promise.all([get<ClusterState>("status/cluster", {}, signal), ...names.map((name) => numbers(QUERIES[name], time, signal))]);
+  // In `pleiades all`, the querier serves the metrics of all roles.
+  const scraped = isOneProcess(state.members) ? state.members.find(({ role }) => role === "querier") : undefined;
+  const figures: Figures = (name, member, format) => {
+    const found = results[names.indexOf(name)]?.find(({ labels }) => isOf(scraped ?? member, labels));
     return found && member.state !== "unhealthy" ? format(found.value) : "–";
   };
+  return { state, figures };
 }
 
 /** Targets are named by their pod in Kubernetes, and elsewhere by their address. */
@@ -32,3 +35,5 @@ function isOf({ id, address }: Member, { instance = "", pod }: Labels): boolean 
 
 /** Formats a figure from the heartbeats of a member; a dash if it is unknown. */
 export const reported = (value: number | undefined, format: (value: number) => string): string => (value === undefined ? "–" : format(value));
+
+export const cpuPercent = (cores: number): string => `${(cores * 100).toFixed(1)}\u202f%`;

@@ -1,41 +1,38 @@
 // Is any data at risk?
-import { get } from "../../core/api";
+import type { JSX } from "preact";
 import { when } from "../../core/clock";
-import { N_SHARDS, type ClusterState, type Member } from "../../core/cluster";
-import { loadFigures } from "../../core/figures";
+import { isOneProcess, N_SHARDS, type ClusterState, type Member } from "../../core/cluster";
+import { loadCluster } from "../../core/figures";
 import { list, percent, short, whole } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { now } from "../../core/range";
 import { Answer, Note, Panel, Skeleton } from "../../parts/basics";
 import { Ingesters } from "./Ingesters";
 import { Others } from "./Others";
+import { Process } from "./Process";
 import { RemoteWrite } from "./RemoteWrite";
 import { Repair } from "./Repair";
 
 export function Cluster() {
-  const { data, error } = useLoad(String(now.value), async (signal) => {
-    const [state, figures] = await Promise.all([
-      get<ClusterState>("status/cluster", {}, signal),
-      loadFigures(["samples", "queries", "groups"], now.peek(), signal),
-    ]);
-    return { state: state.data, figures };
-  });
+  const { data, error } = useLoad(String(now.value), (signal) => loadCluster(["samples", "queries", "groups"], now.peek(), signal));
   if (!data) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
   const { state, figures } = data;
+  const hasUsage = !isOneProcess(state.members);
   const of = (role: Member["role"]) => state.members.filter((member) => member.role === role).sort((a, b) => a.id.localeCompare(b.id, undefined, { numeric: true }));
   return (
     <>
       <Sentence state={state} />
       <div class="evidence">
-        <Ingesters members={of("ingester")} copies={state.replicationFactor} figures={figures} />
+        <Ingesters members={of("ingester")} copies={state.replicationFactor} figures={figures} hasUsage={hasUsage} />
         <RemoteWrite />
         <div class="roles">
-          <Others title="Discoverers" about="agree on members and shards" members={of("discoverer")} columns={[["Role", (member) => (member.id === state.leader ? "leads" : "follows")]]} />
-          <Others title="Queriers" about="answer queries" members={of("querier")} columns={[["Queries/s", (member) => figures("queries", member, short)]]} />
-          <Others title="Rulers" about="evaluate rules" members={of("ruler")} columns={[["Groups", (member) => figures("groups", member, whole)]]} />
+          <Others title="Discoverers" about="agree on members and shards" members={of("discoverer")} hasUsage={hasUsage} columns={[["Role", (member) => (member.id === state.leader ? "leads" : "follows")]]} />
+          <Others title="Queriers" about="answer queries" members={of("querier")} hasUsage={hasUsage} columns={[["Queries/s", (member) => figures("queries", member, short)]]} />
+          <Others title="Rulers" about="evaluate rules" members={of("ruler")} hasUsage={hasUsage} columns={[["Groups", (member) => figures("groups", member, whole)]]} />
         </div>
       </div>
       <div class="context">
+        {!hasUsage && <Process member={of("querier")[0]} />}
         <Repair members={of("ingester")} />
         <Epochs state={state} />
       </div>
@@ -55,10 +52,17 @@ function Sentence({ state }: { state: ClusterState }) {
   ].join(" ").trim();
   if (healthy.length === 0) return <Answer more={more}>No ingester stores data.</Answer>;
   if (unavailableShards > 0) return <Answer more={more}>{percent(unavailableShards / N_SHARDS)} of all shards have no copy that answers.</Answer>;
-  if (copies === 1) return <Answer more={more || "Each sample has one copy: set --replication-factor to 2 for two."}>Every shard is there.</Answer>;
+  if (copies === 1) return <Answer more={more || <OneCopy members={members} />}>Every shard is there.</Answer>;
   if (alone > 0) return <Answer more={more}>Every shard has a copy that answers, {percent(alone / N_SHARDS)} only one.</Answer>;
   if (underreplicatedShards > 0) return <Answer more={more}>Every shard has a copy that answers, {percent(underreplicatedShards / N_SHARDS)} fewer than {copies}.</Answer>;
   return <Answer more={more}>Every shard has {copies === 2 ? "both" : `all ${copies}`} copies.</Answer>;
+}
+
+/** Says how to get a second copy. `pleiades scale` refuses a factor above the number of ingesters. */
+function OneCopy({ members }: { members: Member[] }): JSX.Element {
+  if (isOneProcess(members)) return <>One process keeps one copy of each sample: take backups, or run a cluster for two.</>;
+  const nIngesters = members.filter(({ role, state }) => role === "ingester" && state === "active").length;
+  return <>Each sample has one copy. For two, {nIngesters < 2 && "add an ingester and "}run <code>pleiades scale --replication-factor 2</code>.</>;
 }
 
 function Epochs({ state }: { state: ClusterState }) {

@@ -1,7 +1,7 @@
 // Ingesters by zone, with their shards as cells.
 import { when } from "../../core/clock";
 import { N_SHARDS, type Member } from "../../core/cluster";
-import { reported, type Figures } from "../../core/figures";
+import { cpuPercent, reported, type Figures } from "../../core/figures";
 import { bytes, short, whole } from "../../core/format";
 import { Badge, Panel, Wide } from "../../parts/basics";
 
@@ -9,7 +9,7 @@ const ROWS = 4;
 /** The number of cells for the ingester with the most shards. */
 const MOST_CELLS = 208;
 
-export function Ingesters({ members, copies, figures }: { members: Member[]; copies: number; figures: Figures }) {
+export function Ingesters({ members, copies, figures, hasUsage }: { members: Member[]; copies: number; figures: Figures; hasUsage: boolean }) {
   const zones = new Map<string, Member[]>();
   for (const member of members) zones.set(member.zone, [...(zones.get(member.zone) ?? []), member]);
   const about = `${whole(N_SHARDS)} shards, ${copies === 1 ? "one copy" : `${copies} copies`} each${zones.size >= copies && copies > 1 ? ", never two in one zone" : ""}`;
@@ -53,8 +53,8 @@ export function Ingesters({ members, copies, figures }: { members: Member[]; cop
               <th class="num">Series</th>
               <th class="num">Targets</th>
               <th class="num wide-only">Samples/s</th>
-              <th class="num wide-only">CPU</th>
-              <th class="num wide-only">Memory</th>
+              {hasUsage && <th class="num wide-only">CPU</th>}
+              {hasUsage && <th class="num wide-only">Memory</th>}
               <th class="num wide-only">Disk</th>
               <th class="num wide-only">Version</th>
             </tr>
@@ -66,7 +66,7 @@ export function Ingesters({ members, copies, figures }: { members: Member[]; cop
                   <td colSpan={10}>{zone ? `Zone ${zone}` : "Without a zone"}</td>
                 </tr>
               ),
-              ...inZone.map((member) => <Row key={member.id} member={member} copies={copies} perCell={perCell} figures={figures} />),
+              ...inZone.map((member) => <Row key={member.id} member={member} copies={copies} perCell={perCell} figures={figures} hasUsage={hasUsage} />),
             ])}
           </tbody>
         </table>
@@ -77,7 +77,7 @@ export function Ingesters({ members, copies, figures }: { members: Member[]; cop
 
 const STATES = { active: "Active", unhealthy: "Unhealthy", leaving: "Leaving" };
 
-function Row({ member, copies, perCell, figures }: { member: Member; copies: number; perCell: number; figures: Figures }) {
+function Row({ member, copies, perCell, figures, hasUsage }: { member: Member; copies: number; perCell: number; figures: Figures; hasUsage: boolean }) {
   const isAway = member.state === "unhealthy";
   return (
     <tr>
@@ -96,8 +96,8 @@ function Row({ member, copies, perCell, figures }: { member: Member; copies: num
       </td>
       <td class="num">{isAway ? "–" : whole(member.targets)}</td>
       <td class="num wide-only">{figures("samples", member, short)}</td>
-      <td class="num wide-only">{reported(member.cpuCores, (cores) => `${(cores * 100).toFixed(1)}\u202f%`)}</td>
-      <td class="num wide-only">{reported(member.memoryBytes, bytes)}</td>
+      {hasUsage && <td class="num wide-only">{reported(member.cpuCores, cpuPercent)}</td>}
+      {hasUsage && <td class="num wide-only">{reported(member.memoryBytes, bytes)}</td>}
       <td class="num wide-only">{reported(member.diskBytes, bytes)}</td>
       <td class="num second wide-only">{member.version ?? "–"}</td>
     </tr>

@@ -4,8 +4,8 @@ import { reported } from "../../core/figures";
 import { bytes } from "../../core/format";
 import { Badge, Panel, Wide } from "../../parts/basics";
 
-export function Others(props: { title: string; about: string; members: Member[]; columns: [string, (member: Member) => string][] }) {
-  const { members, columns } = props;
+export function Others(props: { title: string; about: string; members: Member[]; hasUsage: boolean; columns: [string, (member: Member) => string][] }) {
+  const { members, hasUsage, columns } = props;
   const hasZones = members.some(({ zone }) => zone !== "");
   return (
     <Panel title={props.title} actions={<span class="push quiet">{props.about}</span>}>
@@ -19,7 +19,7 @@ export function Others(props: { title: string; about: string; members: Member[];
                   {name}
                 </th>
               ))}
-              <th class="num">Memory</th>
+              {hasUsage && <th class="num">Memory</th>}
               {hasZones && <th class="num">Zone</th>}
               <th class="num">Version</th>
             </tr>
@@ -33,7 +33,7 @@ export function Others(props: { title: string; about: string; members: Member[];
                     {member.state === "unhealthy" ? "unhealthy" : value(member)}
                   </td>
                 ))}
-                <td class="num">{reported(member.memoryBytes, bytes)}</td>
+                {hasUsage && <td class="num">{reported(member.memoryBytes, bytes)}</td>}
                 {hasZones && <td class="num">{member.zone}</td>}
                 <td class="num second">{member.version ?? "–"}</td>
               </tr>

@@ -1,7 +1,5 @@
 // What each ingester stores, and how long it keeps it.
-import { get } from "../../core/api";
-import type { ClusterState } from "../../core/cluster";
-import { loadFigures, reported } from "../../core/figures";
+import { loadCluster, reported } from "../../core/figures";
 import { bytes, duration, short } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { now } from "../../core/range";
@@ -9,8 +7,8 @@ import { Panel, Wide } from "../../parts/basics";
 
 export function Storage() {
   const { data, error } = useLoad(String(now.value), async (signal) => {
-    const [state, figures] = await Promise.all([get<ClusterState>("status/cluster", {}, signal), loadFigures(["retentionTime", "retentionSize"], now.peek(), signal)]);
-    const ingesters = state.data.members.filter(({ role }) => role === "ingester");
+    const { state, figures } = await loadCluster(["retentionTime", "retentionSize"], now.peek(), signal);
+    const ingesters = state.members.filter(({ role }) => role === "ingester");
     return { ingesters: ingesters.sort((a, b) => a.id.localeCompare(b.id, undefined, { numeric: true })), figures };
   });
   const limit = (format: (value: number) => string) => (value: number) => (value > 0 ? format(value) : "none");
