@@ -42,6 +42,21 @@ export const backtests = {
     await sees("It would have fired 4 times.");
   },
 
+  async "a rule whose value is always 0 has a chart of its matching series"({ page, open, sees }) {
+    // Two series match for one minute in each bin of 14 minutes, or more often.
+    const rule = JSON.stringify({ alert: "Down", expr: '(minute() or label_replace(minute(), "a", "b", "", "")) % 10 == 0 # brief' });
+    const hasValue = async (name, value) => {
+      await page.getByRole("img", { name: `Down: ${name}` }).hover();
+      await page.locator(".tooltip").getByText(value).waitFor();
+    };
+    await open(`/alerts?${new URLSearchParams({ until: 1_767_268_800, rule })}`);
+    await sees("Matching series");
+    await hasValue("matching series", /^2(\.0+)?$/);
+    await page.route("**/query_range", (route) => route.fulfill({ json: { status: "error", error: "too many samples" } }));
+    await page.reload();
+    await hasValue("1 if any series matches", /^1(\.0+)?$/);
+  },
+
   async "a loaded rule and the expression of a query are tested"({ page, open, sees }) {
     await open("/alerts?days=1");
     await page.getByRole("combobox", { name: "Rule" }).selectOption("NodeNotReady");

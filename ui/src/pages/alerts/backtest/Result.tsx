@@ -7,7 +7,6 @@ import { formatDuration } from "../../../core/duration";
 import { capital, elapsed, quantity } from "../../../core/format";
 import { labelsKey } from "../../../core/labels";
 import type { Definition } from "../../../core/ruleText";
-import { unitOf } from "../../../core/units";
 import { Note } from "../../../parts/basics";
 import type { Tested } from "./load";
 import { type Tally, type TestedRule, times, verdict } from "./outcome";
@@ -25,20 +24,20 @@ export function changedRule(rule: TestedRule, { threshold, hold }: Setting): Def
 }
 
 export function Result({ tested, setting, onMove }: { tested: Tested; setting: Setting; onMove: (setting: Setting, isReleased: boolean) => void }): JSX.Element {
-  const { rule, range, bins } = tested;
+  const { rule, range, bins, line } = tested;
   const threshold = rule.threshold && (setting.threshold ?? rule.threshold.value);
   const hold = setting.hold ?? rule.duration;
   const isChanged = threshold !== rule.threshold?.value || hold !== rule.duration;
   const changed = isChanged ? rule.variants.find((one) => one.threshold === threshold && one.duration === hold) : undefined;
   const [sentence, more] = verdict(rule, changed);
-  const unit = unitOf(rule.threshold?.query ?? rule.query);
+  const { unit } = line;
   const chart = useMemo(() => {
-    const name = rule.threshold?.operator.startsWith("<") ? "lowest value" : "highest value";
+    const { name, values } = line;
     return {
-      times: rule.peaks.map((_, i) => range.start + ((i + 0.5) * (range.end - range.start)) / bins),
-      lines: [{ key: name, labels: {}, parts: [name], color: "--ink-2", values: rule.peaks }],
+      times: values.map((_, i) => range.start + ((i + 0.5) * (range.end - range.start)) / bins),
+      lines: [{ key: name, labels: {}, parts: [name], color: "--ink-2", values }],
     };
-  }, [rule, range, bins]);
+  }, [line, range, bins]);
   const [gap] = rule.missing;
   return (
     <>
@@ -69,7 +68,8 @@ export function Result({ tested, setting, onMove }: { tested: Tested; setting: S
           </ul>
         </div>
         <div class="plot">
-          <Chart label={`Values of ${rule.name}`} {...chart} range={range} unit={unit} height={256} holes={rule.missing} hasOwnRange limit={threshold === undefined ? undefined : { value: threshold, text: quantity(threshold, unit) }} />
+          <p class="key">{capital(line.name)}</p>
+          <Chart label={`${rule.name}: ${line.name}`} {...chart} range={range} unit={unit} stacked={line.isCount} height={256} holes={rule.missing} hasOwnRange limit={threshold === undefined ? undefined : { value: threshold, text: quantity(threshold, unit) }} />
           <Runs name="As it is" tally={rule} bins={bins} color="--control" />
           <Runs name="Changed" tally={changed ?? rule} bins={bins} color="--now" />
         </div>

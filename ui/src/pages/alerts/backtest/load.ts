@@ -1,9 +1,11 @@
 // Loads the backtest of a rule for all positions of the sliders at once, so that moving them needs no request.
 import { post, postWithProgress } from "../../../core/api";
 import { formatDuration } from "../../../core/duration";
-import { overTime, parseValue } from "../../../core/promql";
+import type { Unit } from "../../../core/format";
+import { overTime, parseValue, valuesOf } from "../../../core/promql";
 import type { Range } from "../../../core/range";
 import { aligned, niceStep } from "../../../core/step";
+import { unitOf } from "../../../core/units";
 import { type TestedRule, thresholdsAround } from "./outcome";
 
 const HOLDS = ["0s", "1m", "2m", "3m", "5m", "10m", "15m", "20m", "30m", "45m", "1h", "2h"];
@@ -27,6 +29,8 @@ export interface Tested {
   names: string[];
   range: Range;
   bins: number;
+  /** The line of the chart, with a value for each bin. */
+  line: { name: string; unit: Unit; values: (number | null)[]; isCount: boolean };
 }
 
 /** Returns some of the highest and lowest values of `query`, and none if that fails: the backtest then says why. */
@@ -35,6 +39,29 @@ async function extremes(query: string, range: Range, signal: AbortSignal): Promi
   const answers = await Promise.allSettled(["min", "max"].map((name) => overTime(`${name}(${query})`, aligned(range, step), step, signal)));
   const points = answers.flatMap((answer) => (answer.status === "fulfilled" ? (answer.value.data.result[0]?.values ?? []) : []));
   return points.map(([, value]) => parseValue(value)).filter(Number.isFinite);
+}
+
+/** Returns the values of a rule, or the number of its series if the values say nothing, as with `up == 0` and `absent(up)`. */
+async function lineOf(rule: TestedRule, { start, end }: Range, signal: AbortSignal): Promise<Tested["line"]> {
+  const { query, threshold, peaks, interval, missing } = rule;
+  if (threshold || new Set(peaks.filter((peak) => peak !== null)).size > 1) {
+    return { name: threshold?.operator.startsWith("<") ? "lowest value" : "highest value", unit: unitOf(threshold?.query ?? query), values: peaks, isCount: false };
+  }
+  const step = (end - start) / peaks.length;
+  const binEnds = { start: start + step, end };
+  // The subquery finds outages that are shorter than a bin. The line break ends a comment in the query.
+  const most = `max_over_time(count(${query}\n)[${formatDuration(Math.max(step, interval))}:${formatDuration(interval)}])`;
+  const hasMatches = peaks.some((peak) => peak !== null);
+  const series = hasMatches ? (await overTime(most, binEnds, step, signal).catch(() => undefined))?.data.result[0] : undefined;
+  // The count may exceed a limit, or need a recording rule that is only pasted. The peaks still say when there was a series.
+  const counts = series ? valuesOf(series, binEnds, step) : peaks.map((peak) => (peak === null ? null : 1));
+  const isMissing = (time: number): boolean => missing.some((gap) => gap.start <= time && time <= gap.end);
+  return {
+    name: hasMatches && !series ? "1 if any series matches" : "matching series",
+    unit: "",
+    isCount: true,
+    values: counts.map((count, i) => count ?? (isMissing(start + (i + 0.5) * step) ? null : 0)),
+  };
 }
 
 export async function loadBacktest({ text, group, index, range, threshold, hold }: Question, signal: AbortSignal, onProgress: (share: number) => void): Promise<Tested> {
@@ -55,5 +82,5 @@ export async function loadBacktest({ text, group, index, range, threshold, hold 
   const peak = Math.max(...[...rule.peaks, ...wanted].flatMap((value) => (value === null ? [] : [sign * value])));
   const unreached = new Set<number | undefined>(thresholds?.filter((value) => sign * value > peak).sort((a, b) => sign * (a - b)).slice(3));
   rule.variants = rule.variants.filter((one) => !unreached.has(one.threshold));
-  return { rule, names: all.map(({ name }) => name), range: { start: data.start, end: data.end }, bins: data.bins };
+  return { rule, names: all.map(({ name }) => name), range: { start: data.start, end: data.end }, bins: data.bins, line: await lineOf(rule, data, signal) };
 }

@@ -28,6 +28,7 @@ export interface Variant extends Tally {
 
 export interface TestedRule extends Definition, Tally {
   duration: number;
+  interval: number;
   error?: string;
   threshold?: { query: string; operator: string; value: number; before: string; after: string };
   missing: { start: number; end: number; reason: string }[];
