@@ -74,6 +74,7 @@ export function Groups({ kinds: wanted, title }: { kinds?: Kind[]; title?: strin
                   <a href={link("explore", { [kind]: group.name })}>
                     <b>{group.name}</b>
                   </a>
+                  {group.isMachine && <span class="quiet"> {kind === "job" && group.all > 1 ? "whole machines" : "whole machine"}</span>}
                 </td>
                 <td class="num">{group.up < group.all ? <b class="now">{`${whole(group.up)} of ${whole(group.all)}`}</b> : whole(group.all)}</td>
                 {table.line && <td class="wide-only">{group.today && <Spark values={group.today} before={group.yesterday} width={132} fill={!hasYesterday} />}</td>}

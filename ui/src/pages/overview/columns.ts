@@ -6,6 +6,8 @@ export interface Column {
   unit: Unit;
   /** Pairs of a metric and the query for which it is needed; $by is the label of the rows. */
   queries: [string, string][];
+  /** The query for the rows of node exporters, whose own process says nothing about the machine. */
+  machine?: string;
   /** Values above it are trouble. */
   limit?: number;
   /** Whether the column has a line for today and yesterday. */
@@ -43,6 +45,7 @@ export const COLUMNS: Column[] = [
       ["container_cpu_usage_seconds_total", 'sum by ($by) (rate(container_cpu_usage_seconds_total{container!=""}[5m]))'],
       ["process_cpu_seconds_total", "sum by ($by) (rate(process_cpu_seconds_total[5m]))"],
     ],
+    machine: 'sum by ($by) (rate(node_cpu_seconds_total{mode!~"idle|iowait|steal"}[5m]))',
   },
   {
     title: "Memory",
@@ -52,6 +55,7 @@ export const COLUMNS: Column[] = [
       ["container_memory_working_set_bytes", 'sum by ($by) (container_memory_working_set_bytes{container!=""})'],
       ["process_resident_memory_bytes", "sum by ($by) (process_resident_memory_bytes)"],
     ],
+    machine: "sum by ($by) (node_memory_MemTotal_bytes - node_memory_MemAvailable_bytes)",
   },
   {
     title: "Restarts",
@@ -60,5 +64,20 @@ export const COLUMNS: Column[] = [
       ["kube_pod_container_status_restarts_total", "sum by ($by) (round(increase(kube_pod_container_status_restarts_total[1d])))"],
       ["process_start_time_seconds", "sum by ($by) (changes(process_start_time_seconds[1d]))"],
     ],
+    // node_boot_time_seconds also changes when the clock is set.
+    machine: "sum by ($by) (resets(node_context_switches_total[1d]))",
   },
 ];
+
+/** Returns the columns that `metrics` can fill, and the query for the rows that show machines, if there can be any. */
+export function columnsOf(by: string, metrics: ReadonlySet<string>): { columns: { column: Column; query: string }[]; machines: string | undefined } {
+  // A machine is not part of the namespace of its exporter. Where containers are measured, all rows show containers.
+  const hasMachines = metrics.has("node_cpu_seconds_total") && by !== "namespace" && !metrics.has("container_cpu_usage_seconds_total");
+  const machines = hasMachines ? `group by (${by}) (node_cpu_seconds_total{mode="idle"})` : undefined;
+  const columns = COLUMNS.flatMap((column) => {
+    const usual = column.queries.find(([metric]) => metrics.has(metric))?.[1];
+    const query = machines && column.machine ? column.machine + (usual ? ` or (${usual} unless ${machines})` : "") : usual;
+    return query ? [{ column, query: query.replaceAll("$by", by) }] : [];
+  });
+  return { columns, machines };
+}

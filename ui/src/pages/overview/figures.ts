@@ -3,12 +3,14 @@ import { DAY } from "../../core/clock";
 import { numbersBy, overTime, valuesOf } from "../../core/promql";
 import type { Range } from "../../core/range";
 import { aligned, niceStep } from "../../core/step";
-import { COLUMNS, type Column } from "./columns";
+import { columnsOf, type Column } from "./columns";
 
 export interface Group {
   name: string;
   up: number;
   all: number;
+  /** Whether CPU, memory and restarts are those of whole machines. */
+  isMachine: boolean;
   /** The value of each column. */
   values: (number | undefined)[];
   /** How many times as large as yesterday each value is, if it differs. */
@@ -28,16 +30,14 @@ const N_POINTS = 96;
 const HOUR = 3600;
 
 export async function loadGroups(by: string, metrics: ReadonlySet<string>, time: number, signal: AbortSignal): Promise<Table> {
-  const columns = COLUMNS.flatMap((column) => {
-    const query = column.queries.find(([metric]) => metrics.has(metric))?.[1].replaceAll("$by", by);
-    return query ? [{ column, query }] : [];
-  });
+  const { columns, machines } = columnsOf(by, metrics);
   const lined = columns.find(({ column }) => column.hasLine);
   const column = (query: string, at = time) => numbersBy(by, query, at, signal);
   const day = { start: time - DAY, end: time };
-  const [up, all, today, yesterday, before, ...values] = await Promise.all([
+  const [up, all, machineRows, today, yesterday, before, ...values] = await Promise.all([
     column(`sum by (${by}) (up)`),
     column(`count by (${by}) (up)`),
+    machines ? column(machines) : undefined,
     lined && linesOf(lined.query, by, day, signal),
     lined && linesOf(lined.query, by, { start: time - 2 * DAY, end: time - DAY }, signal),
     Promise.all(columns.map(({ query, column: { isCompared } }) => (isCompared ? column(query, time - DAY) : undefined))),
@@ -52,6 +52,7 @@ export async function loadGroups(by: string, metrics: ReadonlySet<string>, time:
     name,
     up: up.get(name) ?? 0,
     all: all.get(name) ?? 0,
+    isMachine: machineRows?.has(name) ?? false,
     values: values.map((column) => column.get(name)),
     ratios: values.map((column, i) => ratioOf(column.get(name), before[i]?.get(name))),
     today: recent?.get(name),
