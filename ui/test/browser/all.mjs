@@ -4,6 +4,7 @@ import test from "node:test";
 import { startShop, withCluster } from "../shop/cluster.mjs";
 import { backtests } from "./backtests.mjs";
 import { essentials } from "./essentials.mjs";
+import { oneProcess } from "./oneProcess.mjs";
 import { pages } from "./pages.mjs";
 import { queries } from "./queries.mjs";
 import { queryPath, runChecks } from "./session.mjs";
@@ -52,3 +53,5 @@ test("the cluster of make run", (parent) =>
       },
     });
   }));
+
+test("pleiades all", oneProcess);

@@ -35,6 +35,34 @@ export const essentials = {
     await assertAccessible();
   },
 
+  async "Explore draws charts while a query is pending"({ page, open, sees }) {
+    let release;
+    const released = new Promise((resolve) => (release = resolve));
+    await page.route("**/query_range", async (route) => {
+      if (route.request().postData().includes("go_goroutines")) await released;
+      await route.continue();
+    });
+    await open("/explore?job=checkout-api&range=2m");
+    await sees("Comparing the metrics of checkout-api. 1 to go.");
+    await page.locator(".metrics:not(.old) .card", { hasText: "process_open_fds" }).waitFor();
+    release();
+    await sees("go_goroutines");
+    assert.doesNotMatch(await page.locator("h1").innerText(), /Comparing/);
+  },
+
+  async "a cluster gets advice for a cluster"({ page, open, sees, cluster }) {
+    const { data } = await (await fetch(`${cluster.url}/api/v1/status/cluster`)).json();
+    const [ingester, ruler] = ["ingester-0", "ruler-0"].map((name) => data.members.find(({ id }) => id === name));
+    const members = [{ ...ingester, lackingShards: 0 }, { ...ruler, shadow: true }];
+    await page.route("**/status/cluster", (route) => route.fulfill({ json: { status: "success", data: { ...data, replicationFactor: 1, members } } }));
+    await open("/cluster");
+    await sees("start ruler-0 without --shadow");
+    await sees("For two, add an ingester and run pleiades scale --replication-factor 2.");
+    members.push({ ...members[0], id: "ingester-1" });
+    await page.reload();
+    await sees("For two, run pleiades scale");
+  },
+
   async "missing targets are explained"({ page, open, click }) {
     await open("/targets");
     const panel = page.getByRole("complementary", { name: "Why missing?" });

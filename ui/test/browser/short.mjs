@@ -3,6 +3,7 @@ import test from "node:test";
 import { startShop, withCluster } from "../shop/cluster.mjs";
 import { backtests } from "./backtests.mjs";
 import { essentials } from "./essentials.mjs";
+import { oneProcess } from "./oneProcess.mjs";
 import { runChecks } from "./session.mjs";
 
 test("a small shop", (parent) =>
@@ -10,3 +11,5 @@ test("a small shop", (parent) =>
     await startShop(cluster, { isSmall: true });
     await runChecks(parent, cluster, { ...essentials, ...backtests });
   }));
+
+test("pleiades all", oneProcess);

@@ -65,6 +65,17 @@ class Cluster {
     });
   }
 
+  /** Starts `pleiades all`, which scrapes itself and `targets`, a map from job to address. */
+  async startOneProcess(targets, flags) {
+    const address = `127.0.0.1:${await freePort()}`;
+    this.url = `http://${address}`;
+    const jobs = Object.entries({ ...targets, pleiades: address }).map(([job_name, target]) => ({ job_name, static_configs: [{ targets: [target] }] }));
+    writeFileSync(join(this.directory, "prometheus.yml"), JSON.stringify({ global: { scrape_interval: "2s" }, scrape_configs: jobs }));
+    this.spawn(BINARY, ["all", "--config.file=prometheus.yml", `--web.listen-address=${address}`, ...flags]);
+    await this.until("query?query=sum_over_time(up[5m])>1", ({ result }) => result.length === jobs.length);
+    await this.until("status/cluster", ({ members }) => members.every(({ lackingShards, memoryBytes }) => lackingShards === 0 && memoryBytes > 0));
+  }
+
   /** Waits until the data of an API response passes `test`. */
   until(path, test) {
     return eventually(async () => {
