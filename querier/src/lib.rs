@@ -7,6 +7,7 @@
 //! A querier has no state of its own but a cache: membership comes from the discoverers, samples from the ingesters, rules from the
 //! rulers.
 
+pub mod answers;
 mod api;
 mod args;
 mod cache;

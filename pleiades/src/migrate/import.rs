@@ -31,13 +31,7 @@ pub(crate) use self::location::is_of_prometheus;
 use self::{
     catalog::Catalog, location::Location, preview::Preview, selection::Selection, upload::Upload,
 };
-use crate::{
-    api::{Api, items},
-    client::ClientArgs,
-    openmetrics,
-    progress::Progress,
-    time::date,
-};
+use crate::{api::Api, client::ClientArgs, openmetrics, progress::Progress, time::date};
 
 /// The arguments of `import`.
 #[derive(Debug, clap::Args)]
@@ -164,11 +158,12 @@ fn wait<T>(work: impl Future<Output = T>) -> T {
     Handle::current().block_on(work)
 }
 
-/// Returns the shortest retention in an answer of `status/cluster`.
-fn retention(cluster: &serde_json::Value) -> Option<Millis> {
-    items(&cluster["members"])
+/// Returns the shortest retention of the ingesters.
+fn retention(cluster: &querier::answers::Cluster) -> Option<Millis> {
+    cluster
+        .members
         .iter()
-        .filter_map(|member| member["retentionSeconds"].as_i64())
+        .filter_map(|member| member.usage.as_ref()?.retention_seconds)
         .min()
         .map(Millis::from_seconds)
 }

@@ -4,11 +4,9 @@ mod report;
 use std::path::PathBuf;
 
 use anyhow::ensure;
+use querier::answers;
 
-use crate::{
-    api::{items, text},
-    promtool::rule_files::{self, HistoryArgs},
-};
+use super::rule_files::{self, HistoryArgs};
 
 /// The arguments of `backtest`.
 #[derive(Debug, clap::Args)]
@@ -33,22 +31,27 @@ pub(crate) async fn run(args: Backtest) -> anyhow::Result<()> {
     if !args.against.is_empty() {
         answer["against"] = rule_files::send(&api, "rules/backtest", &old).await?["rules"].take();
     }
+    let backtest: answers::Backtest = rule_files::parse(&answer)?;
     if args.history.json {
         crate::print(&answer.to_string());
     } else {
-        rule_files::print_lines(report::lines(&answer));
+        let old: Option<Vec<_>> = rule_files::parse(&answer["against"])?;
+        rule_files::print_lines(report::lines(&backtest, old.as_deref()));
     }
-    let rules = items(&answer["rules"]);
+    let rules = backtest.rules;
     // An edit may mend an old rule that has an error, or remove the last one.
     if args.against.is_empty() || !rules.is_empty() {
-        rule_files::check_outcomes(rules, "alerting")?;
+        rule_files::check_outcomes(
+            rules.iter().map(|one| (&one.rule, &one.troubles)),
+            "alerting",
+        )?;
     }
     let max = args.max_firings.unwrap_or(u64::MAX);
     let noisy = Vec::from_iter(
         rules
             .iter()
-            .filter(|rule| rule["count"].as_u64() > Some(max))
-            .map(|rule| text(&rule["name"])),
+            .filter(|one| one.tally.as_ref().is_some_and(|tally| tally.count > max))
+            .map(|one| &one.rule.name),
     );
     ensure!(
         noisy.is_empty(),

@@ -8,12 +8,14 @@ use anyhow::{Context as _, ensure};
 use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt as _;
 use model::{Millis, Timestamp, parse_duration};
+use querier::answers::{Missing, Rule, Troubles};
 use runtime::{Clock as _, SystemClock};
+use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::{
-    api::{self, Api, items, text},
+    api::{self, Api},
     client::ClientArgs,
     progress::Progress,
     time::{date, timestamp},
@@ -107,15 +109,20 @@ pub(crate) async fn send(api: &Api, path: &str, form: &Form) -> anyhow::Result<V
     Ok(api::success(&received)?["data"].take())
 }
 
+/// Reads what [`send`] has returned.
+pub(crate) fn parse<'v, T: Deserialize<'v>>(data: &'v Value) -> anyhow::Result<T> {
+    T::deserialize(data).context("the answer is not that of a Pleiades of this release")
+}
+
 /// Returns a line for the error of a rule, and for the times at which it lacks data.
-pub(crate) fn troubles(rule: &Value) -> Vec<String> {
-    let notes = items(&rule["missing"]);
-    let describe = |note: &Value| {
+pub(crate) fn troubles(troubles: &Troubles) -> Vec<String> {
+    let notes = troubles.missing.as_deref().unwrap_or_default();
+    let describe = |note: &Missing| {
         format!(
             "  missing: {} to {}: {}",
-            date(api::time(&note["start"])),
-            date(api::time(&note["end"])),
-            text(&note["reason"])
+            date(note.period.start.time()),
+            date(note.period.end.time()),
+            note.reason
         )
     };
     let more = (notes.len() > MAX_NOTES).then(|| {
@@ -130,8 +137,9 @@ pub(crate) fn troubles(rule: &Value) -> Vec<String> {
         .map(describe)
         .chain(more)
         .chain(
-            rule["error"]
-                .as_str()
+            troubles
+                .error
+                .as_ref()
                 .map(|error| format!("  error: {error}")),
         )
         .collect()
@@ -139,15 +147,15 @@ pub(crate) fn troubles(rule: &Value) -> Vec<String> {
 
 /// Fails if there are no `rules` of this `kind`, or one has an error.
 pub(crate) fn check_outcomes<'v>(
-    rules: impl IntoIterator<Item = &'v Value>,
+    rules: impl IntoIterator<Item = (&'v Rule, &'v Troubles)>,
     kind: &str,
 ) -> anyhow::Result<()> {
     let mut rules = rules.into_iter().peekable();
     ensure!(rules.peek().is_some(), "the files have no {kind} rules");
     let failed = Vec::from_iter(
         rules
-            .filter(|rule| rule["error"].is_string())
-            .map(|rule| text(&rule["name"])),
+            .filter(|(_, troubles)| troubles.error.is_some())
+            .map(|(rule, _)| &rule.name),
     );
     ensure!(failed.is_empty(), "these rules have errors: {failed:?}");
     Ok(())

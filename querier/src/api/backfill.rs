@@ -15,19 +15,13 @@ use super::{
     import::{stored_times, surroundings},
     replay,
 };
-use crate::query::{Completeness, Engine, history::StoredHistory};
+use crate::{
+    answers::{Backfill, BackfillRule, Stored, Troubles},
+    query::{Completeness, Engine, history::StoredHistory},
+};
 
 /// The series of one push.
 const N_SERIES: usize = 500;
-
-/// What was stored of one rule.
-#[derive(Default)]
-struct Stored {
-    n_samples: usize,
-    is_beyond_retention: bool,
-    /// The number of samples that were left out, because they are recorded.
-    n_overlapping: usize,
-}
 
 pub(super) async fn backfill(State(api): State<Arc<Api>>, params: Params) -> Response {
     replay::respond(api, params, run).await
@@ -40,29 +34,22 @@ fn run(api: &Api, params: &Params, mut history: StoredHistory) -> Answered {
     let (range, groups) = (replay::range(&call)?, replay::groups(&call)?);
     let mut members = Member::all(&groups);
     members.retain(|member| member.rule.alerting.is_none());
-    Ok(Reply::object(|fields| {
-        replay::write_range(fields, range);
-        fields.objects(
-            "rules",
-            replay::each(&history, members.clone()),
-            |fields, member| {
-                let mut stored = Stored::default();
-                let outcome = record(&history, member, &members, range, |all| {
-                    history
-                        .wait(stored.add(&api.engine, member.group, &all))
-                        .map_err(|error| error.to_string())?
-                });
-                replay::write_rule(fields, member);
-                fields
-                    .integer("samples", stored.n_samples as i64)
-                    .integer("overlapping", stored.n_overlapping as i64)
-                    .boolean("beyondRetention", stored.is_beyond_retention);
-                match outcome {
-                    Ok(notes) => replay::write_notes(fields, &notes),
-                    Err(error) => fields.key("error").string(&error.to_string()),
-                }
-            },
-        );
+    let rules = replay::each(&history, members.clone()).map(|member| {
+        let mut stored = Stored::default();
+        let outcome = record(&history, member, &members, range, |all| {
+            history
+                .wait(stored.add(&api.engine, member.group, &all))
+                .map_err(|error| error.to_string())?
+        });
+        BackfillRule {
+            rule: member.into(),
+            stored,
+            troubles: Troubles::of(outcome.as_deref()),
+        }
+    });
+    Ok(Reply::typed(&Backfill {
+        period: range.into(),
+        rules: rules.collect(),
     }))
 }
 
@@ -86,7 +73,7 @@ impl Stored {
             let recorded =
                 stored_times(&part, &read.data.slices, |row| row.stamp != Stamp::HISTORY);
             let foreign = stored_times(&part, &read.data.slices, is_foreign);
-            let count = |all: &[Series]| all.iter().map(Series::n_samples).sum::<usize>();
+            let count = |all: &[Series]| all.iter().map(Series::n_samples).sum::<usize>() as u64;
             let n_all = count(&part);
             for series in &mut part {
                 let (recorded, foreign) = (&recorded[&series.labels], &foreign[&series.labels]);
@@ -101,9 +88,9 @@ impl Stored {
             )
             .await
             .map_err(|error| error.to_string())?;
-            self.n_samples += n_new;
-            self.n_overlapping += n_all - n_new;
-            self.is_beyond_retention |= written.n_refused > 0;
+            self.samples += n_new;
+            self.overlapping += n_all - n_new;
+            self.beyond_retention |= written.n_refused > 0;
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use model::{Labels, Timestamp, parse_duration, quote::quote};
 use rules::{
     Environment,
     backtest::{self, Backtest, N_BINS, Request, Tally, Threshold},
-    replay::Member,
+    replay::{Member, ReplayError},
 };
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
     replay::{self, Call},
 };
 use crate::{
-    json::{Fields, Json},
+    answers::{self, LabelSet, Number, Troubles},
     query::history::StoredHistory,
 };
 
@@ -94,117 +94,92 @@ pub(super) fn firings(call: &Call<'_>) -> Result<String, ApiError> {
     let (mut results, mut n_bytes) = (Vec::new(), 0);
     for member in replay::each(history, alerts) {
         let outcome = backtest::run(history, member, &members, &environment, &request);
-        let result = Json::of(|json| {
-            json.object(|fields| {
-                write_definition(fields, member);
-                match &outcome {
-                    Ok(backtest) => write_backtest(fields, backtest, request.range.end()),
-                    Err(error) => fields
-                        .string("error", &error.to_string())
-                        .key("firings")
-                        .raw("[]"),
-                }
-            })
-        });
-        n_bytes += result.len();
+        // As text, the firings take less memory, and their size is known.
+        let result =
+            serde_json::value::to_raw_value(&describe(member, &outcome, request.range.end()))
+                .expect("all keys are strings");
+        n_bytes += result.get().len();
         history.check(n_bytes).map_err(|error| {
             ApiError::bad_data(format!("{error}; ask for fewer rules, or set a limit"))
         })?;
         results.push(result);
     }
-    Ok(Json::of(|json| {
-        json.object(|fields| {
-            replay::write_range(fields, request.range);
-            fields
-                .integer("bins", N_BINS as i64)
-                .key("rules")
-                .array(results, |json, result| json.raw(&result));
-        })
+    Ok(answers::to_json(&answers::Backtest {
+        period: request.range.into(),
+        bins: N_BINS,
+        rules: results,
     }))
 }
 
-fn write_definition(fields: &mut Fields<'_>, member: Member<'_>) {
-    replay::write_rule(fields, member);
-    let rule = member.rule;
-    fields
-        .number("interval", member.group.interval.as_seconds())
-        .labels("labels", &Labels::from_pairs(rule.labels.iter().cloned()));
-    if let RuleKind::Alert {
+fn describe(
+    member: Member<'_>,
+    outcome: &Result<Backtest, ReplayError>,
+    end: Timestamp,
+) -> answers::BacktestRule {
+    let RuleKind::Alert {
         hold,
         keep_firing,
         annotations,
         ..
     } = &member.definition().kind
-    {
-        fields
-            .number("duration", hold.as_seconds())
-            .number("keepFiringFor", keep_firing.as_seconds())
-            .labels("annotations", &Labels::from_pairs(annotations));
-    }
-    if let Some(Threshold {
-        query,
-        operator,
-        value,
-        span,
-    }) = Threshold::of(&rule.expr)
-    {
-        fields.key("threshold").object(|fields| {
-            fields
-                .string("query", &query)
-                .string("operator", operator.as_str())
-                .number("value", value)
-                .string("before", &rule.expr[..span.start])
-                .string("after", &rule.expr[span.end..]);
-        });
-    }
-}
-
-fn write_backtest(fields: &mut Fields<'_>, backtest: &Backtest, end: Timestamp) {
-    write_tally(fields, &backtest.variants[backtest.own].tally, end);
-    replay::write_notes(fields, &backtest.notes);
-    if backtest.variants.len() > 1 {
-        fields.key("peaks").array(&backtest.peaks, |json, peak| {
-            if peak.is_finite() {
-                json.number(*peak)
-            } else {
-                json.raw("null")
-            }
-        });
-        fields.objects("variants", &backtest.variants, |fields, variant| {
-            if let Some(threshold) = variant.threshold {
-                fields.number("threshold", threshold);
-            }
-            write_tally(
-                fields.number("duration", variant.hold.as_seconds()),
-                &variant.tally,
-                end,
-            );
-        });
+    else {
+        unreachable!("only alerting rules are tested")
+    };
+    let expr = &member.rule.expr;
+    let own = outcome
+        .as_ref()
+        .ok()
+        .map(|backtest| &backtest.variants[backtest.own].tally);
+    let varied = outcome
+        .as_ref()
+        .ok()
+        .filter(|backtest| backtest.variants.len() > 1);
+    let peak = |peak: &f64| peak.is_finite().then_some(Number(*peak));
+    let variant = |variant: &backtest::Variant| answers::Variant {
+        threshold: variant.threshold.map(Number),
+        duration: Number(variant.hold.as_seconds()),
+        tally: sum(&variant.tally),
+        firings: listed(&variant.tally, end),
+    };
+    answers::BacktestRule {
+        rule: member.into(),
+        interval: Number(member.group.interval.as_seconds()),
+        labels: LabelSet(Labels::from_pairs(member.rule.labels.iter().cloned())),
+        duration: Number(hold.as_seconds()),
+        keep_firing_for: Number(keep_firing.as_seconds()),
+        annotations: LabelSet(Labels::from_pairs(annotations)),
+        threshold: Threshold::of(expr).map(|threshold| answers::Threshold {
+            query: threshold.query,
+            operator: threshold.operator.as_str().to_owned(),
+            value: Number(threshold.value),
+            before: expr[..threshold.span.start].to_owned(),
+            after: expr[threshold.span.end..].to_owned(),
+        }),
+        tally: own.map(sum),
+        firings: own.map_or_else(Vec::new, |tally| listed(tally, end)),
+        troubles: Troubles::of(outcome.as_ref().map(|backtest| &backtest.notes[..])),
+        peaks: varied.map(|backtest| backtest.peaks.iter().map(peak).collect()),
+        variants: varied.map(|backtest| backtest.variants.iter().map(variant).collect()),
     }
 }
 
-fn write_tally(fields: &mut Fields<'_>, tally: &Tally, end: Timestamp) {
-    fields
-        .integer("count", tally.n_firings as i64)
-        .number("seconds", tally.total.as_seconds())
-        .integer("endedWithin5m", tally.n_brief as i64);
-    fields.objects("firings", tally.firings(), |fields, firing| {
-        fields
-            .labels("labels", &firing.labels)
-            .key("start")
-            .time(firing.start);
-        fields
-            .number(
-                "seconds",
-                (firing.end.unwrap_or(end) - firing.start).as_seconds(),
-            )
-            .boolean("ongoing", firing.end.is_none());
+fn sum(tally: &Tally) -> answers::Tally {
+    let bins: Vec<_> = (0..N_BINS).filter(|bin| tally.timeline[*bin]).collect();
+    let runs = bins.chunk_by(|a, b| a + 1 == *b);
+    answers::Tally {
+        count: tally.n_firings,
+        seconds: Number(tally.total.as_seconds()),
+        ended_within5m: tally.n_brief,
+        timeline: runs.map(|run| [run[0], run[0] + run.len()]).collect(),
+    }
+}
+
+fn listed(tally: &Tally, end: Timestamp) -> Vec<answers::Firing> {
+    let firings = tally.firings().into_iter().map(|firing| answers::Firing {
+        labels: LabelSet(firing.labels.clone()),
+        start: Number(firing.start.as_seconds()),
+        seconds: Number((firing.end.unwrap_or(end) - firing.start).as_seconds()),
+        ongoing: firing.end.is_none(),
     });
-    let bins = Vec::from_iter((0..N_BINS as i64).filter(|bin| tally.timeline[*bin as usize]));
-    let runs = bins
-        .chunk_by(|a, b| a + 1 == *b)
-        .map(|run| [run[0], run[0] + run.len() as i64]);
-    fields
-        .key("timeline")
-        .array(runs, |json, run| json.array(run, Json::integer));
+    firings.collect()
 }

@@ -7,7 +7,11 @@ use model::{NodeId, Shard, Timestamp};
 use proto::{short_name, v1};
 
 use super::{Answered, Api, Reply};
-use crate::{json::Fields, query::QueryError, times::rfc3339};
+use crate::{
+    answers::{Cluster, Epoch, Member, Number, Usage},
+    query::QueryError,
+    times::rfc3339,
+};
 
 /// The shards of an ingester.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -15,17 +19,6 @@ struct Shards {
     n_owned: usize,
     /// The number of those whose other owners are all unhealthy.
     n_alone: usize,
-}
-
-/// A shard map, described by its difference from the one before.
-#[derive(Debug)]
-struct Epoch {
-    epoch: u64,
-    from: Timestamp,
-    /// The number of shards that have another owner at some rank.
-    n_moved: usize,
-    joined: Vec<String>,
-    left: Vec<String>,
 }
 
 /// `/api/v1/status/cluster`
@@ -43,79 +36,53 @@ pub(super) async fn cluster(State(api): State<Arc<Api>>) -> Answered {
         )
     };
     let ((shards, n_unavailable), n_short, epochs, state) = offload.run(describe).await;
-    Ok(Reply::object(|fields| {
-        fields
-            .integer("epoch", state.epoch as i64)
-            .integer("replicationFactor", i64::from(state.replication_factor))
-            .integer("unavailableShards", n_unavailable)
-            .integer("underreplicatedShards", n_short as i64)
-            .string("leader", &state.leader);
-        fields.key("members").array(&state.members, |json, member| {
-            let load = state.loads.iter().find(|load| load.node == member.node);
-            let shards = shards.get(&NodeId(member.node)).copied();
-            json.object(|fields| {
-                let load = load.cloned().unwrap_or_default();
-                write_member(fields, member, &load, shards.unwrap_or_default());
-            });
-        });
-        let newest_first = epochs.iter().rev();
-        fields.objects("epochs", newest_first, |fields, epoch| {
-            fields
-                .integer("epoch", epoch.epoch as i64)
-                .string("from", &rfc3339(epoch.from))
-                .integer("moved", epoch.n_moved as i64);
-            fields.key("joined").strings(&epoch.joined);
-            fields.key("left").strings(&epoch.left);
-        });
+    let members = state.members.iter().map(|one| {
+        let load = state.loads.iter().find(|load| load.node == one.node);
+        let shards = shards.get(&NodeId(one.node)).copied();
+        member(
+            one,
+            load.cloned().unwrap_or_default(),
+            shards.unwrap_or_default(),
+        )
+    });
+    Ok(Reply::typed(&Cluster {
+        epoch: state.epoch,
+        replication_factor: state.replication_factor,
+        unavailable_shards: n_unavailable,
+        underreplicated_shards: n_short,
+        leader: state.leader.clone(),
+        members: members.collect(),
+        epochs: epochs.into_iter().rev().collect(),
     }))
 }
 
-fn write_member(
-    fields: &mut Fields<'_>,
-    member: &v1::Member,
-    load: &v1::MemberLoad,
-    shards: Shards,
-) {
-    let since = Timestamp::from_millis(member.since_millis);
-    fields
-        .string("id", &member.id)
-        .string("role", &short_name(member.role().as_str_name()))
-        .string("state", &short_name(member.state().as_str_name()))
-        .string("since", &rfc3339(since))
-        .string("zone", &member.zone)
-        .string("address", &member.http)
-        .integer("targets", load.n_targets as i64)
-        .integer("series", load.n_series as i64)
-        .integer("shards", shards.n_owned as i64)
-        .integer("aloneShards", shards.n_alone as i64)
-        .integer("lackingShards", load.n_lacking_shards as i64);
-    if let Some(usage) = load
+fn member(member: &v1::Member, load: v1::MemberLoad, shards: Shards) -> Member {
+    let usage = load
         .usage
-        .as_ref()
-        .filter(|_| member.state() != v1::MemberState::Unhealthy)
-    {
-        write_usage(fields, usage);
-    }
-}
-
-fn write_usage(fields: &mut Fields<'_>, usage: &v1::Usage) {
-    fields.string("version", &usage.version);
-    if usage.is_shadow {
-        fields.boolean("shadow", true);
-    }
-    if let Some(millis) = usage.retention_millis {
-        fields.integer("retentionSeconds", millis / 1000);
-    }
-    if let Some(cores) = usage.cpu_cores.filter(|cores| cores.is_finite()) {
-        fields.number("cpuCores", cores);
-    }
-    for (name, bytes) in [
-        ("memoryBytes", usage.memory_bytes),
-        ("diskBytes", usage.disk_bytes),
-    ] {
-        if let Some(bytes) = bytes {
-            fields.integer(name, bytes as i64);
-        }
+        .filter(|_| member.state() != v1::MemberState::Unhealthy);
+    Member {
+        id: member.id.clone(),
+        role: short_name(member.role().as_str_name()),
+        state: short_name(member.state().as_str_name()),
+        since: rfc3339(Timestamp::from_millis(member.since_millis)),
+        zone: member.zone.clone(),
+        address: member.http.clone(),
+        targets: load.n_targets,
+        series: load.n_series,
+        shards: shards.n_owned,
+        alone_shards: shards.n_alone,
+        lacking_shards: load.n_lacking_shards,
+        usage: usage.map(|usage| Usage {
+            version: usage.version,
+            shadow: usage.is_shadow.then_some(true),
+            retention_seconds: usage.retention_millis.map(|millis| millis / 1000),
+            cpu_cores: usage
+                .cpu_cores
+                .filter(|cores| cores.is_finite())
+                .map(Number),
+            memory_bytes: usage.memory_bytes,
+            disk_bytes: usage.disk_bytes,
+        }),
     }
 }
 
@@ -181,8 +148,8 @@ fn epochs(state: &v1::ClusterState) -> Vec<Epoch> {
             moved.dedup();
             epochs.push(Epoch {
                 epoch: message.epoch,
-                from: Timestamp::from_millis(message.from_millis),
-                n_moved: moved.len(),
+                from: rfc3339(Timestamp::from_millis(message.from_millis)),
+                moved: moved.len(),
                 joined: new.iter().filter(|n| !old.contains(n)).map(name).collect(),
                 left: old.iter().filter(|n| !new.contains(n)).map(name).collect(),
             });

@@ -14,6 +14,7 @@ use super::{
     Api, ApiError, Reply, admin, body,
     push::{self, MAX_BODY_BYTES, MAX_DECODED_BYTES, WriteRejection},
 };
+use crate::answers::{Import, Stored};
 
 /// The most series of a request, which may need a selector each.
 const MAX_SERIES: usize = 5000;
@@ -38,7 +39,7 @@ pub(super) async fn import(State(api): State<Arc<Api>>, body: Body) -> Result<Re
         ))
         .into());
     }
-    let count = |all: &[Series]| all.iter().map(Series::n_samples).sum::<usize>() as i64;
+    let count = |all: &[Series]| all.iter().map(Series::n_samples).sum::<usize>() as u64;
     let (offload, n_valid) = (engine.components.offload, count(&all));
     let selection;
     (selection, all) = offload
@@ -67,13 +68,14 @@ pub(super) async fn import(State(api): State<Arc<Api>>, body: Body) -> Result<Re
     )
     .await
     .map_err(WriteRejection::from)?;
-    Ok(Reply::object(|fields| {
-        fields
-            .integer("samples", n_kept)
-            .integer("overlapping", n_valid - n_kept)
-            .integer("invalid", request.n_refused as i64)
-            .string("reason", &request.reason.unwrap_or_default())
-            .boolean("beyondRetention", written.n_refused > 0);
+    Ok(Reply::typed(&Import {
+        stored: Stored {
+            samples: n_kept,
+            overlapping: n_valid - n_kept,
+            beyond_retention: written.n_refused > 0,
+        },
+        invalid: request.n_refused,
+        reason: request.reason.unwrap_or_default(),
     }))
 }
 

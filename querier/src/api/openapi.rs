@@ -1,5 +1,7 @@
 //! `/openapi.yaml`
 use axum::{http::header, response::IntoResponse};
+use schemars::generate::SchemaSettings;
+use serde_json::json;
 
 use super::routes::{self, PROTOBUF, Route};
 
@@ -72,10 +74,24 @@ fn operation(route: &Route) -> Vec<String> {
     lines.push(match route.content_type {
         Some("") => "  '204': {description: Done}".to_owned(),
         Some(kind) => format!("  '200': {{description: Success, content: {{{kind}: {{}}}}}}"),
-        None => format!("  '200': {{description: Success, content: {{{ENVELOPE}}}}}"),
+        None => format!(
+            "  '200': {{description: Success, content: {{{}}}}}",
+            json_content(route)
+        ),
     });
     lines.push(format!(
         "  default: {{description: Failure, content: {{{ENVELOPE}, text/plain: {{}}}}}}"
     ));
     lines
+}
+
+fn json_content(route: &Route) -> String {
+    let Some(data) = route.data else {
+        return ENVELOPE.to_owned();
+    };
+    let settings =
+        SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
+    let data = data(&mut settings.into_generator());
+    let schema = json!({"$ref": "#/components/schemas/Envelope", "properties": {"data": data}});
+    format!("application/json: {{schema: {schema}}}")
 }

@@ -9,10 +9,7 @@ use axum::{
 use config::RuleGroup;
 use futures::{StreamExt as _, stream};
 use model::TimeRange;
-use rules::{
-    AlertTiming, Group,
-    replay::{History, Member, Note},
-};
+use rules::{AlertTiming, Group, replay::History};
 use tokio::{
     sync::{Semaphore, watch},
     time::timeout,
@@ -21,7 +18,6 @@ use tokio::{
 use super::{Answered, Api, ApiError, Params, rule_check::LastCheck};
 use crate::{
     configuration::Configuration,
-    json::Fields,
     query::{QueryError, history::StoredHistory},
 };
 
@@ -211,23 +207,4 @@ pub(super) fn range(
         .ok()
         .filter(|_| start <= end && start.as_millis() >= 0);
     range.ok_or_else(|| ApiError::bad_parameter("start", "it must lie between 1970 and the end"))
-}
-
-pub(super) fn write_rule(fields: &mut Fields<'_>, Member { group, rule, .. }: Member<'_>) {
-    fields
-        .string("name", &rule.name)
-        .string("group", &group.config.name)
-        .string("file", &group.config.file)
-        .string("query", &rule.expr);
-}
-
-pub(super) fn write_range(fields: &mut Fields<'_>, range: TimeRange) {
-    fields.key("start").time(range.start());
-    fields.key("end").time(range.end());
-}
-
-pub(super) fn write_notes(fields: &mut Fields<'_>, notes: &[Note]) {
-    fields.objects("missing", notes, |fields, note| {
-        write_range(fields.string("reason", &note.reason), note.range)
-    });
 }

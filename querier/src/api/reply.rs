@@ -54,6 +54,11 @@ impl Reply {
         Self::of(|json| json.object(fill))
     }
 
+    /// Answers with a type of [`crate::answers`].
+    pub(crate) fn typed(answer: &impl serde::Serialize) -> Self {
+        Self::of(|json| json.raw(&crate::answers::to_json(answer)))
+    }
+
     /// Continues `data` with a list that is written while the client reads it, so that a long one takes little memory, and
     /// then with `rest`.
     pub(crate) fn with_list(mut self, items: WriteItems, rest: impl FnOnce(&mut Json)) -> Self {

@@ -5,6 +5,7 @@ use axum::{
     handler::Handler,
     routing::{MethodFilter, MethodRouter, on},
 };
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::{
     Api, admin, backfill, backtest, cardinality, cluster, exemplars, features, federate, import,
@@ -12,6 +13,7 @@ use super::{
     routing, rule_check, rules, search, self_metrics, status, storage, targets, trace, tree, tsdb,
     write,
 };
+use crate::answers;
 
 type Methods = (MethodFilter, &'static [&'static str]);
 
@@ -36,6 +38,8 @@ pub(super) struct Route {
     pub(super) parameters: &'static str,
     /// The type of the response, unless it is JSON with `status` and `data`. Empty if there is no content.
     pub(super) content_type: Option<&'static str>,
+    /// Returns the schema of `data`.
+    pub(super) data: Option<fn(&mut SchemaGenerator) -> Schema>,
 }
 
 fn route<T: 'static>(
@@ -51,12 +55,20 @@ fn route<T: 'static>(
         summary,
         parameters: "",
         content_type: None,
+        data: None,
     }
 }
 
 impl Route {
     fn takes(self, parameters: &'static str) -> Self {
         Self { parameters, ..self }
+    }
+
+    fn answers<T: JsonSchema>(self) -> Self {
+        Self {
+            data: Some(T::json_schema),
+            ..self
+        }
     }
 
     fn returns(self, content_type: &'static str) -> Self {
@@ -108,8 +120,8 @@ pub(super) fn all() -> Vec<Route> {
         route(GET, "/api/v1/rules", rules::rules, "Lists rules and their states.")
             .takes("type rule_name[] rule_group[] file[] match[] exclude_alerts group_limit group_next_token"),
         route(FORM, "/api/v1/rules/backtest", backtest::backtest, "Says when alerting rules would have fired.")
-            .takes("rules[] file[] group start! end index threshold[] for[] limit progress"),
-        route(FORM, "/api/v1/rules/check", rule_check::check, "Lists the selectors and joins of rules that match nothing.").takes("rules[] file[] ignore_unknown_fields progress"),
+            .takes("rules[] file[] group start! end index threshold[] for[] limit progress").answers::<answers::Backtest>(),
+        route(FORM, "/api/v1/rules/check", rule_check::check, "Lists the selectors and joins of rules that match nothing.").takes("rules[] file[] ignore_unknown_fields progress").answers::<answers::Check>(),
         route(GET, "/api/v1/alerts", rules::alerts, "Lists the active alerts."),
         route(GET, "/api/v1/alerts/routing", routing::routing, "Lists the receivers and silences of alerts."),
         route(GET, "/api/v1/alertmanagers", rules::alertmanagers, "Lists the Alertmanagers."),
@@ -119,13 +131,13 @@ pub(super) fn all() -> Vec<Route> {
         route(ACTION, "/api/v1/admin/tsdb/delete_series", admin::delete_series, "Deletes samples.")
             .takes("match[]! start end").returns(""),
         route(ACTION, "/api/v1/admin/tsdb/clean_tombstones", admin::clean_tombstones, "Frees the space of deleted samples.").returns(""),
-        route(POST, "/api/v1/admin/tsdb/backfill", backfill::backfill, "Stores what recording rules would have recorded.").takes("rules[] file[] start! end progress"),
-        route(POST, "/api/v1/admin/tsdb/import", import::import, "Stores a request of remote write 2.0 as history, where the series have no samples of their own."),
+        route(POST, "/api/v1/admin/tsdb/backfill", backfill::backfill, "Stores what recording rules would have recorded.").takes("rules[] file[] start! end progress").answers::<answers::Backfill>(),
+        route(POST, "/api/v1/admin/tsdb/import", import::import, "Stores a request of remote write 2.0 as history, where the series have no samples of their own.").answers::<answers::Import>(),
         route(ACTION, "/api/v1/admin/tsdb/snapshot", admin::snapshot, "Takes a snapshot on each ingester."),
         route(GET, "/api/v1/status/buildinfo", status::build_info, "Returns the version."),
         route(GET, "/api/v1/status/cardinality", cardinality::cardinality, "Counts series and bytes by the values of a label.")
             .takes("by limit"),
-        route(GET, "/api/v1/status/cluster", cluster::cluster, "Describes the members and their shards."),
+        route(GET, "/api/v1/status/cluster", cluster::cluster, "Describes the members and their shards.").answers::<answers::Cluster>(),
         route(GET, "/api/v1/status/config", status::config, "Returns the configuration without secrets."),
         route(GET, "/api/v1/status/flags", status::flags, "Returns the flags of the querier."),
         route(GET, "/api/v1/status/remote_write", storage::remote_write, "Shows how far each queue of remote write is behind."),

@@ -16,7 +16,7 @@ use super::{
     replay::{self, Call},
 };
 use crate::{
-    json::Json,
+    answers::{self, Check, CheckedRule},
     query::{Completeness, history::StoredHistory},
     union::Union,
 };
@@ -93,16 +93,12 @@ pub(super) fn problems(call: &Call<'_>, labels: &LabelLists<'_>) -> Result<Strin
         .map_err(|error| ApiError::unavailable(error.to_string()))?
         .into_iter()
         .filter(|(_, problems)| !problems.is_empty());
-    Ok(Json::of(|json| {
-        json.object(|fields| {
-            fields.integer("checked", members.len() as i64).objects(
-                "rules",
-                found,
-                |fields, (member, problems)| {
-                    replay::write_rule(fields, member);
-                    fields.key("problems").strings(problems);
-                },
-            );
-        })
+    let rules = found.map(|(member, problems)| CheckedRule {
+        rule: member.into(),
+        problems,
+    });
+    Ok(answers::to_json(&Check {
+        checked: members.len(),
+        rules: rules.collect(),
     }))
 }

@@ -48,6 +48,14 @@ async fn each_operation_of_the_openapi_document_has_a_route() {
         }
     }
     assert!(n_operations > 50, "{document}");
+    for field in [
+        "endedWithin5m",
+        "beyondRetention",
+        "problems",
+        "aloneShards",
+    ] {
+        assert!(document.contains(&format!("\"{field}\":{{")), "{field}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -32,11 +32,11 @@ pub(super) struct Preview {
 
 impl Preview {
     pub(super) fn new(api: &Api) -> anyhow::Result<Self> {
-        let cluster = wait(api.get("status/cluster"))?;
+        let cluster = serde_json::from_value(wait(api.get("status/cluster"))?)?;
         Ok(Self {
             now: SystemClock.now(),
             retention: super::retention(&cluster),
-            n_copies: cluster["replicationFactor"].as_u64().unwrap_or(1),
+            n_copies: cluster.replication_factor.into(),
             range: None,
             n_samples: [0.0; 2],
             series: BTreeMap::new(),

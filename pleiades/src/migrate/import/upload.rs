@@ -6,9 +6,10 @@ use bytes::Bytes;
 use http::StatusCode;
 use indicatif::HumanCount;
 use model::{Series, TimeRange, Timestamp};
+use querier::answers::{Cluster, Import};
 use remote::{Encoder, Version};
 use runtime::{Clock as _, SystemClock};
-use serde::Deserialize;
+use serde::Deserialize as _;
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep},
@@ -26,17 +27,6 @@ const CONCURRENCY: usize = 2;
 /// How long a request may take, and for how long one that fails is repeated.
 const PATIENCE: Duration = Duration::from_secs(180);
 
-/// What the querier did with the samples of a request.
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Outcome {
-    samples: u64,
-    overlapping: u64,
-    invalid: u64,
-    reason: String,
-    beyond_retention: bool,
-}
-
 /// The requests of an import.
 pub(super) struct Upload<'p> {
     api: Arc<Api>,
@@ -44,8 +34,8 @@ pub(super) struct Upload<'p> {
     encoder: Encoder,
     n_series: usize,
     n_samples: usize,
-    running: VecDeque<JoinHandle<anyhow::Result<Outcome>>>,
-    total: Outcome,
+    running: VecDeque<JoinHandle<anyhow::Result<Import>>>,
+    total: Import,
     range: Option<TimeRange>,
     /// The start of the retention, by the clock.
     oldest: Option<Timestamp>,
@@ -63,7 +53,7 @@ impl<'p> Upload<'p> {
         accepted.context("--url must be a querier of this release or `pleiades all`, with --web.enable-admin-api")?;
         let retention = wait(api.get("status/cluster"))
             .ok()
-            .and_then(|cluster| super::retention(&cluster));
+            .and_then(|cluster| super::retention(&Cluster::deserialize(cluster).ok()?));
         Ok(Self {
             oldest: retention.map(|retention| SystemClock.now() - retention),
             api,
@@ -72,7 +62,7 @@ impl<'p> Upload<'p> {
             n_series: 0,
             n_samples: 0,
             running: VecDeque::new(),
-            total: Outcome::default(),
+            total: Import::default(),
             range: None,
             begun: Instant::now(),
         })
@@ -104,7 +94,7 @@ impl<'p> Upload<'p> {
     }
 
     pub(super) const fn is_beyond_retention(&self) -> bool {
-        self.total.beyond_retention
+        self.total.stored.beyond_retention
     }
 
     fn start(&mut self) -> anyhow::Result<()> {
@@ -125,10 +115,10 @@ impl<'p> Upload<'p> {
             && let Some(oldest) = self.running.pop_front()
         {
             let outcome = wait(oldest)??;
-            self.total.samples += outcome.samples;
-            self.total.overlapping += outcome.overlapping;
+            self.total.stored.samples += outcome.stored.samples;
+            self.total.stored.overlapping += outcome.stored.overlapping;
             self.total.invalid += outcome.invalid;
-            self.total.beyond_retention |= outcome.beyond_retention;
+            self.total.stored.beyond_retention |= outcome.stored.beyond_retention;
             if outcome.invalid > 0 {
                 self.progress
                     .damage("invalid samples", &anyhow!(outcome.reason));
@@ -142,24 +132,27 @@ impl<'p> Upload<'p> {
             return "The source has no selected samples.".to_owned();
         };
         let (total, seconds) = (&self.total, self.begun.elapsed().as_secs_f64());
-        let verb = if total.beyond_retention {
+        let verb = if total.stored.beyond_retention {
             "Sent"
         } else {
             "Imported"
         };
         let mut report = format!(
             "{verb} {} samples from {} to {} in {seconds:.1} s.",
-            HumanCount(total.samples),
+            HumanCount(total.stored.samples),
             date(range.start()),
             date(range.end())
         );
         for (n, why) in [
-            (total.overlapping, "Pleiades has its own for these times"),
+            (
+                total.stored.overlapping,
+                "Pleiades has its own for these times",
+            ),
             (total.invalid, "they are invalid"),
         ] {
             report.extend((n > 0).then(|| format!("\nLeft out {}: {why}.", HumanCount(n))));
         }
-        if total.beyond_retention {
+        if total.stored.beyond_retention {
             report += "\nWhat is older than the retention was not stored. To keep it, raise --storage.tsdb.retention.time and import again.";
         } else if let Some(oldest) = self.oldest.filter(|oldest| range.start() < *oldest) {
             // Retention counts from the newest sample.
@@ -173,7 +166,7 @@ impl<'p> Upload<'p> {
 }
 
 /// Sends `body`, and repeats that for up to `patience` while the cluster is unavailable.
-async fn send(api: Arc<Api>, body: Bytes, patience: Duration) -> anyhow::Result<Outcome> {
+async fn send(api: Arc<Api>, body: Bytes, patience: Duration) -> anyhow::Result<Import> {
     let (mut request, deadline) = (api.request("admin/tsdb/import"), Instant::now() + patience);
     request.timeout = PATIENCE;
     loop {
@@ -183,9 +176,7 @@ async fn send(api: Arc<Api>, body: Bytes, patience: Duration) -> anyhow::Result<
             .await
         {
             Ok(response) if response.status.is_success() => {
-                return Ok(Outcome::deserialize(
-                    &api::success(&response.body)?["data"],
-                )?);
+                return Ok(Import::deserialize(&api::success(&response.body)?["data"])?);
             }
             Ok(response)
                 if response.status.is_server_error()

@@ -2,168 +2,162 @@
 use std::collections::BTreeSet;
 
 use model::{Millis, format_duration};
-use serde_json::Value;
+use querier::answers::{Backtest, BacktestRule, Firing, Number, Period};
 
-use crate::{
-    api::{self, items, text},
-    promtool::rule_files::troubles,
-    time::date,
-};
+use crate::{promtool::rule_files::troubles, time::date};
 
 /// The characters of a timeline.
 const WIDTH: usize = 72;
 
-pub(super) fn lines(answer: &Value) -> Vec<String> {
-    let [start, end] = ["start", "end"].map(|key| date(api::time(&answer[key])));
+/// A rule before or after an edit, if it exists then.
+type Side<'r> = Option<&'r BacktestRule>;
+
+/// Describes the rules of `backtest`, or how they differ from the `old` ones.
+pub(super) fn lines(backtest: &Backtest, old: Option<&[BacktestRule]>) -> Vec<String> {
+    let [start, end] = [backtest.period.start, backtest.period.end].map(|at| date(at.time()));
     let mut lines = vec![format!("  {start:<0$}{end:>0$}", WIDTH / 2)];
-    let Some(old) = answer.get("against") else {
-        for rule in items(&answer["rules"]) {
+    let Some(old) = old else {
+        for one in &backtest.rules {
             lines.extend([
                 String::new(),
-                format!("{}: {}", text(&rule["name"]), summary(rule)),
-                timeline(answer, rule),
+                format!("{}: {}", one.rule.name, summary(Some(one))),
+                timeline(backtest, Some(one)),
             ]);
             lines.extend(
-                firings(rule)
+                firings(Some(one))
                     .iter()
-                    .map(|firing| format!("  {firing}"))
-                    .chain(troubles(rule)),
+                    .map(|firing| format!("  {firing}")),
             );
+            lines.extend(troubles(&one.troubles));
         }
         return lines;
     };
     let mut n_equal = 0;
-    for (old, new) in pairs(items(old), items(&answer["rules"])) {
+    for (old, new) in pairs(old, &backtest.rules) {
         let (before, after) = (firings(old), firings(new));
         if before == after
             && summary(old) == summary(new)
-            && old["query"] == new["query"]
-            && new["error"].is_null()
+            && let Some((old, new)) = old.zip(new)
+            && old.rule.query == new.rule.query
+            && new.troubles.error.is_none()
         {
             n_equal += 1;
             continue;
         }
-        lines.extend([
-            String::new(),
-            text(new.get("name").unwrap_or(&old["name"])).to_owned(),
-        ]);
+        lines.push(String::new());
+        lines.extend(new.or(old).map(|one| one.rule.name.clone()));
         for (when, rule) in [("before", old), ("after", new)] {
             lines.extend([
                 format!("  {when}: {}", summary(rule)),
-                timeline(answer, rule),
+                timeline(backtest, rule),
             ]);
         }
-        lines.extend(
-            before
-                .symmetric_difference(&after)
-                .map(|firing| {
-                    format!(
-                        "{} {firing}",
-                        if after.contains(firing) { '+' } else { '-' }
-                    )
-                })
-                .chain(troubles(new)),
-        );
+        for firing in before.symmetric_difference(&after) {
+            let sign = if after.contains(firing) { '+' } else { '-' };
+            lines.push(format!("{sign} {firing}"));
+        }
+        lines.extend(new.iter().flat_map(|new| troubles(&new.troubles)));
     }
     lines.extend([String::new(), format!("Unchanged rules: {n_equal}.")]);
     lines
 }
 
-/// Pairs the rules by name, and among namesakes by labels. A rule that one side lacks is null there.
-fn pairs<'v>(old: &'v [Value], new: &'v [Value]) -> Vec<(&'v Value, &'v Value)> {
-    let (mut left, mut pairs) = (
-        Vec::from_iter(old),
-        Vec::from_iter(new.iter().map(|rule| (&Value::Null, rule))),
-    );
-    for keys in [
-        &["name", "labels", "query"][..],
-        &["name", "labels"],
-        &["name"],
-    ] {
-        for (old, new) in pairs.iter_mut().filter(|(old, _)| old.is_null()) {
-            if let Some(index) = left
+/// Pairs the rules by name, and among namesakes by labels and expression.
+fn pairs<'r>(old: &'r [BacktestRule], new: &'r [BacktestRule]) -> Vec<(Side<'r>, Side<'r>)> {
+    let mut left: Vec<_> = old.iter().collect();
+    let mut partners = vec![None; new.len()];
+    let likenesses: [fn(&BacktestRule, &BacktestRule) -> bool; 3] = [
+        |a, b| a.labels == b.labels && a.rule.query == b.rule.query,
+        |a, b| a.labels == b.labels,
+        |_, _| true,
+    ];
+    for is_like in likenesses {
+        for (partner, new) in partners
+            .iter_mut()
+            .zip(new)
+            .filter(|(partner, _)| partner.is_none())
+        {
+            let index = left
                 .iter()
-                .position(|rule| keys.iter().all(|key| rule[key] == new[key]))
-            {
-                *old = left.remove(index);
-            }
+                .position(|old| old.rule.name == new.rule.name && is_like(old, new));
+            *partner = index.map(|index| left.remove(index));
         }
     }
-    pairs.extend(left.into_iter().map(|rule| (rule, &Value::Null)));
-    pairs
+    let removed = left.into_iter().map(|old| (Some(old), None));
+    partners
+        .into_iter()
+        .zip(new.iter().map(Some))
+        .chain(removed)
+        .collect()
 }
 
-fn length(seconds: &Value) -> String {
-    format_duration(Millis::from_seconds(
-        api::millis(seconds).as_seconds().round() as i64,
-    ))
+fn length(seconds: Number) -> String {
+    format_duration(Millis::from_seconds(seconds.0.round() as i64))
 }
 
-fn summary(rule: &Value) -> String {
-    let n_listed = items(&rule["firings"]).len() as u64;
-    match rule["count"].as_u64() {
-        None if rule.is_null() => "no such rule".to_owned(),
-        None => "not evaluated".to_owned(),
-        Some(0) => "no firings".to_owned(),
-        Some(n) => {
-            let (plural, listed) = (
-                if n == 1 { "" } else { "s" },
-                if n_listed < n {
-                    format!("; the last {n_listed} are listed")
-                } else {
-                    String::new()
-                },
-            );
-            format!(
-                "{n} firing{plural}, {} in total, {} ended within 5 minutes{listed}",
-                length(&rule["seconds"]),
-                rule["endedWithin5m"]
-            )
-        }
-    }
-}
-
-fn firings(rule: &Value) -> BTreeSet<String> {
-    let describe = |firing: &Value| {
-        let (start, labels) = (
-            date(api::time(&firing["start"])),
-            api::labels(&firing["labels"]).without(rules::ALERT_NAME),
-        );
-        format!(
-            "{start} {:>10}  {labels}{}",
-            length(&firing["seconds"]),
-            if firing["ongoing"] == true {
-                ", still firing"
-            } else {
-                ""
-            }
-        )
+fn summary(rule: Side<'_>) -> String {
+    let Some(rule) = rule else {
+        return "no such rule".to_owned();
     };
-    items(&rule["firings"]).iter().map(describe).collect()
+    let Some(tally) = &rule.tally else {
+        return "not evaluated".to_owned();
+    };
+    let count = match tally.count {
+        0 => return "no firings".to_owned(),
+        1 => "1 firing".to_owned(),
+        n => format!("{n} firings"),
+    };
+    let mut text = format!(
+        "{count}, {} in total, {} ended within 5 minutes",
+        length(tally.seconds),
+        tally.ended_within5m
+    );
+    if tally.count > rule.firings.len() as u64 {
+        text += &format!("; the last {} are listed", rule.firings.len());
+    }
+    text
+}
+
+fn firings(rule: Side<'_>) -> BTreeSet<String> {
+    let describe = |firing: &Firing| {
+        let start = date(firing.start.time());
+        let labels = firing.labels.0.without(rules::ALERT_NAME);
+        let state = if firing.ongoing { ", still firing" } else { "" };
+        format!("{start} {:>10}  {labels}{state}", length(firing.seconds))
+    };
+    rule.iter()
+        .flat_map(|rule| &rule.firings)
+        .map(describe)
+        .collect()
 }
 
 /// Marks firings with a block, and missing data with a question mark.
-fn timeline(answer: &Value, rule: &Value) -> String {
-    let number = |value: &Value| value.as_f64().unwrap_or_default();
-    let ([start, end, n_bins], mut line) = (
-        ["start", "end", "bins"].map(|key| number(&answer[key])),
-        ['·'; WIDTH],
-    );
-    let missing = items(&rule["missing"]).iter().map(|note| {
-        (
-            '?',
-            ["start", "end"].map(|key| (number(&note[key]) - start) / (end - start)),
-        )
-    });
-    let firing = items(&rule["timeline"]).iter().map(|run| {
-        (
-            '█',
-            [number(&run[0]) + 0.5, number(&run[1]) - 0.5].map(|bin| bin / n_bins),
-        )
-    });
-    for (mark, shares) in missing.chain(firing) {
+fn timeline(backtest: &Backtest, rule: Side<'_>) -> String {
+    let mut line = ['·'; WIDTH];
+    let mut mark = |mark: char, shares: [f64; 2]| {
         let [first, last] = shares.map(|share| ((share * WIDTH as f64) as usize).min(WIDTH - 1));
         line[first..=last.max(first)].fill(mark);
+    };
+    let Period { start, end } = backtest.period;
+    for note in rule
+        .iter()
+        .flat_map(|rule| &rule.troubles.missing)
+        .flatten()
+    {
+        mark(
+            '?',
+            [note.period.start, note.period.end].map(|at| (at.0 - start.0) / (end.0 - start.0)),
+        );
+    }
+    for [first, after] in rule
+        .iter()
+        .flat_map(|rule| &rule.tally)
+        .flat_map(|tally| &tally.timeline)
+    {
+        mark(
+            '█',
+            [*first as f64 + 0.5, *after as f64 - 0.5].map(|bin| bin / backtest.bins as f64),
+        );
     }
     format!("  {}", String::from_iter(line))
 }

@@ -4,12 +4,11 @@ use std::{
     path::PathBuf,
 };
 
+use model::quote::quote;
+use querier::answers::{Check, CheckedRule};
+
 use super::{LintArgs, print_report, print_unknown_lints};
-use crate::{
-    api::{Api, items, text},
-    client::ClientArgs,
-    promtool::rule_files,
-};
+use crate::{api::Api, client::ClientArgs, promtool::rule_files};
 
 /// Arguments of `check rules`.
 #[derive(Debug, clap::Args)]
@@ -87,26 +86,26 @@ impl RuleFiles {
             self.lint_args.ignore_unknown_fields.to_string(),
         ));
         let answer = rule_files::send(&Api::new(&self.client, url)?, "rules/check", &form).await?;
-        let found = items(&answer["rules"]);
-        for rule in found {
+        let Check {
+            checked,
+            rules: found,
+        } = rule_files::parse(&answer)?;
+        for CheckedRule { rule, problems } in &found {
             let title = format!(
                 "  WARNING: {}: group {}, {}:",
-                text(&rule["file"]),
-                rule["group"],
-                rule["name"]
+                rule.file,
+                quote(&rule.group),
+                quote(&rule.name)
             );
             rule_files::print_lines(
-                [title].into_iter().chain(
-                    items(&rule["problems"])
-                        .iter()
-                        .map(|problem| format!("    {}", text(problem))),
-                ),
+                [title]
+                    .into_iter()
+                    .chain(problems.iter().map(|problem| format!("    {problem}"))),
             );
         }
         if found.is_empty() {
             crate::print(&format!(
-                "  SUCCESS: the selectors and joins of {} rules match",
-                answer["checked"]
+                "  SUCCESS: the selectors and joins of {checked} rules match"
             ));
         }
         Ok(found.is_empty())

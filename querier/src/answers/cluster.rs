@@ -1,0 +1,71 @@
+//! The state of the cluster.
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Number;
+
+/// The members and their shards.
+#[derive(Debug, Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Cluster {
+    pub epoch: u64,
+    pub replication_factor: u32,
+    /// The shards without a healthy replica.
+    pub unavailable_shards: i64,
+    pub underreplicated_shards: usize,
+    pub leader: String,
+    pub members: Vec<Member>,
+    /// The last assignments of shards, newest first.
+    pub epochs: Vec<Epoch>,
+}
+
+/// One process.
+#[derive(Debug, Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Member {
+    pub id: String,
+    pub role: String,
+    pub state: String,
+    /// When the state began, by RFC 3339.
+    pub since: String,
+    pub zone: String,
+    pub address: String,
+    pub targets: u64,
+    pub series: u64,
+    pub shards: usize,
+    /// The shards whose other replicas are all unhealthy.
+    pub alone_shards: usize,
+    /// The shards of which it has yet to copy samples.
+    pub lacking_shards: u64,
+    /// Absent for an unhealthy member.
+    #[serde(flatten)]
+    pub usage: Option<Usage>,
+}
+
+/// What a member reports of itself.
+#[derive(Debug, Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Usage {
+    pub version: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shadow: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retention_seconds: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpu_cores: Option<Number>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory_bytes: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disk_bytes: Option<u64>,
+}
+
+/// An assignment of shards, described by its difference from the one before.
+#[derive(Debug, Deserialize, JsonSchema, Serialize)]
+pub struct Epoch {
+    pub epoch: u64,
+    pub from: String,
+    /// The number of shards that have another replica at some rank.
+    pub moved: usize,
+    pub joined: Vec<String>,
+    pub left: Vec<String>,
+}
