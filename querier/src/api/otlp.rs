@@ -128,7 +128,9 @@ async fn receive(
     })
     .await?;
     match stored.reason {
-        Some(reason) if stored.counts == [0; 3] => Err(WriteRejection::Samples(reason)),
+        Some(reason) if stored.n_floats + stored.n_histograms + stored.n_exemplars == 0 => {
+            Err(WriteRejection::Samples(reason))
+        }
         reason => Ok(encoding.response(stored.n_refused, reason)),
     }
 }

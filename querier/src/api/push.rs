@@ -126,8 +126,9 @@ impl IntoResponse for WriteRejection {
 /// What became of a request.
 #[derive(Default)]
 pub(super) struct Stored {
-    /// The numbers of stored floats, histograms and exemplars.
-    pub(super) counts: [u64; 3],
+    pub(super) n_floats: u64,
+    pub(super) n_histograms: u64,
+    pub(super) n_exemplars: u64,
     pub(super) n_refused: u64,
     /// Why the first sample was refused.
     pub(super) reason: Option<String>,
@@ -210,9 +211,10 @@ async fn store(
     if let (Some(sender), Some(ha)) = (request.sender.take(), &api.settings.push.ha) {
         let elected =
             senders::elect(cluster, components, sender.clone(), ha.failover_timeout).await?;
-        if elected != sender[1] {
+        let [_, replica] = sender;
+        if elected != replica {
             return Err(WriteRejection::NotElected(
-                sender[1].clone(),
+                replica,
                 elected,
                 request.n_samples,
             ));
@@ -262,9 +264,9 @@ async fn write(
             .map(|series| series.histograms.len() as u64)
             .sum(),
     );
-    stored.counts[0] += n_stored - n_histograms;
-    stored.counts[1] += n_histograms;
-    stored.counts[2] += request
+    stored.n_floats += n_stored - n_histograms;
+    stored.n_histograms += n_histograms;
+    stored.n_exemplars += request
         .push
         .series
         .iter()

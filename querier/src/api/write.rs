@@ -20,11 +20,17 @@ const CONTENT_TYPE: &str = Version::V1.content_type();
 
 /// `POST /api/v1/write`. Rejected samples are an error, although the others are stored.
 pub(super) async fn write(State(api): State<Arc<Api>>, headers: HeaderMap, body: Body) -> Response {
-    let (counts, error) = match receive(&api, &headers, body).await {
-        Ok(stored) => (stored.counts, stored.reason.map(WriteRejection::Samples)),
+    let (error, stored) = match receive(&api, &headers, body).await {
+        Ok(mut stored) => (stored.reason.take().map(WriteRejection::Samples), stored),
         // A sender of version 2 would take zeros for a failure.
-        Err(error @ WriteRejection::NotElected(.., n_samples)) => ([n_samples, 0, 0], Some(error)),
-        Err(error) => ([0; 3], Some(error)),
+        Err(error @ WriteRejection::NotElected(.., n_floats)) => (
+            Some(error),
+            Stored {
+                n_floats,
+                ..Stored::default()
+            },
+        ),
+        Err(error) => (Some(error), Stored::default()),
     };
     let error = error.inspect(
         |error| tracing::debug!(status = %error.status(), %error, "remote write rejected"),
@@ -34,11 +40,13 @@ pub(super) async fn write(State(api): State<Arc<Api>>, headers: HeaderMap, body:
         |error| error.into_response(),
     );
     api.receiver.metrics.count_response(response.status());
-    (
-        [0, 1, 2].map(|kind| (WRITTEN_HEADERS[kind], counts[kind])),
-        response,
-    )
-        .into_response()
+    let [floats, histograms, exemplars] = WRITTEN_HEADERS;
+    let written = [
+        (floats, stored.n_floats),
+        (histograms, stored.n_histograms),
+        (exemplars, stored.n_exemplars),
+    ];
+    (written, response).into_response()
 }
 
 async fn receive(

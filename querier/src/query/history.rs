@@ -21,8 +21,8 @@ pub(crate) struct StoredHistory {
     caller: Caller,
     /// The share of the work that is done. The work ends when nobody receives it.
     progress: watch::Sender<f64>,
-    /// The index of the current rule, and the number of all.
-    rule: [AtomicUsize; 2],
+    current_rule: AtomicUsize,
+    n_rules: AtomicUsize,
     /// Counts what a replay builds, and its last page.
     built: Arc<RequestMemory>,
     page: Mutex<Option<Arc<RequestMemory>>>,
@@ -36,7 +36,8 @@ impl StoredHistory {
             engine,
             caller,
             progress,
-            rule: Default::default(),
+            current_rule: AtomicUsize::new(0),
+            n_rules: AtomicUsize::new(0),
             page: Mutex::default(),
             completeness: Completeness::Described,
         }
@@ -113,8 +114,8 @@ impl History for StoredHistory {
     }
 
     fn begin_rule(&self, index: usize, n_rules: usize) {
-        self.rule[0].store(index, Relaxed);
-        self.rule[1].store(n_rules, Relaxed);
+        self.current_rule.store(index, Relaxed);
+        self.n_rules.store(n_rules, Relaxed);
         self.report(0.0);
     }
 
@@ -123,10 +124,8 @@ impl History for StoredHistory {
     }
 
     fn report(&self, share: f64) {
-        let [index, n_rules] = self
-            .rule
-            .each_ref()
-            .map(|number| number.load(Relaxed) as f64);
+        let index = self.current_rule.load(Relaxed) as f64;
+        let n_rules = self.n_rules.load(Relaxed) as f64;
         self.progress.send_replace((index + share) / n_rules);
     }
 
