@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use cluster::Configurations;
 use config::Config;
+use model::Timestamp;
 use runtime::{Chain, Components, Tasks};
 use tokio::sync::watch;
 use tracing::error;
@@ -12,6 +13,8 @@ use tracing::error;
 pub(crate) struct LoadedConfig {
     /// 0 until one is known.
     pub(crate) version: u64,
+    /// When it replaced another one in this process.
+    pub(crate) edited_at: Option<Timestamp>,
     pub(crate) config: Config,
     pub(crate) groups: Vec<rules::Group>,
 }
@@ -23,7 +26,7 @@ pub(crate) fn watch_configuration(
     timing: rules::AlertTiming,
     components: Components,
 ) -> watch::Receiver<Arc<LoadedConfig>> {
-    let (sender, config) = watch::channel(Arc::default());
+    let (sender, config) = watch::channel(Arc::<LoadedConfig>::default());
     tasks.spawn_until_stopped("configuration", async move {
         while let Some(committed) = committed.next().await {
             let (version, Some(config)) = (committed.message.version, committed.config) else {
@@ -33,12 +36,17 @@ pub(crate) fn watch_configuration(
             let load = move || {
                 rules::groups(&config, timing).map(|groups| LoadedConfig {
                     version,
+                    edited_at: None,
                     config,
                     groups,
                 })
             };
             match components.offload.run(load).await {
-                Ok(loaded) => drop(sender.send_replace(Arc::new(loaded))),
+                Ok(mut loaded) => {
+                    loaded.edited_at =
+                        (sender.borrow().version > 0).then(|| components.clock.now());
+                    sender.send_replace(Arc::new(loaded));
+                }
                 Err(error) => error!(version, error = %Chain(&error), "loading rules failed"),
             }
         }

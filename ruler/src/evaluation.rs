@@ -54,12 +54,14 @@ impl Evaluator {
     }
 
     /// Evaluates `group` until the future is dropped. It begins with the last slot, which the previous evaluator may have left unfinished.
-    pub(crate) async fn run(self: Arc<Self>, group: Arc<Group>) {
+    pub(crate) async fn run(self: Arc<Self>, group: Arc<Group>, in_force_since: Option<Timestamp>) {
         let (mut slot, mut is_late) = (group.slot_at_or_before(self.now()), true);
         let mut was_waiting = false;
         loop {
-            // A new rule begins with its next slot, since an earlier one would shorten `for`.
-            let is_wanted = |state: &RuleState| !is_late || state.progress.attempted_at.is_some();
+            // A new rule begins with the first slot after the edit, since an earlier one would shorten `for`.
+            let is_after_edit = !is_late || in_force_since.is_some_and(|since| since < slot);
+            let is_wanted =
+                |state: &RuleState| is_after_edit || state.progress.attempted_at.is_some();
             self.evaluate(&group, slot, is_wanted).await;
             let waiting = self.states.with(&group, |states| {
                 let waiting = states

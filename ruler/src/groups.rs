@@ -1,7 +1,7 @@
 //! Runs a task for each rule group that this ruler owns.
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use model::GroupKey;
+use model::{GroupKey, Timestamp};
 use proto::v1;
 use rules::{Group, WaitingAlert};
 use tokio::{
@@ -12,7 +12,11 @@ use tokio::{
 use tokio_util::sync::DropGuard;
 use tracing::{error, info};
 
-use crate::{evaluation::Evaluator, peers::Peers, placement::owns};
+use crate::{
+    evaluation::Evaluator,
+    peers::Peers,
+    placement::{in_force_since, owns},
+};
 
 /// How often the rules that wait are counted.
 const WAITING_CHECK: Duration = Duration::from_secs(2);
@@ -28,6 +32,8 @@ pub(crate) struct Scheduler {
     peers: watch::Receiver<Peers>,
     running: BTreeMap<GroupKey, (Arc<Group>, AbortHandle)>,
     tasks: JoinSet<()>,
+    /// When the current rules replaced others.
+    edited_at: Option<Timestamp>,
 }
 
 impl Scheduler {
@@ -42,6 +48,7 @@ impl Scheduler {
             peers,
             running: BTreeMap::new(),
             tasks: JoinSet::new(),
+            edited_at: None,
         }
     }
 
@@ -95,6 +102,7 @@ impl Scheduler {
                             evaluator.notify(&removal.notifications, &removal.expr);
                         }
                     }
+                    self.edited_at = current.edited_at.map(|_| evaluator.now());
                 }
                 Ok(()) = self.presence.changed() => {}
                 Ok(()) = self.peers.changed() => {}
@@ -143,10 +151,12 @@ impl Scheduler {
             }
             is_current
         });
+        let version = *self.evaluator.states.version().borrow();
+        let since = in_force_since(version, self.edited_at, &others);
         for (key, group) in owned {
             self.running.entry(key).or_insert_with(|| {
                 metrics.add_group(&group);
-                let task = Arc::clone(&self.evaluator).run(Arc::clone(&group));
+                let task = Arc::clone(&self.evaluator).run(Arc::clone(&group), since);
                 (group, self.tasks.spawn(task))
             });
         }

@@ -76,6 +76,7 @@ impl Follower {
                 can_query: true,
                 has_lease: true,
                 config_version: 0,
+                edited_at_millis: None,
             };
             let is_active = member.state() == v1::MemberState::Active;
             if self.record(&id, (is_earlier && is_active).then_some(presence)) && !is_earlier {

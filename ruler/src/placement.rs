@@ -4,7 +4,7 @@
 //! group may have two evaluators, but never none.
 //!
 //! Source: Thaler and Ravishankar, "Using name-based mappings to increase hit rates" (1998).
-use model::GroupKey;
+use model::{GroupKey, Timestamp};
 use proto::v1::Presence;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -14,6 +14,23 @@ pub(crate) fn owns(group: GroupKey, own: &Presence, others: &[Presence]) -> bool
         && others
             .iter()
             .all(|other| rank(group, other) <= rank(group, own))
+}
+
+/// Returns the time after which no ruler has evaluated other rules than those of `version`, if that is known. This ruler
+/// replaced its rules at `edited_at`.
+pub(crate) fn in_force_since(
+    version: u64,
+    edited_at: Option<Timestamp>,
+    others: &[Presence],
+) -> Option<Timestamp> {
+    let edits = others
+        .iter()
+        .filter_map(|other| other.edited_at_millis)
+        .map(Timestamp::from_millis);
+    edits
+        .chain(edited_at)
+        .max()
+        .filter(|_| others.iter().all(|other| other.config_version == version))
 }
 
 fn rank(group: GroupKey, ruler: &Presence) -> impl Ord + use<> {
@@ -46,6 +63,7 @@ mod tests {
             can_query: true,
             has_lease: true,
             config_version: 1,
+            edited_at_millis: None,
         }
     }
 
@@ -100,5 +118,18 @@ mod tests {
             ..ruler(node)
         };
         assert_eq!(owners(&[with(1, 2), with(2, 1)]), [1; 1000]);
+    }
+
+    #[test]
+    fn rules_are_in_force_since_the_last_ruler_has_replaced_the_old_ones() {
+        let at = |millis| Some(Timestamp::from_millis(millis));
+        let other = [Presence {
+            edited_at_millis: Some(7),
+            ..ruler(2)
+        }];
+        assert_eq!(in_force_since(1, None, &other), at(7));
+        assert_eq!(in_force_since(1, at(9), &other), at(9));
+        assert_eq!(in_force_since(2, at(9), &other), None);
+        assert_eq!(in_force_since(1, None, &[ruler(2)]), None);
     }
 }

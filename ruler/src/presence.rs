@@ -132,12 +132,14 @@ impl Reporter {
         let member = cluster
             .members_of(v1::Role::Ruler)
             .find(|m| m.id == self.id);
+        let config = Arc::clone(&self.config.borrow());
         v1::Presence {
             node: member.map_or(0, |member| member.node),
             is_ready: self.pulse.is_steady(),
             can_query: self.queriers.is_reachable(),
             has_lease: self.membership.is_leased(),
-            config_version: self.config.borrow().version,
+            config_version: config.version,
+            edited_at_millis: config.edited_at.map(|at| at.as_millis()),
         }
     }
 }

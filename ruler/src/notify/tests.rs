@@ -87,6 +87,7 @@ impl Setup {
         };
         let version = self.config.borrow().version + 1;
         self.config.send_replace(Arc::new(LoadedConfig {
+            edited_at: None,
             version,
             config: Config::from_bundle(&bundle, &ParseContext::default()).unwrap(),
             groups: Vec::new(),
