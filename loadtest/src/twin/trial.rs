@@ -255,7 +255,11 @@ async fn play_kills(
                 pleiades.control("start", members).await?;
             }
         }
-        start.sleep_until(step as f64 * STEP + KILL_AT).await;
+        // A slow start must not move the kill to the moment of an edit: no process would be left to end the old series.
+        let current = ((start.now() + 2.0 * INTERVAL) / STEP)
+            .floor()
+            .max(step as f64);
+        start.sleep_until(current * STEP + KILL_AT).await;
         for event in script.events_of(step) {
             let Event::Kill {
                 members,
