@@ -121,7 +121,6 @@ fn the_size_limit_does_not_wait() {
         time: Some(Millis::new(DAY)),
         bytes: Some(1),
     });
-    server.now += 15 * MINUTE;
     server.run(1);
     assert_eq!(server.first_day(), 120);
 }

@@ -34,6 +34,8 @@ const EVICTION_INTERVAL: Millis = Millis::from_seconds(5 * 60);
 pub(crate) struct Maintenance {
     /// The generation and the quarter of an hour in which data was last compacted and dropped. They differ after the clock was set back.
     last_round: Option<(i64, i64)>,
+    /// The size limit in that round. Another one applies at once, since the disk may be full.
+    last_max_bytes: Option<u64>,
     /// When idle series were last evicted, or the first call if they never were.
     last_eviction: Option<Timestamp>,
     horizon: Horizon,
@@ -138,7 +140,8 @@ impl Tsdb {
             self.flush_silently(&mut maintenance.sealing, finish)?;
         }
         let round = (generation, FamilyKind::Rows.span_at(now));
-        if maintenance.last_round == Some(round) {
+        let max_bytes = self.retention().bytes;
+        if maintenance.last_round == Some(round) && maintenance.last_max_bytes == max_bytes {
             // A start reads all records that are left.
             stats.n_dropped += self.drop_generations()?;
             let mut periods = self.families.spans(FamilyKind::Segments);
@@ -156,6 +159,7 @@ impl Tsdb {
         stats.n_dropped += self.apply_retention(&mut maintenance.sealing)?;
         self.times.save_range(&*self.store)?;
         maintenance.last_round = Some(round);
+        maintenance.last_max_bytes = max_bytes;
         Ok(stats)
     }
 
