@@ -85,14 +85,14 @@ OF_PROTOCOL = {
         # Scrapes fail at the same time, and their hole would hide the missing one.
         instead("ingester/src/storage.rs", "self.coverage().lose_rows()", "self.coverage().miss(group, Timestamp::MIN..self.components.clock.now())"),
     ),
-    "import-undeletes": (
+    "transfer-undeletes": (
         "unnoticed-deletion",
         skip("crates/tsdb/src/db/transfer/receive.rs", "tombstones.delete_received(group, &rows, &mut columns, deletion)"),
     ),
     "stale-querier": ("stale-querier", instead("querier/src/read/fanout.rs", "newest <= asked.version", "true")),
     "delete-late": ("unnoticed-deletion", instead("ingester/src/replication/deletions.rs", "db.last_deletion() >= last", "true")),
     "past-watermark": (
-        "import-during-scrapes",
+        "transfer-during-scrapes",
         instead("crates/coverage/src/repair.rs", "peer.coverage.watermark + Millis::new(1)", "Timestamp::MAX"),
         instead("crates/coverage/src/held.rs", "theirs.watermark + Millis::new(1)", "Timestamp::MAX"),
     ),
@@ -144,7 +144,7 @@ OF_PROTOCOL = {
     ),
     "drop-silently": ("size-limit", never("querier/src/read/completeness.rs", "!dropped.is_empty()")),
     "forget-dropped": (
-        "import-after-size-limit",
+        "transfer-after-size-limit",
         instead("crates/coverage/src/held.rs", "theirs.beginning.dropped_until.max(*dropped)", "*dropped"),
     ),
     "keep-zones": ("zone-change", skip("crates/hashring/src/place.rs", "placement.vacate_crowded_zones()")),

@@ -68,7 +68,7 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {job: pleiades, pod: ingester-0, severity: warning}
-            exp_annotations: {summary: "ingester-0 fails to import the samples that it lacks"}
+            exp_annotations: {summary: "ingester-0 fails to copy the samples that it lacks"}
       - {alertname: PleiadesRepairFailing, eval_time: 35m}
   - name: PleiadesAppendFailures
     input_series:

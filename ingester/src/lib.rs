@@ -156,7 +156,7 @@ pub fn run(
                 saved.scrubbing.clone(),
             ),
         );
-        // Scraping comes first: it applies the retention of the saved configuration, by which the others drop and import.
+        // Scraping comes first: it applies the retention of the saved configuration, by which the others drop and repair.
         scrape::start(
             &mut tasks,
             &shipping,

@@ -1,18 +1,18 @@
 //! Keeps enough copies of all rows; `docs/internals/replication` has the protocol, and the crate `coverage` its decisions.
 //!
-//! [`ship`] sends new rows to the other replicas. Whatever that misses is a hole in the coverage, which [`repair`] fills by an import.
+//! [`ship`] sends new rows to the other replicas. Whatever that misses is a hole in the coverage, which [`repair`] fills by a transfer.
 mod coverage;
 mod damage;
 pub(crate) mod deletions;
 mod handover;
 mod history;
-mod import;
 mod leave;
 pub(crate) mod past;
 mod peers;
 mod repair;
 pub(crate) mod scrub;
 pub(crate) mod ship;
+mod transfer;
 
 use std::sync::{Arc, atomic::AtomicU64};
 
@@ -38,8 +38,8 @@ pub(crate) struct Replica {
 
 /// The metrics of repair and scrubbing.
 pub(crate) struct RepairMetrics {
-    imported_samples: Counter,
-    import_failures: Counter,
+    copied_samples: Counter,
+    transfer_failures: Counter,
     digest_mismatches: Counter,
     scrub_passes: Counter,
     scrub_failures: Counter,
@@ -50,10 +50,10 @@ pub(crate) struct RepairMetrics {
 impl RepairMetrics {
     pub(crate) fn new(r: &mut Registrar) -> Self {
         Self {
-            imported_samples: r.add("imported_samples", "Samples imported from other ingesters"),
-            import_failures: r.add(
+            copied_samples: r.add("imported_samples", "Samples copied from other ingesters"),
+            transfer_failures: r.add(
                 "import_failures",
-                "Imports from other ingesters that failed",
+                "Transfers from other ingesters that failed",
             ),
             digest_mismatches: r.add(
                 "digest_mismatches",

@@ -40,7 +40,7 @@ pub const SCENARIOS: &[Scenario] = &[
         during(24, 25, Ingester(0), SizeLimit),
         during(24, 25, Ingester(1), SizeLimit),
     ]),
-    scenario("import-after-size-limit", &[
+    scenario("transfer-after-size-limit", &[
         during(14, 90, Cluster, LatePushes),
         during(24, 25, Ingester(1), SizeLimit),
         during(24, 25, Ingester(2), SizeLimit),
@@ -193,7 +193,7 @@ pub const SCENARIOS: &[Scenario] = &[
         during(22, 40, Ingester(2), CUT_OFF),
         at(22, Delete),
     ]),
-    scenario("import-during-scrapes", &[
+    scenario("transfer-during-scrapes", &[
         during(14, 40, Ingester(1), SlowTargets),
         during(18, 20, Ingester(0), Kill),
         during(26, 28, Ingester(2), Kill),

@@ -7,8 +7,8 @@ use proto::v1;
 
 use crate::ring_members;
 
-/// Returns the number of shards with fewer than `n_copies` complete copies: an owner has no lease, is still importing, or does not
-/// exist. A shard counts once for each owner that imports it, so that the result may be too high, but not too low.
+/// Returns the number of shards with fewer than `n_copies` complete copies: an owner has no lease, is still copying, or does not
+/// exist. A shard counts once for each owner that copies it, so that the result may be too high, but not too low.
 pub fn n_underreplicated(replicas: &Replicas, loads: &[v1::MemberLoad], n_copies: usize) -> usize {
     let n_lacking: u64 = loads.iter().map(|load| load.n_lacking_shards).sum();
     (replicas.n_short_of(n_copies) + n_lacking as usize).min(N_SHARDS)

@@ -140,7 +140,7 @@ pub struct WriteOutcome {
 
 /// Writes `push` to every healthy replica. Its samples are synced to disk on return.
 ///
-/// A replica whose disk fails is skipped if another one has stored the samples. It imports them later.
+/// A replica whose disk fails is skipped if another one has stored the samples. It copies them later.
 ///
 /// A write can be repeated: samples that are stored already change nothing. Samples of one series stay in order.
 /// Metadata is routed by metric name, like a series without further labels.

@@ -4,11 +4,11 @@ use std::ops::Range;
 use model::{Millis, NodeId, Timestamp};
 
 use crate::{
-    Coverage, Import, ImportSizes, Lifetime, Peer, Repair, ShardSet, ShardTimes,
+    Coverage, Lifetime, Peer, Repair, ShardSet, ShardTimes, Transfer, TransferSizes,
     handover::STALLED_AFTER, missing, tracker::START_DELAY,
 };
 
-/// How long the ingester waits before it asks the others again, if there was nothing to import and its coverage stays the same.
+/// How long the ingester waits before it asks the others again, if there was nothing to copy and its coverage stays the same.
 const IDLE_PERIOD: Millis = Millis::from_seconds(10);
 /// An empty time.
 const NOTHING: Range<Timestamp> = Timestamp::MAX..Timestamp::MAX;
@@ -56,7 +56,7 @@ pub struct Peers {
 pub enum Check {
     /// The hole of the restart still grows, or the other ingesters were asked a moment ago.
     Wait,
-    /// These pairs are lacking, and none of them can be imported yet.
+    /// These pairs are lacking, and none of them can be copied yet.
     Lacking(ShardTimes),
     /// The coverage of the other ingesters is needed for [`CatchUp::choose`].
     AskPeers,
@@ -69,10 +69,10 @@ pub struct CatchUp {
     missed: Range<Timestamp>,
     /// Whether new rows of an owned shard were not covered at the last check, or there was no check yet.
     is_growing: bool,
-    /// The version of the coverage when the others were last asked, and that time. An import that adds something changes the version.
+    /// The version of the coverage when the others were last asked, and that time. A transfer that adds something changes the version.
     idle: Option<(u64, Timestamp)>,
-    /// The sizes that the imports since the last pause or failure suggest.
-    sizes: ImportSizes,
+    /// The sizes that the transfers since the last pause or failure suggest.
+    sizes: TransferSizes,
 }
 
 impl Holdings<'_> {
@@ -84,9 +84,9 @@ impl Holdings<'_> {
         ShardTimes::of(self.owned.clone(), self.kept()).difference(&self.own.rows)
     }
 
-    /// Returns the shards whose holes can be imported. While new rows of a shard are missing, its hole grows, and is imported as a
-    /// whole afterwards. The time before a stalled handover is imported meanwhile, so that it gets its copies.
-    fn importable(&self) -> ShardSet {
+    /// Returns the shards whose holes can be copied. While new rows of a shard are missing, its hole grows, and is copied as a
+    /// whole afterwards. The time before a stalled handover is copied meanwhile, so that it gets its copies.
+    fn repairable(&self) -> ShardSet {
         let stalled = self.handovers.at(self.own.watermark - STALLED_AFTER);
         let open = self.own.rows.at(self.own.watermark);
         self.owned.intersection(&open.union(&stalled))
@@ -106,11 +106,11 @@ impl CatchUp {
             missed: first..now + START_DELAY,
             is_growing: true,
             idle: None,
-            sizes: ImportSizes::default(),
+            sizes: TransferSizes::default(),
         }
     }
 
-    /// Returns the time that the ingester has to import before it is ready. It is empty once it has caught up.
+    /// Returns the time that the ingester has to copy before it is ready. It is empty once it has caught up.
     pub fn missed(&self) -> Range<Timestamp> {
         self.missed.clone()
     }
@@ -122,16 +122,16 @@ impl CatchUp {
         }
     }
 
-    /// Records that the source of `import` has sent `n_bytes` for it.
-    pub fn imported(&mut self, import: &Import, n_bytes: u64) {
-        self.sizes.adapt(import, n_bytes);
+    /// Records that the source of `transfer` has sent `n_bytes` for it.
+    pub fn copied(&mut self, transfer: &Transfer, n_bytes: u64) {
+        self.sizes.adapt(transfer, n_bytes);
     }
 
-    /// Records that an import failed. The next check asks the other ingesters even if the coverage has not changed, and the next
-    /// import is small.
+    /// Records that a transfer failed. The next check asks the other ingesters even if the coverage has not changed, and the next
+    /// transfer is small.
     pub fn ask_again(&mut self) {
         self.idle = None;
-        self.sizes = ImportSizes::default();
+        self.sizes = TransferSizes::default();
     }
 
     /// Compares what the ingester has with what it should have.
@@ -152,8 +152,8 @@ impl CatchUp {
         if self.is_growing && !self.missed.is_empty() {
             self.missed.end = self.missed.end.max(watermark);
         }
-        let (lacking, importable) = (holdings.lacking(), holdings.importable());
-        self.is_growing = !lacking.shards().is_subset(&importable);
+        let (lacking, repairable) = (holdings.lacking(), holdings.repairable());
+        self.is_growing = !lacking.shards().is_subset(&repairable);
         // Until its handovers have ended, the ingester cannot answer for a replica that fails.
         let awaits_handover = self.is_growing && holdings.n_copies > 1;
         if !awaits_handover && lacking.within(self.missed()).is_empty() {
@@ -162,8 +162,8 @@ impl CatchUp {
         let is_recent = |(version, at): (u64, Timestamp)| {
             version == holdings.version && (at..at + IDLE_PERIOD).contains(&now)
         };
-        if lacking.shards().intersection(&importable).is_empty() {
-            self.sizes = ImportSizes::default();
+        if lacking.shards().intersection(&repairable).is_empty() {
+            self.sizes = TransferSizes::default();
             Check::Lacking(lacking)
         } else if self.idle.is_some_and(is_recent) {
             Check::Wait
@@ -172,35 +172,35 @@ impl CatchUp {
         }
     }
 
-    /// Returns the next import, if a peer can add anything, and the pairs that are lacking and not lost for good.
+    /// Returns the next transfer, if a peer can add anything, and the pairs that are lacking and not lost for good.
     pub fn choose(
         &mut self,
         holdings: &Holdings<'_>,
         peers: &Peers,
         now: Timestamp,
-    ) -> (Option<Import>, ShardTimes) {
+    ) -> (Option<Transfer>, ShardTimes) {
         let Holdings { me, own, .. } = *holdings;
         let repair = Repair {
             me,
             zone: holdings.zone,
             own,
-            shards: &holdings.importable(),
+            shards: &holdings.repairable(),
             postponed: holdings.handovers,
             since: holdings.since,
             n_copies: holdings.n_copies,
             peers: &peers.answered,
         };
-        let (wanted, import) = (repair.wanted(), repair.next(&self.sizes));
-        if import.is_none() {
-            self.sizes = ImportSizes::default();
+        let (wanted, transfer) = (repair.wanted(), repair.next(&self.sizes));
+        if transfer.is_none() {
+            self.sizes = TransferSizes::default();
         }
         let is_early = !wanted.within(peers.watermark..Timestamp::MAX).is_empty();
         // If nobody who answers has more, only ingesters without a lease can.
-        let is_hopeless = import.is_none() && !peers.is_incomplete && !is_early;
+        let is_hopeless = transfer.is_none() && !peers.is_incomplete && !is_early;
         if !self.is_growing && (is_hopeless || wanted.within(self.missed()).is_empty()) {
             self.missed = NOTHING;
         }
-        self.idle = (import.is_some() || !is_early).then_some((holdings.version, now));
+        self.idle = (transfer.is_some() || !is_early).then_some((holdings.version, now));
 
         let mut lost = missing(holdings.kept(), &[(me, own)], holdings.lifetimes).lost;
         for peer in peers.answered.iter().filter(|_| is_hopeless) {
@@ -208,7 +208,7 @@ impl CatchUp {
         }
         let open = ShardTimes::of(own.rows.at(own.watermark), Timestamp::MIN..Timestamp::MAX);
         let growing = holdings.lacking().difference(&open);
-        (import, wanted.difference(&lost).union(&growing))
+        (transfer, wanted.difference(&lost).union(&growing))
     }
 }
 
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ingester_has_caught_up_when_it_has_imported_its_downtime() {
+    fn an_ingester_has_caught_up_when_it_has_copied_its_downtime() {
         let whole = Coverage {
             rows: ShardTimes::of(ShardSet::ALL, Timestamp::MIN..Timestamp::MAX),
             watermark: at(30),
@@ -304,8 +304,8 @@ mod tests {
             is_staying: true,
             zone: String::new(),
         });
-        let (import, _) = catch_up.choose(&holdings, &peers, at(40));
-        assert_eq!(import.unwrap().range, at(10)..at(21));
+        let (transfer, _) = catch_up.choose(&holdings, &peers, at(40));
+        assert_eq!(transfer.unwrap().range, at(10)..at(21));
         assert_eq!(catch_up.missed(), at(10)..at(30));
 
         let holdings = Holdings {

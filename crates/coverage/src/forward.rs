@@ -44,7 +44,7 @@ impl Forward<'_> {
                 .iter()
                 .map(|answer| (answer.0, pending.difference(&lacking(&[*answer])))),
         );
-        // Former replicas keep their rows, which the new ones need not import.
+        // Former replicas keep their rows, which the new ones need not copy.
         let anybody = self.answers.iter().map(|(node, _)| (*node, ShardSet::ALL));
         let (mut free, mut own) = (pending.clone(), ShardTimes::new());
         for (node, shards) in self.ranks.iter().cloned().chain(anybody) {

@@ -53,7 +53,7 @@ pub struct Coverage {
 pub struct Beginning {
     /// The start of the first day of which it has samples.
     pub first_day: Option<Timestamp>,
-    /// Earlier samples were dropped here or where they were imported from, whatever the coverage says; 0 if there are none.
+    /// Earlier samples were dropped here or where they were copied from, whatever the coverage says; 0 if there are none.
     pub dropped_until: Timestamp,
     /// The start of the first day that its retention by time keeps at the moment. It covers no earlier time, and wants none.
     pub first_kept: Option<Timestamp>,
@@ -182,11 +182,11 @@ impl Coverage {
         }
     }
 
-    /// Returns the pairs for which `me`, with this coverage, gains nothing by an import from `peer`, which has `theirs`.
+    /// Returns the pairs for which `me`, with this coverage, gains nothing by a transfer from `peer`, which has `theirs`.
     ///
-    /// Repair imports the other pairs, and a peer that leaves waits for the same ones.
+    /// Repair copies the other pairs, and a peer that leaves waits for the same ones.
     pub(crate) fn includes(&self, me: NodeId, theirs: &Self, peer: NodeId) -> ShardTimes {
-        // The peer may have imported more since it was heard.
+        // The peer may have copied more since it was heard.
         let mut included = self.heard_from(peer).difference(&theirs.rows);
         for (node, pairs) in theirs.heard.iter().filter(|(node, _)| **node != me) {
             included = included.difference(&pairs.difference(&self.heard_from(*node)));
@@ -199,9 +199,9 @@ impl Coverage {
         self.heard.get(&node).cloned().unwrap_or_default()
     }
 
-    /// Adds the coverage of `peer`, whose rows of `shards` in `range` were imported. `theirs` is its part for them, as it was
+    /// Adds the coverage of `peer`, whose rows of `shards` in `range` were copied. `theirs` is its part for them, as it was
     /// before the rows were read.
-    pub fn add_import(
+    pub fn add_transfer(
         &mut self,
         peer: NodeId,
         theirs: &Self,
@@ -263,7 +263,7 @@ impl Coverage {
         self.drop_redundant();
     }
 
-    /// Removes the pairs of `lost`, whose rows can no longer be read, so that they are imported again. Former members in
+    /// Removes the pairs of `lost`, whose rows can no longer be read, so that they are copied again. Former members in
     /// `lifetimes` still count as heard, since they cannot be asked again.
     pub fn lose(&mut self, lost: &ShardTimes, lifetimes: &[Lifetime]) {
         let had = self.rows.intersection(lost);
@@ -376,14 +376,14 @@ mod tests {
         assert_eq!(own.late_targets, pairs(30..50));
         let whole = covered(0..100, 100);
         assert_eq!(own.intersection(&whole), own);
-        own.add_import(PEER, &whole, &ShardSet::ALL, at(0)..at(100));
+        own.add_transfer(PEER, &whole, &ShardSet::ALL, at(0)..at(100));
         assert_eq!(own, whole);
     }
 
     #[test]
-    fn an_import_adds_the_coverage_of_the_peer_up_to_its_watermark() {
+    fn a_transfer_adds_the_coverage_of_the_peer_up_to_its_watermark() {
         let (mut own, theirs) = (covered(0..10, 100), covered(10..60, 50));
-        own.add_import(PEER, &theirs, &ShardSet::ALL, at(5)..at(90));
+        own.add_transfer(PEER, &theirs, &ShardSet::ALL, at(5)..at(90));
         assert_eq!(own.rows, covered(0..51, 0).rows);
         assert!(own.heard.is_empty());
     }
@@ -399,7 +399,7 @@ mod tests {
         assert_eq!(own, expected);
 
         let nothing = covered(0..0, 20_000);
-        own.add_import(PEER, &nothing, &Shard(1).into(), at(4_000)..at(8_000));
+        own.add_transfer(PEER, &nothing, &Shard(1).into(), at(4_000)..at(8_000));
         own.close(ME, &members, at(10_000));
         assert_eq!(own.rows.at(at(5_000)), Shard(1).into());
     }
@@ -410,7 +410,7 @@ mod tests {
         let gone = lifetime(GONE, 0, Some(9_000));
         let members = [lifetime(ME, 0, None), lifetime(PEER, 0, None), gone];
         let mut own = covered(0..6_000, 20_000);
-        own.add_import(
+        own.add_transfer(
             PEER,
             &covered(0..0, 20_000),
             &ShardSet::ALL,
@@ -426,7 +426,7 @@ mod tests {
         own.close(ME, &members, at(10_000));
         assert!(!own.rows.at(at(5_000)).contains(Shard(1)));
         // The peer has lost the same rows: what the former member had is not missed forever.
-        own.add_import(
+        own.add_transfer(
             PEER,
             &covered(0..0, 20_000),
             &Shard(1).into(),

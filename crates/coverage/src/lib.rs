@@ -8,7 +8,7 @@
 //! ```
 //!
 //! [`ShardTimes`] is a set of such pairs. All rules are operations on these sets: what an ingester has ([`Tracker`]), what is
-//! [`missing`] from an answer, when a gained shard is covered ([`Handovers`]), what it should import and when ([`Repair`], [`CatchUp`]),
+//! [`missing`] from an answer, when a gained shard is covered ([`Handovers`]), what it should copy and when ([`Repair`], [`CatchUp`]),
 //! and when it may leave ([`Leave`]).
 //! `docs/internals/replication` describes the protocol.
 mod catch_up;
@@ -16,23 +16,23 @@ mod codec;
 mod forward;
 mod handover;
 mod held;
-mod import_size;
 mod leave;
 mod missing;
 mod repair;
 mod shard_set;
 mod shard_times;
 mod tracker;
+mod transfer_size;
 
 pub use catch_up::{CatchUp, Check, Holdings, Peers};
 pub use codec::DecodeError;
 pub use forward::Forward;
 pub use handover::{Handovers, STALLED_AFTER};
 pub use held::{Beginning, Coverage, Lifetime};
-pub use import_size::ImportSizes;
 pub use leave::Leave;
 pub use missing::{Arrivals, Missing, missing};
-pub use repair::{Import, Peer, Repair};
+pub use repair::{Peer, Repair, Transfer};
 pub use shard_set::ShardSet;
 pub use shard_times::ShardTimes;
 pub use tracker::{Checkpoint, TICK, Tick, Tracker};
+pub use transfer_size::TransferSizes;

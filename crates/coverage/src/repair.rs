@@ -1,11 +1,11 @@
-//! What an ingester should import, and from whom.
+//! What an ingester should copy, and from whom.
 use std::{collections::BTreeMap, ops::Range};
 
 use model::{Millis, NodeId, Timestamp};
 
-use crate::{Coverage, ImportSizes, ShardSet, ShardTimes, import_size};
+use crate::{Coverage, ShardSet, ShardTimes, TransferSizes, transfer_size};
 
-/// More holes than this are imported together, with the rows between them.
+/// More holes than this are copied together, with the rows between them.
 const FEW_PIECES: usize = 8;
 
 /// Another ingester.
@@ -21,9 +21,9 @@ pub struct Peer {
     pub zone: String,
 }
 
-/// The rows to import next.
+/// The rows to copy next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Import {
+pub struct Transfer {
     /// The ingester that has them.
     pub from: NodeId,
     /// The shards.
@@ -43,7 +43,7 @@ pub struct Repair<'a> {
     pub own: &'a Coverage,
     /// The shards that the shard map assigns to it.
     pub shards: &'a ShardSet,
-    /// Pairs that are not imported yet.
+    /// Pairs that are not copied yet.
     pub postponed: &'a ShardTimes,
     /// The earliest time that is kept.
     pub since: Timestamp,
@@ -76,8 +76,8 @@ impl Repair<'_> {
         lacking.difference(&copied.intersection(&spread.union(&nearby)))
     }
 
-    /// Returns the next import: the newest rows of the peer that can add most. `None` if no peer can add anything.
-    pub fn next(&self, sizes: &ImportSizes) -> Option<Import> {
+    /// Returns the next transfer: the newest rows of the peer that can add most. `None` if no peer can add anything.
+    pub fn next(&self, sizes: &TransferSizes) -> Option<Transfer> {
         let wanted = self.wanted();
         if wanted.is_empty() {
             return None;
@@ -120,7 +120,7 @@ impl Repair<'_> {
 fn size(pairs: &ShardTimes) -> u128 {
     let pieces = pairs.pieces();
     pieces
-        .map(|(range, shards)| import_size::size(shards, &range))
+        .map(|(range, shards)| transfer_size::size(shards, &range))
         .sum()
 }
 
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_before_a_stalled_handover_are_imported_meanwhile() {
+    fn rows_before_a_stalled_handover_are_copied_meanwhile() {
         let (me, shards) = (NodeId(1), ShardSet::from(Shard(0)));
         let own = Coverage {
             watermark: at(NOW),
@@ -270,19 +270,19 @@ mod tests {
             peers: &peers_of(me, &[(NodeId(2), theirs)].into()),
         };
         assert_eq!(
-            repair.next(&ImportSizes::default()).unwrap().range,
+            repair.next(&TransferSizes::default()).unwrap().range,
             at(0)..at(50_000)
         );
     }
 
-    /// Imports for `me` until nothing is left to import, while the ingester `silent` does not answer. Returns the number of
-    /// imports.
+    /// Copies for `me` until nothing is left to copy, while the ingester `silent` does not answer. Returns the number of
+    /// transfers.
     fn repair(
         cluster: &mut BTreeMap<NodeId, Coverage>,
         me: NodeId,
         silent: Option<NodeId>,
     ) -> usize {
-        for n_imports in 0..1000 {
+        for n_transfers in 0..1000 {
             let mut peers = peers_of(me, cluster);
             peers.retain(|peer| Some(peer.node) != silent);
             let repair = Repair {
@@ -295,20 +295,20 @@ mod tests {
                 n_copies: N_COPIES,
                 peers: &peers,
             };
-            let Some(Import {
+            let Some(Transfer {
                 from,
                 shards,
                 range,
-            }) = repair.next(&ImportSizes::default())
+            }) = repair.next(&TransferSizes::default())
             else {
-                return n_imports;
+                return n_transfers;
             };
             let theirs = cluster[&from].part(&shards, range.clone());
             let own = cluster.get_mut(&me).unwrap();
-            own.add_import(from, &theirs, &shards, range);
+            own.add_transfer(from, &theirs, &shards, range);
             own.close(me, &lifetimes(), at(NOW));
         }
-        panic!("the same rows are imported again and again");
+        panic!("the same rows are copied again and again");
     }
 
     proptest! {
@@ -353,7 +353,7 @@ mod tests {
         }
 
     #[test]
-    fn a_new_ingester_imports_the_newest_rows_first_and_history_that_others_hold_twice_stays() {
+    fn a_new_ingester_copies_the_newest_rows_first_and_history_that_others_hold_twice_stays() {
         let mut cluster = BTreeMap::new();
         let full = |node: u32| {
             let rows = ShardTimes::of(shards_of(NodeId(node)), at(2000)..Timestamp::MAX);

@@ -291,7 +291,7 @@ impl Tracker {
         self.last_tick = now;
         self.own.watermark = self.own.watermark.max(watermark);
         self.known.watermark = self.own.watermark;
-        // Not after imports, which would fetch again what this gives up.
+        // Not after transfers, which would fetch again what this gives up.
         if self.since_tick.has_new_holes {
             self.own.coarsen(&self.lifetimes);
         }

@@ -51,7 +51,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pod }} fails to import the samples that it lacks"
+          summary: "{{ $labels.pod }} fails to copy the samples that it lacks"
       - alert: PleiadesAppendFailures
         expr: increase(pleiades_ingester_append_failures_total[5m]) > 0
         for: 1m

@@ -866,7 +866,7 @@ data:
             for: 15m
             labels: {severity: warning}
             annotations:
-              summary: "{{ "{{" }} $labels.pod }} fails to import the samples that it lacks"
+              summary: "{{ "{{" }} $labels.pod }} fails to copy the samples that it lacks"
           - alert: PleiadesAppendFailures
             expr: increase(pleiades_ingester_append_failures_total[5m]) > 0
             for: 1m
@@ -3549,7 +3549,7 @@ data:
         {
           "id": 5,
           "type": "timeseries",
-          "title": "Imported samples",
+          "title": "Samples copied by repair",
           "gridPos": {"x": 8, "y": 8, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "targets": [
@@ -3565,7 +3565,7 @@ data:
         {
           "id": 6,
           "type": "timeseries",
-          "title": "Failed imports",
+          "title": "Failed repairs",
           "gridPos": {"x": 16, "y": 8, "w": 8, "h": 8},
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "targets": [

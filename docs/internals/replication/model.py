@@ -12,7 +12,7 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
         deleted sample does not come back; a counter does not fall from one slot to the next
     P2  after healing, the answers without any one member have the same slots, and no more warnings
     P3  when a member leaves, others have all that it had, also of imported history
-    P4  when all is well, there are no warnings and no imports; with one failure, there are no warnings, even if the leader changes
+    P4  when all is well, there are no warnings and no transfers; with one failure, there are no warnings, even if the leader changes
         and targets come and go meanwhile
     P5  when all members are well, a target gets one request for each slot, however slowly it answers; with one failure, every slot
         has a request that reaches the target, and takeovers do not wait until the end of the slot
@@ -48,17 +48,17 @@ MUTATIONS = {
     "new-leader": "a new leader says that a target exists since it found it",
     "full-heartbeat": "an ingester with a full disk keeps its lease",
     "skip-unrecorded": "an ingester that lets a writer go on without it keeps its coverage",
-    "import-undeletes": "deletions are not applied to imported samples",
+    "transfer-undeletes": "deletions are not applied to copied samples",
     "stale-querier": "a querier that knows an old state thinks that every member has answered",
     "delete-late": "an ingester answers queries before it has applied the deletions that the querier knows",
-    "past-watermark": "an import vouches for time after the watermark of its source",
+    "past-watermark": "a transfer vouches for time after the watermark of its source",
     "same-number": "a member keeps its number with an empty disk or an old copy of its disk",
     "forget-the-lost": "nobody remembers that a disk was lost",
     "leave-unchecked": "a member leaves by an old state",
     "leave-early": "a member leaves when one other has what it had",
     "leave-with-history": "a member leaves before it has pushed the history that was imported into its stopped disk",
     "history-stays": "history that was imported into a stopped disk is left to repair",
-    "ready-at-once": "a restarted member is ready before it has imported what it missed",
+    "ready-at-once": "a restarted member is ready before it has copied what it missed",
     "no-margin": "scrapes may last until the next slot",
     "never-wait": "every replica scrapes every slot",
     "no-takeover": "a replica waits for a scraper that is silent",
@@ -75,7 +75,7 @@ MUTATIONS = {
     "forget-the-past": "discoverers that have lost their state do not take it from the ingesters",
     "removal-is-move": "a restarted ingester takes a target that its first assignment lacks for one that has moved",
     "drop-silently": "a query ignores that an ingester has dropped its oldest samples",
-    "forget-dropped": "an importer does not record that its source has dropped samples",
+    "forget-dropped": "a receiver does not record that its source has dropped samples",
     "keep-zones": "shards stay where they are when an ingester changes its zone",
     "never-reopen": "a store that has met an I/O error is not opened again",
     "claim-unwanted": "an ingester covers the time before its retention, which it does not want at the moment",
@@ -195,7 +195,7 @@ class Disk:
     since: int = 0  # the last change of its own health that this member knows
     epoch: int = 0  # the last shard map that this member knows
     included: int = 0  # the tick until which writers may have skipped its full disk
-    dropped: int = 0  # a size limit has removed earlier samples, here or at the source of an import
+    dropped: int = 0  # a size limit has removed earlier samples, here or at the source of a transfer
     deletions: tuple = ()
     uncopied: frozenset = frozenset()  # the samples of `pushed` that were imported without a cluster, until a push of them is acknowledged
 
@@ -232,7 +232,7 @@ class Ingester:
         self.targets, self.shards = {}, {}  # target -> its first slot; shard -> the tick from which `rows` has it
         self.handovers = {}  # shard that writers may still skip -> since when this member knows that it receives it
         self.down_until = self.paused_until = self.cut_until = self.full_until = self.blocked_until = 0
-        self.importing_until, self.idle_since = 0, None
+        self.copying_until, self.idle_since = 0, None
         self.typo_until = 0  # its retention is too short until then, which deletes nothing yet
         self.start(now)
 
@@ -319,7 +319,7 @@ class Cluster:
         self.requests = {}  # (target, slot) -> for each request, whether the target answered in time
         self.started = {}  # the same -> whether the member reached targets and its disk, and its delay
         self.short_at = 0  # when a push was last acknowledged with too few copies
-        self.rolling, self.old_disks, self.n_imports, self.stats = [], [], 0, collections.Counter()
+        self.rolling, self.old_disks, self.n_transfers, self.stats = [], [], 0, collections.Counter()
 
     def log(self, *what):
         print(f"{self.now:4}", *what) if self.trace else None
@@ -548,7 +548,7 @@ class Cluster:
         return [p for p in others if self.is_running(p)]
 
     def repair(self, member):
-        """Imports what is missing for the shards of the map: from the peer that has most of it, newest first. What nobody has
+        """Copies what is missing for the shards of the map: from the peer that has most of it, newest first. What nobody has
         is complete when every member was asked."""
         state, disk, peers, wanted = member.state, member.disk, self.reachable(member), {}
         unwanted = until(self.now - RECENT) if member.typo_until > self.now else 0
@@ -571,11 +571,11 @@ class Cluster:
         # What it missed includes the time after its start in which writers did not know that it is back.
         missed_until = max(member.began, disk.included, *member.shards.values(), 0)
         member.is_ready |= not n_added and disk.confirmed > member.began and disk.watermark > missed_until
-        if n_added and member.importing_until <= self.now:
+        if n_added and member.copying_until <= self.now:
             newest = max(a.bit_length() for a in adds.values())
             ticks = {shard: a & span(newest - 40, newest) for shard, a in adds.items()}
-            member.importing_until = arrives = self.now + self.noise.randint(1, 3)
-            self.n_imports, self.imported_at = self.n_imports + 1, self.now
+            member.copying_until = arrives = self.now + self.noise.randint(1, 3)
+            self.n_transfers, self.copied_at = self.n_transfers + 1, self.now
             peer = self.members[number]
             rows = {k: row for k, row in peer.disk.rows.items() if ticks.get(shard_of(k[0]), 0) >> k[1] & 1}
             pushed = {k: at for k, at in peer.disk.pushed.items() if around(ticks.get(k[0], 0)) & at}
@@ -583,7 +583,7 @@ class Cluster:
             self.later.setdefault(arrives, []).append(lambda: self.take(member, number, ticks, *export))
 
     def take(self, member, number, ticks, rows, pushed, has, settled, dropped):
-        """Stores what was imported, and then that it is here."""
+        """Stores what was copied, and then that it is here."""
         if not self.is_running(member) or not self.is_linked(member.number, number) or member.full_until > self.now:
             return
         disk = member.disk
@@ -593,7 +593,7 @@ class Cluster:
             disk.pushed[key] = disk.pushed.get(key, 0) | arrivals
         if MUTATION != "forget-dropped":
             disk.dropped = max(disk.dropped, dropped)
-        if MUTATION != "import-undeletes":
+        if MUTATION != "transfer-undeletes":
             disk.delete(disk.deletions)
         for shard, asked in ticks.items():
             disk.has[shard] |= has[shard] & asked
@@ -630,11 +630,11 @@ class Cluster:
         if any(member.number in owners for owners in self.state.owners):
             raise Violation(f"P3: {member.number} left, though it owns shards")
         others = [m.synced for m in self.members.values() if m is not member]
-        imported = {key for key in self.history if key[2][0] == member.number}
-        for key in {*member.synced.rows, *member.synced.pushed} & (self.durable | self.acked.keys() | imported):
+        history = {key for key in self.history if key[2][0] == member.number}
+        for key in {*member.synced.rows, *member.synced.pushed} & (self.durable | self.acked.keys() | history):
             n_copies = sum(key in disk.rows or key in disk.pushed for disk in others)
             # A failed attempt may have left a sample here that was acknowledged later, while a replica was away. Repair adds its copies.
-            is_leftover = key not in imported and self.acked.get(key, 0) > member.idle_since
+            is_leftover = key not in history and self.acked.get(key, 0) > member.idle_since
             if n_copies < (1 if is_leftover else min(state.rf, len(state.active()))) and key[1] > self.state.lost_at and key[1] >= self.dropped:
                 raise Violation(f"P3: {member.number} left, and too few others have {key}")
         self.commit(members=self.with_member(member.number, status="left"))
@@ -855,7 +855,7 @@ class Cluster:
             member.shards, member.handovers = dict.fromkeys(member.shards, NEVER), dict.fromkeys(member.shards, clock)
 
     def drop_oldest(self, member):
-        """Applies a size limit. The coverage stays, so that the samples are not imported again."""
+        """Applies a size limit. The coverage stays, so that the samples are not copied again."""
         disk = member.disk
         disk.dropped = max(disk.dropped, self.now - AGE)
         disk.rows = {k: row for k, row in disk.rows.items() if k[1] >= disk.dropped}
@@ -1006,8 +1006,8 @@ class Cluster:
             raise Violation(f"P4: all is well, and yet there is a warning: {list(map(bin, missing))}")
         if self.state.current() != set(self.state.active()):
             raise Violation("P4: all is well, and yet a member has not finished leaving")
-        if self.n_imports and self.imported_at > END - 30:
-            raise Violation(f"P4: all is well, and yet there are imports: {self.n_imports}")
+        if self.n_transfers and self.copied_at > END - 30:
+            raise Violation(f"P4: all is well, and yet there are transfers: {self.n_transfers}")
         for member in everyone if self.state.rf > 1 else ():
             less, more = self.query([m for m in everyone if m is not member])
             lost = {k for k in found - less if k in self.acked or k in self.history or (k in self.durable and k[1] < self.now - RECENT)}

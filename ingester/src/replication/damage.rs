@@ -1,4 +1,4 @@
-//! Damaged data, which is imported again from other ingesters.
+//! Damaged data, which is copied again from other ingesters.
 //!
 //! It leaves the coverage, so that the repair finds it like any other hole. If nobody else has it, it stays damaged.
 use coverage::{ShardSet, ShardTimes};
@@ -11,7 +11,7 @@ pub(crate) struct DamageTracker(Vec<Damage>);
 
 struct Damage {
     range: DamagedRange,
-    /// What is not imported yet. Other ingesters have the rows of shards that have moved to them.
+    /// What is not copied yet. Other ingesters have the rows of shards that have moved to them.
     missing: ShardTimes,
 }
 
@@ -39,10 +39,10 @@ impl DamageTracker {
         all
     }
 
-    /// Removes and returns the damage that is replaced, now that all rows of `imported` were imported.
-    pub(crate) fn replace(&mut self, imported: &ShardTimes) -> Vec<DamagedRange> {
+    /// Removes and returns the damage that is replaced, now that all rows of `copied` were copied.
+    pub(crate) fn replace(&mut self, copied: &ShardTimes) -> Vec<DamagedRange> {
         for damage in &mut self.0 {
-            damage.missing = damage.missing.difference(imported);
+            damage.missing = damage.missing.difference(copied);
         }
         let replaced = self.0.extract_if(.., |damage| damage.missing.is_empty());
         replaced.map(|damage| damage.range).collect()

@@ -1,6 +1,6 @@
 //! Applies the deletions of the cluster to the database.
 //!
-//! The rest of the ingester sees a state of the cluster when its deletions are applied. So it confirms no coverage and imports no
+//! The rest of the ingester sees a state of the cluster when its deletions are applied. So it confirms no coverage and copies no
 //! rows by a state of which it lacks deletions.
 use std::{sync::Arc, time::Duration};
 

@@ -1,6 +1,6 @@
 //! Leaves the cluster when this ingester was told to.
 //!
-//! Its shards move to others, which import their rows. Meanwhile it answers queries and exports. It leaves when enough others have
+//! Its shards move to others, which copy their rows. Meanwhile it answers queries and exports. It leaves when enough others have
 //! all that it has; see [`coverage::Leave`].
 use std::{sync::Arc, time::Duration};
 

@@ -1,11 +1,11 @@
-//! Imports the rows that this ingester should have and lacks, from the ingesters that have them.
+//! Copies the rows that this ingester should have and lacks, from the ingesters that have them.
 //!
 //! What is lacking follows from the coverage alone, whatever the cause: a restart, a partition, a lost disk, or a shard that has
 //! moved here. See [`coverage::CatchUp`].
 use std::{sync::Arc, time::Duration};
 
 use cluster::Cluster;
-use coverage::{CatchUp, Check, Holdings, Import, ShardSet, ShardTimes};
+use coverage::{CatchUp, Check, Holdings, ShardSet, ShardTimes, Transfer};
 use hashring::ShardMap;
 use model::{NodeId, Shard, Timestamp};
 use proto::v1;
@@ -13,7 +13,7 @@ use runtime::{Chain, Readiness};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use super::{Replica, damage::DamageTracker, import, peers};
+use super::{Replica, damage::DamageTracker, peers, transfer};
 use crate::storage::ticks;
 
 /// How often the coverage is compared with that of others.
@@ -70,7 +70,7 @@ impl Repairer {
         }
     }
 
-    /// Imports what is lacking, now and whenever something is.
+    /// Copies what is lacking, now and whenever something is.
     pub(crate) async fn run(mut self) {
         let mut ticks = ticks(PERIOD);
         loop {
@@ -78,17 +78,17 @@ impl Repairer {
                 self.readiness.set(true);
             }
             ticks.tick().await;
-            while let Some((import, address)) = self.next_import().await {
-                match import::run(&self.replica, &import, &address).await {
-                    Ok(imported) => {
-                        self.catch_up.imported(&import, imported.n_bytes);
-                        self.replace_damage(&imported.complete).await;
+            while let Some((transfer, address)) = self.next_transfer().await {
+                match transfer::run(&self.replica, &transfer, &address).await {
+                    Ok(copied) => {
+                        self.catch_up.copied(&transfer, copied.n_bytes);
+                        self.replace_damage(&copied.complete).await;
                     }
                     Err(status) => {
                         self.catch_up.ask_again();
-                        self.replica.metrics.import_failures.inc();
+                        self.replica.metrics.transfer_failures.inc();
                         let error = status.message();
-                        warn!(from = address, error, "import failed");
+                        warn!(from = address, error, "copying rows from a replica failed");
                         break;
                     }
                 }
@@ -96,8 +96,8 @@ impl Repairer {
         }
     }
 
-    /// Returns what to import next, and the address of the ingester that has it.
-    async fn next_import(&mut self) -> Option<(Import, String)> {
+    /// Returns what to copy next, and the address of the ingester that has it.
+    async fn next_transfer(&mut self) -> Option<(Transfer, String)> {
         // Read before the members: all that joined up to this time are among them.
         let confirmed = self.replica.storage.coverage().known().confirmed;
         let cluster = Arc::clone(&self.replica.node.cluster.borrow());
@@ -128,7 +128,7 @@ impl Repairer {
             n_copies: cluster.replication_factor,
             lifetimes: &cluster.lifetimes,
         };
-        let (import, lacking) = match self.catch_up.check(&holdings, node.now()) {
+        let (transfer, lacking) = match self.catch_up.check(&holdings, node.now()) {
             Check::Wait => return None,
             Check::Lacking(lacking) => (None, lacking),
             Check::AskPeers => {
@@ -137,12 +137,12 @@ impl Repairer {
             }
         };
         metrics.set_lacking(&lacking);
-        let import = import?;
-        let address = cluster.member(import.from)?.grpc.clone();
-        Some((import, address))
+        let transfer = transfer?;
+        let address = cluster.member(transfer.from)?.grpc.clone();
+        Some((transfer, address))
     }
 
-    /// Adds what needs no import: the times up to `confirmed` for which every other member was heard.
+    /// Adds what needs no transfer: the times up to `confirmed` for which every other member was heard.
     fn close(&self, cluster: &Cluster, me: NodeId, confirmed: Timestamp) {
         self.replica
             .storage
@@ -167,18 +167,18 @@ impl Repairer {
             .coverage()
             .update(now, |own| own.lose(&lost, &cluster.lifetimes));
         if let Some((first, _)) = lost.pieces().next() {
-            info!(since = ?first.start, shards = ?lost.shards(), "damaged data is imported again");
+            info!(since = ?first.start, shards = ?lost.shards(), "damaged data is copied again");
             self.catch_up.include(first.start);
         }
     }
 
-    /// Removes damaged data from the database that was replaced by the rows of `imported`.
-    async fn replace_damage(&mut self, imported: &ShardTimes) {
+    /// Removes damaged data from the database that was replaced by the rows of `copied`.
+    async fn replace_damage(&mut self, copied: &ShardTimes) {
         let expired = ShardTimes::of(
             ShardSet::ALL,
             Timestamp::MIN..self.replica.storage.db.first_kept(),
         );
-        for damaged in self.damage.replace(&imported.union(&expired)) {
+        for damaged in self.damage.replace(&copied.union(&expired)) {
             match self
                 .replica
                 .storage

@@ -7,7 +7,7 @@ mod pass;
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use cluster::Cluster;
-use coverage::{Coverage, Import, Peer, ShardSet, ShardTimes};
+use coverage::{Coverage, Peer, ShardSet, ShardTimes, Transfer};
 use model::{Millis, Shard, TimeRange, Timestamp};
 use proto::v1;
 use tokio::time::{Instant, sleep};
@@ -16,8 +16,9 @@ use tracing::{info, warn};
 
 use self::pass::Pass;
 use super::{
-    Replica, import,
+    Replica,
     peers::{self, rpc},
+    transfer,
 };
 use crate::{error::status, storage::Storage};
 
@@ -138,7 +139,7 @@ impl Scrubber<'_> {
         outcome
     }
 
-    /// Imports those of `shards` for which `peer` has another digest. What it lacks, it imports in its own turn.
+    /// Copies those of `shards` for which `peer` has another digest. What it lacks, it copies in its own turn.
     async fn compare(
         &self,
         peer: &Peer,
@@ -183,19 +184,19 @@ impl Scrubber<'_> {
             .collect();
         let foreign = shards.difference(&self.owned.union(&stored));
         if !differing.intersection(&foreign).is_empty() {
-            // This ingester has never had these shards, and importing them would only add copies.
+            // This ingester has never had these shards, and copying them would only add copies.
             storage
                 .coverage()
                 .update(node.now(), |own| own.remove(&foreign, self.hour.clone()));
         }
-        let part = Import {
+        let part = Transfer {
             from: peer.node,
             shards: differing.difference(&foreign),
             range: self.hour.clone(),
         };
         let mut n_samples = 0;
         if !part.shards.is_empty() {
-            n_samples = import::run(self.replica, &part, &member.grpc)
+            n_samples = transfer::run(self.replica, &part, &member.grpc)
                 .await?
                 .n_samples;
         }

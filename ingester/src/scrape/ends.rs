@@ -11,7 +11,7 @@ use tsdb::{RowValues, Tsdb, TsdbError};
 
 use crate::{scrape::Scraping, storage::state::PendingEnd, targets::TargetState};
 
-/// How long before its slot a row is written: importers rely on the watermark, which does not wait for it.
+/// How long before its slot a row is written: receivers rely on the watermark, which does not wait for it.
 const LEAD: Millis = Millis::from_seconds(1);
 /// Timers have a limit, and intervals do not.
 const MAX_WAIT: Millis = Millis::from_seconds(365 * 86_400);

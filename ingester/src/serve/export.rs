@@ -33,7 +33,7 @@ pub(super) async fn export(
     let coverage = coverage.part(&shards, range.start()..range.end() + Millis::new(1));
     let (db, offload) = (serving.storage.db.clone(), serving.node.offload());
     let open = move || {
-        // The importer may become the only one that has these rows: they must not be lost here before they are sent.
+        // The receiver may become the only one that has these rows: they must not be lost here before they are sent.
         db.sync()?;
         db.export(shards.iter(), range)
     };

@@ -244,7 +244,7 @@ impl Ingester for Service {
         request: Request<v1::ExportRequest>,
     ) -> Result<Response<Self::ExportStream>, Status> {
         self.0.metrics.count_call("Export");
-        // Read before the rows: the importer applies all later deletions.
+        // Read before the rows: the receiver applies all later deletions.
         let deletion = self.0.storage.db.last_deletion();
         let messages = export::export(&self.0, request.into_inner()).await?;
         let mut response = Response::new(messages);

@@ -30,7 +30,7 @@ impl Slots {
     }
 
     /// Returns true if a shipped row for `slot` is wanted.
-    /// A slot that has passed gets no first row, since importers rely on the watermark.
+    /// A slot that has passed gets no first row, since receivers rely on the watermark.
     pub(crate) fn accepts(&self, slot: Timestamp) -> bool {
         self.next == Some(slot) || self.has_row(slot)
     }

@@ -11,7 +11,7 @@ use crate::{
     user::millis,
 };
 
-/// The time in which an ingester takes its shards over and imports the rows that it lacks. It may wait 10 s before it asks a peer again.
+/// The time in which an ingester takes its shards over and copies the rows that it lacks. It may wait 10 s before it asks a peer again.
 const REPAIR: i64 = 30_000;
 /// The time in which a store is opened again after its disk has failed.
 const REOPEN: i64 = 12_000;

@@ -269,7 +269,7 @@ fn a_clock_that_was_behind_does_not_make_a_lost_disk_missed() {
 }
 
 #[test]
-fn thousands_of_holes_stay_small_and_are_repaired_in_few_imports() {
+fn thousands_of_holes_stay_small_and_are_repaired_in_few_transfers() {
     let owned = Vec::from_iter((0..=u16::MAX).step_by(2));
     let (mut tracker, end) = (tracker(&owned), 10_000);
     let shard_of = |second: i64| Shard((second * 26) as u16);
@@ -290,7 +290,7 @@ fn thousands_of_holes_stay_small_and_are_repaired_in_few_imports() {
     assert!(own.rows.encode().len() + own.missed_slots.encode().len() < 3 << 20);
     assert!(!own.lacking_pushes(at(2)..at(end)).contains(Shard(0)));
 
-    let (owned, mut sizes, mut n_imports) = (shards(&owned), crate::ImportSizes::default(), 0);
+    let (owned, mut sizes, mut n_transfers) = (shards(&owned), crate::TransferSizes::default(), 0);
     let whole = ShardTimes::of(owned.clone(), at(2)..Timestamp::MAX);
     let beginning = Beginning {
         first_day: Some(at(0)),
@@ -319,15 +319,17 @@ fn thousands_of_holes_stay_small_and_are_repaired_in_few_imports() {
             n_copies: 2,
             peers: &peers,
         };
-        let import = repair.next(&sizes).unwrap();
-        sizes.adapt(&import, 1 << 20);
-        own.add_import(
-            import.from,
-            &peers[0].coverage.part(&import.shards, import.range.clone()),
-            &import.shards,
-            import.range,
+        let transfer = repair.next(&sizes).unwrap();
+        sizes.adapt(&transfer, 1 << 20);
+        own.add_transfer(
+            transfer.from,
+            &peers[0]
+                .coverage
+                .part(&transfer.shards, transfer.range.clone()),
+            &transfer.shards,
+            transfer.range,
         );
-        n_imports += 1;
-        assert!(n_imports < 12);
+        n_transfers += 1;
+        assert!(n_transfers < 12);
     }
 }

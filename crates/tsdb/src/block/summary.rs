@@ -163,14 +163,14 @@ fn put_list(dst: &mut Vec<u8>, values: impl Iterator<Item = f64>) {
 }
 
 /// One column of a summary.
-pub(crate) struct Summary {
+pub(crate) struct HourlySummary {
     /// The kept samples, with the rows of the block.
     pub(crate) column: Column,
     n_omitted: Vec<u32>,
     statistics: Vec<KahanSum>,
 }
 
-impl Summary {
+impl HourlySummary {
     pub(crate) fn points(&self) -> Points<'_> {
         Points {
             n_omitted: &self.n_omitted,
@@ -250,7 +250,7 @@ pub(crate) fn decode(
     ordinals: &[u32],
     wanted: &OrdinalSet,
     statistic: Statistic,
-) -> Result<Vec<Summary>, DecodeError> {
+) -> Result<Vec<HourlySummary>, DecodeError> {
     let mut reader = Reader::new(open(summary, VERSION)?);
     let all = presence::decode(&mut reader, rows.len())?;
     let kept = all.to_list();
@@ -273,7 +273,11 @@ pub(crate) fn decode(
             column.rows.iter().map(|i| kept[i as usize]).collect()
         };
         if let Some((_, bytes)) = statistics.find(|(ordinal, _)| **ordinal == column.ordinal.0) {
-            summaries.extend(Summary::decode(column, &mut Reader::new(bytes), statistic)?);
+            summaries.extend(HourlySummary::decode(
+                column,
+                &mut Reader::new(bytes),
+                statistic,
+            )?);
         }
     }
     Ok(summaries)

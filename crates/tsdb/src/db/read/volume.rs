@@ -6,7 +6,7 @@ use super::store_reader::StoreReader;
 use crate::{
     block::{
         OrdinalSet, PackedRows,
-        summary::{self, Summary},
+        summary::{self, HourlySummary},
     },
     db::{
         EXPLICIT_AFTER,
@@ -138,7 +138,7 @@ impl StoreReader<'_> {
         number: u16,
         wanted: &OrdinalSet,
         statistic: Statistic,
-    ) -> Result<Vec<Summary>, TsdbError> {
+    ) -> Result<Vec<HourlySummary>, TsdbError> {
         let StoredBlock { family, id, head } = block;
         let (Some(sealed), Some(stored)) =
             (&head.sealed, self.get(family, &id.summary_key(number))?)

@@ -1,7 +1,7 @@
-//! Imports rows and their coverage from another ingester, at a bounded rate.
+//! Copies rows and their coverage from another ingester, at a bounded rate.
 use std::time::Duration;
 
-use coverage::{Coverage, Import, ShardTimes};
+use coverage::{Coverage, ShardTimes, Transfer};
 use model::{GroupKey, GroupSlice, Millis, TimeRange};
 use prost::Message as _;
 use proto::{DELETION_KEY, SliceJoiner, WireError, v1};
@@ -18,9 +18,9 @@ const STORED_BYTES: usize = 8 << 20;
 /// The rate at which other ingesters are asked for rows, in encoded bytes per second.
 const MAX_RATE: f64 = 32.0 * 1024.0 * 1024.0;
 
-/// The result of an import.
-pub(crate) struct ImportResult {
-    /// The shards and times of which all rows were imported.
+/// The result of a transfer.
+pub(crate) struct TransferResult {
+    /// The shards and times of which all rows were copied.
     pub(crate) complete: ShardTimes,
     /// The number of samples that were new.
     pub(crate) n_samples: u64,
@@ -28,20 +28,20 @@ pub(crate) struct ImportResult {
     pub(crate) n_bytes: u64,
 }
 
-/// Imports rows from the ingester at `address`.
+/// Copies rows from the ingester at `address`.
 pub(crate) async fn run(
     replica: &Replica,
-    import: &Import,
+    transfer: &Transfer,
     address: &str,
-) -> Result<ImportResult, Status> {
-    let range = TimeRange::new(import.range.start, import.range.end - Millis::new(1));
+) -> Result<TransferResult, Status> {
+    let range = TimeRange::new(transfer.range.start, transfer.range.end - Millis::new(1));
     let request = v1::ExportRequest {
-        shards: import.shards.encode(),
+        shards: transfer.shards.encode(),
         range: range.ok().map(Into::into),
         store_format: tsdb::FORMAT,
         accepts_parts: true,
     };
-    let request = cluster::request_for(import.from, 0, request);
+    let request = cluster::request_for(transfer.from, 0, request);
     let answer = rpc(&replica.node, address)?.export(request).await?;
     let deletion = answer.metadata().get(DELETION_KEY);
     let deletion = deletion.and_then(|v| v.to_str().ok()?.parse().ok());
@@ -51,8 +51,8 @@ pub(crate) async fn run(
     let (mut n_stored_bytes, mut n_samples) = (0, 0);
     let (mut sealed, mut entries) = (Vec::new(), Vec::new());
     let (mut begun, mut theirs) = (Instant::now(), None);
-    // Earlier rows may be skipped, even if the retention grows again before the import ends.
-    let mut first_kept = import.range.start.max(replica.storage.db.first_kept());
+    // Earlier rows may be skipped, even if the retention grows again before the transfer ends.
+    let mut first_kept = transfer.range.start.max(replica.storage.db.first_kept());
     while let Some(message) = messages.message().await? {
         n_bytes += message.encoded_len();
         groups.extend(joiner.plain(&message.groups)?);
@@ -85,20 +85,20 @@ pub(crate) async fn run(
         .coverage()
         .update(replica.node.now(), |own| {
             // The clock may have been set back meanwhile.
-            let end = import.range.end.min(own.watermark + Millis::new(1));
-            own.add_import(import.from, &theirs, &import.shards, first_kept..end);
+            let end = transfer.range.end.min(own.watermark + Millis::new(1));
+            own.add_transfer(transfer.from, &theirs, &transfer.shards, first_kept..end);
         });
-    let (n_shards, from) = (import.shards.len(), import.from.0);
-    info!(from, n_shards, start = %import.range.start, end = %import.range.end, n_samples, "rows copied from a replica");
-    let until = import.range.end.min(theirs.watermark + Millis::new(1));
-    Ok(ImportResult {
-        complete: theirs.rows.within(import.range.start..until),
+    let (n_shards, from) = (transfer.shards.len(), transfer.from.0);
+    info!(from, n_shards, start = %transfer.range.start, end = %transfer.range.end, n_samples, "rows copied from a replica");
+    let until = transfer.range.end.min(theirs.watermark + Millis::new(1));
+    Ok(TransferResult {
+        complete: theirs.rows.within(transfer.range.start..until),
         n_samples,
         n_bytes: n_stored_bytes,
     })
 }
 
-/// Stores imported groups durably. `deletion` is the last one that was applied to them. Returns the number of samples that were
+/// Stores copied groups durably. `deletion` is the last one that was applied to them. Returns the number of samples that were
 /// new.
 async fn store(
     replica: &Replica,
@@ -107,13 +107,13 @@ async fn store(
     arrivals: Vec<tsdb::Arrival>,
     deletion: u64,
 ) -> Result<u64, Status> {
-    let import = move |db: &Tsdb| -> Result<u64, TsdbError> {
+    let transfer = move |db: &Tsdb| -> Result<u64, TsdbError> {
         let n_sealed = db.receive_sealed(sealed, deletion)?.n_samples;
         Ok(n_sealed + db.receive(groups, &arrivals, deletion)?.n_samples)
     };
-    let imported = replica.storage.with_db(import).await;
-    let n_samples = imported.map_err(|error| status(&error))?;
-    replica.metrics.imported_samples.inc_by(n_samples);
+    let copied = replica.storage.with_db(transfer).await;
+    let n_samples = copied.map_err(|error| status(&error))?;
+    replica.metrics.copied_samples.inc_by(n_samples);
     Ok(n_samples)
 }
 
