@@ -33,8 +33,7 @@ pub(crate) struct ValidatedRequest {
     pub(crate) n_refused: u64,
     /// The reason for the first rejected sample.
     pub(crate) reason: Option<String>,
-    /// The cluster and the replica of a sender that is one of an HA pair.
-    pub(crate) sender: Option<[String; 2]>,
+    pub(crate) sender: Option<senders::HaSender>,
     /// The series whose samples must be added to their totals, which are then written.
     pub(crate) deltas: Vec<PushedSeries>,
 }
@@ -77,9 +76,12 @@ impl<'a> Validator<'a> {
             if let Some(ha) = unchecked.take()
                 && let Ok(labels) = remote::decode_labels(labels)
             {
-                let names = [&ha.cluster_label, &ha.replica_label]
-                    .map(|name| labels.value(name).to_owned());
-                self.valid.sender = Some(names).filter(|names| !names.contains(&String::new()));
+                let sender = senders::HaSender {
+                    pair: labels.value(&ha.cluster_label).to_owned(),
+                    replica: labels.value(&ha.replica_label).to_owned(),
+                };
+                self.valid.sender = Some(sender)
+                    .filter(|sender| !sender.pair.is_empty() && !sender.replica.is_empty());
             }
             match ha.filter(|_| self.valid.sender.is_some()) {
                 None if version == Version::V1 => self.add(labels, series, false),

@@ -131,6 +131,14 @@ impl RuleSet {
     }
 }
 
+/// How unlikely a rule is the heir of a removed one. Earlier fields weigh more.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Distance {
+    only_replaces: bool,
+    is_taken: bool,
+    is_in_other_group: bool,
+}
+
 impl Candidate {
     fn rule(&self) -> &Rule {
         &self.group.rules[self.index]
@@ -148,11 +156,15 @@ impl Candidate {
 
     /// Returns a value that is least for the rule that most likely continues some series of `old`, or replaces them; `None` if this one
     /// does neither.
-    fn distance(&self, old: &Predecessor) -> Option<[bool; 3]> {
+    fn distance(&self, old: &Predecessor) -> Option<Distance> {
         let is_near = self.group.key == old.group.key;
         let may_continue = self.rule().may_continue(old.rule());
         let replaces = is_near && !self.is_taken && self.rule().has_name_of(old.rule());
-        (may_continue || replaces).then_some([!may_continue, self.is_taken, !is_near])
+        (may_continue || replaces).then_some(Distance {
+            only_replaces: !may_continue,
+            is_taken: self.is_taken,
+            is_in_other_group: !is_near,
+        })
     }
 }
 

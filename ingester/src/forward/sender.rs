@@ -45,8 +45,10 @@ pub(super) struct Sender {
     continued: ShardTimes,
     marks: Arc<Marks>,
     ranks: (Arc<Replicas>, Vec<(NodeId, ShardSet)>),
-    /// Since when any member, and since when one with a lease, has not answered.
-    silences: [Option<Instant>; 2],
+    /// Since when any member has not answered.
+    any_silent_since: Option<Instant>,
+    /// Since when a member with a lease has not answered.
+    healthy_silent_since: Option<Instant>,
     /// The time on the clock at which it has last looked for a round.
     looked_at: Timestamp,
     step: Millis,
@@ -66,7 +68,8 @@ impl Sender {
             continued: ShardTimes::new(),
             marks: Arc::default(),
             ranks: Default::default(),
-            silences: [None; 2],
+            any_silent_since: None,
+            healthy_silent_since: None,
             looked_at: Timestamp::MIN,
             n_requests: 0,
         }
@@ -137,16 +140,12 @@ impl Sender {
         let Endpoint {
             queue, settings, ..
         } = &self.endpoint;
-        for (since, lasts) in self
-            .silences
-            .iter_mut()
-            .zip([reports.lacks_any, reports.lacks_healthy])
-        {
+        let silence = |since: &mut Option<Instant>, lasts: bool| {
             *since = lasts.then(|| since.unwrap_or_else(Instant::now));
-        }
-        let [of_any, of_healthy] = self
-            .silences
-            .map(|since| since.map(|since| since.elapsed()));
+            since.map(|since| since.elapsed())
+        };
+        let of_any = silence(&mut self.any_silent_since, reports.lacks_any);
+        let of_healthy = silence(&mut self.healthy_silent_since, reports.lacks_healthy);
         if cluster.member(node.id()).is_none()
             || of_healthy.is_some_and(|silence| silence < TAKEOVER_DELAY)
         {

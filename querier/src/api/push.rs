@@ -211,10 +211,9 @@ async fn store(
     if let (Some(sender), Some(ha)) = (request.sender.take(), &api.settings.push.ha) {
         let elected =
             senders::elect(cluster, components, sender.clone(), ha.failover_timeout).await?;
-        let [_, replica] = sender;
-        if elected != replica {
+        if elected != sender.replica {
             return Err(WriteRejection::NotElected(
-                replica,
+                sender.replica,
                 elected,
                 request.n_samples,
             ));

@@ -34,11 +34,18 @@ fn client(
         .max_decoding_message_size(MAX_MESSAGE_BYTES))
 }
 
+/// A sender that is one of an HA pair, by the values of its two labels.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct HaSender {
+    pub(crate) pair: String,
+    pub(crate) replica: String,
+}
+
 /// Returns the replica of `pair` whose samples are stored. `replica` takes over if that has been silent for `timeout`.
 pub(crate) async fn elect(
     cluster: &Cluster,
     components: &Components,
-    [pair, replica]: [String; 2],
+    HaSender { pair, replica }: HaSender,
     timeout: Millis,
 ) -> Result<String, Status> {
     let mut client = client(
