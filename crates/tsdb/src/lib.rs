@@ -37,9 +37,9 @@ pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT, MAX_AHEAD,
     MaintenanceStats, Needs, OpenGroup, Options, OutgoingRow, PinnedSelection, PushOutcome,
-    PushedSamples, ReceivedSeries, RejectedSample, RelayGroup, Retention, SealedGroup, Selection,
-    SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay, Totals, TransferOutcome, Tsdb,
-    VerifyReport, explicit_times,
+    PushedSamples, ReceivedSeries, RejectedHistory, RejectedSample, RelayGroup, Retention,
+    SealedGroup, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay, Totals,
+    TransferOutcome, Tsdb, VerifyReport, explicit_times,
 };
 pub use error::{ErrorKind, RejectReason, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

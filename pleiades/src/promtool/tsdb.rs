@@ -6,6 +6,7 @@ mod analyze;
 mod backfill;
 mod compact;
 mod days;
+mod destination;
 mod dump;
 mod open;
 mod rules;

@@ -9,7 +9,7 @@ use rules::{
 };
 use tsdb::Tsdb;
 
-use super::open;
+use super::{destination::Destination, open};
 use crate::{
     api::Api,
     client::ClientArgs,
@@ -53,17 +53,12 @@ impl Rules {
             .context("start time is not before end time")?;
         let (api, groups) = (Api::new(&self.client, &self.url)?, self.groups()?);
         let history = RemoteHistory::new(&api, promql::QueryOptions::default());
-        let db = open::or_new(&self.output_dir)?;
-        db.record_unreplicated(range.end())?;
+        let mut destination = Destination::open(&self.output_dir)?;
         for member in Member::all(&groups)
             .into_iter()
             .filter(|member| member.rule.alerting.is_none())
         {
-            let store = |all| {
-                db.store_history(all)
-                    .map(drop)
-                    .map_err(|error| error.to_string())
-            };
+            let store = |all| destination.store(all).map_err(|error| error.to_string());
             let notes = replay::record(&history, member, &[], range, store)
                 .with_context(|| format!("the rule {}", member.rule.name))?;
             for note in notes {
@@ -75,7 +70,7 @@ impl Rules {
                 ));
             }
         }
-        Ok(db)
+        destination.finish()
     }
 
     fn groups(&self) -> anyhow::Result<Vec<Group>> {

@@ -2,19 +2,20 @@
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
     sync::Arc,
 };
 
 use model::{
     GroupKey, GroupSlice, Labels, Matcher, Presence, RowHeader, Sample, Series, SeriesSlice, Shard,
-    SparseColumn, Stamp, TimeRange,
+    SparseColumn, Stamp, TimeRange, Timestamp,
 };
 use store::Batch;
 
 use crate::{
     codec::histograms::fits,
     db::{MAX_AHEAD, Tsdb, read::store_reader::ReadPurpose, state::arrivals::Arrival},
-    error::TsdbError,
+    error::{RejectReason, TsdbError},
     keys::{FamilyKind, META},
     table::RowRange,
 };
@@ -22,22 +23,82 @@ use crate::{
 /// The key in [`META`] that says that the replicas have all history that was imported without a cluster.
 pub(crate) const COPIED: &[u8] = b"history copied";
 
+/// The samples that [`Tsdb::store_history`] has left out. Those that were stored with the same value before do not count.
+#[derive(Debug, Default)]
+pub struct RejectedHistory {
+    /// The number of samples that lie outside of the retention or have too many buckets.
+    pub n_refused: u64,
+    /// The number of samples for whose time the series has another value, which stays.
+    pub n_conflicting: u64,
+    /// The first of all these samples, after its reason.
+    pub first: Option<String>,
+}
+
+impl RejectedHistory {
+    fn add(&mut self, reason: RejectReason, labels: &Labels, at: Timestamp) {
+        match reason {
+            RejectReason::Duplicate => self.n_conflicting += 1,
+            _ => self.n_refused += 1,
+        }
+        self.first
+            .get_or_insert_with(|| format!("{reason}: {labels} at {at}"));
+    }
+
+    /// Sorts `series`, and removes the samples that cannot be stored, whatever is stored already.
+    fn validate(&mut self, series: &mut Series, accepted: &RangeInclusive<Timestamp>) {
+        series.samples.sort_by_key(|sample| sample.at);
+        series.samples.dedup_by(|later, first| {
+            if later.at == first.at && later.value.to_bits() != first.value.to_bits() {
+                self.add(RejectReason::Duplicate, &series.labels, later.at);
+            }
+            later.at == first.at
+        });
+        series.sort();
+        for one in series
+            .histograms
+            .extract_if(.., |one| !fits(&one.histogram))
+        {
+            self.add(RejectReason::TooManyBuckets, &series.labels, one.at);
+        }
+        for sample in series
+            .values()
+            .iter()
+            .filter(|sample| !accepted.contains(&sample.at))
+        {
+            self.add(RejectReason::OutOfBounds, &series.labels, sample.at);
+        }
+        series.retain(|at| accepted.contains(&at));
+    }
+
+    /// Removes the samples of `series` for whose times `stored`, a column of `rows`, has one.
+    fn subtract(&mut self, series: &mut Series, rows: &[RowHeader], mut stored: SeriesSlice) {
+        let times: Vec<Timestamp> = stored
+            .rows
+            .iter()
+            .map(|row| rows[row as usize].at)
+            .collect();
+        let values = stored.values.numbers_mut();
+        for sample in series.values().iter() {
+            if times
+                .binary_search(&sample.at)
+                .is_ok_and(|i| values[i].to_bits() != sample.value.to_bits())
+            {
+                self.add(RejectReason::Duplicate, &series.labels, sample.at);
+            }
+        }
+        series.retain(|at| times.binary_search(&at).is_err());
+    }
+}
+
 impl Tsdb {
     /// Stores the samples of `all` that are not stored yet. They count as pushed now, and are durable on return.
     ///
-    /// Returns the number of samples that were left out, because they lie outside of the retention or have too many buckets.
-    ///
     /// # Errors
     /// An error of the store. The call can be repeated.
-    pub fn store_history(&self, mut all: Vec<Series>) -> Result<u64, TsdbError> {
-        let (times, mut n_refused) = (&self.times, 0);
+    pub fn store_history(&self, all: Vec<Series>) -> Result<RejectedHistory, TsdbError> {
+        let times = &self.times;
         let accepted = times.retention_start()..=times.now() + MAX_AHEAD;
-        for series in &mut all {
-            n_refused += series.n_samples() as u64;
-            series.retain(|at| accepted.contains(&at));
-            series.histograms.retain(|one| fits(&one.histogram));
-            n_refused -= series.n_samples() as u64;
-        }
+        let mut rejected = RejectedHistory::default();
         let mut by_labels: BTreeMap<Labels, Series> = BTreeMap::new();
         for series in all {
             match by_labels.get_mut(&series.labels) {
@@ -45,13 +106,15 @@ impl Tsdb {
                 None => drop(by_labels.insert(series.labels.clone(), series)),
             }
         }
-        by_labels.values_mut().for_each(Series::sort);
+        for series in by_labels.values_mut() {
+            rejected.validate(series, &accepted);
+        }
         let Some(range) = by_labels
             .values()
             .filter_map(Series::range)
             .reduce(TimeRange::union)
         else {
-            return Ok(n_refused);
+            return Ok(rejected);
         };
         // What cannot be read is stored again.
         let stored = Matcher::covering(by_labels.keys())
@@ -59,11 +122,9 @@ impl Tsdb {
             .flat_map(|matchers| self.select(&matchers, range))
             .flatten();
         for slice in stored.flatten().filter(|slice| slice.group.is_pushed()) {
-            for column in &slice.series {
+            for column in slice.series {
                 if let Some(series) = by_labels.get_mut(&column.labels) {
-                    let known =
-                        Vec::from_iter(column.rows.iter().map(|row| slice.rows[row as usize].at));
-                    series.retain(|at| known.binary_search(&at).is_err());
+                    rejected.subtract(series, &slice.rows, column);
                 }
             }
         }
@@ -79,7 +140,7 @@ impl Tsdb {
             .map(|(group, all)| slice_of(group, &all))
             .collect();
         self.receive_new(slices, Arrival::of_push(times.now(), range).as_slice())?;
-        Ok(n_refused)
+        Ok(rejected)
     }
 
     /// Returns the groups and days with history, unless [`Self::record_history_copied`] has followed the last import without a cluster.
@@ -184,5 +245,42 @@ fn slice_of(group: GroupKey, all: &[Series]) -> GroupSlice {
         group,
         series: columns.collect(),
         rows: times.into_iter().map(header).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use store::MemoryStore;
+
+    use super::*;
+    use crate::db::tests::{at, open, select, series, text};
+
+    #[test]
+    fn other_values_for_a_time_and_future_samples_are_counted_and_named() {
+        let db = open(&MemoryStore::new(), 100);
+        let store = |samples: &[(i64, f64)]| {
+            let samples = samples.iter().map(|&(time, value)| Sample {
+                at: at(time),
+                value,
+            });
+            let all = vec![Series::from_samples(series("a", "1"), samples.collect())];
+            let rejected = db.store_history(all).unwrap();
+            let reason = rejected
+                .first
+                .map(|text| text.split(':').next().unwrap().to_owned());
+            (rejected.n_refused, rejected.n_conflicting, reason)
+        };
+        let duplicate = Some("duplicate sample for timestamp".to_owned());
+        assert_eq!(store(&[(20, 2.0), (10, 1.0), (20, 2.0)]), (0, 0, None));
+        assert_eq!(store(&[(10, 1.0), (20, 2.0)]), (0, 0, None));
+        assert_eq!(store(&[(10, 9.0), (30, 3.0), (30, 9.0)]), (0, 2, duplicate));
+        assert_eq!(
+            store(&[(1 << 40, 1.0)]),
+            (1, 0, Some("out of bounds".to_owned()))
+        );
+        assert_eq!(
+            text(&select(&db, &[], TimeRange::ALL)),
+            ["10: a/1=1", "20: a/1=2", "30: a/1=3"]
+        );
     }
 }
