@@ -30,7 +30,7 @@ const HEAVY: &[(&str, &[&str])] = &[
     ("k8s-openapi", &["discoverer"]),
     ("openraft", &["discoverer"]),
     ("consistent_hash", &["hashring"]),
-    ("serde-saphyr", &["config", "operator"]),
+    ("serde-saphyr", &["config", "loadtest", "operator"]),
     ("object_store", &["pleiades"]),
     ("rcgen", &["pki"]),
     ("reqsign-aws-v4", &["fetch"]),

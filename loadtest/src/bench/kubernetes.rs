@@ -65,6 +65,9 @@ pub struct Args {
     /// Grafana's JSON files of dashboards, or folders of them.
     #[arg(long, value_delimiter = ',', default_values = workload::SHIPPED_DASHBOARDS)]
     dashboards: Vec<PathBuf>,
+    /// A checkout of kube-prometheus, whose rules and dashboards replace those of this repository.
+    #[arg(long, conflicts_with_all = ["rules", "dashboards"])]
+    kube_prometheus: Option<PathBuf>,
     /// What to measure. Ratios refer to the first one.
     #[arg(
         long,
@@ -88,7 +91,10 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         "--churn must be at least --interval"
     );
     let work = tempfile::tempdir().context("create the working directory")?;
-    let workload = Workload::load(&args.rules, &args.dashboards)?;
+    let workload = match &args.kube_prometheus {
+        Some(checkout) => Workload::of_kube_prometheus(checkout)?,
+        None => Workload::load(&args.rules, &args.dashboards)?,
+    };
     let mut systems = Vec::new();
     for setup in &args.systems {
         let find = |system| Installation::find(system, args.pleiades.as_deref());

@@ -17,6 +17,27 @@ pub(super) const SHIPPED_DASHBOARDS: [&str; 4] = [
     "deploy/components/dashboards/kubernetes-pod.json",
 ];
 
+/// The rule files of kube-prometheus that are about the exporters of the benchmark.
+const KUBE_PROMETHEUS_RULES: [&str; 4] = [
+    "kubePrometheus",
+    "kubeStateMetrics",
+    "kubernetesControlPlane",
+    "nodeExporter",
+];
+const KUBE_PROMETHEUS_DASHBOARDS: [&str; 11] = [
+    "k8s-resources-cluster",
+    "k8s-resources-namespace",
+    "k8s-resources-node",
+    "k8s-resources-pod",
+    "namespace-by-pod",
+    "k8s-resources-multicluster",
+    "k8s-resources-nodes-overview",
+    "node-cluster-rsrc-use",
+    "apiserver",
+    "kubelet",
+    "node-rsrc-use",
+];
+
 /// What a system evaluates.
 pub(super) struct Workload {
     /// The texts of the rule files.
@@ -51,6 +72,35 @@ impl Workload {
         })
     }
 
+    /// Reads the rules and dashboards from the manifests in a `checkout` of kube-prometheus.
+    pub(super) fn of_kube_prometheus(checkout: &Path) -> anyhow::Result<Self> {
+        let manifest = |name: &str| -> anyhow::Result<Value> {
+            let path = checkout.join(format!("manifests/{name}.yaml"));
+            let reading = || format!("read {}", path.display());
+            serde_saphyr::from_str(&fs::read_to_string(&path).with_context(reading)?)
+                .with_context(reading)
+        };
+        let rules = |name| Ok(manifest(&format!("{name}-prometheusRule"))?["spec"].to_string());
+        let config_maps = manifest("grafana-dashboardDefinitions")?;
+        let dashboard = |name: &str| {
+            let mut items = config_maps["items"].as_array().into_iter().flatten();
+            let json = items.find_map(|item| item["data"][format!("{name}.json")].as_str());
+            json.context("this version of kube-prometheus lacks it")
+                .and_then(|json| Dashboard::parse(name, json))
+                .with_context(|| format!("read the dashboard {name}"))
+        };
+        Ok(Self {
+            rules: KUBE_PROMETHEUS_RULES
+                .into_iter()
+                .map(rules)
+                .collect::<anyhow::Result<_>>()?,
+            dashboards: KUBE_PROMETHEUS_DASHBOARDS
+                .into_iter()
+                .map(dashboard)
+                .collect::<anyhow::Result<_>>()?,
+        })
+    }
+
     /// Writes the rule files into `folder`. Their paths set the times of evaluations, which therefore differ between folders.
     pub(super) fn write_rules(&self, folder: &Path) -> std::io::Result<Vec<PathBuf>> {
         let write = |(number, text)| {
@@ -63,18 +113,21 @@ impl Workload {
 
 impl Dashboard {
     fn load(file: &Path) -> anyhow::Result<Self> {
+        let name = file.file_stem().unwrap_or_default().to_string_lossy();
+        Self::parse(&name, &fs::read_to_string(file)?)
+    }
+
+    fn parse(name: &str, json: &str) -> anyhow::Result<Self> {
         let mut templates = Vec::new();
-        find_queries(&serde_json::from_slice(&fs::read(file)?)?, &mut templates);
+        find_queries(&serde_json::from_str(json)?, &mut templates);
         ensure!(!templates.is_empty(), "it has no query");
         for template in &templates {
             fill(template, &variables("", "", ""))?;
         }
-        let name = file
-            .file_stem()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned();
-        Ok(Self { name, templates })
+        Ok(Self {
+            name: name.to_owned(),
+            templates,
+        })
     }
 
     /// Returns the queries for the oldest pod of the first node at `at`.
