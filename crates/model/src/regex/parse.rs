@@ -1,7 +1,13 @@
 //! Parses Go's regular expression syntax into a [`Hir`].
 //!
-//! A single pass from left to right keeps a stack of open groups. Errors have the messages of Go's `regexp`. `.`
-//! matches a line feed by default, because Prometheus wraps each pattern in `(?s:…)`.
+//! ```text
+//! alternatives = sequence { "|" sequence }
+//! sequence     = { ( group | "\Q" text "\E" | atom ) [ quantifier ] }
+//! group        = "(" [ "?P<" name ">" | "?<" name ">" | "?" flags ":" ] alternatives ")" | "(?" flags ")"
+//! ```
+//!
+//! Errors have the messages of Go's `regexp`. `.` matches a line feed by default, because Prometheus wraps each
+//! pattern in `(?s:…)`.
 //!
 //! Source: `regexp/syntax/parse.go` in Go.
 use regex_syntax::hir::{Capture, Class, ClassUnicode, Dot, Hir, HirKind, Look, Repetition};
@@ -10,7 +16,7 @@ use super::{RegexError, class};
 
 /// The maximum repeat count, also for the product of nested repetitions.
 const MAX_REPEAT: u32 = 1000;
-/// The maximum nesting of groups. Go allows 1000, but the compiler of the automaton is recursive.
+/// The maximum nesting of groups. Go allows 1000, but this parser and the compiler of the automaton are recursive.
 const MAX_DEPTH: usize = 100;
 /// The maximum length of a pattern in bytes.
 const MAX_LENGTH: usize = 1 << 20;
@@ -56,23 +62,29 @@ pub(super) fn parse_with(pattern: &str, dot_matches_newline: bool) -> Result<Par
     if pattern.len() > MAX_LENGTH {
         return fail(TOO_LARGE, pattern);
     }
-    Parser {
+    let mut parser = Parser {
         pattern,
-        at: 0,
+        rest: pattern,
         flags: Flags {
             dot_matches_newline,
             ..Flags::default()
         },
-        open: Vec::new(),
-        level: Level::default(),
         groups: Vec::new(),
         class_cost: 0,
+    };
+    let hir = parser.alternatives(0)?;
+    if !parser.rest.is_empty() {
+        return fail(UNEXPECTED_PAREN, pattern);
     }
-    .parse()
+    Ok(Parsed {
+        hir,
+        groups: parser.groups,
+        class_cost: parser.class_cost,
+    })
 }
 
 /// The flags set by `(?ims-U)`.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Flags {
     fold_case: bool,
     multi_line: bool,
@@ -80,133 +92,304 @@ struct Flags {
     swap_greed: bool,
 }
 
-impl Default for Flags {
-    fn default() -> Self {
-        Self {
-            fold_case: false,
-            multi_line: false,
-            dot_matches_newline: true,
-            swap_greed: false,
+impl Flags {
+    fn set(&mut self, letters: &str, value: bool) {
+        for (letter, flag) in [
+            ('i', &mut self.fold_case),
+            ('m', &mut self.multi_line),
+            ('s', &mut self.dot_matches_newline),
+            ('U', &mut self.swap_greed),
+        ] {
+            if letters.contains(letter) {
+                *flag = value;
+            }
         }
     }
 }
 
-/// The content of a group: its complete alternatives, and the parts of the one being parsed.
-#[derive(Default)]
-struct Level {
-    branches: Vec<Hir>,
-    parts: Vec<Hir>,
-}
-
-impl Level {
-    fn end_branch(&mut self) {
-        let branch = Hir::concat(std::mem::take(&mut self.parts));
-        self.branches.push(branch);
-    }
-
-    fn finish(mut self) -> Hir {
-        self.end_branch();
-        Hir::alternation(self.branches)
-    }
-}
-
-/// An open group, with the state to restore at its closing parenthesis.
-struct Open {
-    outer: Level,
-    outer_flags: Flags,
-    /// The number of a capturing group.
-    capture: Option<u32>,
+/// A repetition operator, such as `*?` or `{2,3}`.
+struct Quantifier {
+    min: u32,
+    max: Option<u32>,
+    greedy: bool,
 }
 
 struct Parser<'p> {
     pattern: &'p str,
-    at: usize,
+    /// The unread end of the pattern. Earlier values serve as positions.
+    rest: &'p str,
     flags: Flags,
-    open: Vec<Open>,
-    level: Level,
     groups: Vec<Option<Box<str>>>,
     class_cost: usize,
 }
 
 impl<'p> Parser<'p> {
-    fn parse(mut self) -> Result<Parsed, RegexError> {
-        // The start of the preceding repetition operator, to report `a**`.
-        let mut last_repeat = None;
-        while let Some(c) = self.peek() {
-            let start = self.at;
-            let mut repeat = None;
-            match c {
-                '(' if self.rest().starts_with("(?") => self.perl_group()?,
-                '(' => {
-                    self.at += 1;
-                    let number = self.new_group(None);
-                    self.open(Some(number))?;
-                }
-                '|' => {
-                    self.at += 1;
-                    self.level.end_branch();
-                }
-                ')' => self.close()?,
-                '^' if self.flags.multi_line => self.look(Look::StartLF, 1),
-                '^' => self.look(Look::Start, 1),
-                '$' if self.flags.multi_line => self.look(Look::EndLF, 1),
-                '$' => self.look(Look::End, 1),
-                '.' => {
-                    self.at += 1;
-                    self.level
-                        .parts
-                        .push(Hir::dot(if self.flags.dot_matches_newline {
-                            Dot::AnyChar
-                        } else {
-                            Dot::AnyCharExceptLF
-                        }));
-                }
-                '[' => self.bracketed_class()?,
-                '*' | '+' | '?' => {
-                    self.at += 1;
-                    let (min, max) = match c {
-                        '*' => (0, None),
-                        '+' => (1, None),
-                        _ => (0, Some(1)),
-                    };
-                    self.repeat(start, min, max, last_repeat)?;
-                    repeat = Some(start);
-                }
-                '{' => match self.repeat_counts()? {
-                    Some((min, max)) => {
-                        self.repeat(start, min, max, last_repeat)?;
-                        if (min >= 2 || max.is_some_and(|max| max >= 2))
-                            && !self
-                                .level
-                                .parts
-                                .last()
-                                .is_none_or(|part| repeats_within(part, MAX_REPEAT))
-                        {
-                            return self.fail_from(start, REPEAT_COUNT);
-                        }
-                        repeat = Some(start);
-                    }
-                    None => {
-                        self.at += 1;
-                        self.literal('{');
-                    }
-                },
-                '\\' => self.escaped()?,
-                c => {
-                    self.at += c.len_utf8();
-                    self.literal(c);
-                }
-            }
-            last_repeat = repeat;
+    /// Parses up to a closing parenthesis or the end, inside of `depth` groups.
+    fn alternatives(&mut self, depth: usize) -> Result<Hir, RegexError> {
+        if depth > MAX_DEPTH {
+            return fail(TOO_DEEP, self.pattern);
         }
-        if !self.open.is_empty() {
+        let mut branches = vec![self.sequence(depth)?];
+        while self.eat("|") {
+            branches.push(self.sequence(depth)?);
+        }
+        Ok(Hir::alternation(branches))
+    }
+
+    fn sequence(&mut self, depth: usize) -> Result<Hir, RegexError> {
+        let mut parts = Vec::new();
+        loop {
+            self.quantify_last(&mut parts)?;
+            match self.rest.as_bytes() {
+                [] | [b'|' | b')', ..] => return Ok(Hir::concat(parts)),
+                [b'(', ..] => parts.extend(self.group(depth)?),
+                [b'\\', b'Q', ..] => {
+                    self.skip(2);
+                    let text = self
+                        .until(r"\E")
+                        .unwrap_or_else(|| self.skip(self.rest.len()));
+                    parts.extend(text.chars().map(|c| self.literal(c.into())));
+                }
+                _ => parts.push(self.atom()?),
+            }
+        }
+    }
+
+    /// Returns `None` for `(?flags)`, whose flags last until the end of the enclosing group.
+    fn group(&mut self, depth: usize) -> Result<Option<Hir>, RegexError> {
+        let (start, outer_flags) = (self.rest, self.flags);
+        let index = self.capture_opening()?;
+        if index.is_none() {
+            match self.flag_opening() {
+                Some(':') => {}
+                Some(')') => return Ok(None),
+                _ => return self.fail_from(start, PERL),
+            }
+        }
+        let content = self.alternatives(depth + 1)?;
+        if !self.eat(")") {
             return fail(MISSING_PAREN, self.pattern);
         }
-        Ok(Parsed {
-            hir: self.level.finish(),
-            groups: self.groups,
-            class_cost: self.class_cost,
-        })
+        self.flags = outer_flags;
+        Ok(Some(match index {
+            Some(index) => Hir::capture(Capture {
+                index,
+                name: None,
+                sub: Box::new(content),
+            }),
+            None => content,
+        }))
+    }
+
+    /// Reads the opening of a capturing group and returns its number. Of other groups, it reads only `(?`.
+    fn capture_opening(&mut self) -> Result<Option<u32>, RegexError> {
+        let start = self.rest;
+        let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
+        let name = if ["(?P<", "(?<"].iter().any(|p| start != *p && self.eat(p)) {
+            match self.until(">") {
+                Some(name) if !name.is_empty() && name.chars().all(is_word) => Some(name.into()),
+                Some(_) => return self.fail_from(start, NAMED_CAPTURE),
+                None => return fail(NAMED_CAPTURE, start),
+            }
+        } else if self.eat("(?") {
+            return Ok(None);
+        } else {
+            self.skip(1);
+            None
+        };
+        self.groups.push(name);
+        Ok(Some(self.groups.len() as u32))
+    }
+
+    /// Applies flags such as `im-s` and reads the character after them. Returns `None` for a minus sign without flags.
+    fn flag_opening(&mut self) -> Option<char> {
+        let enabled = self.skip(span(self.rest, "imsU"));
+        let disabled = self.eat("-").then(|| self.skip(span(self.rest, "imsU")));
+        self.flags.set(enabled, true);
+        self.flags.set(disabled.unwrap_or(""), false);
+        self.next().filter(|_| disabled != Some(""))
+    }
+
+    /// If a quantifier follows, applies it to the last of `parts`.
+    fn quantify_last(&mut self, parts: &mut Vec<Hir>) -> Result<(), RegexError> {
+        let start = self.rest;
+        let Some(Quantifier { min, max, greedy }) = self.quantifier()? else {
+            return Ok(());
+        };
+        let Some(sub) = parts.pop().map(Box::new) else {
+            return self.fail_from(start, MISSING_ARGUMENT);
+        };
+        let repeated = Hir::repetition(Repetition {
+            min,
+            max,
+            greedy,
+            sub,
+        });
+        if max.unwrap_or(min) > 1 && n_copies(&repeated) > MAX_REPEAT {
+            return self.fail_from(start, REPEAT_COUNT);
+        }
+        parts.push(repeated);
+        match self.quantifier()? {
+            Some(_) => self.fail_from(start, NESTED_REPETITION),
+            None => Ok(()),
+        }
+    }
+
+    fn quantifier(&mut self) -> Result<Option<Quantifier>, RegexError> {
+        let start = self.rest;
+        let Some((min, max, rest)) = split_counts(start) else {
+            return Ok(None);
+        };
+        self.rest = rest;
+        if !(min..=MAX_REPEAT).contains(&max.unwrap_or(min)) {
+            return self.fail_from(start, REPEAT_COUNT);
+        }
+        let greedy = self.eat("?") == self.flags.swap_greed;
+        Ok(Some(Quantifier { min, max, greedy }))
+    }
+
+    /// Parses an assertion, or an expression that matches one character.
+    fn atom(&mut self) -> Result<Hir, RegexError> {
+        let (len, hir) = match self.rest.as_bytes() {
+            [b'.', ..] if self.flags.dot_matches_newline => (1, Hir::dot(Dot::AnyChar)),
+            [b'.', ..] => (1, Hir::dot(Dot::AnyCharExceptLF)),
+            [b'^', ..] if self.flags.multi_line => (1, Hir::look(Look::StartLF)),
+            [b'$', ..] if self.flags.multi_line => (1, Hir::look(Look::EndLF)),
+            [b'^', ..] => (1, Hir::look(Look::Start)),
+            [b'$', ..] => (1, Hir::look(Look::End)),
+            [b'\\', b'A', ..] => (2, Hir::look(Look::Start)),
+            [b'\\', b'z', ..] => (2, Hir::look(Look::End)),
+            [b'\\', b'b', ..] => (2, Hir::look(Look::WordAscii)),
+            [b'\\', b'B', ..] => (2, Hir::look(Look::WordAsciiNegate)),
+            [b'[', ..] => return self.brackets(),
+            _ => {
+                return match self.named_class()? {
+                    Some(class) => Ok(Hir::class(Class::Unicode(class))),
+                    None => self.code_point().map(|code| self.literal(code)),
+                };
+            }
+        };
+        self.skip(len);
+        Ok(hir)
+    }
+
+    /// Parses `[…]`. It has at least one member, so that `[]]` matches a bracket.
+    fn brackets(&mut self) -> Result<Hir, RegexError> {
+        let (start, mut members) = (self.rest, ClassUnicode::empty());
+        self.skip(1);
+        let is_negated = self.eat("^");
+        while !self.rest.is_empty() {
+            members.union(&self.named_class()?.map_or_else(|| self.range(), Ok)?);
+            if self.eat("]") {
+                if is_negated {
+                    members.negate();
+                }
+                return Ok(Hir::class(Class::Unicode(members)));
+            }
+            self.add_class_cost(members.ranges().len())?;
+        }
+        fail(MISSING_BRACKET, start)
+    }
+
+    /// Parses `a-z` or `a` inside of brackets.
+    fn range(&mut self) -> Result<ClassUnicode, RegexError> {
+        let start = self.rest;
+        let low = self.code_point()?;
+        let has_end = !matches!(self.rest.as_bytes(), [_] | [_, b']', ..]) && self.eat("-");
+        let high = if has_end { self.code_point()? } else { low };
+        match high.checked_sub(low) {
+            None => return self.fail_from(start, CLASS_RANGE),
+            Some(width) if self.flags.fold_case => self.add_class_cost(width as usize)?,
+            Some(_) => {}
+        }
+        Ok(self.with_cases(low, high))
+    }
+
+    /// Parses a class such as `\d`, `\pL`, `\p{Greek}` or `[:alpha:]`, if one follows.
+    fn named_class(&mut self) -> Result<Option<ClassUnicode>, RegexError> {
+        let (start, folds) = (self.rest, self.flags.fold_case);
+        let found = match *start.as_bytes() {
+            [b'[', b':', ..] if start[2..].contains(":]") => {
+                self.skip(2);
+                self.until(":]").and_then(|name| class::posix(name, folds))
+            }
+            // The search for `:]` has read the rest of the pattern.
+            [b'[', b':', ..] => return self.add_class_cost(start.len() - 2).map(|()| None),
+            [b'\\', letter @ (b'p' | b'P'), ..] => {
+                self.skip(2);
+                let name = if self.eat("{") {
+                    self.until("}")
+                        .map_or_else(|| fail(CLASS_RANGE, start), Ok)?
+                } else {
+                    self.skip(self.rest.chars().next().map_or(0, char::len_utf8))
+                };
+                let found = class::unicode(name, letter == b'P', folds);
+                if let Some(class) = &found {
+                    // Case folding visits each character of the class.
+                    let folding = if folds { char::MAX as usize } else { 0 };
+                    self.add_class_cost(size_of_val(class.ranges()) + folding)?;
+                }
+                found
+            }
+            [b'\\', letter, ..] if let Some(class) = class::perl(letter.into(), folds) => {
+                self.skip(2);
+                Some(class)
+            }
+            _ => return Ok(None),
+        };
+        match found {
+            None => self.fail_from(start, CLASS_RANGE),
+            found => Ok(found),
+        }
+    }
+
+    /// Parses a character or its escape sequence. The pattern must not be at its end.
+    fn code_point(&mut self) -> Result<u32, RegexError> {
+        let start = self.rest;
+        let code = match self.next() {
+            Some('\\') if self.rest.is_empty() => return fail(TRAILING_BACKSLASH, ""),
+            Some('\\') => self.unescape(),
+            plain => plain.map(u32::from),
+        };
+        code.map_or_else(|| self.fail_from(start, ESCAPE), Ok)
+    }
+
+    /// Reads what follows a backslash. If that is invalid, it stops where the excerpt in the error ends.
+    fn unescape(&mut self) -> Option<u32> {
+        let n_octal = span(self.rest, "01234567").min(3);
+        // `\1` to `\7` are not octal numbers.
+        if n_octal > 1 || self.rest.starts_with('0') {
+            u32::from_str_radix(self.skip(n_octal), 8).ok()
+        } else if self.eat("x{") {
+            let mut code = self.hex_digit()?;
+            while code <= char::MAX.into() && !self.eat("}") {
+                code = code * 16 + self.hex_digit()?;
+            }
+            (code <= char::MAX.into()).then_some(code)
+        } else if self.eat("x") {
+            let (high, low) = self.hex_digit().zip(self.hex_digit())?;
+            Some(high * 16 + low)
+        } else {
+            match self.next().filter(char::is_ascii)? {
+                'a' => Some(0x07),
+                // These letters stand for consecutive control characters.
+                c if c.is_alphanumeric() => "tnvfr".find(c).map(|i| u32::from('\t') + i as u32),
+                c => Some(c.into()),
+            }
+        }
+    }
+
+    fn literal(&self, code: u32) -> Hir {
+        Hir::class(Class::Unicode(self.with_cases(code, code)))
+    }
+
+    /// Returns the code points from `low` to `high`, with their other cases if case folding is on.
+    fn with_cases(&self, low: u32, high: u32) -> ClassUnicode {
+        let mut class = class::range(low, high);
+        if self.flags.fold_case {
+            class.case_fold_simple();
+        }
+        class
     }
 
     fn add_class_cost(&mut self, cost: usize) -> Result<(), RegexError> {
@@ -217,379 +400,40 @@ impl<'p> Parser<'p> {
         Ok(())
     }
 
-    fn rest(&self) -> &'p str {
-        &self.pattern[self.at..]
-    }
-
-    fn peek(&self) -> Option<char> {
-        self.rest().chars().next()
+    /// Reads and returns the next `len` bytes.
+    fn skip(&mut self, len: usize) -> &'p str {
+        let (skipped, rest) = self.rest.split_at(len);
+        self.rest = rest;
+        skipped
     }
 
     fn next(&mut self) -> Option<char> {
-        let c = self.peek()?;
-        self.at += c.len_utf8();
+        let c = self.rest.chars().next()?;
+        self.skip(c.len_utf8());
         Some(c)
     }
 
+    fn hex_digit(&mut self) -> Option<u32> {
+        self.next()?.to_digit(16)
+    }
+
+    /// Reads `prefix` if it follows.
+    fn eat(&mut self, prefix: &str) -> bool {
+        let rest = self.rest.strip_prefix(prefix);
+        self.rest = rest.unwrap_or(self.rest);
+        rest.is_some()
+    }
+
+    /// Reads past the next `end`, if there is one, and returns the text before it.
+    fn until(&mut self, end: &str) -> Option<&'p str> {
+        let (text, rest) = self.rest.split_once(end)?;
+        self.rest = rest;
+        Some(text)
+    }
+
     /// Returns an error that shows the pattern from `start` to the current position.
-    fn fail_from<T>(&self, start: usize, what: &'static str) -> Result<T, RegexError> {
-        fail(what, &self.pattern[start..self.at])
-    }
-
-    fn look(&mut self, look: Look, width: usize) {
-        self.at += width;
-        self.level.parts.push(Hir::look(look));
-    }
-
-    /// Adds a character, or a class of its cases if case folding is on.
-    fn literal(&mut self, c: char) {
-        self.code_point(c.into());
-    }
-
-    fn code_point(&mut self, code_point: u32) {
-        let mut class = class::range(code_point, code_point);
-        if self.flags.fold_case {
-            class.case_fold_simple();
-        }
-        self.class(class);
-    }
-
-    fn class(&mut self, class: ClassUnicode) {
-        self.level.parts.push(Hir::class(Class::Unicode(class)));
-    }
-
-    fn new_group(&mut self, name: Option<&str>) -> u32 {
-        self.groups.push(name.map(Into::into));
-        self.groups.len() as u32
-    }
-
-    fn open(&mut self, capture: Option<u32>) -> Result<(), RegexError> {
-        if self.open.len() == MAX_DEPTH {
-            return fail(TOO_DEEP, self.pattern);
-        }
-        self.open.push(Open {
-            outer: std::mem::take(&mut self.level),
-            outer_flags: self.flags,
-            capture,
-        });
-        Ok(())
-    }
-
-    fn close(&mut self) -> Result<(), RegexError> {
-        self.at += 1;
-        let Some(Open {
-            outer,
-            outer_flags,
-            capture,
-        }) = self.open.pop()
-        else {
-            return fail(UNEXPECTED_PAREN, self.pattern);
-        };
-        let inner = std::mem::replace(&mut self.level, outer).finish();
-        self.flags = outer_flags;
-        self.level.parts.push(match capture {
-            Some(index) => Hir::capture(Capture {
-                index,
-                name: None,
-                sub: Box::new(inner),
-            }),
-            None => inner,
-        });
-        Ok(())
-    }
-
-    /// Parses `(?P<name>`, `(?<name>`, `(?flags)` or `(?flags:`.
-    fn perl_group(&mut self) -> Result<(), RegexError> {
-        let (start, rest) = (self.at, self.rest());
-        let name_at = if rest.starts_with("(?P<") && rest.len() > 4 {
-            Some(4)
-        } else if rest.starts_with("(?<") && rest.len() > 3 {
-            Some(3)
-        } else {
-            None
-        };
-        if let Some(name_at) = name_at {
-            let Some(end) = rest.find('>') else {
-                return fail(NAMED_CAPTURE, rest);
-            };
-            let name = rest.get(name_at..end).unwrap_or("");
-            self.at += end + 1;
-            let word = |b: u8| b.is_ascii_alphanumeric() || b == b'_';
-            if name.is_empty() || !name.bytes().all(word) {
-                return self.fail_from(start, NAMED_CAPTURE);
-            }
-            let number = self.new_group(Some(name));
-            return self.open(Some(number));
-        }
-        self.at += 2;
-        let mut flags = self.flags;
-        let (mut on, mut flag_follows) = (true, false);
-        while let Some(c) = self.next() {
-            match c {
-                'i' => flags.fold_case = on,
-                'm' => flags.multi_line = on,
-                's' => flags.dot_matches_newline = on,
-                'U' => flags.swap_greed = on,
-                '-' if on => {
-                    (on, flag_follows) = (false, true);
-                    continue;
-                }
-                ':' if !flag_follows => {
-                    self.open(None)?;
-                    self.flags = flags;
-                    return Ok(());
-                }
-                ')' if !flag_follows => {
-                    self.flags = flags;
-                    return Ok(());
-                }
-                _ => break,
-            }
-            flag_follows = false;
-        }
-        self.fail_from(start, PERL)
-    }
-
-    /// Parses `{2}`, `{2,}` or `{2,3}`. Returns `None` if the brace is a literal.
-    fn repeat_counts(&mut self) -> Result<Option<(u32, Option<u32>)>, RegexError> {
-        let start = self.at;
-        let Some((min, max, after)) = repeat_counts(self.rest()) else {
-            return Ok(None);
-        };
-        self.at = self.pattern.len() - after.len();
-        let ordered = max.is_none_or(|max| min <= max && max <= MAX_REPEAT);
-        if min > MAX_REPEAT || !ordered {
-            return self.fail_from(start, REPEAT_COUNT);
-        }
-        Ok(Some((min, max)))
-    }
-
-    /// Applies a repetition operator, which begins at `start`, to the last part. Parses a trailing `?`.
-    fn repeat(
-        &mut self,
-        start: usize,
-        min: u32,
-        max: Option<u32>,
-        last_repeat: Option<usize>,
-    ) -> Result<(), RegexError> {
-        let mut greedy = !self.flags.swap_greed;
-        if self.peek() == Some('?') {
-            self.at += 1;
-            greedy = !greedy;
-        }
-        if let Some(last) = last_repeat {
-            return self.fail_from(last, NESTED_REPETITION);
-        }
-        let Some(part) = self.level.parts.pop() else {
-            return self.fail_from(start, MISSING_ARGUMENT);
-        };
-        self.level.parts.push(Hir::repetition(Repetition {
-            min,
-            max,
-            greedy,
-            sub: Box::new(part),
-        }));
-        Ok(())
-    }
-
-    /// Parses an escape sequence outside of brackets.
-    fn escaped(&mut self) -> Result<(), RegexError> {
-        let start = self.at;
-        match self.rest()[1..].chars().next() {
-            Some('A') => self.look(Look::Start, 2),
-            Some('z') => self.look(Look::End, 2),
-            Some('b') => self.look(Look::WordAscii, 2),
-            Some('B') => self.look(Look::WordAsciiNegate, 2),
-            Some('C') => {
-                self.at += 2;
-                return self.fail_from(start, ESCAPE);
-            }
-            Some('Q') => {
-                let quoted = &self.rest()[2..];
-                let (text, skipped) = match quoted.split_once(r"\E") {
-                    Some((text, _)) => (text, text.len() + 2),
-                    None => (quoted, quoted.len()),
-                };
-                self.at += 2 + skipped;
-                text.chars().for_each(|c| self.literal(c));
-            }
-            _ => match self.escaped_class()? {
-                Some(class) => self.class(class),
-                None => {
-                    let code_point = self.escape()?;
-                    self.code_point(code_point);
-                }
-            },
-        }
-        Ok(())
-    }
-
-    /// Parses an escaped class such as `\d`, `\pL` or `\p{Greek}`, inside or outside of brackets.
-    fn escaped_class(&mut self) -> Result<Option<ClassUnicode>, RegexError> {
-        let (start, rest) = (self.at, self.rest());
-        let mut chars = rest.chars();
-        let (Some('\\'), Some(letter)) = (chars.next(), chars.next()) else {
-            return Ok(None);
-        };
-        if !matches!(letter, 'p' | 'P') {
-            let class = class::perl(letter, self.flags.fold_case);
-            self.at += if class.is_some() { 2 } else { 0 };
-            return Ok(class);
-        }
-        let name = match chars.next() {
-            Some('{') => {
-                let Some(end) = rest.find('}') else {
-                    return fail(CLASS_RANGE, rest);
-                };
-                self.at += end + 1;
-                &rest[3..end]
-            }
-            first => {
-                let width = first.map_or(0, char::len_utf8);
-                self.at += 2 + width;
-                &rest[2..2 + width]
-            }
-        };
-        let Some(class) = class::unicode(name, letter == 'P', self.flags.fold_case) else {
-            return self.fail_from(start, CLASS_RANGE);
-        };
-        self.add_class_cost(size_of_val(class.ranges()))?;
-        if self.flags.fold_case {
-            // Case folding visits each character of the class.
-            self.add_class_cost(char::MAX as usize)?;
-        }
-        Ok(Some(class))
-    }
-
-    /// Parses the escape sequence of a single code point.
-    fn escape(&mut self) -> Result<u32, RegexError> {
-        let start = self.at;
-        self.at += 1;
-        let Some(c) = self.next() else {
-            return fail(TRAILING_BACKSLASH, "");
-        };
-        let octal = |c: Option<char>| c.and_then(|c| c.to_digit(8));
-        match c {
-            // A single digit other than 0 would be a backreference, which Go does not support.
-            '0'..='7' if c == '0' || octal(self.peek()).is_some() => {
-                let mut value = u32::from(c) - u32::from('0');
-                for _ in 0..2 {
-                    let Some(digit) = octal(self.peek()) else {
-                        break;
-                    };
-                    self.at += 1;
-                    value = value * 8 + digit;
-                }
-                Ok(value)
-            }
-            'x' => match self.hexadecimal() {
-                Some(value) => Ok(value),
-                None => self.fail_from(start, ESCAPE),
-            },
-            'a' => Ok(0x07),
-            'f' => Ok(0x0c),
-            'n' => Ok(0x0a),
-            'r' => Ok(0x0d),
-            't' => Ok(0x09),
-            'v' => Ok(0x0b),
-            c if c.is_ascii() && !c.is_ascii_alphanumeric() => Ok(c.into()),
-            _ => self.fail_from(start, ESCAPE),
-        }
-    }
-
-    /// Parses the `41` of `\x41` or the `{1f600}` of `\x{1f600}`.
-    fn hexadecimal(&mut self) -> Option<u32> {
-        let digit = |c: char| c.to_digit(16);
-        let first = self.next()?;
-        if first != '{' {
-            let second = self.next()?;
-            return Some(digit(first)? * 16 + digit(second)?);
-        }
-        let mut value = None;
-        loop {
-            match self.next()? {
-                '}' => return value,
-                c => {
-                    let next = value.unwrap_or(0) * 16 + digit(c)?;
-                    value = Some(next).filter(|v| *v <= u32::from(char::MAX));
-                    value?;
-                }
-            }
-        }
-    }
-
-    /// Parses `[…]`.
-    fn bracketed_class(&mut self) -> Result<(), RegexError> {
-        let whole = self.rest();
-        self.at += 1;
-        let negated = self.peek() == Some('^');
-        self.at += usize::from(negated);
-        let mut class = ClassUnicode::empty();
-        // A closing bracket in the first position is a literal.
-        let mut first = true;
-        while first || self.peek() != Some(']') {
-            first = false;
-            self.add_class_cost(class.ranges().len())?;
-            if let Some(named) = self.named_class()? {
-                class.union(&named);
-                continue;
-            }
-            if let Some(escaped) = self.escaped_class()? {
-                class.union(&escaped);
-                continue;
-            }
-            let start = self.at;
-            let low = self.class_char(whole)?;
-            let mut high = low;
-            let mut ahead = self.rest().chars();
-            if ahead.next() == Some('-') && ahead.next().is_some_and(|c| c != ']') {
-                self.at += 1;
-                high = self.class_char(whole)?;
-                if high < low {
-                    return self.fail_from(start, CLASS_RANGE);
-                }
-            }
-            let mut range = class::range(low, high);
-            if self.flags.fold_case {
-                self.add_class_cost((high - low) as usize)?;
-                range.case_fold_simple();
-            }
-            class.union(&range);
-        }
-        self.at += 1;
-        if negated {
-            class.negate();
-        }
-        self.class(class);
-        Ok(())
-    }
-
-    /// Parses a class such as `[:alpha:]` inside of brackets.
-    fn named_class(&mut self) -> Result<Option<ClassUnicode>, RegexError> {
-        let Some(rest) = self.rest().strip_prefix("[:") else {
-            return Ok(None);
-        };
-        let Some((name, _)) = rest.split_once(":]") else {
-            self.add_class_cost(rest.len())?;
-            return Ok(None);
-        };
-        let start = self.at;
-        self.at += name.len() + 4;
-        match class::posix(name, self.flags.fold_case) {
-            Some(class) => Ok(Some(class)),
-            None => self.fail_from(start, CLASS_RANGE),
-        }
-    }
-
-    fn class_char(&mut self, whole: &str) -> Result<u32, RegexError> {
-        match self.peek() {
-            None => fail(MISSING_BRACKET, whole),
-            Some('\\') => self.escape(),
-            Some(c) => {
-                self.at += c.len_utf8();
-                Ok(c.into())
-            }
-        }
+    fn fail_from<T>(&self, start: &str, what: &'static str) -> Result<T, RegexError> {
+        fail(what, &start[..start.len() - self.rest.len()])
     }
 }
 
@@ -600,45 +444,37 @@ fn fail<T>(what: &'static str, expr: &str) -> Result<T, RegexError> {
     })
 }
 
-/// Splits `text` into the counts of the `{2,3}` at its start and the rest.
-fn repeat_counts(text: &str) -> Option<(u32, Option<u32>, &str)> {
-    let (min, rest) = count(text.strip_prefix('{')?)?;
-    if let Some(rest) = rest.strip_prefix('}') {
-        return Some((min, Some(min), rest));
-    }
-    let rest = rest.strip_prefix(',')?;
-    if let Some(rest) = rest.strip_prefix('}') {
-        return Some((min, None, rest));
-    }
-    let (max, rest) = count(rest)?;
-    Some((min, Some(max), rest.strip_prefix('}')?))
+/// Returns the length of the longest prefix of `text` that consists of `allowed` characters.
+fn span(text: &str, allowed: &str) -> usize {
+    text.find(|c| !allowed.contains(c)).unwrap_or(text.len())
 }
 
-/// Splits `text` into the number at its start, which has no leading zeros, and the rest. Saturates on overflow.
-fn count(text: &str) -> Option<(u32, &str)> {
-    let end = text.bytes().take_while(u8::is_ascii_digit).count();
-    let (digits, rest) = text.split_at(end);
-    if digits.is_empty() || (digits.len() > 1 && digits.starts_with('0')) {
-        return None;
-    }
-    Some((digits.parse().unwrap_or(u32::MAX), rest))
+/// Splits `text` into the minimum and maximum of its leading quantifier, and the rest. Counts saturate on overflow.
+fn split_counts(text: &str) -> Option<(u32, Option<u32>, &str)> {
+    let (list, rest) = match text.split_at_checked(1)? {
+        ("*", rest) => return Some((0, None, rest)),
+        ("+", rest) => return Some((1, None, rest)),
+        ("?", rest) => return Some((0, Some(1), rest)),
+        ("{", rest) => rest.split_at(span(rest, "0123456789,")),
+        _ => return None,
+    };
+    let count = |digits: &str| {
+        let is_number = !matches!(digits.as_bytes(), [] | [b'0', _, ..]) && !digits.contains(',');
+        is_number.then(|| digits.parse().unwrap_or(u32::MAX))
+    };
+    let (min, max) = match list.split_once(',').unwrap_or((list, list)) {
+        (min, "") => (count(min)?, None),
+        (min, max) => (count(min)?, Some(count(max)?)),
+    };
+    Some((min, max, rest.strip_prefix('}')?))
 }
 
-/// Returns true if the counts of nested repetitions in `hir` multiply to at most `limit`.
-fn repeats_within(hir: &Hir, limit: u32) -> bool {
-    let mut limit = limit;
-    if let HirKind::Repetition(Repetition { min, max, .. }) = hir.kind()
-        // `*`, `+` and `?` do not count.
-        && (*min > 1 || max.is_some_and(|max| max != 1))
-    {
-        match max.unwrap_or(*min) {
-            0 => return true,
-            times if times > limit => return false,
-            times => limit /= times,
+/// Returns the largest product of the counts of nested repetitions. `*`, `+` and `?` count as one.
+fn n_copies(hir: &Hir) -> u32 {
+    match hir.kind() {
+        HirKind::Repetition(Repetition { min, max, sub, .. }) => {
+            n_copies(sub).saturating_mul(max.unwrap_or(*min).max(1))
         }
+        other => other.subs().iter().map(n_copies).max().unwrap_or(1),
     }
-    hir.kind()
-        .subs()
-        .iter()
-        .all(|sub| repeats_within(sub, limit))
 }

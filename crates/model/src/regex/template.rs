@@ -8,43 +8,32 @@ const MAX_NUMBER: usize = 100_000_000;
 
 /// Calls `push` with the parts of `template`, with its references replaced by the groups of `captures`.
 pub(super) fn expand(template: &str, captures: &Captures<'_, '_>, mut push: impl FnMut(&str)) {
-    let mut rest = template;
-    while let Some((before, after)) = rest.split_once('$') {
-        push(before);
-        rest = after;
-        if let Some(after) = rest.strip_prefix('$') {
-            push("$");
-            rest = after;
-        } else if let Some((name, after)) = group_name(rest) {
-            let group = match number(name) {
-                Some(number) => captures.get(number),
-                None => captures.name(name),
-            };
-            push(group.unwrap_or(""));
-            rest = after;
-        } else {
-            push("$");
-        }
+    // Each piece but the first follows a dollar sign.
+    let mut pieces = template.split('$');
+    push(pieces.next().unwrap_or(""));
+    while let Some(piece) = pieces.next() {
+        let (value, literal) = match split_name(piece) {
+            Some((name, literal)) => {
+                let group = number(name).map_or_else(|| captures.name(name), |n| captures.get(n));
+                (group.unwrap_or(""), literal)
+            }
+            // The text after `$$` is no reference.
+            None if piece.is_empty() => ("$", pieces.next().unwrap_or("")),
+            None => ("$", piece),
+        };
+        push(value);
+        push(literal);
     }
-    push(rest);
 }
 
-/// Splits `text`, which follows a dollar sign, into the name of a group and the rest.
-fn group_name(text: &str) -> Option<(&str, &str)> {
-    let (braced, text) = match text.strip_prefix('{') {
-        Some(text) => (true, text),
-        None => (false, text),
+/// Splits `piece` after its leading `name` or `{name}`.
+fn split_name(piece: &str) -> Option<(&str, &str)> {
+    let ends_name = |c: char| !c.is_alphanumeric() && c != '_';
+    let parts = match piece.strip_prefix('{') {
+        Some(braced) => braced.split_once('}'),
+        None => Some(piece.split_at(piece.find(ends_name).unwrap_or(piece.len()))),
     };
-    let end = text
-        .find(|c: char| !(c.is_alphanumeric() || c == '_'))
-        .unwrap_or(text.len());
-    let (name, rest) = text.split_at(end);
-    let rest = if braced {
-        rest.strip_prefix('}')?
-    } else {
-        rest
-    };
-    (!name.is_empty()).then_some((name, rest))
+    parts.filter(|(name, _)| !name.is_empty() && !name.contains(ends_name))
 }
 
 /// Parses a group number, which has no leading zeros.
