@@ -9,36 +9,34 @@ impl Histogram {
     /// `previous`. A coarser schema or a wider zero bucket alone is not a reset.
     pub fn is_reset_after(&self, previous: &Self) -> bool {
         match self.reset_hint {
-            ResetHint::Reset => return true,
-            ResetHint::NotReset => return false,
             // The evaluator warns of gauges and treats them as counters.
-            ResetHint::Unknown | ResetHint::Gauge => {}
+            ResetHint::Unknown | ResetHint::Gauge => self.is_less_than(previous),
+            known => known == ResetHint::Reset,
         }
-        self.is_less_than(previous)
     }
 
     /// Detects a reset from the counts and the layout alone.
     pub(super) fn is_less_than(&self, previous: &Self) -> bool {
-        if self.count < previous.count {
-            return true;
-        }
-        if self.has_custom_buckets() {
-            if !previous.has_custom_buckets() {
-                return true;
+        // Without a reset, buckets only merge, and the zero bucket only absorbs whole buckets.
+        let is_finer =
+            self.schema > previous.schema || self.zero_threshold < previous.zero_threshold;
+        let zero_shrank = || {
+            let (count, threshold) = previous.widened_zero(self.zero_threshold);
+            threshold != self.zero_threshold || self.zero_count < count
+        };
+        match [self, previous].map(Self::has_custom_buckets) {
+            _ if self.count < previous.count => true,
+            [true, false] => true,
+            [true, true] if self.custom_values != previous.custom_values => {
+                self.shrank_under_common_bounds(previous)
             }
-            if self.custom_values != previous.custom_values {
-                return self.shrank_under_common_bounds(previous);
+            _ => {
+                is_finer
+                    || zero_shrank()
+                    || self.shrank(&self.positive, previous, &previous.positive)
+                    || self.shrank(&self.negative, previous, &previous.negative)
             }
         }
-        if self.schema > previous.schema || self.zero_threshold < previous.zero_threshold {
-            return true;
-        }
-        let (zero_count, threshold) = previous.widened_zero(self.zero_threshold);
-        if threshold != self.zero_threshold || self.zero_count < zero_count {
-            return true;
-        }
-        self.shrank(&self.positive, previous, &previous.positive)
-            || self.shrank(&self.negative, previous, &previous.negative)
     }
 
     /// Returns true if a bucket has a lower count in `now` than in `before`, both in the layout of `self`.

@@ -101,44 +101,20 @@ impl Trimmer {
 
     /// Returns the remaining count of a bucket that contains the limit, and the midpoint of the remaining part.
     fn split(&self, bucket: &Bucket, spread: Spread) -> (f64, f64) {
-        let at = self.at;
-        if bucket.lower == f64::NEG_INFINITY {
-            return self.split_lowest(bucket);
-        }
-        if bucket.upper == f64::INFINITY {
-            // The bucket has no upper bound to interpolate to.
-            return match self.trim {
-                Trim::Lower if at >= bucket.lower => (bucket.count, at),
-                _ => (0.0, bucket.lower),
-            };
-        }
-        let linear = matches!(spread, Spread::Linear);
-        let below = match at {
-            at if at <= bucket.lower => 0.0,
-            at if at >= bucket.upper => bucket.count,
-            at => bucket.count * bucket.fraction_below(at, linear),
-        };
-        match self.trim {
-            Trim::Upper => (below, midpoint(bucket.lower, at, spread)),
-            Trim::Lower => (bucket.count - below, midpoint(at, bucket.upper, spread)),
-        }
-    }
-
-    /// Splits a bucket without a lower bound. It is assumed to begin at zero if its upper bound is positive.
-    fn split_lowest(&self, bucket: &Bucket) -> (f64, f64) {
-        let (at, upper, count) = (self.at, bucket.upper, bucket.count);
-        let nothing = (0.0, if upper.is_infinite() { 0.0 } else { upper });
-        match self.trim {
-            Trim::Upper if at >= upper => (count, 0.0),
-            Trim::Upper if at > 0.0 && upper > 0.0 && upper.is_finite() => {
-                (count * at / upper, at / 2.0)
-            }
-            Trim::Upper if upper <= 0.0 => (count, at),
-            Trim::Lower if at == f64::NEG_INFINITY => (count, 0.0),
-            Trim::Lower if at >= 0.0 && upper > at && upper.is_finite() => {
+        let (at, count) = (self.at, bucket.count);
+        let below = || count * bucket.fraction_below(at, matches!(spread, Spread::Linear));
+        let finite = |bound: f64| bound.is_finite().then_some(bound);
+        match (self.trim, finite(bucket.lower), finite(bucket.upper)) {
+            (Trim::Upper, Some(lower), Some(_)) => (below(), midpoint(lower, at, spread)),
+            (Trim::Lower, Some(_), Some(upper)) => (count - below(), midpoint(at, upper, spread)),
+            // The infinite part of a bucket holds all of its observations.
+            (Trim::Upper, None, Some(..=0.0)) | (Trim::Lower, Some(_), None) => (count, at),
+            // A lowest bucket with a positive bound is assumed to begin at zero.
+            (Trim::Upper, None, Some(upper)) if at > 0.0 => (count * at / upper, at / 2.0),
+            (Trim::Lower, None, Some(upper)) if at >= 0.0 => {
                 (count * (1.0 - at / upper), (at + upper) / 2.0)
             }
-            _ => nothing,
+            _ => (0.0, 0.0),
         }
     }
 
