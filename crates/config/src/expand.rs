@@ -4,49 +4,34 @@
 
 /// Replaces the variables in `text` with the values that `variable` returns. Unset variables are empty.
 pub(crate) fn expand(text: &str, variable: impl Fn(&str) -> Option<String>) -> String {
-    let mut expanded = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once('$') {
-        expanded.push_str(before);
-        let (name, width) = name(after);
-        match name {
-            // A dollar sign that no name follows is kept.
-            None if width == 0 => expanded.push('$'),
-            // Like Go, drop invalid syntax such as `${}`.
-            None => {}
-            Some("$") => expanded.push('$'),
-            Some(name) => expanded.push_str(&variable(name).unwrap_or_default()),
+    let (mut expanded, mut chars) = (String::new(), text.chars());
+    loop {
+        if let Some((name, rest)) = chars.as_str().strip_prefix('$').and_then(split_name) {
+            expanded.extend(match name {
+                "" => None,
+                "$" => Some(name.to_owned()),
+                _ => variable(name),
+            });
+            chars = rest.chars();
+        } else if let Some(literal) = chars.next() {
+            expanded.push(literal);
+        } else {
+            return expanded;
         }
-        rest = &after[width..];
     }
-    expanded.push_str(rest);
-    expanded
 }
 
-/// Parses the name at the start of `text`, which follows a dollar sign. Also returns its length in bytes.
-fn name(text: &str) -> (Option<&str>, usize) {
-    let special =
-        |c: char| matches!(c, '*' | '#' | '$' | '@' | '!' | '?' | '-') || c.is_ascii_digit();
-    match text.chars().next() {
-        Some('{') => {
-            let inner = &text[1..];
-            if inner.starts_with(special) && inner[1..].starts_with('}') {
-                return (Some(&inner[..1]), 3);
-            }
-            match inner.find('}') {
-                Some(0) => (None, 2),
-                Some(end) => (Some(&inner[..end]), end + 2),
-                None => (None, 1),
-            }
-        }
-        Some(c) if special(c) => (Some(&text[..1]), 1),
-        _ => {
-            let end = text
-                .find(|c: char| !(c.is_ascii_alphanumeric() || c == '_'))
-                .unwrap_or(text.len());
-            (Some(&text[..end]).filter(|name| !name.is_empty()), end)
-        }
+/// Splits the text after a dollar sign into a name and the rest. A brace that is never closed counts as an empty name.
+fn split_name(text: &str) -> Option<(&str, &str)> {
+    if let Some(braced) = text.strip_prefix('{') {
+        return braced.split_once('}').or(Some(("", braced)));
     }
+    let rest = text
+        .strip_prefix(|c| "0123456789!#$*-?@".contains(c))
+        .unwrap_or_else(|| {
+            text.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_')
+        });
+    (rest.len() < text.len()).then(|| text.split_at(text.len() - rest.len()))
 }
 
 #[cfg(test)]

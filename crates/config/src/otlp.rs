@@ -155,23 +155,14 @@ impl OtlpFields {
 }
 
 /// Trims the attributes. Empty and duplicate ones are an error.
-fn attributes(written: &[String], adjective: &str) -> Result<Vec<String>, String> {
-    let (mut good, mut errors): (Vec<String>, Vec<String>) = (Vec::new(), Vec::new());
-    for attribute in written.iter().map(|attribute| attribute.trim()) {
-        if attribute.is_empty() {
-            errors.push(format!("empty {adjective} OTel resource attribute"));
-        } else if good.iter().any(|known| known == attribute) {
-            errors.push(format!(
-                "duplicated {adjective} OTel resource attribute {}",
-                quote(attribute)
-            ));
-        } else {
-            good.push(attribute.to_owned());
-        }
-    }
-    if errors.is_empty() {
-        Ok(good)
-    } else {
-        Err(errors.join("\n"))
-    }
+fn attributes(written: &[String], list: &str) -> Result<Vec<String>, String> {
+    let names = Vec::from_iter(written.iter().map(|name| name.trim().to_owned()));
+    let subject = format!("{list} OTel resource attribute");
+    let problem = |(i, name): (usize, &String)| match name.as_str() {
+        "" => Some(format!("empty {subject}")),
+        _ if names[..i].contains(name) => Some(format!("duplicated {subject} {}", quote(name))),
+        _ => None,
+    };
+    let problems = Vec::from_iter(names.iter().enumerate().filter_map(problem)).join("\n");
+    problems.is_empty().then_some(names).ok_or(problems)
 }

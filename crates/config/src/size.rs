@@ -30,48 +30,37 @@ const UNITS: [(&str, i64); 13] = [
 /// # Errors
 /// The message that Prometheus shows for an invalid size.
 pub fn parse_bytes(text: &str) -> Result<Bytes, String> {
-    let (negative, mut rest) = match text.strip_prefix('-') {
-        Some(rest) => (true, rest),
-        None => (false, text.strip_prefix('+').unwrap_or(text)),
-    };
-    if rest == "0" {
-        return Ok(Bytes(0));
-    }
     let invalid = || format!("units: invalid {text}");
-    if rest.is_empty() {
-        return Err(invalid());
-    }
-    let mut total = 0_f64;
-    while !rest.is_empty() {
-        let end = rest
-            .find(|c: char| !(c.is_ascii_digit() || c == '.'))
-            .unwrap_or(rest.len());
-        let (number, after) = rest.split_at(end);
+    let bytes = |(number, unit): (&str, &str)| {
         let number: f64 = number.parse().map_err(|_| invalid())?;
-        let end = after
-            .find(|c: char| c.is_ascii_digit() || c == '.')
-            .unwrap_or(after.len());
-        let (unit, after) = after.split_at(end);
-        let (_, factor) = UNITS
-            .into_iter()
-            .find(|(name, _)| *name == unit)
-            .ok_or_else(|| format!("units: unknown unit {unit} in {text}"))?;
-        total += number * factor as f64;
-        rest = after;
-    }
-    if total >= i64::MAX as f64 {
-        return Err(invalid());
-    }
-    Ok(Bytes(if negative {
-        -(total as i64)
-    } else {
-        total as i64
-    }))
+        match UNITS.iter().find(|(name, _)| *name == unit) {
+            Some((_, factor)) => Ok(number * *factor as f64),
+            None => Err(format!("units: unknown unit {unit} in {text}")),
+        }
+    };
+    let magnitude = match text.strip_prefix(['+', '-']).unwrap_or(text) {
+        "0" => 0.0,
+        unsigned => terms(unsigned).map(bytes).sum::<Result<f64, _>>()?,
+    };
+    let sign = if text.starts_with('-') { -1 } else { 1 };
+    let fits = magnitude < i64::MAX as f64;
+    fits.then(|| Bytes(sign * magnitude as i64))
+        .ok_or_else(invalid)
 }
 
-/// Writes a number for each unit, such as `1GiB512MiB`.
-///
-/// Source: `ToString` in alecthomas/units.
+/// Splits a text such as `1h30m` into at least one pair of a number and a unit. Either part may be empty.
+pub(crate) fn terms(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    let is_numeric = |c: char| c.is_ascii_digit() || c == '.';
+    let mut unread = Some(text);
+    std::iter::from_fn(move || {
+        let text = unread?;
+        let from_unit = text.trim_start_matches(is_numeric);
+        let rest = from_unit.trim_start_matches(|c| !is_numeric(c));
+        unread = (!rest.is_empty()).then_some(rest);
+        Some(text[..text.len() - rest.len()].split_at(text.len() - from_unit.len()))
+    })
+}
+
 /// Parses a size that must not be negative, for command-line flags.
 ///
 /// # Errors
@@ -81,6 +70,9 @@ pub fn parse_size(text: &str) -> Result<u64, String> {
     u64::try_from(bytes.0).map_err(|_| "a size must not be negative".to_owned())
 }
 
+/// Writes a number for each unit, such as `1GiB512MiB`.
+///
+/// Source: `ToString` in alecthomas/units.
 impl fmt::Display for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(bytes) = self;

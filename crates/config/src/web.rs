@@ -196,18 +196,11 @@ fn go_duration(text: &str) -> Option<u64> {
         ("m", 6e10),
         ("h", 3.6e12),
     ];
-    let (mut rest, mut total) = (text, 0.0);
-    while !rest.is_empty() {
-        let end = rest.find(|c: char| !(c.is_ascii_digit() || c == '.'))?;
-        let number: f64 = rest[..end].parse().ok()?;
-        let after = &rest[end..];
-        let end = after
-            .find(|c: char| c.is_ascii_digit() || c == '.')
-            .unwrap_or(after.len());
-        let (_, factor) = units.into_iter().find(|(unit, _)| *unit == &after[..end])?;
-        total += number * factor;
-        rest = &after[end..];
-    }
+    let nanos = crate::size::terms(text).map(|(number, unit)| {
+        let (_, factor) = units.into_iter().find(|(name, _)| *name == unit)?;
+        Some(number.parse::<f64>().ok()? * factor)
+    });
+    let total = nanos.sum::<Option<f64>>()?;
     // Go's durations end at 292 years.
     (0.0..9.2e18).contains(&total).then_some(total as u64)
 }
