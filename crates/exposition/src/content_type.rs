@@ -3,80 +3,58 @@
 //! Source: `mime.ParseMediaType` in Go's standard library, whose error messages are kept.
 use std::collections::HashMap;
 
+const INVALID_PARAMETER: &str = "mime: invalid media parameter";
+
 /// Returns the media type in lower case, or Go's error message.
 pub(crate) fn media_type(header: &str) -> Result<String, &'static str> {
-    let (base, mut rest) = match header.find(';') {
-        Some(end) => header.split_at(end),
-        None => (header, ""),
+    let (essence, mut unread) = header.split_once(';').unwrap_or((header, ""));
+    let essence = essence.trim().to_lowercase();
+    // The positions of the first two characters outside of tokens determine the error.
+    let mut delimiters = essence.match_indices(is_delimiter);
+    let end = (essence.len(), "");
+    match [(); 2].map(|()| delimiters.next().unwrap_or(end)) {
+        [(0, _), _] => Err("mime: no media type"),
+        [(slash, "/"), (next, _)] if next == slash + 1 => Err("mime: expected token after slash"),
+        [(_, "" | "/"), (_, "")] => Ok(()),
+        [(_, "/"), _] => Err("mime: unexpected content after media subtype"),
+        _ => Err("mime: expected slash after first token"),
+    }?;
+    let mut seen = HashMap::new();
+    while !unread.trim().is_empty() {
+        let (name, rest) = unread.split_once('=').ok_or(INVALID_PARAMETER)?;
+        let name = name.trim();
+        let is_token = !name.is_empty() && !name.contains(is_delimiter);
+        let value = split_value(rest.trim_start()).filter(|_| is_token);
+        let (value, rest) = value.ok_or(INVALID_PARAMETER)?;
+        if *seen.entry(name.to_lowercase()).or_insert(value.clone()) != value {
+            return Err("mime: duplicate parameter name");
+        }
+        unread = match rest.trim_start() {
+            "" => break,
+            rest => rest.strip_prefix(';').ok_or(INVALID_PARAMETER)?,
+        };
+    }
+    Ok(essence)
+}
+
+/// Splits `text` into the value of its leading token or quoted string, and the rest.
+fn split_value(text: &str) -> Option<(String, &str)> {
+    let Some(quoted) = text.strip_prefix('"') else {
+        let (token, rest) = text.split_at(text.find(is_delimiter).unwrap_or(text.len()));
+        return (!token.is_empty()).then(|| (token.to_owned(), rest));
     };
-    let base = base.trim().to_lowercase();
-    check(&base)?;
-    let mut parameters = HashMap::new();
-    loop {
-        rest = rest.trim_start();
-        // Go accepts a semicolon at the end.
-        if rest.is_empty() || rest.trim_end() == ";" {
-            return Ok(base);
-        }
-        let (name, value, remainder) = parameter(rest).ok_or("mime: invalid media parameter")?;
-        match parameters.insert(name, value.clone()) {
-            Some(other) if other != value => return Err("mime: duplicate parameter name"),
-            _ => rest = remainder,
-        }
+    let (mut value, mut chars) = (String::new(), quoted.chars());
+    while !chars.as_str().starts_with(['"', '\r', '\n']) {
+        let c = chars.next()?;
+        let escapes = c == '\\' && chars.as_str().starts_with(is_special);
+        value.push(if escapes { chars.next()? } else { c });
     }
+    Some((value, chars.as_str().strip_prefix('"')?))
 }
 
-/// Checks that `media_type` is `type` or `type/subtype`.
-fn check(media_type: &str) -> Result<(), &'static str> {
-    let (kind, rest) = token(media_type);
-    if kind.is_empty() {
-        return Err("mime: no media type");
-    }
-    if rest.is_empty() {
-        return Ok(());
-    }
-    let rest = rest
-        .strip_prefix('/')
-        .ok_or("mime: expected slash after first token")?;
-    match token(rest) {
-        ("", _) => Err("mime: expected token after slash"),
-        (_, "") => Ok(()),
-        _ => Err("mime: unexpected content after media subtype"),
-    }
-}
-
-/// Parses a parameter `; name=value`. Returns the name, the unquoted value and the remaining text.
-fn parameter(text: &str) -> Option<(String, String, &str)> {
-    let (name, rest) = token(text.strip_prefix(';')?.trim_start());
-    let rest = rest.trim_start().strip_prefix('=')?.trim_start();
-    if name.is_empty() {
-        return None;
-    }
-    let name = name.to_lowercase();
-    let Some(quoted) = rest.strip_prefix('"') else {
-        let (value, rest) = token(rest);
-        return (!value.is_empty()).then(|| (name, value.to_owned(), rest));
-    };
-    let mut value = String::new();
-    let mut chars = quoted.char_indices().peekable();
-    while let Some((i, c)) = chars.next() {
-        match c {
-            '"' => return Some((name, value, &quoted[i + 1..])),
-            '\r' | '\n' => return None,
-            '\\' => {
-                let escaped = chars.next_if(|(_, c)| is_special(*c));
-                value.push(escaped.map_or('\\', |(_, c)| c));
-            }
-            _ => value.push(c),
-        }
-    }
-    None
-}
-
-/// Splits `text` after its leading token, which may be empty.
-fn token(text: &str) -> (&str, &str) {
-    let ends = |c: char| !c.is_ascii_graphic() || is_special(c);
-    text.split_at(text.find(ends).unwrap_or(text.len()))
+/// Returns true if a token cannot contain `c`.
+fn is_delimiter(c: char) -> bool {
+    !c.is_ascii_graphic() || is_special(c)
 }
 
 /// Returns true for the `tspecials` of RFC 1521 and RFC 2045.

@@ -103,19 +103,15 @@ const PROTOBUF: &str = "application/vnd.google.protobuf";
 ///
 /// Source: `acceptHeader` in Prometheus, `scrape/scrape.go`.
 pub fn accept_header(protocols: &[ScrapeProtocol], escaping: EscapingScheme) -> String {
-    let mut header = String::new();
-    let mut weight = ScrapeProtocol::ALL.len() + 1;
-    for protocol in protocols {
-        let (parameters, supports_escaping) = protocol.parameters();
-        header += &format!("{};{parameters}", protocol.media_type());
-        if supports_escaping {
-            header += &format!(";escaping={escaping}");
-        }
-        header += &format!(";q=0.{weight},");
-        // The weight stays positive, since the configuration has no duplicate protocols.
-        weight = weight.saturating_sub(1);
-    }
-    header + &format!("*/*;q=0.{weight}")
+    let range = |protocol: &ScrapeProtocol| match (protocol.media_type(), protocol.parameters()) {
+        (media_type, (fixed, true)) => format!("{media_type};{fixed};escaping={escaping}"),
+        (media_type, (fixed, false)) => format!("{media_type};{fixed}"),
+    };
+    let ranges = protocols.iter().map(range).chain(["*/*".to_owned()]);
+    // The weight stays positive, since the configuration has no duplicate protocols.
+    let tenths = (0..).map(|rank| (ScrapeProtocol::ALL.len() + 1).saturating_sub(rank));
+    let weighted = ranges.zip(tenths).map(|(r, q)| format!("{r};q=0.{q}"));
+    Vec::from_iter(weighted).join(",")
 }
 
 /// The format of a response.
