@@ -30,33 +30,35 @@ impl Lexer<'_> {
 
     /// Reads an escape sequence after its backslash.
     fn escape(&mut self, quote: char) -> LexResult<()> {
-        let (n, base, max, first) = match self.bump() {
-            Some('a' | 'b' | 'f' | 'n' | 'r' | 't' | 'v' | '\\') => return Ok(()),
-            Some(c) if c == quote => return Ok(()),
-            Some(c @ '0'..='7') => (2, 8, 255, c.to_digit(8).unwrap_or(0)),
-            Some('x') => (2, 16, 255, 0),
-            Some('u') => (4, 16, u32::from(char::MAX), 0),
-            Some('U') => (8, 16, u32::from(char::MAX), 0),
-            Some(c) => return self.fail(format!("unknown escape sequence {}", code_point(c))),
-            None => return self.fail("escape sequence not terminated"),
+        let is_valid = match self.escaped_char()? {
+            c if c == quote || r"\abfnrtv".contains(c) => true,
+            // An octal number is a byte, at most `\377`.
+            first @ '0'..='7' => self.digits(2, 8).map(|_| first <= '3')?,
+            'x' => self.digits(2, 16).map(|_| true)?,
+            'u' => char::from_u32(self.digits(4, 16)?).is_some(),
+            'U' => char::from_u32(self.digits(8, 16)?).is_some(),
+            c => return self.fail(format!("unknown escape sequence {}", code_point(c))),
         };
-        let mut code = first;
-        for _ in 0..n {
-            let Some(c) = self.bump() else {
-                return self.fail("escape sequence not terminated");
-            };
-            let Some(digit) = c.to_digit(base) else {
-                return self.fail(format!(
-                    "illegal character {} in escape sequence",
-                    code_point(c)
-                ));
-            };
-            code = code.wrapping_mul(base).wrapping_add(digit);
-        }
-        if code > max || (0xd800..0xe000).contains(&code) {
+        if !is_valid {
             return self.fail("escape sequence is an invalid Unicode code point");
         }
         Ok(())
+    }
+
+    /// Reads `n` digits of an escape sequence and returns their value.
+    fn digits(&mut self, n: usize, radix: u32) -> LexResult<u32> {
+        (0..n).try_fold(0, |value, _| match self.escaped_char()? {
+            c if let Some(digit) = c.to_digit(radix) => Ok(value * radix + digit),
+            c => self.fail(format!(
+                "illegal character {} in escape sequence",
+                code_point(c)
+            )),
+        })
+    }
+
+    fn escaped_char(&mut self) -> LexResult<char> {
+        self.bump()
+            .map_or_else(|| self.fail("escape sequence not terminated"), Ok)
     }
 }
 
