@@ -29,45 +29,38 @@ const TOLERANCE: f64 = 1e-12;
 /// `buckets` must be sorted by upper bound. They are made monotonic if necessary. The result is NaN if the histogram
 /// has no observations, no bucket with the bound `+Inf`, or no other bucket.
 pub(super) fn quantile(q: f64, buckets: &mut Vec<Bucket>) -> (f64, Option<MonotonicityFix>) {
-    if q.is_nan() {
-        return (f64::NAN, None);
+    match q {
+        0.0..=1.0 if has_infinite_bucket(buckets) => {
+            merge_equal_bounds(buckets);
+            let fix = make_monotonic(buckets);
+            (interpolate(q, buckets).unwrap_or(f64::NAN), fix)
+        }
+        _ => (undefined_quantile(q), None),
     }
-    if q < 0.0 {
-        return (f64::NEG_INFINITY, None);
+}
+
+/// Returns the result for a `q` outside of 0 to 1, or for a histogram that has no quantiles.
+pub(super) fn undefined_quantile(q: f64) -> f64 {
+    match q {
+        ..0.0 => f64::NEG_INFINITY,
+        _ if q > 1.0 => f64::INFINITY,
+        _ => f64::NAN,
     }
-    if q > 1.0 {
-        return (f64::INFINITY, None);
-    }
-    if !has_infinite_bucket(buckets) {
-        return (f64::NAN, None);
-    }
-    merge_equal_bounds(buckets);
-    let fix = make_monotonic(buckets);
-    let Some((last, finite @ [.., highest])) = buckets.split_last() else {
-        return (f64::NAN, fix);
+}
+
+/// Returns the `q`-quantile of monotonic buckets, the last of which has the bound `+Inf`.
+fn interpolate(q: f64, buckets: &[Bucket]) -> Option<f64> {
+    let (all, finite) = buckets.split_last().filter(|(all, _)| all.count != 0.0)?;
+    let rank = q * all.count;
+    let line = |lower: f64, n_below: f64, to: &Bucket| {
+        lower + (to.upper - lower) * ((rank - n_below) / (to.count - n_below))
     };
-    if last.count == 0.0 {
-        return (f64::NAN, fix);
+    match finite.split_at(finite.partition_point(|b| b.count < rank || b.count.is_nan())) {
+        ([.., from], [to, ..]) => Some(line(from.upper, from.count, to)),
+        ([], [lowest, ..]) if lowest.upper <= 0.0 => Some(lowest.upper),
+        ([], [lowest, ..]) => Some(line(0.0, 0.0, lowest)),
+        (below, []) => below.last().map(|highest| highest.upper),
     }
-    let rank = q * last.count;
-    let index = finite.partition_point(|b| b.count < rank || b.count.is_nan());
-    let value = if index == finite.len() {
-        highest.upper
-    } else if index == 0 && finite[0].upper <= 0.0 {
-        finite[0].upper
-    } else {
-        let bucket = finite[index];
-        let previous = match index {
-            0 => Bucket {
-                upper: 0.0,
-                count: 0.0,
-            },
-            _ => finite[index - 1],
-        };
-        let fraction = (rank - previous.count) / (bucket.count - previous.count);
-        previous.upper + (bucket.upper - previous.upper) * fraction
-    };
-    (value, fix)
 }
 
 /// Returns the fraction of observations between `lower` and `upper`, interpolated linearly within buckets.

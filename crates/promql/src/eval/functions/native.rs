@@ -3,6 +3,7 @@
 //! Source: Prometheus, `promql/functions.go` and `promql/quantile.go`.
 use model::{Histogram, KahanSum, histogram::Bucket};
 
+use super::classic::undefined_quantile;
 use crate::annotations::Note;
 
 pub(crate) fn count(histogram: &Histogram) -> f64 {
@@ -59,83 +60,80 @@ fn narrow_zero_bucket(histogram: &Histogram, bucket: &mut Bucket) {
 ///
 /// Within a bucket, values are interpolated on a logarithmic scale, or linearly in custom buckets and the zero bucket.
 pub(super) fn quantile(q: f64, histogram: &Histogram, metric: &str) -> (f64, Option<Note>) {
-    if q < 0.0 {
-        return (f64::NEG_INFINITY, None);
+    let (total, has_nan) = (histogram.count, histogram.sum.is_nan());
+    if total == 0.0 || !(0.0..=1.0).contains(&q) {
+        return (undefined_quantile(q), None);
     }
-    if q > 1.0 {
-        return (f64::INFINITY, None);
-    }
-    if histogram.count == 0.0 || q.is_nan() {
-        return (f64::NAN, None);
-    }
-    let is_custom = histogram.has_custom_buckets();
     // Observations of NaN are in no bucket, so the rank cannot be counted from the highest bucket downwards.
-    let has_nan = histogram.sum.is_nan();
-    let is_ascending = has_nan || q < 0.5;
-    let (mut buckets, mut rank): (Box<dyn Iterator<Item = Bucket>>, f64) = if is_ascending {
-        (Box::new(histogram.buckets()), q * histogram.count)
+    let from_top = q >= 0.5 && !has_nan;
+    let rank = total * if from_top { 1.0 - q } else { q };
+    let buckets: &mut dyn Iterator<Item = Bucket> = if from_top {
+        &mut histogram.buckets_rev()
     } else {
-        let rank = (1.0 - q) * histogram.count;
-        (Box::new(histogram.buckets_rev()), rank)
+        &mut histogram.buckets()
     };
-    let mut bucket = Bucket {
-        lower: 0.0,
-        upper: 0.0,
-        lower_inclusive: false,
-        upper_inclusive: false,
-        count: 0.0,
+    let (bucket, n_passed) = advance_to(rank, buckets);
+    let (n_inside, n_passed) = (
+        bucket.as_ref().map_or(0.0, |b| b.count),
+        n_passed.min(total),
+    );
+    let n_below = if from_top {
+        n_passed - rank
+    } else {
+        rank - (n_passed - n_inside)
     };
-    let mut count = 0.0;
-    for next in buckets.by_ref().filter(|b| b.count != 0.0) {
-        bucket = next;
-        count += bucket.count;
-        if count >= rank {
+    let share = n_below / n_inside;
+    let blend = |from: f64, to: f64, share: f64| from + (to - from) * share;
+    let geometric =
+        |from: f64, to: f64, share| blend(from.abs().log2(), to.abs().log2(), share).exp2();
+    let value = match bucket.map_or(Spread::Linear(0.0, 0.0), |b| Spread::of(b, histogram)) {
+        Spread::Point(bound) => return (bound, None),
+        _ if n_passed < rank && has_nan => {
+            return (f64::NAN, Some(Note::QuantileNan(metric.to_owned())));
+        }
+        Spread::Linear(_, upper) | Spread::Logarithmic(_, upper) if n_passed < rank => upper,
+        Spread::Linear(lower, upper) => blend(lower, upper, share),
+        Spread::Logarithmic(lower, upper) if lower > 0.0 => geometric(lower, upper, share),
+        Spread::Logarithmic(lower, upper) => -geometric(upper, lower, 1.0 - share),
+    };
+    let is_skewed = has_nan && buckets.fold(n_passed, |n, bucket| n + bucket.count) < total;
+    let note = is_skewed.then(|| Note::QuantileSkewed(metric.to_owned()));
+    (value, note)
+}
+
+/// Consumes buckets until they hold `rank` observations. Returns the last one that is not empty, and the count of all.
+fn advance_to(rank: f64, buckets: &mut dyn Iterator<Item = Bucket>) -> (Option<Bucket>, f64) {
+    let mut reached = (None, 0.0);
+    for bucket in buckets.filter(|b| b.count != 0.0) {
+        reached = (Some(bucket), reached.1 + bucket.count);
+        if reached.1 >= rank {
             break;
         }
     }
-    if is_custom && bucket.lower == f64::NEG_INFINITY {
-        if bucket.upper <= 0.0 {
-            return (bucket.upper, None);
-        }
-        bucket.lower = 0.0;
-    } else if is_custom && bucket.upper == f64::INFINITY {
-        return (bucket.lower, None);
-    } else if !is_custom && bucket.lower < 0.0 && bucket.upper > 0.0 {
-        narrow_zero_bucket(histogram, &mut bucket);
-    }
-    count = count.min(histogram.count);
-    if count < rank {
-        return if has_nan {
-            (f64::NAN, Some(Note::QuantileNan(metric.to_owned())))
-        } else {
-            (bucket.upper, None)
-        };
-    }
-    // From here on, the rank is relative to the lower bound of the bucket.
-    rank = if is_ascending {
-        rank - (count - bucket.count)
-    } else {
-        count - rank
-    };
-    let mut note = None;
-    if has_nan {
-        let total = buckets.fold(count, |count, bucket| count + bucket.count);
-        if total < histogram.count {
-            note = Some(Note::QuantileSkewed(metric.to_owned()));
+    reached
+}
+
+/// The assumed distribution of the observations in a bucket: at one value, or between a lower and an upper bound.
+enum Spread {
+    Point(f64),
+    Linear(f64, f64),
+    Logarithmic(f64, f64),
+}
+
+impl Spread {
+    fn of(mut bucket: Bucket, histogram: &Histogram) -> Self {
+        match (histogram.has_custom_buckets(), bucket.lower, bucket.upper) {
+            (true, f64::NEG_INFINITY, upper @ ..=0.0) => Self::Point(upper),
+            (true, f64::NEG_INFINITY, upper) => Self::Linear(0.0, upper),
+            (true, lower, f64::INFINITY) => Self::Point(lower),
+            (false, ..0.0, upper) if upper > 0.0 => {
+                narrow_zero_bucket(histogram, &mut bucket);
+                Self::Linear(bucket.lower, bucket.upper)
+            }
+            (false, lower, upper) if !includes_zero(&bucket) => Self::Logarithmic(lower, upper),
+            (_, lower, upper) => Self::Linear(lower, upper),
         }
     }
-    let fraction = rank / bucket.count;
-    let value = if is_custom || includes_zero(&bucket) {
-        bucket.lower + (bucket.upper - bucket.lower) * fraction
-    } else {
-        let [lower, upper] = [bucket.lower, bucket.upper].map(|v| v.abs().log2());
-        if bucket.lower > 0.0 {
-            (lower + (upper - lower) * fraction).exp2()
-        } else {
-            -(upper + (lower - upper) * (1.0 - fraction)).exp2()
-        }
-    };
-    (value, note)
 }
 
 /// Returns the fraction of observations between `lower` and `upper`, with an annotation about `metric` if there are

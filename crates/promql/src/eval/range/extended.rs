@@ -36,35 +36,39 @@ impl<'a> ExtendedWindow<'a> {
         smoothed: bool,
         is_counter: bool,
     ) -> Option<Self> {
-        let at = |i: usize| samples[i].at.as_millis();
-        let mut last = samples.len().checked_sub(1)?;
-        let n_before = samples[..last].partition_point(|s| s.at.as_millis() <= start);
-        let first = n_before.saturating_sub(1);
-        if smoothed {
-            last = samples[..last].partition_point(|s| s.at.as_millis() < end);
-        }
-        if at(last) <= start {
-            return None;
-        }
-        let left = if smoothed && at(first) < start {
-            interpolate(samples[first], samples[first + 1], start, is_counter)
-        } else {
-            samples[first].value
+        let used = covering(samples, |s| s.at, (start, end), smoothed)?;
+        let (first, last) = (used.first()?, used.last()?);
+        let edge = |pair: Option<&[Sample; 2]>, time| {
+            let [a, b] = *pair.filter(|_| smoothed)?;
+            let is_between = a.at.as_millis() < time && time < b.at.as_millis();
+            is_between.then(|| interpolate(a, b, time, is_counter))
         };
-        let right = if smoothed && last > 0 && at(last) > end {
-            interpolate(samples[last - 1], samples[last], end, is_counter)
-        } else {
-            samples[last].value
-        };
-        let inside_start = first + usize::from(at(first) <= start);
-        let inside_end = last + usize::from(at(last) < end);
+        let inside = usize::from(first.at.as_millis() <= start)
+            ..used.len() - usize::from(last.at.as_millis() >= end);
         Some(Self {
-            left,
-            right,
-            inside: &samples[inside_start..inside_end.max(inside_start)],
-            first_at: at(first),
+            left: edge(used.first_chunk(), start).unwrap_or(first.value),
+            right: edge(used.last_chunk(), end).unwrap_or(last.value),
+            inside: &used[inside],
+            first_at: first.at.as_millis(),
         })
     }
+}
+
+/// Trims `samples` to one at or before `start` and, if `smoothed`, to one at or after `end`.
+///
+/// Returns `None` if no sample remains after `start`.
+pub(super) fn covering<S>(
+    mut samples: &[S],
+    at: impl Fn(&S) -> Timestamp,
+    (start, end): (i64, i64),
+    smoothed: bool,
+) -> Option<&[S]> {
+    if smoothed {
+        let closing = samples.partition_point(|s| at(s).as_millis() < end);
+        samples = samples.get(..=closing).unwrap_or(samples);
+    }
+    let n_before = samples.partition_point(|s| at(s).as_millis() <= start);
+    (n_before < samples.len()).then(|| &samples[n_before.saturating_sub(1)..])
 }
 
 /// Returns the linearly interpolated value at `time`. If a counter was reset between the samples, it started at zero.

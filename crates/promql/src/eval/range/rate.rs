@@ -64,20 +64,11 @@ impl Intervals {
         let seconds = |millis: i64| millis as f64 / 1000.0;
         let sampled = seconds(shape.sampled);
         let average_interval = sampled / (shape.n_samples - 1) as f64;
-        // If a sample is missing before the edge, the series is assumed to start or end half an interval away.
-        let threshold = average_interval * 1.1;
-        let extrapolated = |distance: f64| {
-            if distance >= threshold {
-                average_interval / 2.0
-            } else {
-                distance
-            }
-        };
         let intervals = Self {
             indexes: [0; 2],
             sampled,
-            to_start: extrapolated(seconds(shape.before)),
-            to_end: extrapolated(seconds(shape.after)),
+            to_start: reach(seconds(shape.before), average_interval),
+            to_end: reach(seconds(shape.after), average_interval),
             range: seconds(width),
             factor: 0.0,
         };
@@ -113,6 +104,17 @@ impl Intervals {
             factor /= self.range;
         }
         factor
+    }
+}
+
+/// Returns how far a series with a sample every `interval` is extrapolated into the `gap` at an edge of the window.
+///
+/// If a sample is missing before the edge, the series is assumed to start or end half an interval away.
+pub(super) fn reach(gap: f64, interval: f64) -> f64 {
+    if gap >= interval * 1.1 {
+        interval / 2.0
+    } else {
+        gap
     }
 }
 

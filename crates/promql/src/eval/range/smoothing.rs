@@ -17,16 +17,13 @@ impl WindowFunction for Smoothing<'_> {
         let [first, second, ..] = window.floats else {
             return Ok(None);
         };
-        let (mut previous_level, mut level) = (0.0, first.value);
-        let mut trend = second.value - first.value;
-        for (i, value) in window.values().skip(1).enumerate() {
-            if i > 0 {
-                trend = trend_factor * (level - previous_level) + (1.0 - trend_factor) * trend;
-            }
-            let next = level_factor * value + (1.0 - level_factor) * (level + trend);
-            previous_level = level;
-            level = next;
-        }
+        let blend = |weight: f64, new: f64, old: f64| weight * new + (1.0 - weight) * old;
+        let advance = |(level, trend): (f64, f64), value| {
+            let next = blend(level_factor, value, level + trend);
+            (next, blend(trend_factor, next - level, trend))
+        };
+        let initial = (first.value, second.value - first.value);
+        let (level, _) = window.values().skip(1).fold(initial, advance);
         Ok(Some(level))
     }
 }

@@ -10,7 +10,7 @@ use super::annotate_operation;
 use crate::{
     annotations::{HistogramOperation, Note, Notes},
     ast::Edges,
-    eval::range::{rate::Extrapolation, window::Window},
+    eval::range::{extended::covering, rate::Extrapolation, window::Window},
 };
 
 /// Returns the linearly interpolated histogram at `time`. If a counter was reset between the samples, it started empty.
@@ -52,32 +52,22 @@ pub(super) fn change(
     window: &Window<'_>,
     notes: &mut Notes,
 ) -> Option<Histogram> {
-    let samples = window.histograms;
     let (is_counter, smoothed) = (kind != Extrapolation::Delta, edges == Edges::Smoothed);
-    let at = |i: usize| samples[i].at.as_millis();
-    let mut last = samples.len().checked_sub(1)?;
-    let n_before = samples[..last].partition_point(|s| s.at.as_millis() <= window.start);
-    let first = n_before.saturating_sub(1);
-    if smoothed {
-        last = samples[..last].partition_point(|s| s.at.as_millis() < window.end);
-    }
-    if at(last) <= window.start || (smoothed && at(first) > window.end) {
-        return None;
-    }
-    check_kinds(&samples[first..=last], is_counter, window, notes)?;
-    let is_left_interpolated = smoothed && at(first) < window.start;
-    let left = if is_left_interpolated {
-        let (a, b) = (&samples[first], &samples[first + 1]);
-        interpolate_histograms(a, b, window.start, is_counter, notes).ok()?
-    } else {
-        (*samples[first].histogram).clone()
+    let (start, end) = (window.start, window.end);
+    let used = covering(window.histograms, |s| s.at, (start, end), smoothed)
+        .filter(|used| !smoothed || used[0].at.as_millis() <= end)?;
+    check_kinds(used, is_counter, window, notes)?;
+    let straddles = |[a, b]: &[HistogramSample; 2], time| {
+        smoothed && a.at.as_millis() < time && time < b.at.as_millis()
     };
-    let right = if smoothed && last > 0 && at(last) > window.end {
-        let (a, b) = (&samples[last - 1], &samples[last]);
-        interpolate_histograms(a, b, window.end, is_counter, notes).ok()?
-    } else {
-        (*samples[last].histogram).clone()
+    let opening = used.first_chunk().filter(|pair| straddles(pair, start));
+    let closing = used.last_chunk().filter(|pair| straddles(pair, end));
+    let mut edge = |pair: Option<&[HistogramSample; 2]>, time, nearest: &Histogram| match pair {
+        Some([a, b]) => interpolate_histograms(a, b, time, is_counter, notes).ok(),
+        None => Some(nearest.clone()),
     };
+    let left = edge(opening, start, &used.first()?.histogram)?;
+    let right = edge(closing, end, &used.last()?.histogram)?;
     let are_gauges = [&left, &right].map(|h| h.reset_hint == ResetHint::Gauge);
     if !is_counter && are_gauges != [true; 2] {
         notes.add(Note::HistogramNotGauge(window.metric()));
@@ -86,19 +76,15 @@ pub(super) fn change(
     let result = change.sub(&left);
     annotate_operation(result, HistogramOperation::Subtraction, window, notes)?;
     if is_counter {
-        let (mut next, mut previous) = (first + 1, &left);
-        if is_left_interpolated {
+        let (baseline, later) = match opening {
             // An interpolated left edge already accounts for a reset before the next sample.
-            let second = &samples[first + 1].histogram;
-            if second.is_reset_after(&samples[first].histogram) {
-                (next, previous) = (first + 2, second);
-            }
-        }
-        if next <= last {
+            Some([a, b]) if b.histogram.is_reset_after(&a.histogram) => (&*b.histogram, &used[2..]),
+            _ => (&left, &used[1..]),
+        };
+        if let [inside @ .., _] = later {
             // `right` takes the place of the last sample and has its reset hint.
-            let histograms = samples[next..last].iter().map(|s| &*s.histogram);
-            let histograms = histograms.chain([&right]);
-            if let Some(lost) = sum_before_resets(previous, histograms, window, notes)? {
+            let histograms = inside.iter().map(|s| &*s.histogram).chain([&right]);
+            if let Some(lost) = sum_before_resets(baseline, histograms, window, notes)? {
                 let result = change.add(&lost);
                 annotate_operation(result, HistogramOperation::Addition, window, notes)?;
             }

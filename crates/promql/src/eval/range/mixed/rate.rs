@@ -8,14 +8,11 @@ use model::{Histogram, ResetHint, Value};
 use super::{Point, PointValue, annotate_operation, points};
 use crate::{
     annotations::{HistogramOperation, Note, Notes},
-    eval::range::{rate::Extrapolation, window::Window},
+    eval::range::{
+        rate::{Extrapolation, reach},
+        window::Window,
+    },
 };
-
-/// The change from the first to the last sample of a window.
-enum Change {
-    Float(f64),
-    Histogram(Histogram),
-}
 
 /// Returns the change over a window that has only floats or only histograms, extrapolated to its edges.
 ///
@@ -34,80 +31,74 @@ pub(super) fn extrapolated(
             n_windows: 1,
         });
     }
-    // A single histogram has no change yet.
-    let mut change = match (first.value, last.value) {
+    let starts_within = first.start > window.start && first.start < first.at.as_millis();
+    let from_zero = is_counter && first.start != 0 && starts_within;
+    let factor = |initial: f64, change: f64| {
+        let is_bounded = is_counter && change > 0.0 && initial >= 0.0;
+        let stretch = stretch(
+            &points,
+            window,
+            from_zero,
+            is_bounded.then(|| initial / change),
+        );
+        match kind {
+            Extrapolation::Rate => stretch / seconds(window.start, window.end),
+            Extrapolation::Increase | Extrapolation::Delta => stretch,
+        }
+    };
+    match (first.value, last.value) {
+        _ if points.len() == 1 && !from_zero => None,
         (PointValue::Float(a), PointValue::Float(b)) => {
-            let lost = if is_counter {
-                sum_before_resets(&points)
-            } else {
-                0.0
+            let lost = is_counter.then(|| sum_before_resets(&points));
+            let change = b - a + lost.unwrap_or(0.0);
+            let change = if from_zero { change + a } else { change };
+            Some(Value::Float(change * factor(a, change)))
+        }
+        (PointValue::Histogram(initial), _) => {
+            let mut change = match points.len() {
+                1 => (**initial).clone(),
+                _ => histogram_change(is_counter, &points, window, notes)?,
             };
-            Some(Change::Float(b - a + lost))
-        }
-        _ if points.len() == 1 => None,
-        _ => Some(Change::Histogram(histogram_change(
-            is_counter, &points, window, notes,
-        )?)),
-    };
-    let seconds = |from: i64, to: i64| to.saturating_sub(from) as f64 / 1000.0;
-    let (first_at, last_at) = (first.at.as_millis(), last.at.as_millis());
-    let mut sampled = seconds(first_at, last_at);
-    let mut to_start = seconds(window.start, first_at);
-    let mut to_end = seconds(last_at, window.end);
-    let average_interval = match points.len() - 1 {
-        0 => 0.0,
-        n_intervals => sampled / n_intervals as f64,
-    };
-    let threshold = average_interval * 1.1;
-    let starts_within = first.start != 0 && first.start > window.start && first.start < first_at;
-    if is_counter && starts_within {
-        to_start = 0.0;
-        sampled = seconds(first.start, last_at);
-        change = match (change, first.value) {
-            (Some(Change::Float(change)), PointValue::Float(value)) => {
-                Some(Change::Float(change + value))
-            }
-            (Some(Change::Histogram(mut change)), PointValue::Histogram(histogram)) => {
-                let result = change.add(histogram);
+            if from_zero && points.len() > 1 {
+                let result = change.add(initial);
                 annotate_operation(result, HistogramOperation::Addition, window, notes)?;
-                Some(Change::Histogram(change))
             }
-            (_, PointValue::Histogram(histogram)) => Some(Change::Histogram((**histogram).clone())),
-            (change, PointValue::Float(_)) => change,
-        };
-    } else if points.len() == 1 {
-        return None;
+            change.multiply(factor(initial.count, change.count));
+            Some(Value::Histogram(Arc::new(change)))
+        }
+        (PointValue::Float(_), PointValue::Histogram(_)) => None,
+    }
+}
+
+/// Returns the ratio of the extrapolated to the observed duration, which begins at the start timestamp if `from_zero`.
+///
+/// A counter is never negative. `max_lead` is how long before the first point its slope reaches zero, in observed durations.
+fn stretch(
+    points: &[Point<'_>],
+    window: &Window<'_>,
+    from_zero: bool,
+    max_lead: Option<f64>,
+) -> f64 {
+    let n_intervals = points.len() - 1;
+    let [first, last] = [0, n_intervals].map(|i| points[i].at.as_millis());
+    let sampled = seconds(first, last);
+    let interval = sampled / n_intervals.max(1) as f64;
+    let [lead, tail] =
+        [seconds(window.start, first), seconds(last, window.end)].map(|gap| reach(gap, interval));
+    let (observed, lead) = match max_lead {
+        _ if from_zero => (seconds(points[0].start, last), 0.0),
+        Some(max) => (sampled, lead.min(sampled * max)),
+        None => (sampled, lead),
+    };
+    if observed == 0.0 {
+        1.0
     } else {
-        if to_start >= threshold {
-            to_start = average_interval / 2.0;
-        }
-        // A counter is never negative, so the extrapolation must stop where its slope reaches zero.
-        let (first_count, increase) = match (first.value, &change) {
-            (PointValue::Float(value), Some(Change::Float(change))) => (value, *change),
-            (PointValue::Histogram(h), Some(Change::Histogram(change))) => (h.count, change.count),
-            _ => (0.0, 0.0),
-        };
-        if is_counter && increase > 0.0 && first_count >= 0.0 {
-            to_start = to_start.min(sampled * (first_count / increase));
-        }
+        (observed + lead + tail) / observed
     }
-    if to_end >= threshold {
-        to_end = average_interval / 2.0;
-    }
-    let mut factor = 1.0;
-    if sampled != 0.0 {
-        factor = (sampled + to_start + to_end) / sampled;
-    }
-    if kind == Extrapolation::Rate {
-        factor /= seconds(window.start, window.end);
-    }
-    Some(match change? {
-        Change::Float(change) => Value::Float(change * factor),
-        Change::Histogram(mut change) => {
-            change.multiply(factor);
-            Value::Histogram(Arc::new(change))
-        }
-    })
+}
+
+fn seconds(from: i64, to: i64) -> f64 {
+    to.saturating_sub(from) as f64 / 1000.0
 }
 
 /// Returns the sum of the floats before each counter reset.
