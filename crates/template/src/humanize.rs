@@ -56,33 +56,24 @@ pub(super) fn humanize1024(number: f64) -> String {
 
 /// Returns a duration in days, hours, minutes and seconds, or in a fraction of a second: `1h 1m 1s`.
 pub(super) fn humanize_duration(seconds: f64) -> String {
-    if !seconds.is_finite() {
-        return four_digits(seconds);
+    match seconds.abs() {
+        0.0 => "0s".to_owned(),
+        ..60.0 => scaled_up(seconds) + "s",
+        size @ ..f64::INFINITY => {
+            let mut left = size as i64;
+            let parts = [(86_400, 'd'), (3600, 'h'), (60, 'm'), (1, 's')]
+                .into_iter()
+                .filter(|(length, _)| *length <= size as i64)
+                .map(|(length, unit)| {
+                    let n = left / length;
+                    left %= length;
+                    format!("{n}{unit}")
+                });
+            let sign = if seconds < 0.0 { "-" } else { "" };
+            sign.to_owned() + &Vec::from_iter(parts).join(" ")
+        }
+        _ => four_digits(seconds),
     }
-    if seconds == 0.0 {
-        return "0s".to_owned();
-    }
-    if seconds.abs() >= 1.0 {
-        let (sign, seconds) = if seconds < 0.0 {
-            ("-", -seconds)
-        } else {
-            ("", seconds)
-        };
-        let whole = seconds as i64;
-        let (s, m, h, d) = (
-            whole % 60,
-            whole / 60 % 60,
-            whole / 3600 % 24,
-            whole / 86_400,
-        );
-        return match (d, h, m) {
-            (0, 0, 0) => format!("{sign}{}s", four_digits(seconds)),
-            (0, 0, _) => format!("{sign}{m}m {s}s"),
-            (0, _, _) => format!("{sign}{h}h {m}m {s}s"),
-            _ => format!("{sign}{d}d {h}h {m}m {s}s"),
-        };
-    }
-    scaled_up(seconds) + "s"
 }
 
 /// Returns a ratio as a percentage: `12.35%`.
