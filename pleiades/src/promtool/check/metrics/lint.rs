@@ -32,6 +32,16 @@ const ABBREVIATIONS: &[&str] = &[
     "s", "ms", "us", "ns", "sec", "b", "kb", "mb", "gb", "tb", "pb", "m", "h", "d",
 ];
 
+/// The suffixes and labels that only some types of metrics may have.
+const RESERVED: &[(&str, &[MetricType])] = &[
+    ("_total", &[MetricType::Counter]),
+    ("_bucket", &[MetricType::Histogram]),
+    ("_count", &[MetricType::Histogram, MetricType::Summary]),
+    ("_sum", &[MetricType::Histogram, MetricType::Summary]),
+    ("le", &[MetricType::Histogram]),
+    ("quantile", &[MetricType::Summary]),
+];
+
 /// A lint error. Problems are ordered by metric name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Problem {
@@ -96,30 +106,23 @@ fn texts(family: &Family) -> Vec<String> {
 /// Reports names and labels that contradict the type of `family`.
 fn check_type(family: &Family, kind: MetricType, report: &mut impl FnMut(&str)) {
     let name = family.name.as_str();
-    let is_histogram = kind == MetricType::Histogram;
-    let is_summary = kind == MetricType::Summary;
-    match (kind == MetricType::Counter, name.ends_with("_total")) {
-        (true, false) => report("counter metrics should have \"_total\" suffix"),
-        (false, true) => report("non-counter metrics should not have \"_total\" suffix"),
-        _ => {}
+    if kind == MetricType::Counter && !name.ends_with("_total") {
+        report("counter metrics should have \"_total\" suffix");
     }
-    if !is_histogram && name.ends_with("_bucket") {
-        report("non-histogram metrics should not have \"_bucket\" suffix");
-    }
-    for suffix in ["_count", "_sum"] {
-        if !is_histogram && !is_summary && name.ends_with(suffix) {
+    for &(word, owners) in RESERVED
+        .iter()
+        .filter(|(_, owners)| !owners.contains(&kind))
+    {
+        let (place, n_uses) = if word.starts_with('_') {
+            ("suffix", usize::from(name.ends_with(word)))
+        } else {
+            ("label", label_names(family).filter(|l| *l == word).count())
+        };
+        for _ in 0..n_uses {
+            let others = Vec::from_iter(owners.iter().map(|o| o.as_str())).join(" and non-");
             report(&format!(
-                "non-histogram and non-summary metrics should not have {} suffix",
-                quote(suffix)
+                "non-{others} metrics should not have {word:?} {place}"
             ));
-        }
-    }
-    for label in label_names(family) {
-        if !is_histogram && label == "le" {
-            report("non-histogram metrics should not have \"le\" label");
-        }
-        if !is_summary && label == "quantile" {
-            report("non-summary metrics should not have \"quantile\" label");
         }
     }
     let kind = kind.as_str();
