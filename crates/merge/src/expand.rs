@@ -77,6 +77,19 @@ impl<'s> Rows<'s> {
             return add_omitted(series, |row| self.times[row], self.range, expanded);
         }
         let is_simple = is_plain && !has_deleted && series.times.is_empty() && self.is_ascending;
+        if is_simple && !self.has_markers && series.rows.as_range().is_none() {
+            // A pushed series with times of its own has few of the rows.
+            let points = series
+                .rows
+                .iter()
+                .map(|row| row as usize)
+                .zip(values)
+                .filter(|(row, _)| (self.first..self.end).contains(row));
+            return expanded.samples.extend(points.map(|(row, value)| Sample {
+                at: self.times[row],
+                value: *value,
+            }));
+        }
         let Some(rows) = series.rows.as_range().filter(|_| is_simple) else {
             return self.expand_slowly(series, values, expanded);
         };

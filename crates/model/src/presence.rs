@@ -148,7 +148,8 @@ impl Presence {
     pub fn push(&mut self, row: u32) {
         match &mut self.0 {
             Form::Run(_, to) if *to == row => *to += 1,
-            _ => self.push_run(row..row + 1),
+            Form::Listed(listed) => listed.push(row),
+            Form::Run(..) => self.push_run(row..row + 1),
         }
     }
 

@@ -18,6 +18,7 @@ use std::{ops::Range, sync::Arc};
 
 use column::Values;
 use model::{Presence, RowHeader, TimeRange, Timestamp};
+use roaring::RoaringBitmap;
 
 pub(crate) use self::{
     builder::BlockBuilder, order::compacted_order, ordinal_set::OrdinalSet, rows::PackedRows,
@@ -33,6 +34,8 @@ use crate::{
 
 /// The largest number of rows that is decoded. No block has more.
 const MAX_ROWS: usize = 1 << 16;
+/// The number of samples that a read of a whole block decodes at once.
+const SAMPLES_PER_BATCH: usize = 1 << 20;
 /// The number of columns in a chunk, except in sealed blocks.
 pub(crate) const CHUNK: usize = 48;
 
@@ -172,6 +175,30 @@ impl BlockHead {
         })
     }
 
+    /// Returns true if an encoded `head` has at most `max_columns` columns, and none of `wanted`. Its rows are not decoded.
+    pub(crate) fn lacks_all(
+        head: &[u8],
+        wanted: &RoaringBitmap,
+        max_columns: usize,
+    ) -> Result<bool, DecodeError> {
+        let (_, mut reader) = open(head)?;
+        let flags = reader.u8()?;
+        PackedRows::skip(&mut reader)?;
+        if flags & EXPLICIT_TIMES != 0 {
+            reader.varint()?;
+            reader.varint()?;
+        }
+        Ok(match reader.count(MAX_ORDINALS)? {
+            0 => true,
+            n => {
+                n <= max_columns
+                    && !times::decode(&mut reader, n)?
+                        .into_iter()
+                        .any(|ordinal| wanted.contains(ordinal as u32))
+            }
+        })
+    }
+
     /// Returns the head of a block whose columns are read from elsewhere.
     fn of_rows(rows: Vec<RowHeader>) -> Self {
         Self {
@@ -267,6 +294,35 @@ impl BlockHead {
     pub(crate) fn chunk_ordinals(&self, number: u16) -> &[u32] {
         let mut chunks = self.ordinals.chunks(self.chunk_len());
         chunks.nth(number.into()).unwrap_or_default()
+    }
+
+    /// Divides the ordinals into batches of whole chunks, which are small enough to be decoded at once.
+    pub(crate) fn batches(&self) -> impl Iterator<Item = RoaringBitmap> {
+        let n_columns = (SAMPLES_PER_BATCH / self.n_rows()).next_multiple_of(self.chunk_len());
+        self.ordinals
+            .chunks(n_columns)
+            .map(RoaringBitmap::from_iter)
+    }
+
+    /// Returns the rows of each column in `chunk`, or in the head if that is `None`, without decoding values.
+    pub(crate) fn presences(&self, chunk: Option<&[u8]>) -> Result<Vec<Presence>, DecodeError> {
+        let mut reader = match chunk {
+            Some(chunk) => open(chunk)?.1,
+            None => Reader::new(self.inline.as_deref().unwrap_or_default()),
+        };
+        let mut all: Vec<Presence> = Vec::new();
+        while !reader.rest().is_empty() {
+            let body = reader.bytes()?;
+            let rows = match all.last() {
+                Some(base) if chain::is_relative(body) => base.clone(),
+                _ => presence::decode(
+                    &mut Reader::new(body.get(1..).unwrap_or_default()),
+                    self.n_rows(),
+                )?,
+            };
+            all.push(rows);
+        }
+        Ok(all)
     }
 
     /// Encodes a chunk of `columns`.

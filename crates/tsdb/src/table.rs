@@ -1,9 +1,10 @@
 //! Tables: rows and columns of one dictionary. The head, segments and blocks are read as tables, which are then merged.
 mod gather;
+pub(crate) mod timelines;
 mod transpose;
 pub(crate) mod union;
 
-use std::{borrow::Cow, sync::Arc};
+use std::{borrow::Cow, ops::Range, sync::Arc};
 
 use column::Values;
 use model::{
@@ -119,6 +120,14 @@ impl Column {
         *self = kept;
     }
 
+    /// Keeps the samples in the rows `kept`.
+    fn crop(&mut self, kept: Range<u32>) {
+        let bounds = [self.rows.get(0), self.rows.last()];
+        if !bounds.iter().flatten().all(|row| kept.contains(row)) {
+            self.retain(|row, _| kept.contains(&row));
+        }
+    }
+
     /// Replaces the sample `i` by [`model::DELETED_NAN`].
     pub(crate) fn delete(&mut self, i: usize) {
         self.values.numbers_mut()[i] = model::DELETED_NAN;
@@ -165,10 +174,7 @@ impl Table {
     pub(crate) fn cropped(rows: Vec<RowHeader>, first: u32, mut columns: Vec<Column>) -> Self {
         let kept = first..first + rows.len() as u32;
         for column in &mut columns {
-            let bounds = [column.rows.get(0), column.rows.last()];
-            if !bounds.iter().flatten().all(|row| kept.contains(row)) {
-                column.retain(|row, _| kept.contains(&row));
-            }
+            column.crop(kept.clone());
             if first > 0 {
                 let mut rows = Presence::new();
                 for run in column.rows.runs() {

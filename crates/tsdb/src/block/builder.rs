@@ -50,12 +50,17 @@ impl BlockBuilder {
         }
     }
 
-    /// Begins a sealed block of `group` with at most `n_columns` columns.
-    pub(crate) fn sealed(group: GroupKey, rows: Vec<RowHeader>, n_columns: usize) -> Self {
+    /// Begins a sealed block of `group` with at most `n_columns` columns, which are one of `n_timelines`.
+    pub(crate) fn sealed(
+        group: GroupKey,
+        rows: Vec<RowHeader>,
+        n_columns: usize,
+        n_timelines: usize,
+    ) -> Self {
         let packed = PackedRows::pack(&rows);
         let sealing = Sealing {
             summarizer: Summarizer::new(group, &packed),
-            head: SealedHead::new(packed, n_columns),
+            head: SealedHead::new(packed, n_columns, n_timelines),
             lifetimes: Vec::new(),
             summaries: Vec::new(),
         };

@@ -19,6 +19,11 @@ use crate::{
 const RELATIVE: u8 = 8;
 const SCALED: u8 = RELATIVE | 16;
 
+#[inline]
+pub(super) fn is_relative(body: &[u8]) -> bool {
+    matches!(body, [RELATIVE | SCALED, ..])
+}
+
 /// Encodes `column` relative to `base`, if that is possible and smaller.
 pub(super) fn encode(column: &Column, base: &Column) -> Option<Vec<u8>> {
     let is_simple = |column: &Column| column.is_plain() && column.times.is_empty();
@@ -56,7 +61,7 @@ impl<'a> Chain<'a> {
     /// Adds the next column of a chunk, and returns true if it is relative. Otherwise it begins a new chain.
     #[inline]
     pub(super) fn push(&mut self, body: &'a [u8]) -> bool {
-        let is_relative = matches!(body, [RELATIVE | SCALED, ..]);
+        let is_relative = is_relative(body);
         if is_relative {
             self.pending.push(body);
         } else {

@@ -48,23 +48,12 @@ impl PackedRows {
     }
 
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let n = reader.count(MAX_ROWS)?;
-        if n == 0 {
-            return Err(reader.error("a block without rows"));
-        }
+        let n = read_count(reader)?;
         let (slots, mut times) = (times::decode(reader, n)?, times::decode(reader, n)?);
         for (delay, slot) in times.iter_mut().zip(&slots) {
             *delay = slot.wrapping_add(*delay);
         }
-        let (mut stamps, mut end) = (Vec::new(), 0);
-        while end < n {
-            let (stamp, length) = (read_stamp(reader)?, reader.count(n - end)?);
-            if length == 0 {
-                return Err(reader.error("an empty run of stamps"));
-            }
-            stamps.push((end..end + length, stamp));
-            end += length;
-        }
+        let stamps = read_stamps(reader, n)?;
         if !ascend(&slots) {
             return Err(reader.error("rows out of order"));
         }
@@ -74,6 +63,14 @@ impl PackedRows {
             times,
             stamps,
         })
+    }
+
+    /// Skips what [`Self::decode`] reads.
+    pub(super) fn skip(reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+        let n = read_count(reader)?;
+        times::skip(reader, n)?;
+        times::skip(reader, n)?;
+        read_stamps(reader, n).map(drop)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -129,6 +126,30 @@ impl PackedRows {
             .filter(|(_, s)| s.outcome == Outcome::End);
         ends.flat_map(|(rows, _)| rows.clone())
     }
+}
+
+fn read_count(reader: &mut Reader<'_>) -> Result<usize, DecodeError> {
+    let n = reader.count(MAX_ROWS)?;
+    if n == 0 {
+        return Err(reader.error("a block without rows"));
+    }
+    Ok(n)
+}
+
+fn read_stamps(
+    reader: &mut Reader<'_>,
+    n: usize,
+) -> Result<Vec<(Range<usize>, Stamp)>, DecodeError> {
+    let (mut stamps, mut end) = (Vec::new(), 0);
+    while end < n {
+        let (stamp, length) = (read_stamp(reader)?, reader.count(n - end)?);
+        if length == 0 {
+            return Err(reader.error("an empty run of stamps"));
+        }
+        stamps.push((end..end + length, stamp));
+        end += length;
+    }
+    Ok(stamps)
 }
 
 /// Returns true if `times` strictly ascend.

@@ -14,6 +14,8 @@ use crate::{
 
 /// The number of samples at which a chunk is complete. A query reads and checks whole chunks.
 const CHUNK_SAMPLES: usize = 96 << 10;
+/// How many times smaller the chunks of a group with many timelines are.
+const MAX_SHRINKING: usize = 6;
 
 /// The part of a head that only sealed blocks have.
 #[derive(Clone, Debug)]
@@ -29,8 +31,10 @@ pub(crate) struct SealedHead {
 
 impl SealedHead {
     /// Begins the head of a block with at most `n_columns` columns.
-    pub(super) fn new(rows: PackedRows, n_columns: usize) -> Self {
-        let chunk_len = (CHUNK_SAMPLES / rows.len()).clamp(1, CHUNK);
+    pub(super) fn new(rows: PackedRows, n_columns: usize, n_timelines: usize) -> Self {
+        // A query for a metric reads a chunk of each timeline.
+        let chunk_len =
+            (CHUNK_SAMPLES / n_timelines.min(MAX_SHRINKING) / rows.len()).clamp(1, CHUNK);
         Self {
             chunk_len: chunk_len.max(n_columns.div_ceil(u16::MAX.into())),
             rows,

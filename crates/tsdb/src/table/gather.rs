@@ -202,6 +202,17 @@ fn mapped(mut column: Column, mapping: &RowMapping) -> Column {
 fn append(target: &mut Column, part: Column, mapping: &RowMapping) {
     match mapping {
         RowMapping::Run(run) if is_appendable(target, &part) => run.append(target, part),
+        RowMapping::Listed(merged)
+            if is_appendable(target, &part)
+                && part.times.is_empty()
+                && part.omitted.is_empty()
+                && part.rows.iter().all(|row| merged[row as usize].is_some()) =>
+        {
+            target
+                .rows
+                .extend(part.rows.iter().filter_map(|row| merged[row as usize]));
+            target.values.append(part.values, 0..part.rows.len());
+        }
         _ => append_mapped(target, &part, mapping),
     }
 }

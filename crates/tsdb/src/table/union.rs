@@ -1,5 +1,5 @@
 //! Merges the tables of a pushed group: of several samples of one series and time, the first that was pushed wins.
-use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, TimeRange};
+use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, TimeRange, Timestamp};
 
 use super::{
     Column, MergedRows, Table,
@@ -35,23 +35,22 @@ fn merge_rows(tables: &mut [Table]) -> MergedRows {
         let dictionary = (!table.is_sealed).then_some(table.dictionary);
         (dictionary, is_head, period, table.position, first)
     });
-    let mut rows: Vec<RowHeader> = tables.iter().flat_map(|t| &t.rows).copied().collect();
-    // The sort is stable, so the first head of each slot stays.
-    rows.sort_by_key(|row| row.slot);
-    rows.dedup_by_key(|row| row.slot);
-    let mapping = |table: &Table| {
-        let mut next = 0;
-        let merged_index = |row: &RowHeader| {
-            // Most tables do not overlap with others.
-            if rows.get(next).is_none_or(|merged| merged.slot != row.slot) {
-                next = rows.partition_point(|merged| merged.slot < row.slot);
-            }
-            next += 1;
-            Some(next as u32 - 1)
-        };
-        RowMapping::of(table.rows.iter().map(merged_index).collect())
-    };
-    let mappings = tables.iter().map(mapping).collect();
+    let mut places: Vec<(Timestamp, u32, u32)> =
+        Vec::with_capacity(tables.iter().map(|t| t.rows.len()).sum());
+    for (table, t) in tables.iter().zip(0..) {
+        places.extend(table.rows.iter().zip(0..).map(|(row, r)| (row.slot, t, r)));
+    }
+    // The sort is stable, so the first header of each slot stays.
+    places.sort_by_key(|(slot, ..)| *slot);
+    let mut mappings: Vec<_> = tables.iter().map(|t| vec![None; t.rows.len()]).collect();
+    let mut rows: Vec<RowHeader> = Vec::new();
+    for (slot, t, r) in places {
+        if rows.last().is_none_or(|last| last.slot != slot) {
+            rows.push(tables[t as usize].rows[r as usize]);
+        }
+        mappings[t as usize][r as usize] = Some(rows.len() as u32 - 1);
+    }
+    let mappings = mappings.into_iter().map(RowMapping::of).collect();
     MergedRows { rows, mappings }
 }
 

@@ -1,23 +1,21 @@
 //! Reads segments and blocks from their column families.
 use std::sync::Arc;
 
-use model::{GroupKey, TimeRange};
+use model::{GroupKey, Presence, TimeRange};
 use roaring::RoaringBitmap;
 use store::KeyRange;
 
-use super::store_reader::{ReadPurpose, StoreReader};
+use super::store_reader::StoreReader;
 use crate::{
-    block::{BlockHead, EncodedBlock, OrdinalSet},
-    db::{
-        EXPLICIT_BEFORE,
-        state::{
-            damage::{MISSING_CHUNK, unless_corrupt},
-            stored_block::{CHUNK, HEAD, StoredBlock},
-        },
+    block::{EncodedBlock, OrdinalSet},
+    codec::DecodeError,
+    db::state::{
+        damage::{MISSING_CHUNK, unless_corrupt},
+        stored_block::{BlockId, CHUNK, HEAD, StoredBlock},
     },
     error::TsdbError,
     keys::{DATA, FamilyKind, Key, KeyParts},
-    table::{Column, Table},
+    table::{Column, RowRange, Table},
 };
 
 impl StoreReader<'_> {
@@ -54,56 +52,41 @@ impl StoreReader<'_> {
         Ok(groups)
     }
 
-    /// Returns the blocks of `group` in `family` that may have data in `range`, by their latest time.
-    ///
-    /// A query gets the rows of sealed blocks packed, since it mostly needs few of them.
+    /// Returns all blocks of `group` in `family`, by their latest time.
     pub(crate) fn blocks(
         &self,
         family: &str,
         group: GroupKey,
-        range: TimeRange,
     ) -> Result<Vec<StoredBlock>, TsdbError> {
-        // Blocks overlap by less than a span of segments, so the blocks after one that begins this late lie after the range.
-        let last_start = range.end() + EXPLICIT_BEFORE + FamilyKind::Segments.span_length();
-        let is_far_ahead = |head: &BlockHead| head.slots().start() > last_start;
-        let is_cached = self.purpose == ReadPurpose::Query
-            && (FamilyKind::Segments.includes(family) || FamilyKind::Blocks.includes(family));
-        let cached = is_cached.then(|| {
-            self.db
-                .families
-                .head_cache
-                .get(family, group, range.start())
-        });
-        if let Some(Ok(blocks)) = &cached {
-            let blocks = blocks.iter().filter(|block| block.id.end >= range.start());
-            return Ok(blocks
-                .take_while(|block| !is_far_ahead(&block.head))
-                .cloned()
-                .collect());
-        }
-        let key = |part| Key::tag(DATA).group(group).byte(part);
-        let keys = KeyRange::between(key(HEAD).time(range.start()).bytes(), key(CHUNK).bytes());
-        let (mut blocks, mut is_intact) = (Vec::new(), true);
-        let name = Arc::from(family);
-        for entry in self.scan(family, keys)? {
-            match unless_corrupt(StoredBlock::decode(&name, entry))? {
-                Ok(block) if is_far_ahead(&block.head) => return Ok(blocks),
-                Ok(mut block) => {
-                    if self.purpose == ReadPurpose::Maintenance {
-                        block.head.unpack();
-                    }
-                    blocks.push(block);
-                }
-                Err(error) => {
-                    is_intact = false;
-                    self.skip_rows(group, FamilyKind::range_of(family), error);
-                }
+        self.cursor(group, RowRange::Times(TimeRange::ALL))
+            .within([family])
+            .collect()
+    }
+
+    /// Reads the head of a block again.
+    pub(crate) fn block(&self, family: &Arc<str>, id: BlockId) -> Result<StoredBlock, TsdbError> {
+        let key = id.key(HEAD).bytes();
+        let head = self.get(family, &key)?.unwrap_or_default();
+        let mut block = StoredBlock::decode(family, Ok((key, head)))?;
+        block.head.unpack();
+        Ok(block)
+    }
+
+    /// Returns the ordinal and the rows of each intact column of `block`, and has the others repaired.
+    pub(crate) fn presences(&self, block: &StoredBlock) -> Result<Vec<(u32, Presence)>, TsdbError> {
+        let StoredBlock { family, id, head } = block;
+        let corrupt = |source| TsdbError::corrupt(family, id.description(), source);
+        let inline = head.presences(None).map_err(corrupt)?;
+        let mut all: Vec<_> = head.ordinals.iter().copied().zip(inline).collect();
+        for number in 0..head.n_chunks() {
+            match unless_corrupt(
+                self.with_chunk(block, number, |chunk| head.presences(Some(chunk))),
+            )? {
+                Ok(rows) => all.extend(head.chunk_ordinals(number).iter().copied().zip(rows)),
+                Err(error) => self.skip_chunks(block, vec![error]),
             }
         }
-        if let Some(Err(insert)) = cached.filter(|_| is_intact) {
-            insert(&blocks);
-        }
-        Ok(blocks)
+        Ok(all)
     }
 
     /// Iterates over the blocks of all groups in `family`. The rows of sealed blocks stay packed.
@@ -133,17 +116,22 @@ impl StoreReader<'_> {
             if !self.db.families.contains(&block.family) {
                 return Ok(None);
             }
-            let period = |slot| FamilyKind::Segments.range(FamilyKind::Segments.span_at(slot));
-            let (group, slots) = (block.id.group, block.head.slots());
-            if self.db.damage.note(
-                Some(group),
-                period(slots.start()).union(period(slots.end())),
-            ) || !group.is_pushed()
-            {
-                errors.into_iter().for_each(|error| self.skip(error));
-            }
+            self.skip_chunks(block, errors);
         }
         Ok(Some(table))
+    }
+
+    /// Has the rows of `block` repaired, some of whose chunks have `errors`.
+    fn skip_chunks(&self, block: &StoredBlock, errors: Vec<TsdbError>) {
+        let period = |slot| FamilyKind::Segments.range(FamilyKind::Segments.span_at(slot));
+        let (group, slots) = (block.id.group, block.head.slots());
+        if self.db.damage.note(
+            Some(group),
+            period(slots.start()).union(period(slots.end())),
+        ) || !group.is_pushed()
+        {
+            errors.into_iter().for_each(|error| self.skip(error));
+        }
     }
 
     /// Like [`Self::read`], but leaves the errors of damaged chunks to the caller.
@@ -176,19 +164,28 @@ impl StoreReader<'_> {
         wanted: &OrdinalSet,
         columns: &mut Vec<Column>,
     ) -> Result<(), TsdbError> {
-        let StoredBlock { family, id, head } = block;
+        self.with_chunk(block, number, |chunk| {
+            block.head.chunk_columns(number, chunk, wanted, columns)
+        })
+    }
+
+    fn with_chunk<T>(
+        &self,
+        block: &StoredBlock,
+        number: u16,
+        decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
+    ) -> Result<T, TsdbError> {
+        let StoredBlock { family, id, .. } = block;
         let chunk = self
             .get(family, &id.key(CHUNK).u16(number).bytes())?
             .ok_or(MISSING_CHUNK);
-        chunk
-            .and_then(|chunk| head.chunk_columns(number, &chunk, wanted, columns))
-            .map_err(|source| {
-                TsdbError::corrupt(
-                    family,
-                    format!("chunk {number} of {}", id.description()),
-                    source,
-                )
-            })
+        chunk.and_then(|chunk| decode(&chunk)).map_err(|source| {
+            TsdbError::corrupt(
+                family,
+                format!("chunk {number} of {}", id.description()),
+                source,
+            )
+        })
     }
 
     /// Returns a block as it is stored. A chunk that the store cannot read is empty.

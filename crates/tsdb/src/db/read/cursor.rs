@@ -2,11 +2,16 @@
 //!
 //! Rows move in this order, and the cursor lists each kind of part only when it gets there. So it finds a row that moves
 //! meanwhile at least once. A part has a bounded number of rows, and its columns are read only on demand.
+mod scan;
+
 use std::iter::once;
 
 use model::{GroupKey, RowHeader, TimeRange};
 
-use super::store_reader::{ReadPurpose, StoreReader};
+use super::{
+    select::GroupSelection,
+    store_reader::{ReadPurpose, StoreReader},
+};
 use crate::{
     db::{
         MAX_SLOT_DISTANCE,
@@ -34,6 +39,8 @@ pub(crate) struct Cursor<'r> {
     reader: &'r StoreReader<'r>,
     group: GroupKey,
     range: RowRange,
+    /// If set, blocks without any of these series may be left out.
+    selection: Option<&'r GroupSelection>,
 }
 
 impl StoreReader<'_> {
@@ -42,11 +49,20 @@ impl StoreReader<'_> {
             reader: self,
             group,
             range,
+            selection: None,
         }
     }
 }
 
-impl Cursor<'_> {
+impl<'r> Cursor<'r> {
+    /// Restricts the cursor to the parts that matter for `selection`. In a scraped group these are all, since absence from a row has a meaning.
+    pub(crate) fn selecting(self, selection: &'r GroupSelection) -> Self {
+        Self {
+            selection: self.group.is_pushed().then_some(selection),
+            ..self
+        }
+    }
+
     /// Iterates over all parts. Of the sealed blocks, these are the ones on `shelf`.
     pub(crate) fn parts(self, shelf: &Shelf) -> impl Iterator<Item = Result<Part, TsdbError>> {
         let sealed = shelf
@@ -88,15 +104,8 @@ impl Cursor<'_> {
         families: impl IntoIterator<Item: AsRef<str>>,
     ) -> impl Iterator<Item = Result<StoredBlock, TsdbError>> {
         families.into_iter().flat_map(move |family| {
-            let (blocks, error) =
-                match self
-                    .reader
-                    .blocks(family.as_ref(), self.group, self.times())
-                {
-                    Ok(blocks) => (blocks, None),
-                    Err(error) => (Vec::new(), Some(Err(error))),
-                };
-            blocks.into_iter().map(Ok).chain(error)
+            self.blocks_in(family.as_ref())
+                .unwrap_or_else(|error| Box::new(once(Err(error))))
         })
     }
 

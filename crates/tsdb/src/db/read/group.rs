@@ -122,6 +122,7 @@ impl<'r> GroupRead<'r> {
     ) -> Result<(), TsdbError> {
         for block in reader
             .cursor(self.group, RowRange::Times(self.range))
+            .selecting(selection)
             .unsealed()
         {
             let mut block = block?;
@@ -252,6 +253,7 @@ impl<'r> GroupRead<'r> {
             let read = VolumeRead {
                 volume,
                 group,
+                selection,
                 wanted,
                 range,
                 windows: windows.filter(|_| !has_deleted),

@@ -2,7 +2,7 @@
 use model::{GroupKey, Labels, Statistic, TimeRange, Windows};
 use roaring::RoaringBitmap;
 
-use super::store_reader::StoreReader;
+use super::{select::GroupSelection, store_reader::StoreReader};
 use crate::{
     block::{
         OrdinalSet, PackedRows,
@@ -39,6 +39,8 @@ pub(crate) fn labels_key(group: GroupKey, first: u32) -> Vec<u8> {
 pub(crate) struct VolumeRead<'r> {
     pub(crate) volume: &'r OpenVolume,
     pub(crate) group: GroupKey,
+    pub(crate) selection: &'r GroupSelection,
+    /// The part of `selection` that is in the volume.
     pub(crate) wanted: &'r RoaringBitmap,
     pub(crate) range: TimeRange,
     /// The windows for which blocks may be thinned.
@@ -55,6 +57,7 @@ impl StoreReader<'_> {
         let VolumeRead { group, range, .. } = *read;
         for block in self
             .cursor(group, RowRange::Times(range))
+            .selecting(read.selection)
             .sealed(read.volume)
         {
             let mut block = block?;
@@ -214,5 +217,8 @@ fn is_alone(group: GroupKey, rows: &PackedRows, tables: &[Table]) -> bool {
         };
         slots.end() < first.slot || (last.slot < slots.start() && last.at <= start)
     };
-    tables.iter().all(is_apart)
+    // Sealed blocks of a pushed group overlap only if they have different series.
+    tables
+        .iter()
+        .all(|table| (group.is_pushed() && table.is_sealed) || is_apart(table))
 }

@@ -9,6 +9,7 @@ use crate::{PushedSamples, volume::Volume};
 
 mod graft;
 mod random;
+mod timelines;
 
 const HOUR: i64 = 3_600_000;
 const DAY: i64 = 24 * HOUR;

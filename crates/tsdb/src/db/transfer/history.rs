@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use foldhash::HashMap;
 use model::{
     GroupKey, GroupSlice, Labels, Matcher, Presence, RowHeader, Sample, Series, SeriesSlice, Shard,
     SparseColumn, Stamp, TimeRange, Timestamp,
@@ -187,55 +188,73 @@ impl Tsdb {
     }
 }
 
+/// Returns the distinct times of all sorted series, and which of them each has. Series with the same times share the work.
+fn common_rows(all: &[Cow<'_, [Sample]>]) -> (Vec<Timestamp>, Vec<Presence>) {
+    let mut distinct: HashMap<Vec<i64>, usize> = HashMap::default();
+    let number = |samples: &Cow<'_, [Sample]>| {
+        let next = distinct.len();
+        *distinct
+            .entry(samples.iter().map(|sample| sample.at.as_millis()).collect())
+            .or_insert(next)
+    };
+    let numbers: Vec<usize> = all.iter().map(number).collect();
+    let mut places: Vec<(i64, usize)> = distinct
+        .iter()
+        .flat_map(|(times, number)| times.iter().map(|at| (*at, *number)))
+        .collect();
+    places.sort_by_key(|(at, _)| *at);
+    let mut presences = vec![Presence::new(); distinct.len()];
+    let mut times = Vec::new();
+    for row in places.chunk_by(|a, b| a.0 == b.0) {
+        row.iter()
+            .for_each(|(_, number)| presences[*number].push(times.len() as u32));
+        times.push(Timestamp::from_millis(row[0].0));
+    }
+    (
+        times,
+        numbers
+            .into_iter()
+            .map(|number| presences[number].clone())
+            .collect(),
+    )
+}
+
 /// Returns sorted series as a slice with a row for each of their times.
 fn slice_of(group: GroupKey, all: &[Series]) -> GroupSlice {
     let values = Vec::from_iter(all.iter().map(Series::values));
-    let have_same_times = |a: &Cow<'_, [Sample]>, b: &Cow<'_, [Sample]>| {
-        a.iter().map(|one| one.at).eq(b.iter().map(|one| one.at))
-    };
-    let mut times = Vec::from_iter(
-        values
-            .chunk_by(have_same_times)
-            .flat_map(|same| same[0].iter().map(|sample| sample.at)),
-    );
-    times.sort();
-    times.dedup();
-    let columns = all.iter().zip(&values).map(|(series, values)| {
-        let index = |at| {
-            values
-                .binary_search_by_key(&at, |sample| sample.at)
-                .ok()
-                .map(|index| index as u32)
-        };
-        let (mut histograms, mut starts) = (SparseColumn::new(), SparseColumn::new());
-        for one in &series.histograms {
-            index(one.at)
-                .into_iter()
-                .for_each(|index| histograms.push(index, Arc::clone(&one.histogram)));
-        }
-        for one in &series.starts {
-            index(one.at)
-                .into_iter()
-                .for_each(|index| starts.push(index, one.start));
-        }
-        let mut rows = Presence::default();
-        if values.len() == times.len() {
-            rows.push_run(0..times.len() as u32);
-        } else {
-            values
-                .iter()
-                .for_each(|sample| rows.push(times.partition_point(|at| *at < sample.at) as u32));
-        }
-        SeriesSlice {
-            labels: series.labels.clone(),
-            rows,
-            values: values.iter().map(|sample| sample.value).collect(),
-            times: Vec::new(),
-            histograms,
-            starts,
-            omitted: SparseColumn::new(),
-        }
-    });
+    let (times, presences) = common_rows(&values);
+    let columns = all
+        .iter()
+        .zip(&values)
+        .zip(presences)
+        .map(|((series, values), rows)| {
+            let index = |at| {
+                values
+                    .binary_search_by_key(&at, |sample| sample.at)
+                    .ok()
+                    .map(|index| index as u32)
+            };
+            let (mut histograms, mut starts) = (SparseColumn::new(), SparseColumn::new());
+            for one in &series.histograms {
+                index(one.at)
+                    .into_iter()
+                    .for_each(|index| histograms.push(index, Arc::clone(&one.histogram)));
+            }
+            for one in &series.starts {
+                index(one.at)
+                    .into_iter()
+                    .for_each(|index| starts.push(index, one.start));
+            }
+            SeriesSlice {
+                labels: series.labels.clone(),
+                rows,
+                values: values.iter().map(|sample| sample.value).collect(),
+                times: Vec::new(),
+                histograms,
+                starts,
+                omitted: SparseColumn::new(),
+            }
+        });
     let header = |at| RowHeader {
         slot: at,
         at,

@@ -2,6 +2,7 @@
 //!
 //! Received rows become blocks at once, with dictionaries of their own. Readers merge them with the other rows of their
 //! group, as they merge the head with segments and blocks.
+mod blocks;
 mod dictionary;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -10,19 +11,23 @@ use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, Stamp, TimeRan
 use roaring::RoaringBitmap;
 use store::Batch;
 
+use self::blocks::{ReceivedBlock, build_blocks};
 use crate::{
-    block::{BlockBuilder, Compression, compacted_order},
+    block::{Compression, compacted_order},
     db::{
         EXPLICIT_BEFORE, Tsdb,
         state::{arrivals::Arrival, stored_block::BlockId},
-        upkeep::{compact::MAX_ROWS, seal::has_ended},
+        upkeep::seal::has_ended,
     },
     dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
     index::PresentSeries,
     keys::FamilyKind,
     row::{DictionaryId, Ordinal},
-    table::Column,
+    table::{
+        Column,
+        timelines::{self, Timeline},
+    },
     volume::IndexId,
 };
 
@@ -292,14 +297,28 @@ impl Tsdb {
             let slots = slot(own.next().unwrap_or(last)).union(slot(last));
             series.add((*group, dictionary.id), slots, [*ordinal]);
         }
-        let period = |row: &usize| FamilyKind::Segments.span_at(rows[*row].slot);
-        let runs = new.chunk_by(|a, b| period(a) == period(b));
-        for new in runs.flat_map(|run| run.chunks(MAX_ROWS)) {
-            let slots = TimeRange::at(rows[new[0]].slot);
-            let slots = slots.union(TimeRange::at(rows[new[new.len() - 1]].slot));
-            transfer.slots = Some(transfer.slots.map_or(slots, |all| all.union(slots)));
-            let (builder, n_samples) = build_block(rows, new, &columns, self.compression(day));
-            let (end, block) = builder.finish();
+        let found = group
+            .is_pushed()
+            .then(|| timelines::find(rows, columns.iter().map(|(_, column)| *column)));
+        let mut blocks = Vec::new();
+        match found.flatten() {
+            None => blocks = build_blocks(rows, new, &columns, self.compression(day)),
+            Some(all) => {
+                for Timeline { series, slots } in all {
+                    let mut own = timelines::rows_of(rows, &slots);
+                    own.retain(|row| is_new(*row as u32));
+                    let columns: Vec<_> = series.into_iter().map(|i| columns[i]).collect();
+                    blocks.extend(build_blocks(rows, &own, &columns, self.compression(day)));
+                }
+            }
+        }
+        let family = FamilyKind::Blocks.family(day);
+        for ReceivedBlock {
+            end,
+            encoded,
+            n_samples,
+        } in blocks
+        {
             let id = BlockId {
                 group: *group,
                 end,
@@ -307,13 +326,14 @@ impl Tsdb {
                 position: transfer.next_position,
             };
             transfer.next_position += 1;
-            let family = FamilyKind::Blocks.family(day);
-            for (key, value) in id.entries(block) {
+            for (key, value) in id.entries(encoded) {
                 transfer.batch.put(&family, key, value);
             }
-            transfer.outcome.n_rows += new.len() as u64;
             transfer.outcome.n_samples += n_samples;
         }
+        let slots = TimeRange::between(rows[new[0]].slot, rows[new[new.len() - 1]].slot);
+        transfer.slots = Some(transfer.slots.map_or(slots, |all| all.union(slots)));
+        transfer.outcome.n_rows += new.len() as u64;
         transfer.dictionaries.insert(dictionary.id, dictionary);
         Ok(())
     }
@@ -359,7 +379,7 @@ impl Tsdb {
 
 /// Returns a series as a column without an ordinal.
 fn column(series: SeriesSlice) -> (Labels, Column) {
-    let mut column = Column {
+    let column = Column {
         ordinal: Ordinal::default(),
         rows: series.rows,
         values: series.values,
@@ -368,40 +388,7 @@ fn column(series: SeriesSlice) -> (Labels, Column) {
         starts: series.starts,
         omitted: series.omitted,
     };
-    // Decodes the values once, since each block needs some of them.
-    column.values.numbers_mut();
     (series.labels, column)
-}
-
-/// Returns a block of the rows with the indexes `new`, and the number of its samples.
-fn build_block(
-    rows: &[RowHeader],
-    new: &[usize],
-    columns: &[(Ordinal, &Column)],
-    compression: Compression,
-) -> (BlockBuilder, u64) {
-    let (first, last) = (new[0] as u32, new[new.len() - 1] as u32);
-    let mut builder = BlockBuilder::new(new.iter().map(|row| rows[*row]).collect(), compression);
-    let mut n_samples = 0;
-    for (ordinal, column) in columns {
-        let samples = column.samples();
-        let part = column.rows.count_below(first)..column.rows.count_below(last + 1);
-        let mut stored = Column::with_capacity(*ordinal, part.len());
-        let mut next = 0;
-        for (i, row) in part.clone().zip(&column.rows.slice(part)) {
-            while new[next] < row as usize {
-                next += 1;
-            }
-            if new[next] == row as usize {
-                stored.push_sample(next as u32, &samples, i);
-            }
-        }
-        if !stored.rows.is_empty() {
-            n_samples += stored.values.len() as u64;
-            builder.push(stored);
-        }
-    }
-    (builder, n_samples)
 }
 
 #[cfg(test)]

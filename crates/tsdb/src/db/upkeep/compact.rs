@@ -24,7 +24,7 @@ use crate::{
     keys::FamilyKind,
     pushed::MAX_RUNS,
     row::DictionaryId,
-    table::{self, Column, Table},
+    table::{self, Column, Table, timelines},
     volume::IndexId,
 };
 
@@ -142,7 +142,7 @@ impl Tsdb {
     ) -> Result<Vec<(BlockId, EncodedBlock)>, TsdbError> {
         let reader = self.reader(ReadPurpose::Maintenance);
         let mut by_dictionary: BTreeMap<DictionaryId, Segments> = BTreeMap::new();
-        for segment in reader.blocks(family, group, TimeRange::ALL)? {
+        for segment in reader.blocks(family, group)? {
             self.times.note_inactive_sample(segment.id.end);
             by_dictionary
                 .entry(segment.id.dictionary)
@@ -180,7 +180,7 @@ impl Tsdb {
             };
             for part in split_into_blocks(segments, group.is_pushed()) {
                 let mut errors = Vec::new();
-                let (present, (end, block)) =
+                let (present, merged) =
                     self.merge_segments(&part, &order, &deletions, &mut errors)?;
                 if !errors.is_empty() && !group.is_pushed() {
                     // Rows that lost some of their series would pass for whole ones. The segments stay as they are, so that a
@@ -196,13 +196,18 @@ impl Tsdb {
                 skipped.extend(SkippedEntry::all(Some(group), errors));
                 series.add(key, FamilyKind::range_of(family), present);
                 let positions = part.iter().map(|segment| segment.id.position);
-                let id = BlockId {
-                    group,
-                    end,
-                    dictionary,
-                    position: positions.max().expect("a block has segments"),
-                };
-                blocks.push((id, block));
+                let position = positions.max().expect("a block has segments");
+                for (end, block) in merged.into_iter().map(BlockBuilder::finish) {
+                    blocks.push((
+                        BlockId {
+                            group,
+                            end,
+                            dictionary,
+                            position,
+                        },
+                        block,
+                    ));
+                }
             }
         }
         Ok(blocks)
@@ -224,15 +229,15 @@ impl Tsdb {
         Ok(order)
     }
 
-    /// Merges segments of one dictionary into a block with columns in the given order. Returns the ordinals of the
-    /// block, its latest time and the block.
+    /// Merges segments of one dictionary into a block for each timeline, with columns in the given order. Returns the ordinals of the
+    /// blocks, and the blocks.
     fn merge_segments(
         &self,
         segments: &[StoredBlock],
         order: &[u32],
         deletions: &Deletions<'_>,
         errors: &mut Vec<TsdbError>,
-    ) -> Result<(RoaringBitmap, (Timestamp, EncodedBlock)), TsdbError> {
+    ) -> Result<(RoaringBitmap, Vec<BlockBuilder>), TsdbError> {
         let mut read = |wanted: &RoaringBitmap| {
             let tables = segments.iter().map(|segment| {
                 let (mut table, damaged) = self
@@ -259,7 +264,12 @@ impl Tsdb {
             first.is_some_and(|(dictionary, at)| deletions.cover(dictionary, at, column))
         };
         let mut present = RoaringBitmap::new();
-        let mut builder = BlockBuilder::new(rows, Compression::Small);
+        let mut builder = BlockBuilder::new(rows.clone(), Compression::Small);
+        // The dictionary of a pushed group is a page, which has few enough columns to hold them all.
+        let mut page = Table {
+            rows,
+            ..Table::default()
+        };
         for ordinals in order.chunks(COLUMNS_AT_ONCE) {
             let wanted: RoaringBitmap = ordinals.iter().copied().collect();
             let columns = concat(read(&wanted)?).columns;
@@ -268,10 +278,28 @@ impl Tsdb {
             let in_order = ordinals.iter().filter_map(|o| columns.remove(o));
             for column in in_order.filter(|column| !is_deleted(column)) {
                 present.insert(column.ordinal.0);
-                builder.push(column);
+                if is_pushed {
+                    page.columns.push(column);
+                } else {
+                    builder.push(column);
+                }
             }
         }
-        Ok((present, builder.finish()))
+        if !is_pushed {
+            return Ok((present, vec![builder]));
+        }
+        let build = |timeline: Table| {
+            let mut builder = BlockBuilder::new(timeline.rows, Compression::Small);
+            timeline
+                .columns
+                .into_iter()
+                .for_each(|column| builder.push(column));
+            builder
+        };
+        Ok((
+            present,
+            timelines::split(page).into_iter().map(build).collect(),
+        ))
     }
 }
 
@@ -282,10 +310,16 @@ fn split_into_blocks(mut segments: Segments, is_pushed: bool) -> Vec<Segments> {
     // a pushed sample wins.
     segments.sort_by_key(|segment| (segment.id.position, segment.id.end));
     let (mut blocks, mut n_rows): (Vec<Segments>, _) = (Vec::new(), 0);
+    let mut rows_by_flush: BTreeMap<i64, usize> = BTreeMap::new();
+    for segment in &segments {
+        *rows_by_flush.entry(segment.id.position).or_default() += segment.head.rows.len();
+    }
     for segment in segments {
         let n_new = segment.head.rows.len();
+        // A block with earlier segments takes a flush only as a whole. Otherwise the next block could get the same key.
+        let n_needed = rows_by_flush.remove(&segment.id.position).unwrap_or(n_new);
         match blocks.last_mut() {
-            Some(block) if n_rows + n_new <= max_rows => {
+            Some(block) if n_rows + n_needed <= max_rows => {
                 n_rows += n_new;
                 block.push(segment);
             }

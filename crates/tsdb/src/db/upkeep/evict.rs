@@ -2,7 +2,7 @@
 //! them, as it does series in blocks.
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{GroupKey, TimeRange, Timestamp};
+use model::{GroupKey, Timestamp};
 
 use super::indexer::add_block;
 use crate::{
@@ -84,7 +84,7 @@ impl Tsdb {
         let mut damaged = Vec::new();
         for (group, ids) in &*idle {
             let reader = self.reader(ReadPurpose::Maintenance);
-            let segments = reader.blocks(family, *group, TimeRange::ALL)?;
+            let segments = reader.blocks(family, *group)?;
             if reader.n_skipped() > 0 {
                 damaged.push(*group);
                 continue;

@@ -14,6 +14,7 @@ use crate::{
     index::{DayIndex, PresentSeries},
     keys::{FamilyKind, META},
     row::DictionaryId,
+    table::RowRange,
     volume::IndexId,
 };
 
@@ -122,7 +123,11 @@ impl Tsdb {
                 // A scan would read all samples, too, and maintenance would unpack all rows.
                 let reader = self.reader(ReadPurpose::Query);
                 for group in reader.groups(&volume.family())? {
-                    for block in reader.blocks(&volume.family(), group, TimeRange::ALL)? {
+                    for block in reader
+                        .cursor(group, RowRange::Times(TimeRange::ALL))
+                        .within([volume.family()])
+                    {
+                        let block = block?;
                         add_block(&mut series, block.id, &block.head);
                     }
                 }

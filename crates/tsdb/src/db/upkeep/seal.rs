@@ -9,6 +9,7 @@
 mod group;
 mod job;
 mod plan;
+mod sources;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

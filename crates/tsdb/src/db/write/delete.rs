@@ -172,7 +172,7 @@ impl Tsdb {
     ) -> Result<bool, TsdbError> {
         let mut batch = Batch::new();
         let reader = self.reader(ReadPurpose::Maintenance);
-        for block in reader.blocks(family, group, TimeRange::ALL)? {
+        for block in reader.blocks(family, group)? {
             let StoredBlock { id, head, .. } = &block;
             let Some(selected) = selection.get(&id.dictionary) else {
                 continue;

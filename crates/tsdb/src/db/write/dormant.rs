@@ -1,7 +1,7 @@
 //! Finds the series in memory whose samples are all compacted, so that label queries list them only for their periods.
 //!
 //! A dictionary keeps a vanished series until most of its series are unused, which takes days for kube-state-metrics.
-use model::{GroupKey, TimeRange};
+use model::GroupKey;
 use roaring::RoaringBitmap;
 
 use crate::{
@@ -82,7 +82,7 @@ fn without_segments(
             break;
         }
         for StoredBlock { id, head, .. } in
-            reader.blocks(&FamilyKind::Segments.family(period), group, TimeRange::ALL)?
+            reader.blocks(&FamilyKind::Segments.family(period), group)?
         {
             if id.dictionary == dictionary && !ordinals.is_empty() {
                 let wanted = OrdinalSet::from(&ordinals);
@@ -137,7 +137,7 @@ mod tests {
         for (selectors, n_metrics) in [(of("scraped"), 1), (of("pushed"), 1), (Vec::new(), 2)] {
             let query = SeriesQuery {
                 selectors,
-                range: TimeRange::at(at(hour * HOUR)),
+                range: model::TimeRange::at(at(hour * HOUR)),
                 limit: None,
             };
             assert_eq!(

@@ -25,7 +25,9 @@ impl PinnedSelection {
         reader: &StoreReader<'_>,
     ) -> Result<Vec<Arc<SealedHead>>, TsdbError> {
         let mut all = Vec::new();
-        let cursor = reader.cursor(key, RowRange::Times(range));
+        let cursor = reader
+            .cursor(key, RowRange::Times(range))
+            .selecting(&self.groups[&key].series);
         for block in self
             .view
             .shelf

@@ -1,36 +1,33 @@
 //! Rewrites the rows of one group as sealed blocks with one dictionary.
-use std::collections::BTreeMap;
-
 use foldhash::HashMap;
-use model::{GroupKey, Labels, TimeRange, Timestamp};
-use roaring::RoaringBitmap;
+use model::{GroupKey, Labels, Timestamp};
 
-use super::job::Output;
+use super::{
+    job::Output,
+    sources::{Source, Sources},
+};
 use crate::{
-    block::{BlockBuilder, compacted_order},
+    block::BlockBuilder,
     db::{
         Tsdb,
         read::{
-            select::GroupSelection,
-            series_labels::SeriesLabels,
             store_reader::ReadPurpose,
             volume::{LABELS_PER_CHUNK, labels_key},
         },
-        state::{
-            stored_block::{BlockId, StoredBlock},
-            tombstones::{TombstoneSet, is_removable},
-        },
+        state::{stored_block::BlockId, tombstones::is_removable},
         upkeep::compact::MAX_ROWS,
     },
     dictionary,
     error::TsdbError,
     keys::FamilyKind,
     pushed::digest,
-    row::{DictionaryId, Ordinal},
-    table::{self, Column, RowRange, Table},
+    row::Ordinal,
+    table::RowRange,
     volume::{Volume, range_of_days},
 };
 
+/// The size of the decoded heads of sources that stay in memory. Further ones are read again when they are needed.
+const MAX_HEAD_BYTES: usize = if cfg!(test) { 1 << 10 } else { 32 << 20 };
 /// The number of samples that are decoded at once.
 const SAMPLES_AT_ONCE: usize = 2 << 20;
 /// Blocks of a group with many series have fewer rows, since a block is in memory until it is complete.
@@ -49,14 +46,11 @@ pub(super) struct GroupSealer {
     ordinals: HashMap<Labels, u32>,
 }
 
-/// The sources of some days, and the series in them.
-struct Sources {
-    group: GroupKey,
-    blocks: Vec<StoredBlock>,
-    labels: SeriesLabels,
-    tombstones: TombstoneSet,
-    /// The label sets in the order of the new columns, each with its places in the dictionaries of the sources.
-    series: Vec<(Labels, Vec<(DictionaryId, u32)>)>,
+/// A block that is still to be written.
+struct PlannedBlock<'p> {
+    slots: &'p [Timestamp],
+    /// Indexes into [`Sources::series`].
+    series: &'p [usize],
 }
 
 impl GroupSealer {
@@ -77,28 +71,24 @@ impl GroupSealer {
         families: &[String],
         output: &mut Output<'_>,
     ) -> Result<bool, TsdbError> {
-        let (mut blocks, mut slots, mut max_rows) =
-            (Vec::<StoredBlock>::new(), Vec::new(), MAX_ROWS);
+        let (mut blocks, mut slots) = (Vec::<Source>::new(), Vec::new());
+        let mut n_columns = 0;
+        let mut n_head_bytes = 0;
         while self.volume.days().contains(&self.next_day) {
-            let (mut new, of_day) = self.sources_of_day(db, families)?;
-            let n_columns = new.iter().map(|source| source.head.ordinals.len()).max();
-            let fitting =
-                (SAMPLES_PER_BLOCK / n_columns.unwrap_or(0).max(1)).clamp(MIN_ROWS, max_rows);
-            if !slots.is_empty() && slots.len() + of_day.len() > fitting {
+            let (new, of_day) = self.sources_of_day(db, families, &mut n_head_bytes)?;
+            n_columns = new
+                .iter()
+                .map(Source::n_columns)
+                .fold(n_columns, usize::max);
+            if !slots.is_empty() && slots.len() + of_day.len() > max_rows(n_columns) {
                 break;
             }
-            // A sealed block may have rows of several days.
-            new.retain(|a| !blocks.iter().any(|b| a.id == b.id && a.family == b.family));
             blocks.extend(new);
             slots.extend(of_day);
-            (max_rows, self.next_day) = (fitting, self.next_day + 1);
+            self.next_day += 1;
         }
         if !slots.is_empty() {
-            let sources = Sources::load(db, self.group, blocks)?;
-            for slots in slots.chunks(slots.len().div_ceil(slots.len().div_ceil(max_rows))) {
-                let range = TimeRange::between(slots[0], slots[slots.len() - 1]);
-                self.write_block(db, &sources, range, output)?;
-            }
+            self.write_blocks(&Sources::load(db, self.group, blocks)?, slots, output)?;
         }
         let has_more = self.volume.days().contains(&self.next_day);
         if !has_more {
@@ -112,7 +102,8 @@ impl GroupSealer {
         &self,
         db: &Tsdb,
         families: &[String],
-    ) -> Result<(Vec<StoredBlock>, Vec<Timestamp>), TsdbError> {
+        n_head_bytes: &mut usize,
+    ) -> Result<(Vec<Source>, Vec<Timestamp>), TsdbError> {
         let day = range_of_days(&(self.next_day..self.next_day + 1));
         let reader = db.reader(ReadPurpose::Maintenance);
         let (mut sources, mut slots) = (Vec::new(), Vec::new());
@@ -127,7 +118,8 @@ impl GroupSealer {
             if block.head.slots().overlaps(day) {
                 let own = block.head.rows.iter().map(|row| row.slot);
                 slots.extend(own.filter(|slot| day.contains(*slot) && self.since <= *slot));
-                sources.push(block);
+                *n_head_bytes += block.head.n_bytes();
+                sources.push(Source::new(block, *n_head_bytes <= MAX_HEAD_BYTES));
             }
         }
         reader.require_intact()?;
@@ -136,19 +128,67 @@ impl GroupSealer {
         Ok((sources, slots))
     }
 
-    /// Writes the rows with slots in `range` as a block.
-    fn write_block(
+    /// Writes the rows with `slots`, which are not empty, as blocks for each timeline.
+    fn write_blocks(
         &mut self,
-        db: &Tsdb,
-        sources: &Sources,
-        range: TimeRange,
+        sources: &Sources<'_>,
+        slots: Vec<Timestamp>,
         output: &mut Output<'_>,
     ) -> Result<(), TsdbError> {
-        let (group, rows) = (self.group, sources.read(db, range, &[])?.rows);
-        let mut builder = BlockBuilder::sealed(group, rows.clone(), sources.series.len());
-        for series in sources.series.chunks(SAMPLES_AT_ONCE / rows.len()) {
-            for mut column in sources.read(db, range, series)?.columns {
-                let (labels, _) = &series[column.ordinal.0 as usize];
+        let last_slot = slots[slots.len() - 1];
+        let timelines = sources.timelines(slots)?;
+        let mut planned = Vec::new();
+        for timeline in &timelines {
+            let n_blocks = timeline
+                .slots
+                .len()
+                .div_ceil(max_rows(timeline.series.len()));
+            let parts = timeline
+                .slots
+                .chunks(timeline.slots.len().div_ceil(n_blocks));
+            planned.extend(parts.map(|slots| PlannedBlock {
+                slots,
+                series: &timeline.series,
+            }));
+        }
+        // A scan ends at the first block that begins after its range. With a common end, the keys of all timelines ascend by their start.
+        planned.sort_by_key(|block| block.slots[0]);
+        let mut position = i64::MIN;
+        for block in planned {
+            position = block.slots[0].as_millis().max(position + 1);
+            let (own_end, encoded) = self
+                .build_block(sources, &block, timelines.len(), output)?
+                .finish();
+            let id = BlockId {
+                group: self.group,
+                end: if timelines.len() > 1 {
+                    last_slot
+                } else {
+                    own_end
+                },
+                dictionary: self.volume.dictionary,
+                position,
+            };
+            id.entries(encoded)
+                .try_for_each(|entry| output.push(entry))?;
+        }
+        Ok(())
+    }
+
+    fn build_block(
+        &mut self,
+        sources: &Sources<'_>,
+        block: &PlannedBlock<'_>,
+        n_timelines: usize,
+        output: &mut Output<'_>,
+    ) -> Result<BlockBuilder, TsdbError> {
+        let group = self.group;
+        let rows = sources.rows(block.slots, block.series)?;
+        let mut builder =
+            BlockBuilder::sealed(group, rows.clone(), block.series.len(), n_timelines);
+        for series in block.series.chunks(SAMPLES_AT_ONCE / rows.len()) {
+            for mut column in sources.columns(&rows, series)? {
+                let labels = &sources.series[column.ordinal.0 as usize].labels;
                 if is_removable(&sources.tombstones, labels, rows[0].at, &column) {
                     continue;
                 }
@@ -161,14 +201,7 @@ impl GroupSealer {
                 builder.push(column);
             }
         }
-        let (end, block) = builder.finish();
-        let id = BlockId {
-            group,
-            end,
-            dictionary: self.volume.dictionary,
-            position: range.start().as_millis(),
-        };
-        id.entries(block).try_for_each(|entry| output.push(entry))
+        Ok(builder)
     }
 
     fn write_labels(&mut self, output: &mut Output<'_>) -> Result<(), TsdbError> {
@@ -184,86 +217,7 @@ impl GroupSealer {
     }
 }
 
-impl Sources {
-    /// Finds the series of `blocks`. Those whose labels were lost are left out.
-    fn load(db: &Tsdb, group: GroupKey, blocks: Vec<StoredBlock>) -> Result<Self, TsdbError> {
-        let mut selection = GroupSelection::new();
-        for StoredBlock { id, head, .. } in &blocks {
-            let ordinals = selection.entry(id.dictionary).or_default();
-            ordinals.extend(&*head.ordinals);
-        }
-        let slots = blocks.iter().map(|source| source.head.slots());
-        let slots = slots.reduce(TimeRange::union).unwrap_or(TimeRange::ALL);
-        let reader = db.reader(ReadPurpose::Maintenance);
-        let labels = reader.series_labels(group, &selection, slots)?;
-        reader.require_intact()?;
-        let mut places: BTreeMap<&Labels, Vec<(DictionaryId, u32)>> = BTreeMap::new();
-        for (id, ordinals) in &selection {
-            for ordinal in ordinals {
-                if let Some(labels) = labels.get(*id, Ordinal(ordinal)) {
-                    places.entry(labels).or_default().push((*id, ordinal));
-                }
-            }
-        }
-        let mut all: Vec<_> = places
-            .into_iter()
-            .map(|(l, places)| (l.clone(), places))
-            .collect();
-        let order = compacted_order((0..).zip(all.iter().map(|(labels, _)| labels.clone())));
-        Ok(Self {
-            series: (order.into_iter())
-                .map(|i| std::mem::take(&mut all[i as usize]))
-                .collect(),
-            group,
-            blocks,
-            labels,
-            tombstones: db.tombstones.current(),
-        })
-    }
-
-    /// Merges the rows with slots in `range`. The ordinals of the columns are indexes into `series`.
-    fn read(
-        &self,
-        db: &Tsdb,
-        range: TimeRange,
-        series: &[(Labels, Vec<(DictionaryId, u32)>)],
-    ) -> Result<Table, TsdbError> {
-        let (mut wanted, mut indexes) = (GroupSelection::new(), HashMap::default());
-        for ((_, places), index) in series.iter().zip(0..) {
-            for (id, ordinal) in places {
-                wanted.entry(*id).or_default().insert(*ordinal);
-                indexes.insert((*id, Ordinal(*ordinal)), Ordinal(index));
-            }
-        }
-        let (mut tables, none) = (Vec::new(), RoaringBitmap::new());
-        let reader = db.reader(ReadPurpose::Maintenance);
-        for block in self
-            .blocks
-            .iter()
-            .filter(|block| block.head.slots().overlaps(range))
-        {
-            let dictionary = block.id.dictionary;
-            let Some(mut table) = reader.read(block, wanted.get(&dictionary).unwrap_or(&none))?
-            else {
-                continue;
-            };
-            reader.require_intact()?;
-            self.labels
-                .hide_deleted(&self.tombstones, self.group, &mut table);
-            let renumber =
-                |column: &mut Column| column.ordinal = indexes[&(dictionary, column.ordinal)];
-            table.columns.iter_mut().for_each(renumber);
-            let first = table.rows.partition_point(|row| row.slot < range.start());
-            let end = table.rows.partition_point(|row| row.slot <= range.end());
-            table.rows.truncate(end);
-            table.rows.drain(..first);
-            tables.push(block.own(Table::cropped(table.rows, first as u32, table.columns)));
-        }
-        tables.sort_by_key(|table| table.rows.first().map(|row| row.slot));
-        Ok(if self.group.is_pushed() {
-            table::union::concat(tables)
-        } else {
-            table::concat(tables)
-        })
-    }
+/// Returns the largest number of rows in a block with `n_columns`.
+fn max_rows(n_columns: usize) -> usize {
+    (SAMPLES_PER_BLOCK / n_columns.max(1)).clamp(MIN_ROWS, MAX_ROWS)
 }

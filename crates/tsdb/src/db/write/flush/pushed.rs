@@ -1,4 +1,4 @@
-//! Flushing a page: its head becomes one segment for each period of two hours.
+//! Flushing a page: its head becomes one segment for each period of two hours and timeline.
 use std::sync::atomic::Ordering::Relaxed;
 
 use model::{GroupKey, TimeRange, Timestamp};
@@ -10,6 +10,7 @@ use crate::{
     error::TsdbError,
     keys::FamilyKind,
     pushed::{Page, PushedGroup, record},
+    table::{Table, timelines},
 };
 
 /// Log records with this many samples on average are much larger than the entries that delete them.
@@ -54,6 +55,7 @@ impl Tsdb {
         let all = 0..page.dictionary.len() as u16;
         let period = |at| FamilyKind::Segments.span_at(at);
         let tables = page.head.tables(id, TimeRange::ALL, all, period);
+        let tables: Vec<Table> = tables.into_iter().flat_map(timelines::split).collect();
         let n_segments = tables.len();
         for mut table in tables {
             newest = newest.max(table.rows[table.rows.len() - 1].slot);
