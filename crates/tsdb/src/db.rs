@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Locks are taken in this order:
-//! 1. maintenance, which a push that holds a group only tries;
+//! 1. maintenance, which a push that holds a group only tries, and then transfers;
 //! 2. a map of groups in the [`Head`];
 //! 3. groups, by ascending key;
 //! 4. the tombstones;
@@ -25,7 +25,7 @@ use std::{
 };
 
 use model::{Millis, TimeRange, Timestamp};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, ReentrantMutex};
 use store::{Batch, Store};
 
 pub use self::{
@@ -155,8 +155,11 @@ pub struct Database {
     changes: Mutex<ChangeLog>,
     counters: Counters,
     unreplicated: Mutex<Option<Timestamp>>,
-    /// Locked while data is flushed, compacted, received or deleted.
+    /// Locked while data is flushed, compacted, sealed or deleted, which may take minutes.
     maintenance: Mutex<Maintenance>,
+    /// Locked by a transfer, and for the short parts of maintenance that it must not overlap: changing the index of a day, applying a
+    /// deletion, beginning or ending a volume, and dropping days.
+    transfers: ReentrantMutex<()>,
 }
 
 impl Tsdb {
@@ -187,6 +190,7 @@ impl Tsdb {
             damage,
             tombstones,
             arrivals,
+            transfers: ReentrantMutex::default(),
             maintenance: Mutex::new(Maintenance::new(horizon, options.retention_delay)),
         }));
         db.times.set_horizon(&horizon);

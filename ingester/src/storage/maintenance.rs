@@ -18,7 +18,7 @@ const VERSION_PERIOD: Duration = Duration::from_secs(3600);
 /// How often the database checks what is due.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The time between two steps of sealing, in which transfers and deletions get their turn.
+/// The time between two steps of sealing, in which copies of sealed groups and deletions get their turn.
 const SEALING_PAUSE: Duration = Duration::from_millis(20);
 
 /// Starts the periodic tasks. New versions of the disk are sent to `versions`.

@@ -5,7 +5,7 @@ use std::sync::atomic::{
 };
 
 use model::{GroupKey, Millis, RowHeader, TimeRange, Timestamp};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use store::{Batch, Store};
 
 use super::{damage::Damage, horizon::Horizon};
@@ -44,6 +44,8 @@ pub(crate) struct TimeBounds {
     first_kept: AtomicI64,
     /// See [`Horizon::writable_since`].
     writable_since: AtomicI64,
+    /// Keeps an earlier range from being saved over a later one.
+    saving: Mutex<()>,
 }
 
 impl TimeBounds {
@@ -64,6 +66,7 @@ impl TimeBounds {
             dropped_until: AtomicI64::new(dropped_until),
             first_kept: AtomicI64::new(i64::MIN),
             writable_since: AtomicI64::new(i64::MAX),
+            saving: Mutex::default(),
         }
     }
 
@@ -174,6 +177,7 @@ impl TimeBounds {
 
     /// Stores the time range of the stored samples for the next start.
     pub(crate) fn save_range(&self, store: &dyn Store) -> Result<(), TsdbError> {
+        let _saving = self.saving.lock();
         let Some(range) = self.range() else {
             return Ok(());
         };

@@ -371,3 +371,44 @@ fn replicas_of_a_pushed_group_are_compared_without_reading_sealed_samples() {
     assert_eq!(content(1.0, false), content(1.0, true));
     assert_ne!(content(1.0, false), content(2.0, false));
 }
+
+fn import(db: &Tsdb, labels: Labels, time: i64) {
+    let sample = Sample {
+        at: at(time),
+        value: 1.0,
+    };
+    db.store_history(vec![model::Series::from_samples(labels, vec![sample])])
+        .unwrap();
+}
+
+#[test]
+fn an_import_does_not_wait_for_maintenance() {
+    let db = open_with(&MemoryStore::new(), None, DAY);
+    let (_maintenance, importer) = (db.maintenance.lock(), db.clone());
+    let (done, is_done) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        import(&importer, pod("a"), 0);
+        done.send(()).unwrap();
+    });
+    is_done
+        .recv_timeout(std::time::Duration::from_secs(60))
+        .unwrap();
+}
+
+#[test]
+fn samples_that_are_imported_while_their_days_are_sealed_stay() {
+    let db = open_with(&MemoryStore::new(), None, 4 * DAY);
+    let mut now = 4 * DAY;
+    std::thread::scope(|scope| {
+        let importer = scope.spawn(|| {
+            (0..600).for_each(|i| import(&db, pod(&(i % 5).to_string()), i % 3 * DAY + i))
+        });
+        while !importer.is_finished() {
+            now += HOUR;
+            db.maintain(at(now)).unwrap();
+        }
+    });
+    db.compact(at(now)).unwrap();
+    assert_eq!(all(&db).len(), 600);
+    assert_eq!(db.verify().unwrap().problems, [""; 0]);
+}

@@ -76,7 +76,7 @@ impl Tsdb {
     /// Samples that were deleted in the other database stay deleted. `deletion` is the last one that it had applied before the
     /// export began; later ones that this database knows are applied to the slices.
     ///
-    /// A call writes one batch, syncs once, and keeps maintenance waiting. Callers pass many groups at once, but only
+    /// A call writes one batch, syncs once, and keeps other transfers waiting. Callers pass many groups at once, but only
     /// some megabytes.
     ///
     /// # Errors
@@ -116,7 +116,7 @@ impl Tsdb {
     ) -> Result<TransferOutcome, TsdbError> {
         let outcome = {
             // Nothing else may add to an index, delete samples or drop days meanwhile.
-            let _maintenance = self.maintenance.lock();
+            let _transfers = self.transfers.lock();
             let slots = slices.iter().filter_map(|slice| slice.rows.first());
             let first = slots.map(|row| row.slot).min();
             let pushed = slices.iter().filter(|slice| slice.group.is_pushed());
@@ -136,7 +136,7 @@ impl Tsdb {
         Ok(outcome)
     }
 
-    /// Stores the new rows and samples of `slices`. The caller must hold the lock of maintenance.
+    /// Stores the new rows and samples of `slices`. The caller must hold the lock of transfers.
     fn store_slices(
         &self,
         slices: Vec<GroupSlice>,

@@ -46,6 +46,7 @@ impl Tsdb {
         series: &PresentSeries,
         skipped: &mut Vec<SkippedEntry>,
     ) -> Result<bool, TsdbError> {
+        let _transfers = self.transfers.lock();
         let (families, index) = (&self.families, IndexId::Day(day));
         families.ensure(&index.family())?;
         let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
@@ -65,6 +66,7 @@ impl Tsdb {
 
     /// Builds `index` anew from its blocks and their dictionaries.
     pub(crate) fn build_index(&self, index: IndexId) -> Result<(), TsdbError> {
+        let _transfers = matches!(index, IndexId::Day(_)).then(|| self.transfers.lock());
         let mut skipped: Vec<SkippedEntry> = Vec::new();
         let series = self.series_to_index(index, &mut skipped)?;
         let (empty, family) = (MemoryStore::new(), index.family());

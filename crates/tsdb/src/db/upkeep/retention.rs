@@ -38,6 +38,7 @@ impl Tsdb {
     /// Drops the families that are older than the retention time, and then the oldest days until the size limit is met.
     /// Returns the number of dropped families.
     pub(crate) fn apply_retention(&self, sealing: &mut Sealing) -> Result<usize, TsdbError> {
+        let _transfers = self.transfers.lock();
         let oldest = self.times.first_kept();
         self.damage.forget_losses(oldest)?;
         self.arrivals.forget(&*self.store, oldest)?;

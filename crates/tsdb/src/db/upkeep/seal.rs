@@ -113,7 +113,6 @@ impl Tsdb {
         urgency: Urgency,
     ) -> Result<bool, TsdbError> {
         let now = self.times.now();
-        self.note_writes(state);
         self.drop_replaced(state)?;
         let n_waiting = self.unsealed_days(state).len() as u64;
         self.counters.unsealed_days.store(n_waiting, Relaxed);
@@ -244,6 +243,7 @@ impl Tsdb {
         })?;
         let volume = self.new_volume(&days)?;
         let since = state.trim_until.take_if(|at| volume.range().contains(*at));
+        let _transfers = self.transfers.lock();
         Job::begin(self, volume, since).map(Some)
     }
 
@@ -251,6 +251,7 @@ impl Tsdb {
     fn commit_job(&self, state: &mut Sealing, job: &Job) -> Result<(), TsdbError> {
         let volume = job.volume;
         self.complete_volume(volume)?;
+        let _transfers = self.transfers.lock();
         self.note_writes(state);
         let mut unchanged = Vec::new();
         for day in volume.days() {
@@ -303,6 +304,8 @@ impl Tsdb {
 
     /// Drops the volumes, segments, blocks, indexes and labels that volumes have replaced, unless a reader may still need them.
     fn drop_replaced(&self, state: &mut Sealing) -> Result<(), TsdbError> {
+        let _transfers = self.transfers.lock();
+        self.note_writes(state);
         if !self.families.volumes.are_settled() {
             return Ok(());
         }

@@ -42,6 +42,7 @@ impl Tsdb {
     pub fn apply_deletions(&self, deletions: &Arc<Vec<Deletion>>) -> Result<(), TsdbError> {
         // Nothing else may flush, compact or receive meanwhile.
         let _maintenance = self.maintenance.lock();
+        let _transfers = self.transfers.lock();
         let last = self.tombstones.last_deletion();
         for deletion in deletions.iter().filter(|deletion| deletion.number > last) {
             self.delete(deletion)?;
