@@ -198,6 +198,11 @@ impl TimeRange {
         self.start <= other.end && other.start <= self.end
     }
 
+    /// Returns the times that both ranges contain, if any.
+    pub fn intersection(self, other: Self) -> Option<Self> {
+        Self::new(self.start().max(other.start()), self.end().min(other.end())).ok()
+    }
+
     /// Returns the smallest range that contains both ranges.
     pub fn union(self, other: Self) -> Self {
         Self {

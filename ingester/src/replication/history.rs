@@ -9,7 +9,7 @@ use tsdb::Tsdb;
 use super::{Replica, deletions};
 
 const RETRY: Duration = Duration::from_secs(2);
-/// A day of this many series is decoded at once.
+/// A piece of this many series is decoded at once.
 const SERIES_PER_PUSH: usize = 128;
 
 /// Returns when all replicas have the history. After a restart, it begins again.
@@ -30,7 +30,7 @@ async fn copy_rest(
         Some(left) => left,
         None => left.insert(storage.with_db(Tsdb::uncopied_history).await?),
     };
-    while let Some(&(group, day)) = left.last() {
+    while let Some(&(group, piece)) = left.last() {
         let deletion = node
             .cluster
             .clone()
@@ -38,7 +38,7 @@ async fn copy_rest(
             .await?
             .last_deletion;
         deletions::wait_for(node, &storage.db, deletion).await?;
-        let mut stored = storage.with_db(move |db| db.tail(group, day)).await?;
+        let mut stored = storage.with_db(move |db| db.tail(group, piece)).await?;
         while let Some(slice) = stored.as_mut().filter(|slice| !slice.series.is_empty()) {
             let series = slice
                 .series
@@ -49,7 +49,11 @@ async fn copy_rest(
                 series,
             };
             // A row with another stamp may have imported samples, too. Replicas skip those that they have.
-            let push = Push::history(node.offload().run(move || merge::merge([part], day)).await);
+            let push = Push::history(
+                node.offload()
+                    .run(move || merge::merge([part], piece))
+                    .await,
+            );
             if node.cluster.borrow().last_deletion != deletion {
                 return Err("series were deleted meanwhile".into());
             }

@@ -15,6 +15,8 @@ use crate::error::status;
 
 /// The approximate size of the groups that are stored at once. Each time takes a sync.
 const STORED_BYTES: usize = 8 << 20;
+/// The same in samples, of which those that never change take almost no bytes.
+const STORED_SAMPLES: usize = 4 << 20;
 /// The rate at which other ingesters are asked for rows, in encoded bytes per second.
 const MAX_RATE: f64 = 32.0 * 1024.0 * 1024.0;
 
@@ -65,7 +67,10 @@ pub(crate) async fn run(
             }));
         }
         let is_last = message.coverage.is_some();
-        if n_bytes >= STORED_BYTES || is_last {
+        if n_bytes >= STORED_BYTES
+            || groups.iter().map(merge::n_samples).sum::<usize>() >= STORED_SAMPLES
+            || is_last
+        {
             let arrivals = message.arrivals.into_iter().map(arrival);
             let arrivals = arrivals.collect::<Result<Vec<_>, WireError>>()?;
             let (groups, sealed) = (std::mem::take(&mut groups), std::mem::take(&mut sealed));

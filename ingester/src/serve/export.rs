@@ -86,7 +86,8 @@ impl Rest {
                     is_continued,
                     ..(&chunk).into()
                 };
-                n_bytes += group.encoded_len();
+                // A sample counts as at least a byte, since the receiver works on each.
+                n_bytes += group.encoded_len().max(merge::n_samples(&chunk));
                 message.groups.push(group);
                 continue;
             }

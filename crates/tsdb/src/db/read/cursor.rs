@@ -4,9 +4,10 @@
 //! meanwhile at least once. A part has a bounded number of rows, and its columns are read only on demand.
 mod scan;
 
-use std::iter::once;
+use std::{collections::BTreeMap, iter::once};
 
-use model::{GroupKey, RowHeader, TimeRange};
+use column::Values;
+use model::{GroupKey, Millis, RowHeader, TimeRange, Timestamp};
 
 use super::{
     select::GroupSelection,
@@ -25,6 +26,13 @@ use crate::{
     keys::FamilyKind,
     table::{RowRange, Table},
 };
+
+/// The approximate number of samples in one of [`Cursor::pieces`].
+const SAMPLES_PER_PIECE: usize = if cfg!(test) { 1 << 12 } else { 4 << 20 };
+/// A piece of a very large group has more samples, since each piece repeats all labels.
+const MIN_ROWS_PER_PIECE: usize = 32;
+/// The header of a row takes the memory of this many samples while it is merged.
+const HEADER_SIZE: usize = 12;
 
 /// A place that has rows of a group.
 #[derive(Debug)]
@@ -122,22 +130,77 @@ impl<'r> Cursor<'r> {
         }
     }
 
-    /// Returns all series of `part`, for maintenance. Rows outside of the range may lack their samples.
+    /// Returns the rows of `part` in the range with all their series, for maintenance.
     pub(super) fn read_whole(self, part: Part) -> Result<Vec<Table>, TsdbError> {
-        let slots = self.slots();
-        let is_in = |row: &RowHeader| slots.contains(row.slot);
         match part {
-            Part::Head => Ok(self.reader.db.head.read_whole_head(self.group, slots)),
-            Part::Stored(mut block) if block.head.rows.iter().any(is_in) => {
-                block.head.narrow(is_in);
-                let n_skipped = self.reader.n_skipped();
-                let table = self.reader.read(&block, &block.ordinals())?;
-                // A scraped row without some of its series would replace whole ones.
-                let is_usable = self.group.is_pushed() || self.reader.n_skipped() == n_skipped;
-                Ok(table.into_iter().filter(|_| is_usable).collect())
-            }
-            Part::Stored(_) => Ok(Vec::new()),
+            Part::Head => Ok(self
+                .reader
+                .db
+                .head
+                .read_whole_head(self.group, self.slots())),
+            Part::Stored(block) => Ok(self.read_block(block)?.into_iter().collect()),
         }
+    }
+
+    fn read_block(self, mut block: StoredBlock) -> Result<Option<Table>, TsdbError> {
+        let (all, slots) = (&block.head.rows, self.slots());
+        let window = all.partition_point(|row| row.slot < slots.start())
+            ..all.partition_point(|row| row.slot <= slots.end());
+        if window.is_empty() {
+            return Ok(None);
+        }
+        let mut table = Table {
+            rows: all[window.clone()].to_vec(),
+            ..Table::default()
+        };
+        let is_small_part = 2 * window.len() < all.len();
+        block.head.narrow_to(window.clone());
+        let n_skipped = self.reader.n_skipped();
+        for batch in block.head.batches() {
+            let Some(read) = self.reader.read(&block, &batch)? else {
+                return Ok(None);
+            };
+            let mut columns =
+                Table::cropped(table.rows.clone(), window.start as u32, read.columns).columns;
+            // Values that stay encoded keep the bytes of the rows before them.
+            for column in columns.iter_mut().filter(|_| is_small_part) {
+                column.values = Values::packed(&column.values.to_numbers());
+            }
+            table.columns.append(&mut columns);
+        }
+        // A scraped row without some of its series would replace whole ones.
+        let is_usable = self.group.is_pushed() || self.reader.n_skipped() == n_skipped;
+        Ok(is_usable.then(|| block.own(table)))
+    }
+
+    /// Divides the slots into ascending ranges whose rows can be read at once, however many series the group has.
+    pub(crate) fn pieces(self, shelf: &Shelf) -> Result<Vec<TimeRange>, TsdbError> {
+        let mut rest = self.slots();
+        let mut samples_by_minute: BTreeMap<Timestamp, usize> = BTreeMap::new();
+        let mut limit = SAMPLES_PER_PIECE;
+        for part in self.parts(shelf) {
+            // The head is in memory anyway.
+            let Part::Stored(StoredBlock { head, .. }) = part? else {
+                continue;
+            };
+            let row_size = head.ordinals.len() + HEADER_SIZE;
+            limit = limit.max(MIN_ROWS_PER_PIECE * row_size);
+            for row in head.rows.iter().filter(|row| rest.contains(row.slot)) {
+                *samples_by_minute
+                    .entry(row.slot.floor(Millis::from_seconds(60)))
+                    .or_default() += row_size;
+            }
+        }
+        let (mut pieces, mut size) = (Vec::new(), 0);
+        for (minute, n_samples) in samples_by_minute {
+            if size >= limit {
+                pieces.push(TimeRange::between(rest.start(), minute - Millis::new(1)));
+                (rest, size) = (TimeRange::between(minute, rest.end()), 0);
+            }
+            size += n_samples;
+        }
+        pieces.push(rest);
+        Ok(pieces)
     }
 
     /// Returns the slots of the rows, by which families are found.

@@ -128,6 +128,7 @@ impl<'r> GroupRead<'r> {
             let mut block = block?;
             if let Some(wanted) = self.wanted(selection, block.id.dictionary)
                 && block.head.bounds.overlaps(self.range)
+                && self.view.dictionaries.contains_block(block.id)
             {
                 block.head.narrow(|row| self.range.contains(row.at));
                 self.unsealed.extend(reader.read(&block, &wanted)?);

@@ -184,32 +184,38 @@ impl StoreReader<'_> {
         range: TimeRange,
     ) -> Result<Dictionary, TsdbError> {
         let mut dictionary = Dictionary::new(id);
-        self.for_each_chunk(group, id, range, |day, first, chunk| {
+        let is_intact = self.for_each_chunk(group, id, range, |day, first, chunk| {
             dictionary.load(day, first, chunk).map(|()| true)
         })?;
+        dictionary.damaged = !is_intact;
         Ok(dictionary)
     }
 
-    /// Calls `decode` with the day, the first ordinal and the bytes of each chunk of a dictionary, until it returns false.
+    /// Calls `decode` with the day, the first ordinal and the bytes of each chunk of a dictionary, until it returns false. Returns false if a
+    /// chunk was damaged.
     fn for_each_chunk(
         &self,
         group: GroupKey,
         id: DictionaryId,
         range: TimeRange,
         mut decode: impl FnMut(i64, u32, &[u8]) -> Result<bool, DecodeError>,
-    ) -> Result<(), TsdbError> {
+    ) -> Result<bool, TsdbError> {
+        let mut is_intact = true;
         for day in self.db.families.spans_in(FamilyKind::Series, range) {
             let family = FamilyKind::Series.family(day);
-            let skip = |error| self.skip_rows(group, FamilyKind::Series.range(day), error);
+            let mut skip = |error| {
+                is_intact = false;
+                self.skip_rows(group, FamilyKind::Series.range(day), error);
+            };
             let prefix = Key::of(group).dictionary(id).bytes();
             for entry in self.db.store.scan(&family, KeyRange::prefix(&prefix))? {
-                let Ok((key, value)) = unless_corrupt(entry)?.map_err(skip) else {
+                let Ok((key, value)) = unless_corrupt(entry)?.map_err(&mut skip) else {
                     continue;
                 };
                 let first = KeyParts(&key[prefix.len()..]).u32().unwrap_or(0);
                 match decode(day, first, &value) {
                     Ok(true) => {}
-                    Ok(false) => return Ok(()),
+                    Ok(false) => return Ok(is_intact),
                     Err(source) => {
                         let what = format!("dictionary {} of group {group} from {first}", id.0);
                         skip(TsdbError::corrupt(&family, what, source));
@@ -217,6 +223,6 @@ impl StoreReader<'_> {
                 }
             }
         }
-        Ok(())
+        Ok(is_intact)
     }
 }

@@ -18,6 +18,17 @@ use crate::{
 };
 
 impl Tsdb {
+    /// Divides `slots` into ranges for [`Self::read_slots`] that have a bounded number of samples.
+    pub(crate) fn pieces(
+        &self,
+        group: GroupKey,
+        slots: TimeRange,
+    ) -> Result<Vec<TimeRange>, TsdbError> {
+        self.reader(ReadPurpose::Maintenance)
+            .cursor(group, RowRange::Slots(slots))
+            .pieces(&self.families.volumes.shelf())
+    }
+
     /// Returns the intact rows of `group` with `slots`, with all their series, or `None` if there is no such row.
     pub(crate) fn read_slots(
         &self,

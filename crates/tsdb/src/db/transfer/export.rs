@@ -1,5 +1,5 @@
 //! Export: all rows of some shards, for an ingester that lacks them.
-use std::collections::{BTreeSet, btree_set};
+use std::collections::{BTreeSet, VecDeque, btree_set};
 
 use model::{GroupKey, GroupSlice, Millis, Shard, TimeRange};
 
@@ -15,6 +15,7 @@ use crate::{
     },
     error::TsdbError,
     keys::FamilyKind,
+    table::RowRange,
     volume::Volume,
 };
 
@@ -24,6 +25,8 @@ pub struct Export {
     db: Tsdb,
     /// The groups and days that are not read yet.
     group_days: btree_set::IntoIter<(GroupKey, i64)>,
+    /// What is left of the current one.
+    pieces: VecDeque<(GroupKey, TimeRange)>,
     /// The slots of scraped rows.
     range: TimeRange,
     /// The timestamps of pushed samples.
@@ -69,6 +72,7 @@ impl Export {
             sealed: group_days.iter().filter_map(whole).collect(),
             copied: BTreeSet::new(),
             db: db.clone(),
+            pieces: VecDeque::new(),
             group_days: group_days.into_iter(),
             range,
             sampled,
@@ -99,6 +103,26 @@ impl Export {
     pub fn arrivals(&self) -> &[Arrival] {
         &self.arrivals
     }
+
+    /// Queues the pieces of what `group` has on `day`.
+    fn begin_day(&mut self, group: GroupKey, day: i64) -> Result<(), TsdbError> {
+        let reader = self.db.reader(ReadPurpose::Maintenance);
+        let shelf = self.db.families.volumes.shelf();
+        let uncopied = shelf.filter(|volume| !self.copied.contains(&(volume, group)));
+        let wanted = if group.is_pushed() {
+            self.sampled
+        } else {
+            self.range
+        };
+        if let Some(slots) = wanted.intersection(FamilyKind::Blocks.range(day)) {
+            let pieces = reader
+                .cursor(group, RowRange::Slots(slots))
+                .pieces(&uncopied)?;
+            self.pieces
+                .extend(pieces.into_iter().map(|piece| (group, piece)));
+        }
+        Ok(())
+    }
 }
 
 impl Iterator for Export {
@@ -109,13 +133,11 @@ impl Iterator for Export {
             if let Some(error) = self.errors.pop() {
                 return Some(Err(error));
             }
-            let (group, day) = self.group_days.next()?;
-            let wanted = if group.is_pushed() {
-                self.sampled
-            } else {
-                self.range
-            };
-            let Some(slots) = common_range(wanted, FamilyKind::Blocks.range(day)) else {
+            let Some((group, slots)) = self.pieces.pop_front() else {
+                let (group, day) = self.group_days.next()?;
+                if let Err(error) = self.begin_day(group, day) {
+                    return Some(Err(error.for_group(group)));
+                }
                 continue;
             };
             let reader = self.db.reader(ReadPurpose::Maintenance);
@@ -132,10 +154,6 @@ impl Iterator for Export {
     }
 }
 
-fn common_range(a: TimeRange, b: TimeRange) -> Option<TimeRange> {
-    TimeRange::new(a.start().max(b.start()), a.end().min(b.end())).ok()
-}
-
 impl Tsdb {
     /// Returns all that is stored for the groups in `shards` in `range`, by ascending group and then by UTC day.
     ///
@@ -143,7 +161,7 @@ impl Tsdb {
     /// has the value [`model::DELETED_NAN`]. For a pushed group, these are at least the samples that arrived in the
     /// range or within 6 s of it, whatever their timestamps; [`Export::arrivals`] must be received with them.
     ///
-    /// Each slice has the rows of one group and day. An error of the iterator names damaged data; the intact rows of the
+    /// Each slice has a bounded number of rows of one group and day. An error of the iterator names damaged data; the intact rows of the
     /// same day come before it, and other slices follow.
     ///
     /// # Errors

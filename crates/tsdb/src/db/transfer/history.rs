@@ -144,7 +144,7 @@ impl Tsdb {
         Ok(rejected)
     }
 
-    /// Returns the groups and days with history, unless [`Self::record_history_copied`] has followed the last import without a cluster.
+    /// Returns the groups with history, in pieces of at most a day, unless [`Self::record_history_copied`] has followed the last import without a cluster.
     ///
     /// # Errors
     /// An error of the store.
@@ -171,10 +171,15 @@ impl Tsdb {
                 found.extend(imported.map(|row| (FamilyKind::Blocks.span_at(row.slot), group)));
             }
         }
-        Ok(found
-            .into_iter()
-            .map(|(day, group)| (group, FamilyKind::Blocks.range(day)))
-            .collect())
+        let mut pieces = Vec::new();
+        for (day, group) in found {
+            pieces.extend(
+                self.pieces(group, FamilyKind::Blocks.range(day))?
+                    .into_iter()
+                    .map(|piece| (group, piece)),
+            );
+        }
+        Ok(pieces)
     }
 
     /// Records that the replicas have all of [`Self::uncopied_history`].

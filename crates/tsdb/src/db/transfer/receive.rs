@@ -5,7 +5,7 @@
 mod blocks;
 mod dictionary;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 
 use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, Stamp, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
@@ -16,7 +16,7 @@ use crate::{
     block::{Compression, compacted_order},
     db::{
         EXPLICIT_BEFORE, Tsdb,
-        state::{arrivals::Arrival, stored_block::BlockId},
+        state::{arrivals::Arrival, head::dictionary_ids::first_position, stored_block::BlockId},
         upkeep::seal::has_ended,
     },
     dictionary::Dictionary,
@@ -49,6 +49,8 @@ struct PendingTransfer {
     /// The series of the blocks, by day.
     series: BTreeMap<i64, PresentSeries>,
     dictionaries: HashMap<DictionaryId, Dictionary>,
+    /// Which of them each group and day has used last.
+    last_used: HashMap<(GroupKey, i64), DictionaryId>,
     /// The slots of all rows.
     slots: Option<TimeRange>,
     outcome: TransferOutcome,
@@ -143,16 +145,17 @@ impl Tsdb {
         arrivals: &[Arrival],
         find_new: &FindNew<'_>,
     ) -> Result<TransferOutcome, TsdbError> {
-        let DictionaryId(number) = self
+        let number = self
             .head
             .dictionary_ids
             .lock()
             .allocate_for_transfer(&*self.store)?;
         let mut transfer = PendingTransfer {
             batch: Batch::new(),
-            next_position: i64::from(number) << 32,
+            next_position: first_position(number),
             series: BTreeMap::new(),
             dictionaries: HashMap::new(),
+            last_used: HashMap::new(),
             slots: None,
             outcome: TransferOutcome::default(),
         };
@@ -221,14 +224,20 @@ impl Tsdb {
     }
 
     /// Returns the stamp of the best intact row that is stored for each slot of a scraped group.
-    fn stored_stamps(
+    pub(super) fn stored_stamps(
         &self,
         group: GroupKey,
         slots: TimeRange,
     ) -> Result<HashMap<Timestamp, Stamp>, TsdbError> {
-        let stored = self.read_slots(group, slots)?;
-        let rows = stored.into_iter().flat_map(|slice| slice.rows);
-        Ok(rows.map(|row| (row.slot, row.stamp)).collect())
+        let mut stamps = HashMap::new();
+        for piece in self.pieces(group, slots)? {
+            let rows = self
+                .read_slots(group, piece)?
+                .into_iter()
+                .flat_map(|slice| slice.rows);
+            stamps.extend(rows.map(|row| (row.slot, row.stamp)));
+        }
+        Ok(stamps)
     }
 
     /// Removes the samples from `columns` that are deleted, or for whose series and time a pushed group has one.
@@ -242,16 +251,18 @@ impl Tsdb {
         for (_, column) in &mut *columns {
             column.retain(|_, value| !model::is_deleted_nan(value));
         }
-        let Some(stored) = self.read_slots(group, slots)? else {
-            return Ok(());
-        };
-        let by_labels = stored.series.iter().map(|series| (&series.labels, series));
-        let by_labels: HashMap<&Labels, &SeriesSlice> = by_labels.collect();
-        for (labels, column) in columns {
-            if let Some(series) = by_labels.get(labels) {
-                let times = series.rows.iter().map(|row| stored.rows[row as usize].slot);
-                let times: HashSet<Timestamp> = times.collect();
-                column.retain(|row, _| !times.contains(&rows[row as usize].slot));
+        for piece in self.pieces(group, slots)? {
+            let Some(stored) = self.read_slots(group, piece)? else {
+                continue;
+            };
+            let by_labels = stored.series.iter().map(|series| (&series.labels, series));
+            let by_labels: HashMap<&Labels, &SeriesSlice> = by_labels.collect();
+            for (labels, column) in &mut *columns {
+                if let Some(series) = by_labels.get(labels) {
+                    let times = series.rows.iter().map(|row| stored.rows[row as usize].slot);
+                    let times: Vec<Timestamp> = times.collect();
+                    column.retain(|row, _| times.binary_search(&rows[row as usize].slot).is_err());
+                }
             }
         }
         Ok(())
@@ -271,7 +282,7 @@ impl Tsdb {
         let columns = columns.filter(|(_, column)| column.rows.iter().any(is_new));
         let columns: Vec<&(Labels, Column)> = columns.collect();
         let labels: Vec<Labels> = columns.iter().map(|(labels, _)| labels.clone()).collect();
-        let dictionary = self.received_dictionary(&mut transfer.batch, *group, day, &labels)?;
+        let dictionary = self.received_dictionary(transfer, *group, day, &labels)?;
         self.times.note_inactive_day(day);
         self.head
             .add_to_catalog(labels.iter().flat_map(Labels::iter));

@@ -1,7 +1,7 @@
 //! Repair of damaged data: says what to transfer again, and removes the blocks that a transfer has replaced.
 use std::collections::HashSet;
 
-use model::{GroupKey, TimeRange, Timestamp};
+use model::{GroupKey, TimeRange};
 use store::Batch;
 
 use crate::{
@@ -74,9 +74,7 @@ impl Tsdb {
     /// Deletes the damaged blocks of a scraped group with slots in `slots` whose rows are all stored in intact blocks, too.
     /// Returns false if another damaged block remains.
     fn remove_replaced_blocks(&self, group: GroupKey, slots: TimeRange) -> Result<bool, TsdbError> {
-        let intact = self.read_slots(group, slots)?;
-        let intact = intact.iter().flat_map(|slice| &slice.rows);
-        let intact: HashSet<Timestamp> = intact.map(|row| row.slot).collect();
+        let intact = self.stored_stamps(group, slots)?;
         let (mut batch, mut indexes, mut are_all_replaced) = (Batch::new(), HashSet::new(), true);
         let shelf = self.families.volumes.shelf();
         let reader = self.reader(ReadPurpose::Maintenance);
@@ -86,7 +84,7 @@ impl Tsdb {
             if !head.rows.iter().any(|row| slots.contains(row.slot)) || self.is_intact(&block)? {
                 continue;
             }
-            if head.rows.iter().all(|row| intact.contains(&row.slot)) {
+            if head.rows.iter().all(|row| intact.contains_key(&row.slot)) {
                 id.delete(family, head, &mut batch);
                 let day = IndexId::Day(FamilyKind::Index.span_at(head.rows[0].slot));
                 indexes.insert(Volume::of_family(family).map_or(day, IndexId::Volume));
@@ -107,10 +105,14 @@ impl Tsdb {
     pub(crate) fn is_intact(&self, block: &StoredBlock) -> Result<bool, TsdbError> {
         let reader = self.reader(ReadPurpose::Maintenance);
         let StoredBlock { id, head, .. } = block;
-        let (_, errors) = reader.decode(block, &block.ordinals())?;
+        for batch in head.batches() {
+            if !reader.decode(block, &batch)?.1.is_empty() {
+                return Ok(false);
+            }
+        }
         let selection = GroupSelection::from([(id.dictionary, block.ordinals())]);
         let labels = reader.series_labels(id.group, &selection, head.bounds)?;
         let has_labels = |ordinal: &u32| labels.get(id.dictionary, Ordinal(*ordinal)).is_some();
-        Ok(errors.is_empty() && head.ordinals.iter().all(has_labels))
+        Ok(head.ordinals.iter().all(has_labels))
     }
 }

@@ -132,11 +132,13 @@ impl Tsdb {
         for block in reader.all_blocks(family)? {
             let block = block?;
             let ordinals = block.ordinals();
-            let (table, errors) = reader.decode(&block, &ordinals)?;
-            report.add_errors(&errors);
+            for batch in block.head.batches() {
+                let (table, errors) = reader.decode(&block, &batch)?;
+                report.add_errors(&errors);
+                report.n_columns += table.columns.len() as u64;
+            }
             reader.check_summaries(&block)?;
             report.n_blocks += 1;
-            report.n_columns += table.columns.len() as u64;
             let key = (block.id.group, block.id.dictionary);
             if is_indexed(&block.head) {
                 *expected.required.entry(key).or_default() |= &ordinals;

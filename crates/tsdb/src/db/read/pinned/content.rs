@@ -101,7 +101,7 @@ impl PinnedSelection {
         let times = range.union(TimeRange::at(slots.start()));
         for block in reader.cursor(key, RowRange::Times(times)).unsealed() {
             let block = block?;
-            if known.contains(block.id.dictionary) {
+            if known.contains_block(block.id) {
                 rows.extend(block.head.rows);
             }
         }

@@ -4,11 +4,15 @@
 //! one. IDs are reserved in the store before they are used.
 use store::{Batch, Store};
 
-use crate::{error::TsdbError, keys::META, row::DictionaryId};
+use crate::{db::state::stored_block::BlockId, error::TsdbError, keys::META, row::DictionaryId};
 
 const KEY: &[u8] = b"next dictionary";
 /// How many IDs are reserved at a time: more than are used between two calls of [`super::Tsdb::maintain`].
 const RESERVE: u32 = 1 << 16;
+/// Marks the position of a block as that of a transfer. No slot is this large.
+const RECEIVED: i64 = 1 << 62;
+/// The low bits of such a position, which count the blocks of the transfer.
+const BLOCK_BITS: u32 = 30;
 
 /// Allocates dictionary IDs in ascending order.
 #[derive(Debug)]
@@ -28,7 +32,19 @@ pub(crate) struct KnownDictionaries {
     receiving: Vec<u32>,
 }
 
+/// Returns the position of the first block of the transfer that has allocated `id` for itself.
+pub(crate) fn first_position(id: DictionaryId) -> i64 {
+    RECEIVED | i64::from(id.0) << BLOCK_BITS
+}
+
 impl KnownDictionaries {
+    /// Returns false for a block of a later dictionary, and for scraped rows of a later transfer, which may have added series to a known one.
+    pub(crate) fn contains_block(&self, block: BlockId) -> bool {
+        let is_received = block.position >= RECEIVED && !block.group.is_pushed();
+        self.contains(block.dictionary)
+            && (!is_received || self.contains(DictionaryId((block.position >> BLOCK_BITS) as u32)))
+    }
+
     pub(crate) fn contains(&self, id: DictionaryId) -> bool {
         id.0 < self.next && self.receiving.binary_search(&id.0).is_err()
     }

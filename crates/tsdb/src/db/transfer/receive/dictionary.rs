@@ -1,7 +1,7 @@
 //! The dictionaries of received rows. A transfer uses the last one of its group and day again if it can.
 use model::{GroupKey, Labels, TimeRange};
-use store::Batch;
 
+use super::PendingTransfer;
 use crate::{
     codec::{DecodeError, Reader, open, put_uvarint, seal},
     db::{Tsdb, read::store_reader::ReadPurpose},
@@ -14,37 +14,45 @@ use crate::{
 const VERSION: u8 = 1;
 
 impl Tsdb {
-    /// Returns a dictionary for rows of `group` that are received on `day`: the last one if it contains all of `labels`,
-    /// or else a new one, which is put into `batch`.
+    /// Returns a dictionary with `labels` for rows of `group` that are received on `day`, and adds what is new in it to `transfer`.
     ///
-    /// It never changes, so that all its series are in the index of the day before any other rows use it.
+    /// The last one grows if it has most of them, so that a day that comes in many pieces stores the labels of each series once.
     pub(super) fn received_dictionary(
         &self,
-        batch: &mut Batch,
+        transfer: &mut PendingTransfer,
         group: GroupKey,
         day: i64,
         labels: &[Labels],
     ) -> Result<Dictionary, TsdbError> {
-        if let Some(last) = self.last_received_dictionary(group, day)?
-            && last.find_all(labels).all(|found| found.is_some())
-        {
-            return Ok(last);
-        }
-        let id = self
-            .head
-            .dictionary_ids
-            .lock()
-            .allocate_for_transfer(&*self.store)?;
-        let mut dictionary = Dictionary::new(id);
+        let last = match transfer.last_used.get(&(group, day)) {
+            Some(id) => transfer.dictionaries.get(id).cloned(),
+            None => self.last_received_dictionary(group, day)?,
+        };
+        let mut dictionary =
+            match last.filter(|last| 2 * last.find_all(labels).flatten().count() >= labels.len()) {
+                Some(last) => last,
+                None => {
+                    let id = self
+                        .head
+                        .dictionary_ids
+                        .lock()
+                        .allocate_for_transfer(&*self.store)?;
+                    transfer.batch.put(
+                        &FamilyKind::Blocks.family(day),
+                        dictionary_key(group),
+                        encode_id(id),
+                    );
+                    Dictionary::new(id)
+                }
+            };
         dictionary.extend(labels);
-        let stored = dictionary.store(group, day, batch);
+        let stored = dictionary.store(group, day, &mut transfer.batch);
         dictionary.confirm_stored(stored);
-        let family = FamilyKind::Blocks.family(day);
-        batch.put(&family, dictionary_key(group), encode_id(id));
+        transfer.last_used.insert((group, day), dictionary.id);
         Ok(dictionary)
     }
 
-    /// Returns the dictionary of the last rows of `group` that were received on `day`, unless a deletion covers it.
+    /// Returns the dictionary of the last rows of `group` that were received on `day`, unless it is damaged or a deletion covers it.
     fn last_received_dictionary(
         &self,
         group: GroupKey,
@@ -72,7 +80,8 @@ impl Tsdb {
             .reader(ReadPurpose::Maintenance)
             .load_dictionary(group, id, range)?;
         dictionary.sort();
-        Ok(Some(dictionary))
+        // New series would get the ordinals of lost ones.
+        Ok((!dictionary.damaged).then_some(dictionary))
     }
 }
 

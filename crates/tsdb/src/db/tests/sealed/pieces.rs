@@ -1,0 +1,71 @@
+//! A day of a large group moves in pieces.
+use model::Shard;
+
+use super::*;
+
+/// Returns a database with 600 rows of 40 series, of which one is replaced every 20 rows.
+fn churning() -> Tsdb {
+    let db = open_with(&MemoryStore::new(), None, DAY);
+    for row in 0..600 {
+        let sample = |pod: i64| (series("m", &pod.to_string()), (row * pod) as f64);
+        append(
+            &db,
+            head(row * 60_000),
+            &Vec::from_iter((row / 20..row / 20 + 40).map(sample)),
+        )
+        .unwrap();
+    }
+    db.compact(at(DAY)).unwrap();
+    db
+}
+
+fn export(db: &Tsdb) -> Vec<GroupSlice> {
+    db.export(Shard::all(), TimeRange::ALL)
+        .unwrap()
+        .map(Result::unwrap)
+        .collect()
+}
+
+#[test]
+fn a_day_is_copied_in_pieces_that_share_a_dictionary() {
+    let source = churning();
+    for (now, pieces_per_call) in [(DAY, 1), (2 * DAY, 3)] {
+        source.compact(at(now)).unwrap();
+        let (pieces, copy) = (export(&source), open_with(&MemoryStore::new(), None, DAY));
+        assert!(pieces.iter().all(|piece| piece.rows.len() < 100));
+        for some in pieces.chunks(pieces_per_call) {
+            copy.receive(some.to_vec(), &[], 0).unwrap();
+        }
+        assert_eq!(all(&copy), all(&source));
+        let report = copy.verify().unwrap();
+        assert_eq!((report.n_indexed, report.problems), (69, vec![]));
+    }
+}
+
+#[test]
+fn a_query_does_not_see_rows_with_series_that_joined_a_dictionary_after_it_began() {
+    let (pieces, copy) = (
+        export(&churning()),
+        open_with(&MemoryStore::new(), None, DAY),
+    );
+    copy.receive(pieces[..1].to_vec(), &[], 0).unwrap();
+    let mut selection = copy.select(&[], TimeRange::ALL).unwrap();
+    copy.receive(pieces[1..].to_vec(), &[], 0).unwrap();
+    assert_eq!(selection.next().unwrap().unwrap().rows, pieces[0].rows);
+}
+
+#[test]
+fn a_damaged_dictionary_gets_no_further_series() {
+    let store = MemoryStore::new();
+    let (pieces, copy) = (export(&churning()), open_with(&store, None, DAY));
+    copy.receive(pieces[..2].to_vec(), &[], 0).unwrap();
+    let (key, _) = store
+        .last("series-0", KeyRange::prefix(&GROUP.0.to_be_bytes()))
+        .unwrap()
+        .unwrap();
+    let mut batch = Batch::new();
+    batch.put("series-0", key.clone(), "garbage");
+    store.write(batch).unwrap();
+    copy.receive(pieces[2..3].to_vec(), &[], 0).unwrap();
+    assert_eq!(store.get("series-0", &key).unwrap().unwrap(), b"garbage");
+}
