@@ -579,10 +579,13 @@ class Cluster:
             peer = self.members[number]
             rows = {k: row for k, row in peer.disk.rows.items() if ticks.get(shard_of(k[0]), 0) >> k[1] & 1}
             pushed = {k: at for k, at in peer.disk.pushed.items() if around(ticks.get(k[0], 0)) & at}
-            export = rows, pushed, peer.coverage(), peer.settled(), peer.disk.dropped
+            # Replicas compare first. What is equal does not travel, but the times of its arrival do.
+            rows = {k: row for k, row in rows.items() if disk.rows.get(k) != row}
+            equal = pushed.keys() & disk.pushed.keys()
+            export = rows, pushed, equal, peer.coverage(), peer.settled(), peer.disk.dropped
             self.later.setdefault(arrives, []).append(lambda: self.take(member, number, ticks, *export))
 
-    def take(self, member, number, ticks, rows, pushed, has, settled, dropped):
+    def take(self, member, number, ticks, rows, pushed, equal, has, settled, dropped):
         """Stores what was copied, and then that it is here."""
         if not self.is_running(member) or not self.is_linked(member.number, number) or member.full_until > self.now:
             return
@@ -590,7 +593,8 @@ class Cluster:
         for key, row in rows.items():
             member.store(key, row)
         for key, arrivals in pushed.items():
-            disk.pushed[key] = disk.pushed.get(key, 0) | arrivals
+            if key in disk.pushed or key not in equal:
+                disk.pushed[key] = disk.pushed.get(key, 0) | arrivals
         if MUTATION != "forget-dropped":
             disk.dropped = max(disk.dropped, dropped)
         if MUTATION != "transfer-undeletes":
