@@ -68,7 +68,10 @@ OF_PROTOCOL = {
     "any-version": ("stale-writer", never(WRITE, "request.version < serving.node.cluster.borrow().version.max(saved_version)")),
     # Arrivals are recorded by the quarter hour, which is longer than a run. Here, a push counts as arrived at its timestamp.
     "first-arrival": ("late-pushes", instead("crates/tsdb/src/db/state/arrivals.rs", "now", "sampled.start()", "Arrival::of_push({}")),
-    "exact-arrival": ("lost-lease", instead("crates/tsdb/src/db/transfer/export.rs", "sampled_range(arrived, &arrivals)", "range")),
+    "exact-arrival": (
+        "lost-lease",
+        instead("crates/tsdb/src/db/transfer/scope.rs", "sampled_ranges(with_spread(range), arrivals)", "vec![range]"),
+    ),
     "range-only": ("unreachable-late-pushes", instead("querier/src/read/completeness.rs", "end.max(self.now)", "end")),
     "trust-the-lonely": (
         "stale-writer",

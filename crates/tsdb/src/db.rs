@@ -36,8 +36,8 @@ pub use self::{
     },
     state::{arrivals::Arrival, horizon::DelayedDeletion},
     transfer::{
-        export::Export, graft::SealedGroup, history::RejectedHistory, receive::TransferOutcome,
-        repair::DamagedRange,
+        export::Export, graft::SealedGroup, history::RejectedHistory, inventory::InventoryEntry,
+        receive::TransferOutcome, repair::DamagedRange,
     },
     upkeep::{
         days::StoredDay,

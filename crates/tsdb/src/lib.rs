@@ -35,11 +35,11 @@ mod volume;
 
 pub use codec::DecodeError;
 pub use db::{
-    AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT, MAX_AHEAD,
-    MaintenanceStats, Needs, OpenGroup, Options, OutgoingRow, PinnedSelection, PushOutcome,
-    PushedSamples, ReceivedSeries, RejectedHistory, RejectedSample, RelayGroup, Retention,
-    SealedGroup, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay, Totals,
-    TransferOutcome, Tsdb, VerifyReport, explicit_times,
+    AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT,
+    InventoryEntry, MAX_AHEAD, MaintenanceStats, Needs, OpenGroup, Options, OutgoingRow,
+    PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries, RejectedHistory, RejectedSample,
+    RelayGroup, Retention, SealedGroup, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats,
+    StoredDay, Totals, TransferOutcome, Tsdb, VerifyReport, explicit_times,
 };
 pub use error::{ErrorKind, RejectReason, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

@@ -2,6 +2,7 @@
 use std::time::Duration;
 
 use coverage::{Coverage, ShardTimes, Transfer};
+use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use model::{GroupKey, GroupSlice, Millis, TimeRange};
 use prost::Message as _;
 use proto::{DELETION_KEY, SliceJoiner, WireError, v1};
@@ -36,26 +37,15 @@ pub(crate) async fn run(
     transfer: &Transfer,
     address: &str,
 ) -> Result<TransferResult, Status> {
-    let range = TimeRange::new(transfer.range.start, transfer.range.end - Millis::new(1));
-    let request = v1::ExportRequest {
-        shards: transfer.shards.encode(),
-        range: range.ok().map(Into::into),
-        store_format: tsdb::FORMAT,
-        accepts_parts: true,
-    };
-    let request = cluster::request_for(transfer.from, 0, request);
-    let answer = rpc(&replica.node, address)?.export(request).await?;
-    let deletion = answer.metadata().get(DELETION_KEY);
-    let deletion = deletion.and_then(|v| v.to_str().ok()?.parse().ok());
-    let deletion = deletion.unwrap_or(0);
-    let (mut messages, mut joiner) = (answer.into_inner(), SliceJoiner::default());
+    // Earlier rows may be skipped, even if the retention grows again before the transfer ends.
+    let mut first_kept = transfer.range.start.max(replica.storage.db.first_kept());
+    let (deletion, mut messages) = open(replica, transfer, address).await?;
+    let mut joiner = SliceJoiner::default();
     let (mut groups, mut n_bytes) = (Vec::new(), 0);
     let (mut n_stored_bytes, mut n_samples) = (0, 0);
     let (mut sealed, mut entries) = (Vec::new(), Vec::new());
     let (mut begun, mut theirs) = (Instant::now(), None);
-    // Earlier rows may be skipped, even if the retention grows again before the transfer ends.
-    let mut first_kept = transfer.range.start.max(replica.storage.db.first_kept());
-    while let Some(message) = messages.message().await? {
+    while let Some(message) = messages.try_next().await? {
         n_bytes += message.encoded_len();
         groups.extend(joiner.plain(&message.groups)?);
         for part in message.sealed {
@@ -94,13 +84,69 @@ pub(crate) async fn run(
             own.add_transfer(transfer.from, &theirs, &transfer.shards, first_kept..end);
         });
     let (n_shards, from) = (transfer.shards.len(), transfer.from.0);
-    info!(from, n_shards, start = %transfer.range.start, end = %transfer.range.end, n_samples, "rows copied from a replica");
+    info!(from, n_shards, start = %transfer.range.start, end = %transfer.range.end, n_samples, n_bytes = n_stored_bytes, "rows copied from a replica");
     let until = transfer.range.end.min(theirs.watermark + Millis::new(1));
     Ok(TransferResult {
         complete: theirs.rows.within(transfer.range.start..until),
         n_samples,
         n_bytes: n_stored_bytes,
     })
+}
+
+/// Begins the export, after telling the source what this ingester has if it asks. Returns the last deletion that the source had applied, and its messages.
+async fn open(
+    replica: &Replica,
+    transfer: &Transfer,
+    address: &str,
+) -> Result<(u64, BoxStream<'static, Result<v1::ExportResponse, Status>>), Status> {
+    let range = TimeRange::new(transfer.range.start, transfer.range.end - Millis::new(1))
+        .map_err(|_| Status::invalid_argument("the transfer has no time"))?;
+    let mut request = v1::ExportRequest {
+        shards: transfer.shards.encode(),
+        range: Some(range.into()),
+        store_format: tsdb::FORMAT,
+        accepts_parts: true,
+        offers_inventory: true,
+        inventory: Vec::new(),
+    };
+    loop {
+        let answer = rpc(&replica.node, address)?
+            .export(cluster::request_for(transfer.from, 0, request.clone()))
+            .await?;
+        let deletion = answer.metadata().get(DELETION_KEY);
+        let deletion = deletion.and_then(|v| v.to_str().ok()?.parse().ok());
+        let mut messages = answer.into_inner();
+        let mut first = messages.message().await?;
+        let Some(question) =
+            first.take_if(|first| first.wants_inventory && request.offers_inventory)
+        else {
+            return Ok((
+                deletion.unwrap_or(0),
+                stream::iter(first.map(Ok)).chain(messages).boxed(),
+            ));
+        };
+        let arrivals = question
+            .arrivals
+            .into_iter()
+            .map(arrival)
+            .collect::<Result<Vec<_>, WireError>>()?;
+        let shards = transfer.shards.clone();
+        let entries = replica
+            .storage
+            .with_db(move |db| db.inventory(shards.iter(), range, &arrivals))
+            .await;
+        let message = |entry: tsdb::InventoryEntry| v1::InventoryEntry {
+            group: entry.group.0,
+            slots: Some(entry.slots.into()),
+            digest: entry.digest,
+        };
+        request.inventory = entries
+            .map_err(|error| status(&error))?
+            .into_iter()
+            .map(message)
+            .collect();
+        request.offers_inventory = false;
+    }
 }
 
 /// Stores copied groups durably. `deletion` is the last one that was applied to them. Returns the number of samples that were

@@ -3,13 +3,13 @@ use std::{collections::VecDeque, sync::Arc};
 
 use coverage::{Coverage, ShardSet};
 use futures::stream::{self, BoxStream, StreamExt as _};
-use model::{GroupSlice, Millis, Timestamp};
+use model::{GroupKey, GroupSlice, Millis, Timestamp};
 use prost::Message as _;
 use proto::{WireError, v1};
 use runtime::Chain;
 use tonic::Status;
 use tracing::warn;
-use tsdb::{ErrorKind, Export, SealedGroup, TsdbError};
+use tsdb::{ErrorKind, Export, InventoryEntry, SealedGroup, TsdbError};
 
 use super::{
     batches::BATCH_BYTES,
@@ -37,7 +37,22 @@ pub(super) async fn export(
         db.sync()?;
         db.export(shards.iter(), range)
     };
-    let groups = offload.run(open).await.map_err(|error| status(&error))?;
+    let mut groups = offload.run(open).await.map_err(|error| status(&error))?;
+    if request.offers_inventory && groups.is_worth_comparing() {
+        let question = v1::ExportResponse {
+            wants_inventory: true,
+            arrivals: groups.arrivals().iter().map(arrival).collect(),
+            ..v1::ExportResponse::default()
+        };
+        return Ok(stream::iter([Ok(question)]).boxed());
+    }
+    groups.skip_equal(
+        request
+            .inventory
+            .into_iter()
+            .map(inventory_entry)
+            .collect::<Result<_, _>>()?,
+    );
     let rest = Rest {
         groups,
         chunks: VecDeque::new(),
@@ -138,6 +153,14 @@ fn parts_of(sealed: SealedGroup) -> VecDeque<v1::SealedPart> {
         });
     }
     parts
+}
+
+fn inventory_entry(entry: v1::InventoryEntry) -> Result<InventoryEntry, Status> {
+    Ok(InventoryEntry {
+        group: GroupKey(entry.group),
+        slots: time_range(entry.slots)?,
+        digest: entry.digest,
+    })
 }
 
 fn arrival(arrival: &tsdb::Arrival) -> v1::Arrival {

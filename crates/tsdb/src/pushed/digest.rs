@@ -35,21 +35,35 @@ pub(crate) fn of_slice(slice: &GroupSlice) -> u64 {
 
 /// Returns the sum of the hashes of the samples of a series, which does not depend on how they are divided into blocks.
 pub(crate) fn of_column(labels: &Labels, rows: &[RowHeader], column: &Column) -> u64 {
+    of_samples(labels, rows, column).fold(0, |sum, (_, hash)| sum.wrapping_add(hash))
+}
+
+/// Iterates over the row and the hash of each sample of a series that is not deleted.
+pub(crate) fn of_samples(
+    labels: &Labels,
+    rows: &[RowHeader],
+    column: &Column,
+) -> impl Iterator<Item = (usize, u64)> {
     let (series, values) = (labels.fingerprint(), column.values.to_numbers());
-    let hashes = column.rows.iter().enumerate().map(|(i, row)| {
-        let point = Point {
+    let is_plain = column.is_plain();
+    column.rows.iter().enumerate().filter_map(move |(i, row)| {
+        let mut point = Point {
             at: rows[row as usize].at,
             ordinal: 0,
             value: values[i],
-            histogram: column.histograms.get(i).cloned(),
-            start: column.starts.get(i).copied(),
+            histogram: None,
+            start: None,
         };
-        of_point(series, &point)
-    });
-    hashes.fold(0, u64::wrapping_add)
+        if !is_plain {
+            point.histogram = column.histograms.get(i).cloned();
+            point.start = column.starts.get(i).copied();
+        }
+        (!model::is_deleted_nan(point.value)).then(|| (row as usize, of_point(series, &point)))
+    })
 }
 
 /// Returns the hash of one sample of a series.
+#[inline]
 pub(super) fn of_point(series: Fingerprint, point: &Point) -> u64 {
     let mut hasher = FixedState::default().build_hasher();
     (series.0[0], series.0[1], point.at, point.value.to_bits()).hash(&mut hasher);

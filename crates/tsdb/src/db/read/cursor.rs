@@ -131,7 +131,7 @@ impl<'r> Cursor<'r> {
     }
 
     /// Returns the rows of `part` in the range with all their series, for maintenance.
-    pub(super) fn read_whole(self, part: Part) -> Result<Vec<Table>, TsdbError> {
+    pub(crate) fn read_whole(self, part: Part) -> Result<Vec<Table>, TsdbError> {
         match part {
             Part::Head => Ok(self
                 .reader

@@ -44,12 +44,14 @@ impl Arrival {
         }
         // The clock of the database may be some seconds late.
         let arrived = quarters(quarter, quarter + 1);
-        let sampled = quarters(kind.span_at(sampled.start()), kind.span_at(sampled.end()));
-        Some(Self {
-            arrived,
-            // Samples between the two need no further record, as when old data is pushed in the order of time.
-            sampled: sampled.union(arrived),
-        })
+        // Wide records keep their number small when old data is pushed in the order of time.
+        let day = |at| FamilyKind::Blocks.range(FamilyKind::Blocks.span_at(at));
+        let sampled = if day(sampled.end()).end() < now {
+            day(sampled.start()).union(day(sampled.end()))
+        } else {
+            quarters(kind.span_at(sampled.start()), kind.span_at(sampled.end())).union(arrived)
+        };
+        Some(Self { arrived, sampled })
     }
 
     /// Returns true if an export that finds the samples of `self` also finds those of `other`.
@@ -152,12 +154,12 @@ pub(crate) fn with_spread(range: TimeRange) -> TimeRange {
     TimeRange::between(range.start() - PUSH_SPREAD, range.end() + PUSH_SPREAD)
 }
 
-/// Returns a range with the timestamps of all samples that arrived in `range`, of which `arrivals` are the records.
-pub(crate) fn sampled_range(range: TimeRange, arrivals: &[Arrival]) -> TimeRange {
+/// Returns ranges with the timestamps of all samples that arrived in `range`, of which `arrivals` are the records.
+pub(crate) fn sampled_ranges(range: TimeRange, arrivals: &[Arrival]) -> Vec<TimeRange> {
     let (start, end) = (range.start() - MAX_BEFORE, range.end() + MAX_AFTER);
     let usual = TimeRange::between(start, end);
     let recorded = arrivals.iter().map(|arrival| arrival.sampled);
-    recorded.fold(usual, TimeRange::union)
+    recorded.chain([usual]).collect()
 }
 
 #[cfg(test)]
@@ -205,10 +207,19 @@ mod tests {
             let range = minutes(from, to);
             let found = Arrivals::load(&store).unwrap().in_range(range);
             assert_eq!(found, arrivals.in_range(range));
-            sampled_range(range, &found)
+            sampled_ranges(range, &found)
         };
         let (late, usual) = (sampled(1000, 1001), sampled(2000, 2001));
-        assert!(includes(late, minutes(200, 1060)));
-        assert_eq!(usual, minutes(1955, 2031));
+        for pushed in [minutes(200, 999), minutes(1050, 1060)] {
+            assert!(late.iter().any(|range| includes(*range, pushed)));
+        }
+        assert_eq!(usual, [minutes(1955, 2031)]);
+        // A very old sample adds its day, and not the days since.
+        assert!(push(100_000, minutes(200, 200)));
+        assert!(!push(100_000, minutes(0, 1439)));
+        assert_eq!(
+            sampled(100_000, 100_000),
+            [FamilyKind::Blocks.range(0), minutes(99_955, 100_030)]
+        );
     }
 }

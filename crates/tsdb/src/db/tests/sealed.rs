@@ -8,6 +8,7 @@ use super::*;
 use crate::{PushedSamples, volume::Volume};
 
 mod graft;
+mod inventory;
 mod pieces;
 mod random;
 mod timelines;

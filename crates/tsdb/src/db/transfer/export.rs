@@ -1,15 +1,19 @@
 //! Export: all rows of some shards, for an ingester that lacks them.
-use std::collections::{BTreeSet, VecDeque, btree_set};
+use std::collections::{BTreeMap, BTreeSet, VecDeque, btree_set};
 
 use model::{GroupKey, GroupSlice, Millis, Shard, TimeRange};
 
-use super::graft::SealedGroup;
+use super::{
+    graft::SealedGroup,
+    inventory::{self, InventoryEntry},
+    scope::{Scope, without},
+};
 use crate::{
     db::{
         Tsdb,
         read::store_reader::ReadPurpose,
         state::{
-            arrivals::{Arrival, sampled_range, with_spread},
+            arrivals::{Arrival, with_spread},
             tombstones::TombstoneSet,
         },
     },
@@ -27,10 +31,11 @@ pub struct Export {
     group_days: btree_set::IntoIter<(GroupKey, i64)>,
     /// What is left of the current one.
     pieces: VecDeque<(GroupKey, TimeRange)>,
-    /// The slots of scraped rows.
-    range: TimeRange,
-    /// The timestamps of pushed samples.
-    sampled: TimeRange,
+    scope: Scope,
+    /// The inventory of the receiver, until a group is compared.
+    inventory: BTreeMap<GroupKey, Vec<InventoryEntry>>,
+    /// The slots for which the receiver has the same rows.
+    equal: BTreeMap<GroupKey, Vec<TimeRange>>,
     arrivals: Vec<Arrival>,
     tombstones: TombstoneSet,
     errors: Vec<TsdbError>,
@@ -40,22 +45,15 @@ pub struct Export {
 }
 
 impl Export {
-    /// Returns the scraped rows of `shards` in `range`, and their pushed samples in `sampled`, which must include `range`.
-    pub(crate) fn new(
-        db: &Tsdb,
-        shards: impl IntoIterator<Item = Shard>,
-        range: TimeRange,
-        sampled: TimeRange,
-        arrivals: Vec<Arrival>,
-    ) -> Result<Self, TsdbError> {
-        let shards: BTreeSet<Shard> = shards.into_iter().collect();
+    pub(super) fn new(db: &Tsdb, scope: Scope, arrivals: Vec<Arrival>) -> Result<Self, TsdbError> {
+        let range = scope.range;
         // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
         let tombstones = db.tombstones.current();
         let mut errors = db
             .damage
-            .losses(range, |group| shards.contains(&group.shard()));
+            .losses(range, |group| scope.shards.contains(&group.shard()));
         let reader = db.reader(ReadPurpose::Maintenance);
-        let group_days = reader.group_days(&shards, sampled)?;
+        let group_days = scope.group_days(&reader)?;
         errors.extend(reader.take_skipped());
         let shelf = db.families.volumes.shelf();
         let is_long =
@@ -63,9 +61,8 @@ impl Export {
         let whole = |(group, day): &(GroupKey, i64)| {
             let volume = shelf.of_day(*day)?;
             // More pushed samples do no harm, and a few of a volume would keep its other rows from being copied as they are.
-            let wanted = if group.is_pushed() { sampled } else { range };
-            let is_wanted =
-                wanted.union(volume.range()) == wanted || (group.is_pushed() && is_long);
+            let is_wanted = without(volume.range(), scope.ranges_of(*group)).is_empty()
+                || (group.is_pushed() && is_long);
             is_wanted.then_some((volume, *group))
         };
         Ok(Self {
@@ -74,12 +71,26 @@ impl Export {
             db: db.clone(),
             pieces: VecDeque::new(),
             group_days: group_days.into_iter(),
-            range,
-            sampled,
+            scope,
+            inventory: BTreeMap::new(),
+            equal: BTreeMap::new(),
             arrivals,
             tombstones,
             errors,
         })
+    }
+
+    /// Returns true if the export may be so large that the receiver should first say what it has.
+    pub fn is_worth_comparing(&self) -> bool {
+        self.group_days.len() > 0
+            && (!self.arrivals.is_empty() || inventory::is_long(self.scope.range))
+    }
+
+    /// Leaves out the rows that the receiver has according to its [`Tsdb::inventory`].
+    pub fn skip_equal(&mut self, inventory: Vec<InventoryEntry>) {
+        for entry in inventory {
+            self.inventory.entry(entry.group).or_default().push(entry);
+        }
     }
 
     /// Returns the next group that can be copied from a volume without decoding it. The iteration leaves out what this has returned before.
@@ -89,6 +100,7 @@ impl Export {
     pub fn next_sealed(&mut self) -> Result<Option<SealedGroup>, TsdbError> {
         while let Some((volume, group)) = self.sealed.pop_first() {
             if !self.tombstones.values().any(|t| t.concerns(volume))
+                && self.lacking(group, volume.range())? == [volume.range()]
                 && let Some(sealed) = SealedGroup::read(&self.db, volume, group)?
             {
                 self.copied.insert((volume, group));
@@ -104,17 +116,29 @@ impl Export {
         &self.arrivals
     }
 
+    /// Returns the parts of `slots` for which the receiver may lack rows of `group`.
+    fn lacking(&mut self, group: GroupKey, slots: TimeRange) -> Result<Vec<TimeRange>, TsdbError> {
+        if let Some(theirs) = self.inventory.remove(&group) {
+            self.equal
+                .insert(group, self.db.equal_ranges(group, &theirs)?);
+        }
+        Ok(without(
+            slots,
+            self.equal.get(&group).map_or(&[], Vec::as_slice),
+        ))
+    }
+
     /// Queues the pieces of what `group` has on `day`.
     fn begin_day(&mut self, group: GroupKey, day: i64) -> Result<(), TsdbError> {
+        let lacking = self.lacking(group, FamilyKind::Blocks.range(day))?;
         let reader = self.db.reader(ReadPurpose::Maintenance);
         let shelf = self.db.families.volumes.shelf();
         let uncopied = shelf.filter(|volume| !self.copied.contains(&(volume, group)));
-        let wanted = if group.is_pushed() {
-            self.sampled
-        } else {
-            self.range
-        };
-        if let Some(slots) = wanted.intersection(FamilyKind::Blocks.range(day)) {
+        let wanted = self.scope.ranges_of(group);
+        for slots in lacking
+            .iter()
+            .flat_map(|part| wanted.iter().filter_map(|range| range.intersection(*part)))
+        {
             let pieces = reader
                 .cursor(group, RowRange::Slots(slots))
                 .pieces(&uncopied)?;
@@ -171,9 +195,7 @@ impl Tsdb {
         shards: impl IntoIterator<Item = Shard>,
         range: TimeRange,
     ) -> Result<Export, TsdbError> {
-        let arrived = with_spread(range);
-        let arrivals = self.arrivals.in_range(arrived);
-        let sampled = sampled_range(arrived, &arrivals);
-        Export::new(self, shards, range, sampled, arrivals)
+        let arrivals = self.arrivals.in_range(with_spread(range));
+        Export::new(self, Scope::of_arrivals(shards, range, &arrivals), arrivals)
     }
 }
