@@ -22,6 +22,16 @@ const REPLICA_LABELS: [&str; 7] = [
 /// Orders series by their group, and gives those with the same labels in all blocks the same place.
 pub(super) type SeriesKey = (GroupKey, [u64; 2]);
 
+/// A selected series of a block.
+#[derive(Clone, Copy)]
+pub(super) struct SeriesEntry {
+    pub(super) key: SeriesKey,
+    /// The milliseconds of its first timestamp. They are the same for the series of a target, unless these have times of their own.
+    pub(super) phase: u16,
+    /// The place in the index.
+    pub(super) offset: u64,
+}
+
 /// The index of a block, with the labels that its series will have.
 pub(super) struct BlockIndex<'a> {
     block: &'a Block,
@@ -83,8 +93,8 @@ pub(super) struct OpenBlock<'a> {
     index: BlockIndex<'a>,
     chunks: Vec<(String, Chunks)>,
     tombstones: Tombstones,
-    /// The selected series with their offsets in the index, sorted.
-    pub(super) series: Vec<(SeriesKey, u64)>,
+    /// The selected series, sorted by key.
+    pub(super) series: Vec<SeriesEntry>,
 }
 
 impl<'a> OpenBlock<'a> {
@@ -100,20 +110,18 @@ impl<'a> OpenBlock<'a> {
             series: Vec::new(),
         };
         open.index.scan(|labels, entry| {
-            // The series of a metric stay together, so that a request has few names.
-            let (metric, [high, low]) = (
-                model::Fingerprint::of(labels.metric_name().as_bytes()).0[0],
-                labels.fingerprint().0,
-            );
-            open.series.push((
-                (
-                    GroupKey::for_pushed(&labels),
-                    [metric << 32 | high >> 32, low],
-                ),
-                entry.place.start,
-            ));
+            let first = entry
+                .chunks
+                .first()
+                .map_or(0, |chunk| chunk.range.start().as_millis());
+            open.series.push(SeriesEntry {
+                key: (GroupKey::for_pushed(&labels), labels.fingerprint().0),
+                phase: first.rem_euclid(1000) as u16,
+                offset: entry.place.start,
+            });
         })?;
-        open.series.sort_unstable();
+        open.series
+            .sort_unstable_by_key(|entry| (entry.key, entry.offset));
         if block.has_tombstones {
             open.tombstones =
                 Tombstones::read(Box::new(location.open(&block.folder, "tombstones")?))

@@ -1,13 +1,15 @@
 //! Reads the blocks day by day, newest first, and each day group by group, as the ingesters store them.
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BinaryHeap, btree_map::Entry},
-};
+use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 use merge::gaps::{REACH, fill, mark_end};
-use model::{Labels, Millis, Series, TimeRange, Timestamp};
+use model::{GroupKey, Labels, Millis, Series, TimeRange, Timestamp};
 
-use super::{Catalog, Progress, Selection, Upload, block::OpenBlock, catalog::title, date};
+use super::{
+    Catalog, Progress, Selection, Upload,
+    block::{OpenBlock, SeriesEntry},
+    catalog::title,
+    date,
+};
 
 const DAY: i64 = 86_400_000;
 
@@ -95,39 +97,59 @@ fn for_each_series(
     progress: &Progress,
     mut each: impl FnMut(Series) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let cursor = |block: &OpenBlock<'_>, number: usize, position: usize| {
-        Some(Reverse((block.series.get(position)?.0, number, position)))
-    };
-    let mut cursors = BinaryHeap::from_iter(
-        blocks
-            .iter()
-            .enumerate()
-            .filter_map(|(number, block)| cursor(block, number, 0)),
-    );
-    let work_per_entry =
-        work as f64 / blocks.iter().map(|block| block.series.len()).sum::<usize>() as f64;
-    let (mut replicas, mut unreported) = (BTreeMap::<Labels, Series>::new(), 0.0);
-    while let Some(Reverse((key, number, position))) = cursors.pop() {
-        let block = &mut *blocks[number];
-        cursors.extend(cursor(block, number, position + 1));
-        if let Some((original, series)) = block.read(block.series[position].1, range, progress) {
-            match replicas.entry(original) {
-                Entry::Occupied(earlier) => earlier.into_mut().append(series),
-                Entry::Vacant(place) => {
-                    place.insert(series);
+    let all = blocks.iter().flat_map(|block| &block.series);
+    let work_per_entry = work as f64 / all.clone().count() as f64;
+    let mut groups = BTreeSet::new();
+    groups.extend(all.map(|entry| entry.key.0));
+    let mut unreported = 0.0;
+    for group in groups {
+        let entries = entries_of(blocks, group);
+        let mut by_series: Vec<_> = entries.chunk_by(|(_, a), (_, b)| a.key == b.key).collect();
+        // Series with the same timestamps travel together, since they share their blocks in the ingesters.
+        // Among them, the order of the index keeps labels together, so that the selectors with which the servers look for stored samples
+        // match few other series.
+        by_series.sort_by_key(|entries| {
+            let (block, first) = entries[0];
+            (first.phase, block, first.offset)
+        });
+        for entries in by_series {
+            let mut replicas = BTreeMap::<Labels, Series>::new();
+            for (original, series) in entries
+                .iter()
+                .filter_map(|(number, entry)| blocks[*number].read(entry.offset, range, progress))
+            {
+                match replicas.entry(original) {
+                    Entry::Occupied(earlier) => earlier.into_mut().append(series),
+                    Entry::Vacant(place) => {
+                        place.insert(series);
+                    }
                 }
             }
-        }
-        unreported += work_per_entry;
-        if cursors.peek().is_none_or(|Reverse(next)| next.0 != key) {
             replicas.values_mut().for_each(Series::sort);
-            std::mem::take(&mut replicas)
+            replicas
                 .into_values()
                 .reduce(fill)
                 .map_or(Ok(()), &mut each)?;
+            unreported += work_per_entry * entries.len() as f64;
             progress.advance(unreported as u64);
             unreported = f64::fract(unreported);
         }
     }
     Ok(())
+}
+
+/// Returns the entries of `group` with the numbers of their blocks, by key and then by block.
+fn entries_of(blocks: &[&mut OpenBlock<'_>], group: GroupKey) -> Vec<(usize, SeriesEntry)> {
+    let mut entries = Vec::new();
+    for (number, block) in blocks.iter().enumerate() {
+        let later = &block.series[block.series.partition_point(|entry| entry.key.0 < group)..];
+        entries.extend(
+            later
+                .iter()
+                .take_while(|entry| entry.key.0 == group)
+                .map(|entry| (number, *entry)),
+        );
+    }
+    entries.sort_by_key(|(_, entry)| entry.key);
+    entries
 }
