@@ -1,7 +1,7 @@
 //! Converts summaries of groups and of changes to and from messages.
 use model::{
-    Changes, DataVersion, GroupContent, GroupKey, GroupSummary, InstanceHash, Millis, RowRun,
-    Timestamp,
+    Changes, DataVersion, GroupContent, GroupKey, GroupSummary, InstanceHash, LabelSetHash, Millis,
+    RowRun, Timestamp,
 };
 
 use crate::{
@@ -20,6 +20,7 @@ impl From<GroupSummary> for v1::GroupSummary {
         let mut message = Self {
             group: summary.group.0,
             n_series: summary.n_series,
+            label_sets: summary.label_sets.into_iter().map(|hash| hash.0).collect(),
             instances: summary.instances.into_iter().map(|hash| hash.0).collect(),
             ..Self::default()
         };
@@ -47,6 +48,7 @@ impl From<v1::GroupSummary> for GroupSummary {
         Self {
             group: GroupKey(message.group),
             n_series: message.n_series,
+            label_sets: message.label_sets.into_iter().map(LabelSetHash).collect(),
             instances: message.instances.into_iter().map(InstanceHash).collect(),
             content: match (message.digest, message.running_digest) {
                 (Some(digest), _) => GroupContent::Digest(digest),

@@ -75,6 +75,8 @@ struct Shortcuts {
     running_digests: bool,
     /// Whether the only replica that sends a group may thin its series.
     thinned_samples: bool,
+    /// Whether groups with a common instance are taken to share series, without a look at their label sets.
+    instances_suffice: bool,
 }
 
 /// The series of a [`Request`].
@@ -162,6 +164,7 @@ impl Reader {
         let mut fallbacks = Vec::new();
         let mut shortcuts = Shortcuts {
             running_digests: true,
+            instances_suffice: true,
             thinned_samples: request.foreign.is_empty(),
         };
         loop {
@@ -183,6 +186,7 @@ impl Reader {
             span.record("fallback", retry.to_string());
             match retry {
                 Retry::Outdated => {}
+                Retry::InstancesShared => shortcuts.instances_suffice = false,
                 Retry::DigestsDiffer => shortcuts.running_digests = false,
                 Retry::NeedsRawSamples => shortcuts.thinned_samples = false,
                 Retry::Fallback(next, why) => {

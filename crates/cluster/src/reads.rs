@@ -93,6 +93,7 @@ impl From<&SummaryRequest> for v1::SummarizeRequest {
                 selector: Some(selection.matchers[..].into()),
                 range: Some(selection.range.into()),
                 with_instances: options.with_instances,
+                with_label_sets: options.with_label_sets,
                 with_running_digests: options.with_running_digests,
                 without_content: options.without_content,
                 with_samples: wanted.is_none(),
@@ -124,6 +125,7 @@ impl TryFrom<v1::SummarizeRequest> for SummaryRequest {
             };
             let options = SummaryOptions {
                 with_instances: message.with_instances,
+                with_label_sets: message.with_label_sets,
                 with_running_digests: message.with_running_digests,
                 without_content: message.without_content,
             };

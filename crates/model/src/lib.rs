@@ -63,7 +63,7 @@ pub use series_id::{Fingerprint, SamplesById, SeriesId};
 pub use shard::{GroupKey, N_SHARDS, ReplicationFactor, Shard};
 pub use shrink::shrink_to_len;
 pub use sparse::SparseColumn;
-pub use summary::{GroupContent, GroupSummary, InstanceHash, RowRun, SummaryOptions};
+pub use summary::{GroupContent, GroupSummary, InstanceHash, LabelSetHash, RowRun, SummaryOptions};
 pub use target::{Target, TargetOverrides, TargetSettings};
 pub use thinning::{Omitted, Statistic, Windows};
 pub use time::{EmptyTimeRange, Millis, Steps, TimeRange, Timestamp};

@@ -14,6 +14,8 @@ pub struct GroupSummary {
     pub n_series: u64,
     /// The instances of these series, if they were requested.
     pub instances: Vec<InstanceHash>,
+    /// Their label sets, if these were requested. Ingesters of 0.1.0 never list them.
+    pub label_sets: Vec<LabelSetHash>,
     /// The identity of their samples.
     pub content: GroupContent,
 }
@@ -42,11 +44,28 @@ impl InstanceHash {
     }
 }
 
+/// The hash of the labels of a series without its name, type and unit, which is the same in all processes and releases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct LabelSetHash(pub u64);
+
+impl LabelSetHash {
+    /// Hashes the labels whose names do not begin with two underscores.
+    pub fn of(labels: &Labels) -> Self {
+        let texts = labels
+            .iter()
+            .filter(|(name, _)| !name.starts_with("__"))
+            .flat_map(|(name, value)| [name, value]);
+        Self(texts.fold(0, |hash, text| xxh3_64_with_seed(text.as_bytes(), hash)))
+    }
+}
+
 /// What a [`GroupSummary`] contains.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SummaryOptions {
     /// Whether it lists the instances of the selected series.
     pub with_instances: bool,
+    /// Whether it lists their label sets, too.
+    pub with_label_sets: bool,
     /// Whether a pushed group may be described by [`GroupContent::RunningDigest`].
     pub with_running_digests: bool,
     /// Whether the content is an empty list of rows, because no other replica exists to compare it with.

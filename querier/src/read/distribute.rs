@@ -20,13 +20,13 @@ use cluster::{
 use coverage::Coverage;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use merge::Slices;
-use model::{Changes, Damage, GroupContent, GroupSummary, NodeId, Outcome, SummaryOptions};
+use model::{Changes, Damage, GroupContent, GroupSummary, Millis, NodeId, Outcome, SummaryOptions};
 use parking_lot::Mutex;
 use proto::v1;
 use tokio::time::{Instant, timeout_at};
 
 use self::{
-    assign::{Survey, needs_exact_digests},
+    assign::{Survey, needs_exact_digests, needs_label_sets},
     dispatch::dispatch,
     jobs::PinnedReplicas,
 };
@@ -46,6 +46,8 @@ const MAX_SELECTIONS: usize = 4;
 /// Ingesters parse no query with a longer text, or with larger compiled regular expressions.
 const MAX_TEXT_BYTES: usize = 64 << 10;
 const MAX_PATTERN_BYTES: usize = 4 << 20;
+/// Sending the samples of a shorter range costs little more than listing their label sets.
+const MIN_COMPARED_RANGE: Millis = Millis::from_seconds(30 * 60);
 
 /// One attempt to read.
 pub(super) struct Distribution<'a> {
@@ -108,6 +110,12 @@ impl Distribution<'_> {
             if needs_exact_digests(&groups) {
                 return Err(Retry::DigestsDiffer.into());
             }
+            if self.shortcuts.instances_suffice
+                && self.may_compare_label_sets(selection)
+                && needs_label_sets(&groups)
+            {
+                return Err(Retry::InstancesShared.into());
+            }
             for group in &groups {
                 *counts.entry(group.handling).or_default() += 1;
             }
@@ -159,6 +167,15 @@ impl Distribution<'_> {
             })
     }
 
+    /// Returns true if groups without a common label set may be aggregated apart, and a selection is long enough to gain by that.
+    fn may_compare_label_sets(&self, selection: usize) -> bool {
+        let range = self.request.selections[selection].range;
+        range.end() - range.start() >= MIN_COMPARED_RANGE
+            && self
+                .aggregation_of(selection)
+                .is_some_and(|query| !query.plan.relabels(selection))
+    }
+
     /// Asks the ingesters what they have. Where there is nothing to choose, they send their samples at once.
     async fn survey(&self) -> Result<(Answers<Pinned>, Arc<Reports>), ReadError> {
         let is_alone = self.cluster.members_of(v1::Role::Ingester).count() == 1;
@@ -167,6 +184,8 @@ impl Distribution<'_> {
             let is_aggregated = self.aggregation_of(selection).is_some();
             (is_aggregated || !(is_alone || is_last_strategy)).then_some(SummaryOptions {
                 with_instances: is_aggregated,
+                with_label_sets: !self.shortcuts.instances_suffice
+                    && self.may_compare_label_sets(selection),
                 with_running_digests: self.shortcuts.running_digests,
                 without_content: is_alone,
             })
@@ -181,7 +200,7 @@ impl Distribution<'_> {
             max_small_series: self.max_small_series,
             accepts_thinned: is_alone && !is_last_strategy && self.shortcuts.thinned_samples,
         };
-        let survey = |(_, options): &(_, Option<_>)| Mutex::new(options.map(|_| Survey::default()));
+        let survey = |(_, options): &(_, Option<_>)| Mutex::new(options.map(Survey::new));
         let reports = Arc::new(Reports {
             surveys: request.selections.iter().map(survey).collect(),
             request: Arc::new(request),
@@ -339,5 +358,8 @@ fn n_bytes(summary: &GroupSummary) -> usize {
         GroupContent::Rows(runs) => size_of_val(&runs[..]),
         GroupContent::Digest(_) | GroupContent::RunningDigest(_) => 0,
     };
-    rows + 3 * (size_of_val(summary) + size_of_val(&summary.instances[..]))
+    rows + 3
+        * (size_of_val(summary)
+            + size_of_val(&summary.instances[..])
+            + size_of_val(&summary.label_sets[..]))
 }

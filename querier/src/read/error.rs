@@ -35,6 +35,9 @@ pub(crate) enum Retry {
     /// Too many running digests differ, so that exact ones are cheaper.
     #[error("running digests differ")]
     DigestsDiffer,
+    /// Many groups have an instance in common, so that comparing their label sets may save sending them.
+    #[error("groups share instances")]
+    InstancesShared,
     /// A thinned series would have to be merged with another group or replica.
     #[error("a thinned series must be merged")]
     NeedsRawSamples,

@@ -40,7 +40,7 @@ impl Cut {
                 needs_no_series(&param.op)
             }
         };
-        let selection = only_selection(&call.arg)?;
+        let selection = only_selection(&call.arg, |label| !InstanceHash::LABELS.contains(&label))?;
         (is_mergeable && grid.len <= MAX_STEPS).then(|| Self {
             selection,
             op: CutOp::Aggregate(call.clone()),
@@ -83,6 +83,11 @@ impl Plan {
         })
     }
 
+    /// Returns true if a cut of `selection` writes labels, so that different series of an instance may become equal.
+    pub fn relabels(&self, selection: usize) -> bool {
+        self.cuts.iter().any(|cut| cut.selection == selection && matches!(&cut.op, CutOp::Aggregate(call) if only_selection(&call.arg, |_| false).is_none()))
+    }
+
     /// Returns the indexes of the cuts that read `selection`, or none if another operator needs its samples anyway.
     pub fn cuts_of(&self, selection: usize) -> Vec<usize> {
         let reads = |cut: &Cut| cut.selection == selection && cut.pays(&self.selections[selection]);
@@ -95,8 +100,9 @@ impl Plan {
     }
 }
 
-/// Returns the selection of `op`, if the result for an instance depends only on the series of that instance in it.
-fn only_selection(op: &VectorOp) -> Option<usize> {
+/// Returns the selection of `op`, if the result for an instance depends only on the series of that instance in it, and `op` writes no other labels than those
+/// that it `may_write`.
+fn only_selection(op: &VectorOp, may_write: fn(&str) -> bool) -> Option<usize> {
     let (arg, is_local) = match op {
         VectorOp::Select(select)
         | VectorOp::SampleTimestamps(select)
@@ -116,14 +122,11 @@ fn only_selection(op: &VectorOp) -> Option<usize> {
         VectorOp::Relabel(arg, rule) => {
             let (LabelRule::Replace { destination, .. } | LabelRule::Join { destination, .. }) =
                 &**rule;
-            (
-                &**arg,
-                !InstanceHash::LABELS.contains(&destination.as_str()),
-            )
+            (&**arg, may_write(destination))
         }
         _ => return None,
     };
-    only_selection(arg).filter(|_| is_local)
+    only_selection(arg, may_write).filter(|_| is_local)
 }
 
 /// Returns the selection of a range function, if that is all that it reads.

@@ -2,7 +2,10 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use foldhash::{HashMap, HashSet};
-use model::{GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, NodeId};
+use model::{
+    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, NodeId,
+    SummaryOptions,
+};
 
 use crate::read::explain::Handling;
 
@@ -15,10 +18,17 @@ const CALL_COST: u64 = 1000;
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     groups: BTreeMap<GroupKey, Group>,
-    /// The first group with each instance.
-    owners: HashMap<InstanceHash, GroupKey>,
-    /// The groups that have an instance in common with another one.
-    sharing: HashSet<GroupKey>,
+    instances: Sharing,
+    /// Exists while the label sets of all groups are known.
+    label_sets: Option<Sharing>,
+}
+
+/// Finds the groups that have a hash in common with another one.
+#[derive(Debug, Default)]
+struct Sharing {
+    /// The first group with each hash.
+    owners: HashMap<u64, GroupKey>,
+    groups: HashSet<GroupKey>,
 }
 
 /// A group, and the replicas from which it can be read.
@@ -42,34 +52,52 @@ pub(super) struct Job {
     pub(super) groups: Vec<Group>,
 }
 
+impl Sharing {
+    fn add(&mut self, key: GroupKey, hashes: impl Iterator<Item = u64>) {
+        for hash in hashes {
+            let owner = *self.owners.entry(hash).or_insert(key);
+            if owner != key {
+                self.groups.extend([owner, key]);
+            }
+        }
+    }
+}
+
 impl Survey {
+    pub(super) fn new(options: SummaryOptions) -> Self {
+        Self {
+            label_sets: options.with_label_sets.then(Sharing::default),
+            ..Self::default()
+        }
+    }
+
     /// Adds a group that can be read from the ingester `node`.
     pub(super) fn add_summary(&mut self, node: NodeId, summary: GroupSummary) {
-        let group = self.group(summary.group, summary.instances);
+        self.instances
+            .add(summary.group, summary.instances.iter().map(|hash| hash.0));
+        self.label_sets.take_if(|_| summary.label_sets.is_empty());
+        if let Some(label_sets) = &mut self.label_sets {
+            label_sets.add(summary.group, summary.label_sets.iter().map(|hash| hash.0));
+        }
+        let group = self.group(summary.group);
         group.n_series = group.n_series.max(summary.n_series);
         group.replicas.push((node, Arc::new(summary.content)));
     }
 
     /// Adds a group of which the querier has a replica already.
     pub(super) fn add_slice(&mut self, slice: &GroupSlice) {
-        let instances = slice
-            .series
-            .iter()
-            .map(|series| InstanceHash::of(&series.labels));
-        self.group(slice.group, instances).handling = Handling::SmallSelection;
+        let all = slice.series.iter().map(|series| &series.labels);
+        self.instances.add(
+            slice.group,
+            all.clone().map(|labels| InstanceHash::of(labels).0),
+        );
+        if let Some(label_sets) = &mut self.label_sets {
+            label_sets.add(slice.group, all.map(|labels| LabelSetHash::of(labels).0));
+        }
+        self.group(slice.group).handling = Handling::SmallSelection;
     }
 
-    fn group(
-        &mut self,
-        key: GroupKey,
-        instances: impl IntoIterator<Item = InstanceHash>,
-    ) -> &mut Group {
-        for instance in instances {
-            let owner = *self.owners.entry(instance).or_insert(key);
-            if owner != key {
-                self.sharing.extend([owner, key]);
-            }
-        }
+    fn group(&mut self, key: GroupKey) -> &mut Group {
         self.groups.entry(key).or_insert(Group {
             key,
             handling: Handling::Aggregated,
@@ -84,6 +112,7 @@ impl Survey {
         may_aggregate: bool,
         has_answered: impl Fn(NodeId) -> bool,
     ) -> Vec<Group> {
+        let sharing = self.label_sets.unwrap_or(self.instances).groups;
         let decide = |mut group: Group| {
             group.replicas.retain(|(node, _)| has_answered(*node));
             group.handling = if group.handling == Handling::SmallSelection {
@@ -92,7 +121,7 @@ impl Survey {
                 Handling::ReplicasDiffer
             } else if !may_aggregate {
                 Handling::SamplesNeeded
-            } else if self.sharing.contains(&group.key) {
+            } else if sharing.contains(&group.key) {
                 Handling::SharedInstance
             } else {
                 Handling::Aggregated
@@ -140,6 +169,15 @@ pub(super) fn needs_exact_digests(groups: &[Group]) -> bool {
     let n_undecided: u64 = groups.iter().filter(is_undecided).map(n_series).sum();
     let pushed = groups.iter().filter(|group| group.key.is_pushed());
     n_undecided * SEND_COST > pushed.map(n_series).sum::<u64>() + CALL_COST
+}
+
+/// Returns true if comparing the label sets of all `groups` is cheaper than sending those that share an instance.
+pub(super) fn needs_label_sets(groups: &[Group]) -> bool {
+    let sharing = groups
+        .iter()
+        .filter(|group| group.handling == Handling::SharedInstance);
+    sharing.map(|group| group.n_series).sum::<u64>() * SEND_COST
+        > groups.iter().map(|group| group.n_series).sum::<u64>() + CALL_COST
 }
 
 /// Assigns each group to one of its best replicas, or to all replicas if there is no best one. Ingesters get about the same number
@@ -191,4 +229,52 @@ pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Ve
         groups,
     };
     jobs.into_iter().map(job).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Labels;
+
+    use super::*;
+
+    /// Returns the handling of three groups with one instance, of which the last two differ only in the name of their metric.
+    fn handlings(lists_label_sets: [bool; 3]) -> Vec<Handling> {
+        let mut survey = Survey::new(SummaryOptions {
+            with_label_sets: true,
+            ..SummaryOptions::default()
+        });
+        for (i, (name, cluster)) in [("a", "east"), ("a", "west"), ("b", "west")]
+            .into_iter()
+            .enumerate()
+        {
+            let labels = Labels::from_pairs([
+                ("__name__", name),
+                ("cluster", cluster),
+                ("instance", "node"),
+            ]);
+            let summary = GroupSummary {
+                group: GroupKey(i as u64),
+                n_series: 1,
+                instances: vec![InstanceHash::of(&labels)],
+                label_sets: Vec::from_iter(lists_label_sets[i].then(|| LabelSetHash::of(&labels))),
+                content: GroupContent::Digest(1),
+            };
+            survey.add_summary(NodeId(1), summary);
+        }
+        survey
+            .into_groups(true, |_| true)
+            .iter()
+            .map(|group| group.handling)
+            .collect()
+    }
+
+    #[test]
+    fn label_sets_tell_groups_apart_only_if_all_ingesters_list_them() {
+        use Handling::{Aggregated, SharedInstance};
+        assert_eq!(
+            handlings([true; 3]),
+            [Aggregated, SharedInstance, SharedInstance]
+        );
+        assert_eq!(handlings([true, false, true]), [SharedInstance; 3]);
+    }
 }

@@ -203,6 +203,7 @@ async fn a_divided_query_has_the_result_of_merging_all_replicas() {
                 behaviours,
                 n_dispensable: 0,
                 with_running_digests: dice.percent(70),
+                with_label_sets: dice.percent(50),
                 text,
                 plan,
             };
@@ -336,6 +337,7 @@ async fn sum(
         behaviours: &behaviours,
         n_dispensable,
         with_running_digests: true,
+        with_label_sets: false,
         text,
         plan,
     })

@@ -5,8 +5,8 @@ mod open_group;
 use std::{borrow::Cow, collections::BTreeMap, sync::OnceLock};
 
 use model::{
-    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, Outcome, SummaryOptions,
-    TimeRange, Windows,
+    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, Outcome,
+    SummaryOptions, TimeRange, Windows,
 };
 use roaring::RoaringBitmap;
 
@@ -108,6 +108,12 @@ impl PinnedSelection {
         let Some(group) = self.groups.get(&key) else {
             return Ok(None);
         };
+        // Indexes also list series that begin after the range or end before it. Their instances would keep other groups from being aggregated.
+        if options.with_instances
+            && !self.intact(key, |reader| self.may_have_samples(key, reader))?
+        {
+            return Ok(None);
+        }
         let running = options
             .with_running_digests
             .then(|| self.running_digest(key));
@@ -136,7 +142,15 @@ impl PinnedSelection {
         let instances = options
             .with_instances
             .then(|| self.intact(key, |reader| self.instances(key, &group.series, reader)));
+        let mut label_sets = Vec::new();
+        if options.with_label_sets {
+            let labels = self.intact(key, |reader| {
+                reader.series_labels(key, &group.series, self.range)
+            })?;
+            label_sets.extend(labels.into_sets().map(|labels| LabelSetHash::of(&labels)));
+        }
         Ok(Some(GroupSummary {
+            label_sets,
             group: key,
             n_series: self.n_series(key),
             instances: instances.transpose()?.unwrap_or_default(),

@@ -79,6 +79,7 @@ fn content(db: &Tsdb, first: i64) -> Option<GroupContent> {
     let options = model::SummaryOptions {
         without_content: false,
         with_instances: false,
+        with_label_sets: false,
         with_running_digests: true,
     };
     let summary = pinned.summarize(pinned.groups().next()?, options);

@@ -414,3 +414,27 @@ fn samples_that_are_imported_while_their_days_are_sealed_stay() {
     assert_eq!(all(&db).len(), 600);
     assert_eq!(db.verify().unwrap().problems, [""; 0]);
 }
+
+#[test]
+fn groups_before_and_after_the_range_claim_no_instance() {
+    let db = open_with(&MemoryStore::new(), None, 2 * HOUR);
+    import(&db, pod("a"), HOUR);
+    append(&db, head(HOUR + 600_000), &[(pod("a"), 1.0)]).unwrap();
+    let options = SummaryOptions {
+        with_instances: true,
+        without_content: true,
+        ..SummaryOptions::default()
+    };
+    let claims = |times| {
+        let pinned = db.select(&[], times).unwrap().pin().unwrap();
+        assert_eq!(pinned.groups().count(), 2);
+        Vec::from_iter(
+            pinned
+                .groups()
+                .filter(|key| pinned.summarize(*key, options).unwrap().is_some()),
+        )
+    };
+    assert_eq!(claims(range(0, HOUR)), [GroupKey::for_pushed(&pod("a"))]);
+    assert_eq!(claims(range(HOUR + 1, 2 * HOUR)), [GROUP]);
+    assert_eq!(claims(range(0, 2 * HOUR)).len(), 2);
+}

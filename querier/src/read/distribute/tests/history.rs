@@ -52,14 +52,16 @@ impl History {
         let databases = (0..n).map(|_| open(dice)).collect();
         let n_groups = 2 + dice.below(7);
         let group = |i: usize| {
-            let instance = if dice.percent(10) { 0 } else { i };
+            let instance = if dice.percent(25) { 0 } else { i };
+            // Groups of one instance may still have no label set in common.
+            let prefix = dice.pick(&["", "", "1"]);
             let (job, instance) = ((instance % 2).to_string(), instance.to_string());
             let labels = |(name, x): (&str, &str)| {
                 Labels::from_pairs([
                     ("__name__", name),
                     ("job", &job),
                     ("instance", &instance),
-                    ("x", x),
+                    ("x", &format!("{prefix}{x}")),
                 ])
             };
             let series = [

@@ -33,6 +33,7 @@ pub(super) struct Trial<'a> {
     /// The number of ingesters without which the others cover all data.
     pub(super) n_dispensable: usize,
     pub(super) with_running_digests: bool,
+    pub(super) with_label_sets: bool,
     pub(super) text: &'a str,
     pub(super) plan: &'a Plan,
 }
@@ -58,10 +59,11 @@ impl Trial<'_> {
             let is_aggregated = may_aggregate && !self.plan.cuts_of(index).is_empty();
             let options = SummaryOptions {
                 with_instances: is_aggregated,
+                with_label_sets: self.with_label_sets && !self.plan.relabels(index),
                 with_running_digests: self.with_running_digests,
                 without_content: self.databases.len() == 1,
             };
-            let (mut survey, mut slices) = (Survey::default(), Slices::default());
+            let (mut survey, mut slices) = (Survey::new(options), Slices::default());
             for (node, pin) in pins.iter().enumerate() {
                 for key in pin.groups() {
                     if self.behaviours[node] != Behaviour::SendsAtOnce {

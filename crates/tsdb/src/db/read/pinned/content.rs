@@ -8,7 +8,7 @@ use crate::{
     block::{PackedRows, SealedHead},
     db::{
         EXPLICIT_AFTER, EXPLICIT_BEFORE,
-        read::{select::GroupSelection, store_reader::StoreReader},
+        read::{cursor::Part, select::GroupSelection, store_reader::StoreReader},
         state::families::slots_around,
     },
     error::TsdbError,
@@ -17,6 +17,27 @@ use crate::{
 };
 
 impl PinnedSelection {
+    /// Returns false if no part of a group with selected series reaches into the range.
+    pub(super) fn may_have_samples(
+        &self,
+        key: GroupKey,
+        reader: &StoreReader<'_>,
+    ) -> Result<bool, TsdbError> {
+        let cursor = reader
+            .cursor(key, RowRange::Times(self.range))
+            .selecting(&self.groups[&key].series);
+        for part in cursor.parts(&self.view.shelf) {
+            let reaches = match part? {
+                Part::Head => self.db.head.may_reach(key, self.range),
+                Part::Stored(block) => block.head.bounds.overlaps(self.range),
+            };
+            if reaches {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns the heads of the blocks of a group in volumes that may have data in `range`.
     fn sealed_heads(
         &self,
