@@ -110,6 +110,9 @@ pub fn merge(slices: impl IntoIterator<Item = GroupSlice>, range: TimeRange) -> 
     series
 }
 
+/// A group with more slices has been divided by series, and is not searched for duplicates.
+const MAX_COMPARED: usize = 16;
+
 /// The slices of one selection, from all ingesters.
 #[derive(Debug, Default)]
 pub struct Slices {
@@ -143,7 +146,11 @@ impl Slices {
     pub fn add(&mut self, slice: GroupSlice) -> Dropped {
         let slices = self.groups.entry(slice.group).or_default();
         // Omitted samples cannot be compared.
-        if slices.is_empty() || is_thinned(&slice) || slices.iter().any(is_thinned) {
+        if slices.is_empty()
+            || slices.len() > MAX_COMPARED
+            || is_thinned(&slice)
+            || slices.iter().any(is_thinned)
+        {
             slices.push(slice);
             return Dropped::default();
         }
@@ -205,7 +212,7 @@ pub fn n_samples(slice: &GroupSlice) -> usize {
 /// The series of one selection, which are merged when a part is read.
 #[derive(Debug)]
 pub struct Merged {
-    /// The slices of each group, sorted by group key.
+    /// The slices of each group, sorted by group key. Each slice of a [divided](pushed::is_divided) group counts as a group.
     groups: Vec<Vec<GroupSlice>>,
     range: TimeRange,
     /// The hashes of label sets that occur in more than one group.
@@ -230,7 +237,14 @@ const PART_SERIES: usize = 64;
 impl Merged {
     /// Prepares the merge of `slices`, cut to `range`.
     pub fn new(slices: Slices, range: TimeRange) -> Self {
-        let groups: Vec<Vec<GroupSlice>> = slices.groups.into_values().collect();
+        let mut groups: Vec<Vec<GroupSlice>> = Vec::with_capacity(slices.groups.len());
+        for of_group in slices.groups.into_values() {
+            if pushed::is_divided(&of_group) {
+                groups.extend(of_group.into_iter().map(|slice| vec![slice]));
+            } else {
+                groups.push(of_group);
+            }
+        }
         let shared = shared(&groups);
         let mut parts = Vec::new();
         for (group, replicas) in groups.iter().enumerate() {

@@ -57,6 +57,17 @@ pub(super) fn adds_nothing(slice: &GroupSlice, other: &GroupSlice) -> bool {
     })
 }
 
+/// Returns true for several slices of a pushed group that have no series in common, and so need no merge.
+pub(super) fn is_divided(slices: &[GroupSlice]) -> bool {
+    let mut seen = foldhash::HashSet::default();
+    slices.len() > 1
+        && slices[0].group.is_pushed()
+        && slices
+            .iter()
+            .flat_map(|slice| &slice.series)
+            .all(|series| seen.insert(&series.labels))
+}
+
 /// The series of one replica.
 #[derive(Clone, Copy)]
 struct Column<'s> {

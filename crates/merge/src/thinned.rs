@@ -26,12 +26,13 @@ pub(super) fn needs_merge<'s>(groups: impl Iterator<Item = &'s Vec<GroupSlice>> 
     };
     let mut by_hash: HashMap<u64, Vec<Place<'_>>> = HashMap::default();
     for replicas in groups.clone() {
+        let is_only_slice = replicas.len() == 1 || super::pushed::is_divided(replicas);
         for slice in replicas {
             for series in &slice.series {
                 let place = Place {
                     slice,
                     series,
-                    is_only_slice: replicas.len() == 1,
+                    is_only_slice,
                 };
                 let others = by_hash.entry(hash(&series.labels)).or_default();
                 if others

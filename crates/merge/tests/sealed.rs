@@ -174,8 +174,7 @@ fn evaluate(
         match part_days {
             None => slices.extend(pinned.read(key)?.map(Cow::into_owned)),
             Some(u64::MAX) => {
-                let slice = pinned.read_thinned(key, &selection.windows.unwrap())?;
-                slices.extend(slice.map(Cow::into_owned));
+                slices.extend(pinned.read_only_copy(key, selection.windows)?);
             }
             Some(days) => {
                 for part in pinned
@@ -406,8 +405,8 @@ fn the_last_row_stands_alone_unless_an_import_supersedes_it() {
     );
     let selection = &plan.unwrap().selections[0];
     let pinned = db.select(&[], selection.range).unwrap().pin().unwrap();
-    let slice = pinned.read_thinned(SCRAPED, &selection.windows.unwrap());
-    assert_eq!(merge::n_samples(&slice.unwrap().unwrap()), KINDS.len());
+    let slices = pinned.read_only_copy(SCRAPED, selection.windows);
+    assert_eq!(merge::n_samples(&slices.unwrap()[0]), KINDS.len());
 
     (rows[3].0.stamp.epoch, rows[3].0.at) = (2, at(now + 1));
     store(&other, &rows[3..4]);
@@ -417,4 +416,49 @@ fn the_last_row_stands_alone_unless_an_import_supersedes_it() {
         .map(Result::unwrap);
     db.receive(Vec::from_iter(better), &[], 0).unwrap();
     assert_same_instant(&db, now);
+}
+
+#[test]
+fn series_with_times_of_their_own_are_thinned_without_a_change_to_results() {
+    let db = open(&MemoryStore::new(), END);
+    let rows = history(&mut rng([7; 32]), 150);
+    for container in 0..60 {
+        let samples = rows.iter().filter_map(|(header, samples)| {
+            let jitter = (header.slot.as_millis() / MINUTE * 7919 * (container + 1)) % 9973;
+            Some((
+                at(header.slot.as_millis() + jitter),
+                samples.get(KINDS[container as usize % 4])?.0,
+            ))
+        });
+        push(&db, &container.to_string(), samples);
+    }
+    db.compact(at(END + HOUR)).unwrap();
+    for function in FUNCTIONS {
+        let query = format!("{function}(x[1h])");
+        let result = |part_days| evaluate(&db, &query, steps(START, HOUR), part_days).unwrap();
+        let expected = result(None);
+        assert_same(&query, &result(Some(u64::MAX)), &expected);
+        assert_same(&query, &result(Some(3)), &expected);
+    }
+    let plan = promql::plan(
+        &promql::parse("count_over_time(x[1h])").unwrap(),
+        steps(START, HOUR),
+        &QueryOptions::default(),
+    )
+    .unwrap();
+    let pinned = db
+        .select(&[], plan.selections[0].range)
+        .unwrap()
+        .pin()
+        .unwrap();
+    let slices = pinned
+        .read_only_copy(pinned.groups().next().unwrap(), plan.selections[0].windows)
+        .unwrap();
+    assert_eq!(
+        slices
+            .iter()
+            .filter(|slice| merge::n_omitted(slice) > 0)
+            .count(),
+        60
+    );
 }

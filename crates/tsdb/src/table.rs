@@ -1,5 +1,6 @@
 //! Tables: rows and columns of one dictionary. The head, segments and blocks are read as tables, which are then merged.
 mod gather;
+pub(crate) mod interleaved;
 pub(crate) mod timelines;
 mod transpose;
 pub(crate) mod union;

@@ -194,42 +194,44 @@ impl PinnedQuery {
         while n_bytes < BATCH_BYTES
             && let Some(key) = next_key()
         {
-            let slice = match (
+            let slices = match (
                 self.group(selection, key, options.is_thinned),
                 options.on_damage,
             ) {
-                (Ok(slice), _) => slice.map(Cow::into_owned),
+                (Ok(slices), _) => slices,
                 (Err(error), OnDamage::Fail) => return Err(status(&error)),
-                (Err(_), OnDamage::Report) => {
-                    self.selections[selection].read_intact(key, &mut errors)
-                }
+                (Err(_), OnDamage::Report) => self.selections[selection]
+                    .read_intact(key, &mut errors)
+                    .into_iter()
+                    .collect(),
             };
-            let Some(slice) = slice else {
+            if slices.is_empty() {
                 batch.empty.push(key);
-                continue;
-            };
-            n_bytes += merge::n_bytes(&slice);
-            batch.n_series += slice.series.len() as u64;
-            batch.n_samples += merge::n_samples(&slice) as u64;
-            batch.n_omitted += merge::n_omitted(&slice);
-            batch.slices.push(slice);
+            }
+            for slice in slices {
+                n_bytes += merge::n_bytes(&slice);
+                batch.n_series += slice.series.len() as u64;
+                batch.n_samples += merge::n_samples(&slice) as u64;
+                batch.n_omitted += merge::n_omitted(&slice);
+                batch.slices.push(slice);
+            }
         }
         batch.damage = damage(&errors)?;
         Ok(batch)
     }
 
-    /// Reads a group, or returns `None` if it has no selected sample.
+    /// Reads a group, which gives no slice if it has no selected sample.
     fn group(
         &self,
         selection: usize,
         key: GroupKey,
         is_thinned: bool,
-    ) -> Result<Option<Cow<'_, GroupSlice>>, TsdbError> {
+    ) -> Result<Vec<GroupSlice>, TsdbError> {
         let pinned = &self.selections[selection];
-        match &self.windows[selection] {
-            Some(windows) if is_thinned => pinned.read_thinned(key, windows),
-            _ => pinned.read(key),
+        if is_thinned {
+            return pinned.read_only_copy(key, self.windows[selection]);
         }
+        Ok(pinned.read(key)?.into_iter().map(Cow::into_owned).collect())
     }
 
     /// Returns the states of the cuts over the groups `keys`. After any error, the querier evaluates the query itself, and so finds the

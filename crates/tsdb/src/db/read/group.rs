@@ -18,7 +18,7 @@ use crate::{
     error::TsdbError,
     keys::FamilyKind,
     row::{DictionaryId, Ordinal},
-    table::{RowRange, Table, slice, union},
+    table::{RowRange, Table, interleaved, slice, union},
 };
 
 /// The selected series of a group, with their labels and their data outside of volumes.
@@ -42,6 +42,14 @@ pub struct Needs<'n> {
     /// The labels that series must have beside their name, if they may lose the others and so become equal. A series with a type or a
     /// unit stays whole.
     pub labels: Option<&'n [&'n str]>,
+}
+
+/// How the series of a read are returned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Layout {
+    OneSlice,
+    /// Pushed series with times of their own get a slice each.
+    Divisible,
 }
 
 impl<'r> GroupRead<'r> {
@@ -190,13 +198,13 @@ impl<'r> GroupRead<'r> {
     }
 
     /// Returns all series, thinned for `windows`.
-    pub(crate) fn into_slice(
+    pub(crate) fn into_slices(
         mut self,
         windows: Option<&Windows>,
         reader: &StoreReader<'_>,
-    ) -> Result<Option<GroupSlice>, TsdbError> {
+    ) -> Result<Vec<GroupSlice>, TsdbError> {
         let tables = std::mem::take(&mut self.unsealed);
-        self.merge(tables, self.selection, windows, reader)
+        self.merge(tables, self.selection, windows, Layout::Divisible, reader)
     }
 
     /// Returns the series of `part`, thinned for `windows`.
@@ -205,7 +213,7 @@ impl<'r> GroupRead<'r> {
         part: &GroupSelection,
         windows: Option<&Windows>,
         reader: &StoreReader<'_>,
-    ) -> Result<Option<GroupSlice>, TsdbError> {
+    ) -> Result<Vec<GroupSlice>, TsdbError> {
         let copy = |table: &Table| {
             let wanted = part.get(&table.dictionary);
             let columns = table.columns.iter();
@@ -220,6 +228,7 @@ impl<'r> GroupRead<'r> {
             self.unsealed.iter().map(copy).collect(),
             part,
             windows,
+            Layout::Divisible,
             reader,
         )
     }
@@ -230,8 +239,9 @@ impl<'r> GroupRead<'r> {
         mut tables: Vec<Table>,
         selection: &GroupSelection,
         windows: Option<&Windows>,
+        layout: Layout,
         reader: &StoreReader<'_>,
-    ) -> Result<Option<GroupSlice>, TsdbError> {
+    ) -> Result<Vec<GroupSlice>, TsdbError> {
         let Self {
             group,
             range,
@@ -266,6 +276,13 @@ impl<'r> GroupRead<'r> {
             labels.hide_deleted(&view.tombstones, group, table);
         }
         let labels = |dictionary, ordinal| labels.get(dictionary, ordinal);
+        if layout == Layout::Divisible && group.is_pushed() && interleaved::are_interleaved(&tables)
+        {
+            let all = interleaved::by_series(tables, labels).into_iter();
+            return Ok(all
+                .filter_map(|tables| union::slice(group, tables, range, labels))
+                .collect());
+        }
         let mut slice = if group.is_pushed() {
             union::slice(group, tables, range, labels)
         } else {
@@ -276,7 +293,7 @@ impl<'r> GroupRead<'r> {
             // Blocks store buckets in an order of their own, which results must not show.
             slice.series.sort_by(|a, b| a.labels.cmp(&b.labels));
         }
-        Ok(slice)
+        Ok(slice.into_iter().collect())
     }
 }
 
@@ -289,7 +306,10 @@ impl StoreReader<'_> {
         range: TimeRange,
         view: &ReadView,
     ) -> Result<Option<GroupSlice>, TsdbError> {
-        GroupRead::begin(self, group, selection, range, Needs::default(), view)?
-            .into_slice(None, self)
+        let mut read = GroupRead::begin(self, group, selection, range, Needs::default(), view)?;
+        let tables = std::mem::take(&mut read.unsealed);
+        Ok(read
+            .merge(tables, selection, None, Layout::OneSlice, self)?
+            .pop())
     }
 }

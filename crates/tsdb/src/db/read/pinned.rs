@@ -175,37 +175,34 @@ impl PinnedSelection {
         Ok(slice.map(Cow::Owned))
     }
 
-    /// Like [`Self::read`], but leaves out samples that `windows` do not need one by one. The slice must not be merged
-    /// with another one.
+    /// Like [`Self::read`], but leaves out samples that `windows` do not need one by one, and may divide the series of a pushed group among
+    /// several slices. These must not be merged with another replica.
     ///
     /// # Errors
     /// An error of the store, or damaged data.
-    pub fn read_thinned(
+    pub fn read_only_copy(
         &self,
         key: GroupKey,
-        windows: &Windows,
-    ) -> Result<Option<Cow<'_, GroupSlice>>, TsdbError> {
-        let group = self.groups.get(&key);
-        let Some(PinnedGroup { series, .. }) = group.filter(|group| group.slice.get().is_none())
-        else {
-            return self.read(key);
-        };
-        let slice = self.intact(key, |reader| {
-            self.begin(
-                key,
-                series,
-                Needs {
-                    windows: Some(*windows),
-                    labels: None,
-                },
-                reader,
-            )?
-            .into_slice(Some(windows), reader)
-        })?;
-        match slice {
-            Some(slice) if !is_exact(&slice) => self.read(key),
-            slice => Ok(slice.map(Cow::Owned)),
+        windows: Option<Windows>,
+    ) -> Result<Vec<GroupSlice>, TsdbError> {
+        if let Some(group) = self
+            .groups
+            .get(&key)
+            .filter(|group| group.slice.get().is_none())
+        {
+            let needs = Needs {
+                windows,
+                labels: None,
+            };
+            let slices = self.intact(key, |reader| {
+                self.begin(key, &group.series, needs, reader)?
+                    .into_slices(windows.as_ref(), reader)
+            })?;
+            if slices.iter().all(is_exact) {
+                return Ok(slices);
+            }
         }
+        Ok(self.read(key)?.into_iter().map(Cow::into_owned).collect())
     }
 
     /// Returns what is intact of a group, and adds the errors of the rest to `errors`.

@@ -116,7 +116,12 @@ impl Replicas for Selection<'_> {
         }
         let keys: Vec<_> = job.groups.iter().map(|group| group.key).collect();
         let read = |key, is_thinned| match &self.trial.plan.selections[self.index].windows {
-            Some(windows) if is_thinned => pin.read_thinned(key, windows).unwrap(),
+            // These groups are too small to be divided.
+            windows if is_thinned => pin
+                .read_only_copy(key, *windows)
+                .unwrap()
+                .pop()
+                .map(std::borrow::Cow::Owned),
             _ => pin.read(key).unwrap(),
         };
         if !job.is_aggregated {

@@ -94,8 +94,10 @@ fn the_last_row_gives_what_all_rows_give() {
                 };
                 let found = evaluate(
                     pinned
-                        .read_thinned(key, &selection.windows.unwrap())
-                        .unwrap(),
+                        .read_only_copy(key, selection.windows)
+                        .unwrap()
+                        .pop()
+                        .map(Cow::Owned),
                 );
                 assert_eq!(
                     found,

@@ -18,7 +18,7 @@ pub struct OpenGroup<'p> {
     selection: &'p PinnedSelection,
     key: GroupKey,
     /// The group, if it was read as a whole.
-    whole: Option<Cow<'p, GroupSlice>>,
+    whole: Vec<Cow<'p, GroupSlice>>,
     /// Otherwise, the group and the series of its parts.
     divided: Option<(GroupRead<'p>, Vec<GroupSelection>)>,
     windows: Option<Windows>,
@@ -35,17 +35,16 @@ impl PinnedSelection {
         needs: Needs<'_>,
         max_days: u64,
     ) -> Result<OpenGroup<'_>, TsdbError> {
-        let (mut whole, mut divided) = (None, None);
+        let (mut whole, mut divided) = (Vec::new(), None);
         match self.groups.get(&key).filter(|g| g.slice.get().is_none()) {
-            None => whole = self.read(key)?,
+            None => whole.extend(self.read(key)?),
             Some(group) => {
                 let read =
                     self.intact(key, |reader| self.begin(key, &group.series, needs, reader))?;
                 let parts = read.divide(&self.db.families.volumes, max_days);
                 if parts.is_empty() {
-                    whole = self
-                        .intact(key, |reader| read.into_slice(None, reader))?
-                        .map(Cow::Owned);
+                    let slices = self.intact(key, |reader| read.into_slices(None, reader))?;
+                    whole.extend(slices.into_iter().map(Cow::Owned));
                 } else {
                     divided = Some((read, parts));
                 }
@@ -69,15 +68,16 @@ impl OpenGroup<'_> {
                 self.selection
                     .intact(self.key, |reader| read.part(part, windows, reader))
             };
-            let slice = move |part| match read(part, self.windows.as_ref())? {
-                Some(slice) if !is_exact(&slice) => read(part, None),
-                slice => Ok(slice),
+            let slices = move |part| match read(part, self.windows.as_ref())? {
+                slices if slices.iter().all(is_exact) => Ok(slices),
+                _ => read(part, None),
             };
-            parts.iter().map(slice).filter_map(Result::transpose)
+            parts.iter().flat_map(move |part| match slices(part) {
+                Ok(slices) => slices.into_iter().map(Ok).collect(),
+                Err(error) => vec![Err(error)],
+            })
         });
-        let whole = self.whole.as_deref().map(|slice| Ok(Cow::Borrowed(slice)));
-        whole
-            .into_iter()
-            .chain(divided.map(|slice| slice.map(Cow::Owned)))
+        let whole = self.whole.iter().map(|slice| Ok(Cow::Borrowed(&**slice)));
+        whole.chain(divided.map(|slice| slice.map(Cow::Owned)))
     }
 }

@@ -74,6 +74,18 @@ fn check(db: &Tsdb, kind: &str) {
                 times.contains(at(*time)) && Matcher::all_match(&matchers, labels)
             });
             assert_eq!(samples(select(db, &matchers, times)), wanted, "{kind}");
+            let pinned = db.select(&matchers, times).unwrap().pin().unwrap();
+            let slices = pinned
+                .read_only_copy(GroupKey::for_pushed(&pod("node")), None)
+                .unwrap();
+            let is_dense = |slice: &GroupSlice| {
+                slice
+                    .series
+                    .iter()
+                    .all(|series| series.rows.len() == slice.rows.len())
+            };
+            assert!(slices.iter().all(is_dense), "{kind}");
+            assert_eq!(samples(slices), wanted, "{kind}");
         }
     }
     assert_eq!(db.verify().unwrap().problems, [""; 0]);
