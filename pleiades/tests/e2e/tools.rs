@@ -167,3 +167,19 @@ async fn the_allocator_has_its_settings() {
         "{printed}"
     );
 }
+
+#[tokio::test]
+async fn analyze_takes_the_last_day_with_samples() {
+    let dir = tempfile::tempdir().unwrap();
+    let [file, store] =
+        ["history.om", "data"].map(|name| dir.path().join(name).display().to_string());
+    // This is the first of 16 days that are sealed together.
+    fs::write(&file, format!("a 1 {}\n# EOF\n", 20_000 * DAY)).unwrap();
+    assert!(
+        tsdb(&["create-blocks-from", "openmetrics", &file, &store])
+            .await
+            .0
+    );
+    let (_, analyzed) = tsdb(&["analyze", &store]).await;
+    assert!(analyzed.starts_with("Block ID: 2024-10-04\n"), "{analyzed}");
+}

@@ -36,7 +36,7 @@ impl Analyze {
         let db = open::existing(&self.directory.path)?;
         let days = db.days()?;
         let day = match &self.day {
-            None => days.last().context("no blocks found")?,
+            None => last_with_samples(&db, &days)?.context("no blocks found")?,
             Some(id) => match days.iter().find(|day| name(day) == *id) {
                 Some(day) => day,
                 None => bail!("block {id} not found"),
@@ -47,6 +47,19 @@ impl Analyze {
         crate::print(report.trim_end_matches('\n'));
         Ok(())
     }
+}
+
+/// Skips the empty days that were sealed together with others.
+fn last_with_samples<'d>(
+    db: &Tsdb,
+    days: &'d [StoredDay],
+) -> anyhow::Result<Option<&'d StoredDay>> {
+    for day in days.iter().rev() {
+        if db.select(&[], day.range)?.next().is_some() {
+            return Ok(Some(day));
+        }
+    }
+    Ok(None)
 }
 
 /// The series of a label pair or label name, and how much of the day they cover.
