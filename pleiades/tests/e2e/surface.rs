@@ -130,7 +130,17 @@ fn document_metrics(role: &str, page: &str, rows: &mut BTreeSet<(String, String)
     };
     let types: BTreeMap<_, _> = comments("# TYPE ").collect();
     for (name, help) in comments("# HELP ") {
-        let row = format!("| `{name}` | {} | {help} |", types[name]);
+        let series = page.lines().filter_map(|line| line.split_once('{'));
+        let own = series
+            .filter(|(metric, _)| *metric == name || metric.strip_suffix("_count") == Some(name));
+        let pairs =
+            own.flat_map(|(_, labels)| labels.split("\",").filter_map(|pair| pair.split_once('=')));
+        let labels = Vec::from_iter(BTreeSet::from_iter(
+            pairs.map(|(label, _)| format!(" `{label}`")),
+        ))
+        .join(",");
+        // Without a series, the page does not show the labels, and the row matches any.
+        let row = format!("| `{name}` | {} | {help} |{labels}", types[name]);
         rows.insert((role.to_owned(), row));
     }
 }
@@ -142,6 +152,8 @@ fn check_reference(mut rows: BTreeSet<(String, String)>) {
         for section in fs::read_to_string(&path).unwrap().split("\n## ").skip(1) {
             let role = section.lines().next().unwrap();
             for row in section.lines().filter(|line| line.starts_with("| `")) {
+                let row = row.strip_suffix(" |").unwrap();
+                rows.retain(|new| new.0 != role || !row.starts_with(&new.1));
                 let is_same = |other: &str| other.split('`').nth(1) == row.split('`').nth(1);
                 if !rows.iter().any(|new| new.0 == role && is_same(&new.1)) {
                     rows.insert((role.to_owned(), row.to_owned()));
@@ -153,10 +165,10 @@ fn check_reference(mut rows: BTreeSet<(String, String)>) {
             .to_owned();
         for of_role in Vec::from_iter(&rows).chunk_by(|a, b| a.0 == b.0) {
             page += &format!(
-                "\n## {}\n\n| metric | type | meaning |\n|---|---|---|\n",
+                "\n## {}\n\n| metric | type | meaning | labels |\n|---|---|---|---|\n",
                 of_role[0].0
             );
-            page.extend(of_role.iter().map(|(_, row)| format!("{row}\n")));
+            page.extend(of_role.iter().map(|(_, row)| format!("{row} |\n")));
         }
         fs::write(&path, page).unwrap();
     }
