@@ -12,7 +12,7 @@ use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use tokio::{process::Command, time::timeout};
 
-use crate::{Api, Process, Wait, command, equal, free_address, process, run};
+use crate::{Api, Process, TIMEOUT, Wait, command, equal, free_address, process, run};
 
 /// How long a command may take. Scaling in lasts until all samples have been copied.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(900);
@@ -38,6 +38,17 @@ impl Cluster {
     /// Like [`Self::start`], with the first querier on `address`.
     pub async fn start_on(
         address: SocketAddr,
+        command: Command,
+        dir: &Path,
+        flags: &[&str],
+    ) -> anyhow::Result<Self> {
+        Self::start_within(TIMEOUT, address, command, dir, flags).await
+    }
+
+    /// Like [`Self::start_on`], for a cluster that may need up to `limit`.
+    pub async fn start_within(
+        limit: Duration,
+        address: SocketAddr,
         mut command: Command,
         dir: &Path,
         flags: &[&str],
@@ -49,11 +60,21 @@ impl Cluster {
         command.arg(format!("--web.listen-address={address}"));
         command.args(flags);
         let binary = command.as_std().get_program().into();
-        Self::supervised_by(command, binary, dir, address).await
+        Self::launch(limit, command, binary, dir, address).await
     }
 
     /// Like [`Self::start_on`], for a whole command that becomes `local up` of `binary`, with that directory and address.
     pub async fn supervised_by(
+        command: Command,
+        binary: PathBuf,
+        dir: &Path,
+        address: SocketAddr,
+    ) -> anyhow::Result<Self> {
+        Self::launch(TIMEOUT, command, binary, dir, address).await
+    }
+
+    async fn launch(
+        limit: Duration,
         mut command: Command,
         binary: PathBuf,
         dir: &Path,
@@ -67,7 +88,11 @@ impl Cluster {
             binary,
             api: Api::new(address),
         };
-        if let Err(error) = cluster.supervisor.wait_for_line("ready").await {
+        if let Err(error) = cluster
+            .supervisor
+            .wait_for_line_within(limit, "ready")
+            .await
+        {
             let members = cluster.members().unwrap_or_default();
             let starting = members.iter().filter(|member| member.state == "starting");
             let logs: Vec<_> = starting

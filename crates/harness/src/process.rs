@@ -4,6 +4,7 @@ use std::{
     fs::{self, File},
     path::{Path, PathBuf},
     process::Stdio,
+    time::Duration,
 };
 
 use anyhow::{Context as _, bail, ensure};
@@ -102,6 +103,14 @@ impl Process {
 
     /// Waits until the process prints a line that begins with `prefix`, and returns the rest of that line.
     pub async fn wait_for_line(&mut self, prefix: &str) -> anyhow::Result<String> {
+        self.wait_for_line_within(TIMEOUT, prefix).await
+    }
+
+    pub(crate) async fn wait_for_line_within(
+        &mut self,
+        limit: Duration,
+        prefix: &str,
+    ) -> anyhow::Result<String> {
         let log = self.log.clone();
         let find = async || {
             let text = fs::read_to_string(&log)?;
@@ -110,7 +119,8 @@ impl Process {
             rest.map(str::to_owned).with_context(|| tail(&log))
         };
         let condition = format!("{prefix:?} is printed");
-        self.wait_until(Wait::default(), &condition, find).await
+        self.wait_until(Wait::at_most(limit), &condition, find)
+            .await
     }
 
     /// Sends `signal`, unless the process has ended.

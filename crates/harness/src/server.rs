@@ -9,7 +9,7 @@ use std::{
 
 use tokio::process::Command;
 
-use crate::{Api, Process, Wait};
+use crate::{Api, Process, TIMEOUT, Wait};
 
 /// The command line of a server. Its log is written beside its configuration file, with the extension `log`.
 #[derive(Debug)]
@@ -82,10 +82,15 @@ impl ServerCommand {
 
     /// Starts the server, and returns when it is ready.
     pub async fn start(self) -> anyhow::Result<(Process, Api)> {
+        self.start_within(TIMEOUT).await
+    }
+
+    /// Like [`Self::start`], for a server that may need up to `limit`.
+    pub async fn start_within(self, limit: Duration) -> anyhow::Result<(Process, Api)> {
         let path = self.ready_path;
         let (mut process, api) = self.spawn()?;
         // Benchmarks measure the time of a start.
-        let wait = Wait::default().every(Duration::from_millis(10));
+        let wait = Wait::at_most(limit).every(Duration::from_millis(10));
         let is_ready = async || api.body(path).await;
         process.wait_until(wait, "it is ready", is_ready).await?;
         Ok((process, api))
