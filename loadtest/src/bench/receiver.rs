@@ -2,12 +2,12 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
-use harness::{Api, Cluster, Wait, equal};
+use harness::{Api, Cluster, Wait, equal, free_address};
 use model::Timestamp;
 use serde_json::Value;
 use tokio::process::Command;
@@ -15,7 +15,7 @@ use tokio::process::Command;
 use super::system::{Installation, System};
 use crate::{
     processes::Processes,
-    usage::{Usage, reset_peak},
+    usage::{Usage, disk_bytes, reset_peak},
 };
 
 /// How long a request may take. Some peers need many minutes for a query over a long history.
@@ -24,6 +24,12 @@ const TIMEOUT: Duration = Duration::from_secs(3600);
 const MAX_BUSY_SECONDS: usize = 60;
 /// A system that uses less CPU time per second than this is idle.
 const IDLE_CPU_SECONDS: f64 = 0.03;
+/// A system that uses less CPU time per second than this has no work in the background.
+const SETTLED_CPU_SECONDS: f64 = 0.1;
+/// How long a system may work in the background.
+const MAX_SETTLE_TIME: Duration = Duration::from_secs(3600);
+/// How long a start may take, which includes the replay of logs and the repair of replicas.
+const MAX_START_TIME: Duration = Duration::from_secs(900);
 
 /// A configuration without targets.
 pub(super) const NO_TARGETS: &str = "scrape_configs: []\n";
@@ -71,7 +77,9 @@ impl Receiver {
         fs::create_dir_all(&dir)?;
         fs::write(dir.join("prometheus.yml"), text)?;
         let flags = [&["--querier-arg=--web.enable-remote-write-receiver"], flags].concat();
-        let cluster = Cluster::start(Command::new(pleiades.binary()), &dir, &flags).await?;
+        let command = Command::new(pleiades.binary());
+        let cluster =
+            Cluster::start_within(MAX_START_TIME, free_address(), command, &dir, &flags).await?;
         Ok(Self {
             name: "cluster".to_owned(),
             client: cluster.api().with_timeout(TIMEOUT),
@@ -96,7 +104,8 @@ impl Receiver {
             System::VictoriaMetrics => &[],
         };
         let name = installed.system.to_string();
-        let started = installed.command(&folder).flags(apis).flags(flags).start();
+        let command = installed.command(&folder).flags(apis).flags(flags);
+        let started = command.start_within(MAX_START_TIME);
         let (process, client) = started.await.with_context(|| format!("start {name}"))?;
         Ok(Self {
             name,
@@ -136,6 +145,23 @@ impl Receiver {
             if self.cpu_seconds()? - before < IDLE_CPU_SECONDS {
                 break;
             }
+        }
+        Ok(())
+    }
+
+    /// Waits until the system has had no work in the background for the time `quiet`.
+    pub(super) async fn wait_until_settled(&self, quiet: Duration) -> anyhow::Result<()> {
+        let (started, mut last_busy) = (Instant::now(), Instant::now());
+        while last_busy.elapsed() < quiet {
+            let before = self.cpu_seconds()?;
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            if self.cpu_seconds()? - before >= SETTLED_CPU_SECONDS {
+                last_busy = Instant::now();
+            }
+            ensure!(
+                last_busy - started < MAX_SETTLE_TIME,
+                "it is still busy {MAX_SETTLE_TIME:?} after the last push"
+            );
         }
         Ok(())
     }
@@ -189,4 +215,15 @@ impl Receiver {
         }
         Ok(self.data)
     }
+}
+
+/// Returns the size of a data directory, or that of Prometheus' snapshot, which is then removed.
+pub(super) fn stored_bytes(system: System, data: &Path) -> std::io::Result<u64> {
+    if system != System::Prometheus {
+        return disk_bytes(data);
+    }
+    let snapshots = data.join("snapshots");
+    let bytes = disk_bytes(&snapshots)?;
+    fs::remove_dir_all(snapshots)?;
+    Ok(bytes)
 }

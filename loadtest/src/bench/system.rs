@@ -21,6 +21,25 @@ pub(super) enum System {
 }
 
 impl System {
+    pub(super) fn retention_flag(self, days: i64) -> String {
+        match self {
+            Self::Pleiades | Self::Prometheus => format!("--storage.tsdb.retention.time={days}d"),
+            Self::VictoriaMetrics => format!("-retentionPeriod={days}d"),
+        }
+    }
+
+    /// Returns the flags with which a peer answers queries over all days. Pleiades has to answer them with its defaults.
+    pub(super) fn raised_limits(self) -> &'static [&'static str] {
+        match self {
+            Self::Pleiades => &[],
+            Self::Prometheus => &["--query.max-samples=2000000000", "--query.timeout=30m"],
+            Self::VictoriaMetrics => &[
+                "-search.maxSamplesPerQuery=100000000000",
+                "-search.maxQueryDuration=30m",
+            ],
+        }
+    }
+
     /// Returns the flag without which repeated queries are answered from a cache.
     pub(super) fn flag_against_cache(self) -> Option<&'static str> {
         match self {

@@ -4,7 +4,6 @@ use std::path::Path;
 use crate::bench::{
     receiver::{NO_TARGETS, Receiver},
     server::Server,
-    system::System,
 };
 
 /// The retention of all systems.
@@ -12,12 +11,8 @@ pub(super) const RETENTION_DAYS: u16 = 3650;
 
 /// Starts the server on its data in `work`, and waits until it is ready.
 pub(in crate::bench) async fn start(server: &Server, work: &Path) -> anyhow::Result<Receiver> {
-    let retention = match server.system() {
-        System::Pleiades | System::Prometheus => "--storage.tsdb.retention.time",
-        System::VictoriaMetrics => "-retentionPeriod",
-    };
-    let retention = format!("{retention}={RETENTION_DAYS}d");
-    let mut query_flags = raised_limits(server.system()).to_vec();
+    let retention = server.system().retention_flag(RETENTION_DAYS.into());
+    let mut query_flags = server.system().raised_limits().to_vec();
     query_flags.extend(server.system().flag_against_cache());
     match server {
         Server::Single(installed) => {
@@ -30,17 +25,5 @@ pub(in crate::bench) async fn start(server: &Server, work: &Path) -> anyhow::Res
             let flags = Vec::from_iter(flags.iter().map(String::as_str));
             Receiver::start_cluster(installed, work, NO_TARGETS, &flags).await
         }
-    }
-}
-
-/// Returns the flags with which a peer answers queries over all days. Pleiades has to answer them with its defaults.
-fn raised_limits(system: System) -> &'static [&'static str] {
-    match system {
-        System::Pleiades => &[],
-        System::Prometheus => &["--query.max-samples=2000000000", "--query.timeout=30m"],
-        System::VictoriaMetrics => &[
-            "-search.maxSamplesPerQuery=100000000000",
-            "-search.maxQueryDuration=30m",
-        ],
     }
 }

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use http::Method;
@@ -13,17 +13,16 @@ use serde_json::Value;
 
 use super::{panels::Panel, server::start, workload::Workload};
 use crate::{
-    bench::{receiver::Receiver, server::Server, system::System},
+    bench::{
+        receiver::{Receiver, stored_bytes},
+        server::Server,
+        system::System,
+    },
     table::Costs,
-    usage::disk_bytes,
 };
 
 /// The number of concurrent remote write requests.
 const N_CONNECTIONS: usize = 4;
-/// A system that uses less CPU time per second than this has no work in the background.
-const IDLE_CPU_SECONDS: f64 = 0.1;
-/// How long a system may work in the background.
-const MAX_SETTLE_TIME: Duration = Duration::from_secs(3600);
 
 /// The work that each server does.
 pub(super) struct Trial<'a> {
@@ -86,7 +85,7 @@ impl Trial<'_> {
         if system == System::VictoriaMetrics {
             receiver.force_merge().await?;
         }
-        self.wait_until_settled(receiver).await?;
+        receiver.wait_until_settled(self.settle).await?;
         if system == System::Prometheus {
             receiver.snapshot().await?;
         }
@@ -94,22 +93,6 @@ impl Trial<'_> {
             ("CPU s until the last push", pushed),
             ("CPU s to push and settle", receiver.cpu_seconds()?),
         ])
-    }
-
-    async fn wait_until_settled(&self, receiver: &Receiver) -> anyhow::Result<()> {
-        let (started, mut last_busy) = (Instant::now(), Instant::now());
-        while last_busy.elapsed() < self.settle {
-            let before = receiver.cpu_seconds()?;
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            if receiver.cpu_seconds()? - before >= IDLE_CPU_SECONDS {
-                last_busy = Instant::now();
-            }
-            ensure!(
-                last_busy - started < MAX_SETTLE_TIME,
-                "it is still busy {MAX_SETTLE_TIME:?} after the last push"
-            );
-        }
-        Ok(())
     }
 
     /// Measures a server that has just started, and checks that it has the whole history.
@@ -165,17 +148,6 @@ async fn ask(receiver: &Receiver, panel: &Panel) -> anyhow::Result<Answer> {
     let body = response.and_then(|(_, body)| Ok(serde_json::from_slice(&body)?));
     let body = body.with_context(|| format!("query {}", panel.query))?;
     Ok(Answer { body, millis })
-}
-
-/// Returns the size of a data directory, or that of Prometheus' snapshot, which is then removed.
-fn stored_bytes(system: System, data: &Path) -> std::io::Result<u64> {
-    if system != System::Prometheus {
-        return disk_bytes(data);
-    }
-    let snapshots = data.join("snapshots");
-    let bytes = disk_bytes(&snapshots)?;
-    std::fs::remove_dir_all(snapshots)?;
-    Ok(bytes)
 }
 
 fn millis(time: Duration) -> f64 {
