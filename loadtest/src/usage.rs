@@ -5,6 +5,9 @@ use anyhow::Context as _;
 
 /// The unit of CPU times in `/proc/PID/stat`, which Linux always reports in 1/100 s.
 const TICKS_PER_SECOND: f64 = 100.0;
+/// The positions of the CPU times among the fields after the name in `/proc/PID/stat`.
+const OWN_TIMES: usize = 11;
+const CHILDREN_TIMES: usize = 13;
 
 /// The resource usage of a process so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -31,21 +34,34 @@ impl Usage {
     }
 
     fn parse(stat: &str, status: &str, io: &str) -> Option<Self> {
-        // The name in parentheses may contain blanks. The CPU times are the 12th and 13th fields after it.
-        let (_, fields) = stat.rsplit_once(')')?;
-        let mut ticks = fields.split_whitespace().skip(11).map(str::parse::<u64>);
-        let cpu = ticks.next()?.ok()? + ticks.next()?.ok()?;
         let field = |text: &str, name: &str| -> Option<u64> {
             let line = text.lines().find_map(|line| line.strip_prefix(name))?;
             line.split_whitespace().next()?.parse().ok()
         };
         Some(Self {
-            cpu_seconds: cpu as f64 / TICKS_PER_SECOND,
+            cpu_seconds: cpu_seconds(stat, OWN_TIMES)?,
             rss_bytes: field(status, "VmRSS:")? << 10,
             peak_rss_bytes: field(status, "VmHWM:")? << 10,
             written_bytes: field(io, "write_bytes:")?,
         })
     }
+}
+
+/// Returns the sum of the user time at `position` and the system time after it.
+fn cpu_seconds(stat: &str, position: usize) -> Option<f64> {
+    // The name in parentheses may contain blanks.
+    let (_, fields) = stat.rsplit_once(')')?;
+    let mut ticks = fields
+        .split_whitespace()
+        .skip(position)
+        .map(str::parse::<u64>);
+    Some((ticks.next()?.ok()? + ticks.next()?.ok()?) as f64 / TICKS_PER_SECOND)
+}
+
+/// Returns the CPU time of all descendants of this process that have ended and were waited for.
+pub(super) fn cpu_seconds_of_ended_children() -> anyhow::Result<f64> {
+    let stat = fs::read_to_string("/proc/self/stat").context("read /proc/self/stat")?;
+    cpu_seconds(&stat, CHILDREN_TIMES).context("parse /proc/self/stat")
 }
 
 /// Resets the memory peak of the process `pid` to its current resident memory.

@@ -2,33 +2,30 @@
 //!
 //! All systems scrape the same generated cluster at the same time, because the speed of a virtual machine drifts within minutes, and
 //! together they leave the cores mostly idle. [`equality`] then compares their results.
+//! With `--age`, the cluster has a history: see [`aged`].
+mod aged;
 mod cluster;
 mod equality;
 mod exporters;
 mod page;
+mod report;
 mod server;
+mod signal;
 mod trial;
+mod view;
 mod workload;
 
-use std::{iter::once, num::NonZeroU32, path::PathBuf};
+use std::{num::NonZeroU32, path::PathBuf};
 
 use anyhow::{Context as _, ensure};
 use model::Millis;
 
-use self::{
-    cluster::Cluster,
-    server::Exporters,
-    trial::{Costs, Trial},
-    workload::Workload,
-};
+use self::{cluster::Cluster, server::Exporters, trial::Trial, workload::Workload};
 use super::{
     server::Server,
     system::{Installation, System},
 };
-use crate::{
-    duration, print_line,
-    table::{Table, format_number},
-};
+use crate::{duration, print_line};
 
 /// A value of `--systems`.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
@@ -39,6 +36,8 @@ enum Setup {
     Pleiades,
     /// Three discoverers, three ingesters with two copies, a querier and a ruler.
     Cluster,
+    /// `victoria-metrics` in the PATH, only with --age. It evaluates no rules.
+    VictoriaMetrics,
 }
 
 /// Arguments of `bench kubernetes`.
@@ -53,10 +52,13 @@ pub struct Args {
     /// How long a pod lives until one with another name replaces it.
     #[arg(long, default_value = "6h", value_parser = duration)]
     churn: Millis,
+    /// Give cAdvisor's samples the time of the scrape in place of timestamps of their own.
+    #[arg(long)]
+    no_own_timestamps: bool,
     /// The interval of scrapes and rules.
     #[arg(long, default_value = "30s", value_parser = duration)]
     interval: Millis,
-    /// The number of intervals for which the systems run. The last three are measured.
+    /// The number of intervals for which the systems run. The last three are measured; with --age, more follow until each rule group has run.
     #[arg(long, default_value_t = 9, value_parser = clap::value_parser!(u32).range(5..))]
     rounds: u32,
     /// Rule files, or folders of them.
@@ -79,6 +81,11 @@ pub struct Args {
     /// The pleiades binary. The default is the one in the directory of this program.
     #[arg(long)]
     pleiades: Option<PathBuf>,
+    /// Keep the data and the logs of the systems, and print where they are.
+    #[arg(long)]
+    keep: bool,
+    #[command(flatten)]
+    aged: aged::AgeArgs,
 }
 
 pub(super) async fn run(args: Args) -> anyhow::Result<()> {
@@ -90,7 +97,11 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         args.churn >= args.interval,
         "--churn must be at least --interval"
     );
-    let work = tempfile::tempdir().context("create the working directory")?;
+    let mut work = tempfile::tempdir().context("create the working directory")?;
+    work.disable_cleanup(args.keep);
+    if args.keep {
+        print_line(&format!("the data stays in {}", work.path().display()));
+    }
     let workload = match &args.kube_prometheus {
         Some(checkout) => Workload::of_kube_prometheus(checkout)?,
         None => Workload::load(&args.rules, &args.dashboards)?,
@@ -102,12 +113,18 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
             Setup::Prometheus => Server::Single(find(System::Prometheus).await?),
             Setup::Pleiades => Server::Single(find(System::Pleiades).await?),
             Setup::Cluster => Server::Cluster(find(System::Pleiades).await?),
+Setup::VictoriaMetrics => {
+ensure!(args.aged.age.is_some(), "victoria-metrics needs --age, because it cannot record the series that dashboards read");
+Server::Single(find(System::VictoriaMetrics).await?)
+}
         });
     }
     let cluster = Cluster {
         n_nodes: args.nodes.get() + args.unscraped_nodes,
         n_scraped_nodes: args.nodes.get(),
         pod_lifetime: args.churn,
+        has_own_timestamps: !args.no_own_timestamps,
+        has_jitter: args.aged.age.is_some(),
     };
     let exporters = Exporters::start(cluster).await?;
     let trial = Trial {
@@ -117,9 +134,12 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         interval: args.interval.to_std(),
         n_rounds: args.rounds,
     };
+    if let Some(age) = args.aged.age {
+        let pleiades = Installation::find(System::Pleiades, args.pleiades.as_deref()).await?;
+        return aged::run(age, &args.aged, &trial, &systems, &pleiades, work.path()).await;
+    }
     let costs = trial.run(&systems, work.path()).await?;
-    let columns = Vec::from_iter(systems.iter().map(Server::to_string).zip(costs));
-    print_line(&table(&columns).to_string());
+    print_line(&report::table(&systems, &costs).to_string());
     let (prometheus, pleiades): (Vec<_>, Vec<_>) =
         (systems.iter()).partition(|server| server.system() == System::Prometheus);
     match prometheus.first() {
@@ -128,22 +148,4 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         }
         _ => Ok(()),
     }
-}
-
-/// Returns the costs of each system, with their ratios to those of the first.
-fn table(columns: &[(String, Costs)]) -> Table {
-    let mut table = Table::default();
-    table.push(once(String::new()).chain(columns.iter().map(|(name, _)| name.clone())));
-    for (row, (name, reference)) in columns[0].1.iter().enumerate() {
-        let others = columns[1..].iter().map(|(_, costs)| {
-            let cost = costs[row].1;
-            format!("{} ({:.2}x)", format_number(cost), cost / reference)
-        });
-        table.push(
-            [name.clone(), format_number(*reference)]
-                .into_iter()
-                .chain(others),
-        );
-    }
-    table
 }

@@ -1,4 +1,6 @@
 //! The nodes and pods of a made-up cluster at any time.
+use std::ops::Range;
+
 use model::{Millis, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -15,6 +17,10 @@ pub(super) struct Cluster {
     /// The number of nodes whose exporters are targets.
     pub(super) n_scraped_nodes: u32,
     pub(super) pod_lifetime: Millis,
+    /// Whether cAdvisor's samples have explicit timestamps.
+    pub(super) has_own_timestamps: bool,
+    /// Whether values and explicit timestamps advance unevenly, so that they do not compress to almost nothing.
+    pub(super) has_jitter: bool,
 }
 
 /// A deployment with one replica set.
@@ -28,10 +34,21 @@ pub(super) struct Pod {
     pub(super) deployment: Deployment,
     pub(super) name: String,
     pub(super) uid: String,
-    pub(super) started: Timestamp,
+    pub(super) life: Range<Timestamp>,
 }
 
 impl Cluster {
+    /// Returns a cluster without jitter whose nodes are all scraped.
+    pub(super) const fn new(n_nodes: u32, pod_lifetime: Millis) -> Self {
+        Self {
+            n_nodes,
+            n_scraped_nodes: n_nodes,
+            pod_lifetime,
+            has_own_timestamps: true,
+            has_jitter: false,
+        }
+    }
+
     pub(super) fn node_name(node: u32) -> String {
         format!("node-{node}")
     }
@@ -55,10 +72,15 @@ impl Cluster {
                     id >> 32,
                     id & 0xffff
                 ),
-                started: Timestamp::from_millis(started),
+                life: Timestamp::from_millis(started)..Timestamp::from_millis(started + lifetime),
                 deployment,
             }
         })
+    }
+
+    /// Returns the pods of all nodes at `at`. A pod has the position of the pod that it replaces.
+    pub(super) fn all_pods(self, at: Timestamp) -> impl Iterator<Item = Pod> {
+        (0..self.n_nodes).flat_map(move |node| self.pods(node, at))
     }
 
     fn n_deployments(self) -> u32 {
@@ -83,11 +105,7 @@ mod tests {
 
     #[test]
     fn pods_are_replaced_one_after_the_other() {
-        let cluster = Cluster {
-            n_nodes: 1,
-            n_scraped_nodes: 1,
-            pod_lifetime: Millis::from_seconds(100),
-        };
+        let cluster = Cluster::new(1, Millis::from_seconds(100));
         let n_kept = |seconds: i64| {
             let [before, after] =
                 [0, seconds * 1000].map(|at| cluster.pods(0, Timestamp::from_millis(at)));

@@ -13,6 +13,7 @@ use super::{
     cluster::Cluster,
     server::Exporters,
     trial::{rule_groups, start},
+    view::View,
     workload::Workload,
 };
 use crate::{
@@ -24,11 +25,7 @@ use crate::{
     now, print_line,
 };
 
-const CLUSTER: Cluster = Cluster {
-    n_nodes: 3,
-    n_scraped_nodes: 3,
-    pod_lifetime: Millis::from_seconds(120),
-};
+const CLUSTER: Cluster = Cluster::new(3, Millis::from_seconds(120));
 const INTERVAL: Millis = Millis::from_seconds(3);
 /// The length of the time range that is compared.
 const SPAN: Millis = Millis::from_seconds(36);
@@ -75,7 +72,7 @@ async fn compare_all(
     }
     for dashboard in &workload.dashboards {
         let (texts, end, range) = (
-            dashboard.queries(CLUSTER, end)?,
+            dashboard.queries(CLUSTER, end, View::LAST_HOUR)?,
             end.as_seconds(),
             Some((SPAN, INTERVAL)),
         );

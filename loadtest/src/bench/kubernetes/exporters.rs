@@ -1,16 +1,16 @@
 //! The pages of a cluster's exporters. They have the series that common rules and dashboards join, and others up to a usual size.
-use model::{Millis, Timestamp};
+use model::Timestamp;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     cluster::{CONTAINERS, Cluster, PODS_PER_NODE},
     page::Page,
+    signal::Housekeeping,
 };
 
 const GIB: f64 = (1 << 30) as f64;
 const N_CPUS: u32 = 16;
 const DIRECTIONS: [&str; 2] = ["receive", "transmit"];
-/// How often cAdvisor looks at a container, in milliseconds.
-const HOUSEKEEPING: i64 = 10_000;
 
 pub(super) fn node_exporter(page: &mut Page) {
     for cpu in (0..N_CPUS).map(|cpu| cpu.to_string()) {
@@ -96,16 +96,8 @@ pub(super) fn kubelet(page: &mut Page, node: u32) {
     }
 }
 
-pub(super) fn cadvisor(
-    page: &mut Page,
-    cluster: Cluster,
-    node: u32,
-    since: Timestamp,
-    at: Timestamp,
-) {
+pub(super) fn cadvisor(page: &mut Page, cluster: Cluster, node: u32, at: Timestamp) {
     for pod in cluster.pods(node, at) {
-        let age = (at - pod.started).as_millis();
-        page.set_times(pod.started, since.max(at - Millis::new(age % HOUSEKEEPING)));
         for container in CONTAINERS {
             let name = format!("{}{container}", pod.uid);
             let id = format!(
@@ -121,6 +113,11 @@ pub(super) fn cadvisor(
                 ("namespace", &pod.deployment.namespace),
                 ("pod", &pod.name),
             ]);
+            let housekeeping = cluster.has_own_timestamps.then(|| Housekeeping {
+                started: pod.life.start,
+                jitter: cluster.has_jitter.then(|| xxh3_64(name.as_bytes())),
+            });
+            page.set_pod(pod.life.clone(), housekeeping);
             page.counter("container_cpu_usage_seconds_total", &[], 0.2);
             page.counter("container_cpu_cfs_periods_total", &[], 10.0);
             for unit in ["reads", "writes", "reads_bytes", "writes_bytes"] {
@@ -172,6 +169,7 @@ pub(super) fn kube_state_metrics(page: &mut Page, cluster: Cluster, at: Timestam
                 ("pod", &pod.name),
                 ("uid", &pod.uid),
             ]);
+            page.set_pod(pod.life, None);
             add_pod_state(page, &node, &pod.deployment.replica_set);
         }
     }

@@ -1,18 +1,16 @@
 //! Writes a metrics page whose values are a function of the series and the time.
-use std::{collections::BTreeMap, f64::consts::TAU, fmt::Write as _, iter::once};
+use std::{collections::BTreeMap, fmt::Write as _, iter::once, ops::Range};
 
-use model::{Millis, Timestamp};
+use model::{Labels, METRIC_NAME, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::series::Wave;
+use super::signal::{Curve, Housekeeping, Signal};
 
 /// The upper bounds of the histograms of Kubernetes' components, without `+Inf`.
 const BOUNDS: [f64; 23] = [
     0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0,
     10.0, 15.0, 20.0, 30.0, 45.0, 60.0,
 ];
-/// Counters that belong to no pod are reset at multiples of this time.
-const MAX_AGE: Millis = Millis::from_seconds(365 * 86_400);
 
 /// Names and values, which need no escaping.
 pub(super) type Pairs<'p> = [(&'p str, &'p str)];
@@ -21,71 +19,81 @@ pub(super) type Pairs<'p> = [(&'p str, &'p str)];
 pub(super) struct Page {
     /// The lines of each metric. The format requires them to be together.
     metrics: BTreeMap<String, String>,
-    /// The time for which values are computed.
+    /// The time of the scrape.
     at: Timestamp,
-    /// The time at which counters were zero.
-    started: Timestamp,
+    /// The earliest explicit timestamp.
+    since: Timestamp,
     /// The labels that are added to every series, each followed by a comma.
     common: String,
-    has_timestamps: bool,
+    common_labels: Labels,
+    /// The signal of the next series, except for its curve and seed.
+    template: Signal,
+    /// The series so far, if they are listed.
+    signals: Option<Vec<(Labels, Signal)>>,
 }
 
 impl Page {
-    pub(super) fn new(at: Timestamp) -> Self {
+    /// Returns an empty page. `jitter` is that of its [signals](Signal::jitter).
+    pub(super) fn new(since: Timestamp, at: Timestamp, jitter: Option<u64>) -> Self {
         Self {
             metrics: BTreeMap::new(),
             at,
-            started: at - Millis::new(at.as_millis() % MAX_AGE.as_millis()),
+            since,
             common: String::new(),
-            has_timestamps: false,
+            common_labels: Labels::empty(),
+            template: Signal {
+                jitter,
+                ..Signal::new(Curve::Constant(0.0))
+            },
+            signals: None,
         }
+    }
+
+    /// Returns the series that `write` adds, in place of their text.
+    pub(super) fn list(mut self, write: impl FnOnce(&mut Self)) -> Vec<(Labels, Signal)> {
+        self.signals = Some(Vec::new());
+        write(&mut self);
+        self.signals.unwrap_or_default()
     }
 
     /// Adds `labels` to all series that are written from now on.
     pub(super) fn set_labels(&mut self, labels: &Pairs<'_>) {
         self.common.clear();
         write_pairs(&mut self.common, labels);
+        self.common_labels = labels.iter().copied().collect();
+        (self.template.life, self.template.housekeeping) = (None, None);
     }
 
-    /// From now on, writes the explicit timestamp `at`, and counters that were zero at `started`.
-    pub(super) fn set_times(&mut self, started: Timestamp, at: Timestamp) {
-        (self.started, self.at, self.has_timestamps) = (started, at.max(started), true);
+    /// Assigns the series until the next [`Self::set_labels`] to a pod. With `housekeeping`, they have explicit timestamps.
+    pub(super) fn set_pod(&mut self, life: Range<Timestamp>, housekeeping: Option<Housekeeping>) {
+        (self.template.life, self.template.housekeeping) = (Some(life), housekeeping);
     }
 
     pub(super) fn constant(&mut self, name: &str, labels: &Pairs<'_>, value: f64) {
-        self.add(name, labels, |_, _| value);
+        self.add(name, labels, Curve::Constant(value));
     }
 
-    /// Adds a whole number that moves slowly between half of `max` and `max`.
     pub(super) fn gauge(&mut self, name: &str, labels: &Pairs<'_>, max: f64) {
-        self.add(name, labels, |share, age| {
-            let wave = Wave {
-                period: 600.0 * TAU,
-                phase: 7.0 * share,
-            };
-            wave.gauge(0.75 * max, 1.0 / 3.0, age).round()
-        });
+        self.add(name, labels, Curve::Gauge { max });
     }
 
-    /// Adds a counter that grows by between half of `max_rate` and `max_rate` per second.
     pub(super) fn counter(&mut self, name: &str, labels: &Pairs<'_>, max_rate: f64) {
-        let total = |share: f64, age: f64| age * max_rate * (1.0 + share) / 2.0;
-        self.add(name, labels, |share, age| {
-            (total(share, age) * 100.0).floor() / 100.0
-        });
+        self.add(name, labels, Curve::Counter { max_rate });
     }
 
     /// Adds a histogram of one event per second.
     pub(super) fn histogram(&mut self, name: &str, labels: &Pairs<'_>) {
+        let seed = xxh3_64(format!("{name}{}{labels:?}", self.common).as_bytes());
+        let events = |share| Curve::Events { share, seed };
         let bucket = format!("{name}_bucket");
         let bounds = BOUNDS
             .iter()
             .map(|bound| (format!("{bound:?}"), bound / (bound + 0.02)));
         for (le, share) in bounds.chain(once(("+Inf".to_owned(), 1.0))) {
             let labels = [labels, &[("le", le.as_str())]].concat();
-            self.add(&bucket, &labels, |_, age| (age * share).floor());
+            self.add(&bucket, &labels, events(share));
         }
-        self.add(&format!("{name}_count"), labels, |_, age| age.floor());
+        self.add(&format!("{name}_count"), labels, events(1.0));
         self.counter(&format!("{name}_sum"), labels, 0.05);
     }
 
@@ -93,8 +101,7 @@ impl Page {
         self.metrics.into_values().collect()
     }
 
-    /// Adds a series. `value` gets a number in `[0, 1)` that is fixed for the series, and the age of its process in seconds.
-    fn add(&mut self, name: &str, labels: &Pairs<'_>, value: impl FnOnce(f64, f64) -> f64) {
+    fn add(&mut self, name: &str, labels: &Pairs<'_>, curve: Curve) {
         let text = self.metrics.entry(name.to_owned()).or_default();
         let start = text.len();
         text.extend([name, "{", &self.common]);
@@ -103,16 +110,22 @@ impl Page {
         if text.pop() == Some(',') {
             text.push('}');
         }
-        let share = (xxh3_64(&text.as_bytes()[start..]) % 1000) as f64 / 1000.0;
-        let _ = write!(
-            text,
-            " {}",
-            value(share, (self.at - self.started).as_seconds())
-        );
-        if self.has_timestamps {
-            let _ = write!(text, " {}", self.at.as_millis());
+        let seed = xxh3_64(&text.as_bytes()[start..]);
+        let signal = Signal {
+            curve,
+            seed,
+            ..self.template.clone()
+        };
+        if let Some(signals) = &mut self.signals {
+            text.clear();
+            let pairs = self.common_labels.iter().chain(labels.iter().copied());
+            signals.push((pairs.chain([(METRIC_NAME, name)]).collect(), signal));
+        } else if let Some(housekeeping) = signal.housekeeping {
+            let at = housekeeping.last(self.at).max(self.since);
+            let _ = writeln!(text, " {} {}", signal.value(at), at.as_millis());
+        } else {
+            let _ = writeln!(text, " {}", signal.value(self.at));
         }
-        text.push('\n');
     }
 }
 
@@ -128,10 +141,15 @@ mod tests {
 
     #[test]
     fn lines_have_common_labels_and_timestamps() {
-        let mut page = Page::new(Timestamp::from_millis(9000));
+        let [since, started, at] = [4000, 5000, 9000].map(Timestamp::from_millis);
+        let mut page = Page::new(since, at, None);
         page.constant("a", &[], 1.0);
         page.set_labels(&[("pod", "p")]);
-        page.set_times(Timestamp::from_millis(5000), Timestamp::from_millis(4000));
+        let housekeeping = Housekeeping {
+            started,
+            jitter: None,
+        };
+        page.set_pod(started..Timestamp::MAX, Some(housekeeping));
         page.counter("b_total", &[("x", "1")], 3.0);
         assert_eq!(page.into_text(), "a 1\nb_total{pod=\"p\",x=\"1\"} 0 5000\n");
     }

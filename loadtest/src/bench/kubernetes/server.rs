@@ -14,11 +14,11 @@ use axum::{
 };
 use flate2::{Compression, write::GzEncoder};
 use http::{StatusCode, header};
-use model::{Millis, Timestamp, format_duration};
+use model::{Labels, Millis, Timestamp, format_duration};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, task::JoinSet};
 
-use super::{cluster::Cluster, exporters, page::Page};
+use super::{cluster::Cluster, exporters, page::Page, signal::Signal};
 use crate::now;
 
 /// The value of the label `cluster`.
@@ -69,15 +69,25 @@ impl Job {
 
     /// Returns the page at the time `at`. No timestamp precedes `since`, because Prometheus does not forward samples from before its start.
     fn page(self, cluster: Cluster, target: u32, since: Timestamp, at: Timestamp) -> String {
-        let mut page = Page::new(at);
-        match self {
-            Self::Apiserver => exporters::apiserver(&mut page),
-            Self::Cadvisor => exporters::cadvisor(&mut page, cluster, target, since, at),
-            Self::KubeStateMetrics => exporters::kube_state_metrics(&mut page, cluster, at),
-            Self::Kubelet => exporters::kubelet(&mut page, target),
-            Self::NodeExporter => exporters::node_exporter(&mut page),
-        }
+        let mut page = Page::new(since, at, cluster.has_jitter.then_some(target.into()));
+        self.write(&mut page, cluster, target, at);
         page.into_text()
+    }
+
+    /// Returns the series of the page at the time `at`.
+    fn signals(self, cluster: Cluster, target: u32, at: Timestamp) -> Vec<(Labels, Signal)> {
+        let page = Page::new(at, at, cluster.has_jitter.then_some(target.into()));
+        page.list(|page| self.write(page, cluster, target, at))
+    }
+
+    fn write(self, page: &mut Page, cluster: Cluster, target: u32, at: Timestamp) {
+        match self {
+            Self::Apiserver => exporters::apiserver(page),
+            Self::Cadvisor => exporters::cadvisor(page, cluster, target, at),
+            Self::KubeStateMetrics => exporters::kube_state_metrics(page, cluster, at),
+            Self::Kubelet => exporters::kubelet(page, target),
+            Self::NodeExporter => exporters::node_exporter(page),
+        }
     }
 }
 
@@ -122,6 +132,23 @@ pub(super) fn n_targets(cluster: Cluster) -> usize {
     Job::ALL.iter().map(|job| job.targets(cluster).len()).sum()
 }
 
+/// Returns the labels of each target, and the series of its page at the time `at`.
+pub(super) fn signals_by_target(
+    cluster: Cluster,
+    at: Timestamp,
+) -> impl Iterator<Item = (Labels, Vec<(Labels, Signal)>)> {
+    Job::ALL.into_iter().flat_map(move |job| {
+        let targets = job.targets(cluster).into_iter().zip(0..);
+        targets.map(move |(own, target)| {
+            let objects = [json!({"job": job, "cluster": CLUSTER_NAME}), own];
+            let pairs = objects.iter().filter_map(Value::as_object).flatten();
+            let labels =
+                Labels::from_pairs(pairs.filter_map(|(name, value)| Some((name, value.as_str()?))));
+            (labels, job.signals(cluster, target, at))
+        })
+    })
+}
+
 async fn serve(
     State((cluster, first_scrape)): State<(Cluster, Arc<OnceLock<Timestamp>>)>,
     Path((job, target)): Path<(Job, u32)>,
@@ -150,11 +177,7 @@ mod tests {
 
     #[test]
     fn a_hundred_nodes_have_about_440_000_distinct_series() {
-        let cluster = Cluster {
-            n_nodes: 100,
-            n_scraped_nodes: 100,
-            pod_lifetime: Millis::from_seconds(3600),
-        };
+        let cluster = Cluster::new(100, Millis::from_seconds(3600));
         let n_series = Job::ALL.map(|job| {
             let at = Timestamp::from_millis(1_795_000_000_000);
             let page = job.page(cluster, 0, at, at);

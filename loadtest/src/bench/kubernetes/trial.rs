@@ -8,12 +8,13 @@ use std::{
 use anyhow::{Context as _, ensure};
 use futures::future::try_join_all;
 use harness::{Api, Query};
-use model::Millis;
 use serde_json::Value;
 
 use super::{
     cluster::Cluster,
+    report::Costs,
     server::{Exporters, n_targets},
+    view::View,
     workload::Workload,
 };
 use crate::{
@@ -23,14 +24,11 @@ use crate::{
 };
 
 /// The number of rounds at the end that count.
-const N_MEASURED: u32 = 3;
+pub(super) const N_MEASURED: u32 = 3;
 /// The number of times that each dashboard is loaded.
 const N_LOADS: u32 = 5;
-/// The range and the step of all panels.
-pub(super) const RANGE: (Millis, Millis) = (Millis::from_seconds(3600), Millis::from_seconds(30));
-
-/// The figures of one system, with their names.
-pub(super) type Costs = Vec<(String, f64)>;
+/// The name of a figure that includes the storing of results only in Prometheus.
+pub(super) const RULE_ROUND: &str = "one round of all rules, ms";
 
 /// Starts `server` with `config` in the new directory `folder`.
 pub(super) async fn start(
@@ -69,14 +67,15 @@ impl Trial<'_> {
     }
 
     async fn measure(&self, systems: &[Receiver]) -> anyhow::Result<Vec<Costs>> {
+        self.warm_up().await;
         let mut costs = try_join_all(systems.iter().map(async |system| {
-            let costs = self.measure_rounds(system).await;
+            let costs = self.measure_rounds(system, N_MEASURED).await;
             costs.with_context(|| format!("measure {}", system.name))
         }))
         .await?;
         for dashboard in &self.workload.dashboards {
             let (at, mut loads) = (now(), vec![Vec::new(); systems.len()]);
-            let queries = dashboard.queries(self.cluster, at)?;
+            let queries = dashboard.queries(self.cluster, at, View::LAST_HOUR)?;
             // Each load has other steps, so that no cache of results helps.
             for shift in 0..N_LOADS {
                 for (system, loads) in systems.iter().zip(&mut loads) {
@@ -84,6 +83,7 @@ impl Trial<'_> {
                         load(
                             &system.client,
                             &queries,
+                            View::LAST_HOUR,
                             at.as_seconds().floor() - f64::from(shift),
                         )
                         .await?,
@@ -97,13 +97,21 @@ impl Trial<'_> {
         Ok(costs)
     }
 
-    /// Returns the costs of scraping and of the rules in the last rounds.
-    async fn measure_rounds(&self, system: &Receiver) -> anyhow::Result<Costs> {
+    /// Waits for the rounds that are not measured.
+    pub(super) async fn warm_up(&self) {
         tokio::time::sleep(self.interval * (self.n_rounds - N_MEASURED)).await;
+    }
+
+    /// Returns the costs of scraping and of the rules in the next `n_rounds`.
+    pub(super) async fn measure_rounds(
+        &self,
+        system: &Receiver,
+        n_rounds: u32,
+    ) -> anyhow::Result<Costs> {
         let (begun, before, roles_before) =
             (Instant::now(), system.cpu_seconds()?, by_role(system)?);
         let mut rounds = Vec::new();
-        for round in 1..=N_MEASURED {
+        for round in 1..=n_rounds {
             tokio::time::sleep_until((begun + self.interval * round).into()).await;
             rounds.push(rule_millis(&system.client).await?);
         }
@@ -140,7 +148,7 @@ impl Trial<'_> {
                     "longest time between two scrapes, s",
                     longest_pause(&system.client).await?,
                 ),
-                ("one round of all rules, ms", median(rounds)),
+                (RULE_ROUND, median(rounds)),
             ]
             .map(|(name, cost)| (name.to_owned(), cost)),
         ))
@@ -148,14 +156,15 @@ impl Trial<'_> {
 }
 
 /// Returns the milliseconds that the `queries` of a dashboard take, one after the other.
-async fn load(client: &Api, queries: &[String], end: f64) -> anyhow::Result<f64> {
+pub(super) async fn load(
+    client: &Api,
+    queries: &[String],
+    view: View,
+    end: f64,
+) -> anyhow::Result<f64> {
     let begun = Instant::now();
     for text in queries {
-        let query = Query {
-            text: text.clone(),
-            end,
-            range: Some(RANGE),
-        };
+        let query = view.query(text, end);
         let body = client.body(&query.path_and_query()).await;
         body.with_context(|| format!("query {query}"))?;
     }
@@ -220,7 +229,7 @@ fn by_role(system: &Receiver) -> anyhow::Result<BTreeMap<String, f64>> {
     Ok(seconds)
 }
 
-fn median(mut values: Vec<f64>) -> f64 {
+pub(super) fn median(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     values[values.len() / 2]
 }

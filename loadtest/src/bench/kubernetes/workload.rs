@@ -1,14 +1,15 @@
 //! The rule files and the queries of dashboards.
 use std::{
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context as _, bail, ensure};
-use model::Timestamp;
+use model::{Timestamp, format_duration};
 use serde_json::Value;
 
-use super::{cluster::Cluster, server::CLUSTER_NAME};
+use super::{cluster::Cluster, server::CLUSTER_NAME, view::View};
 
 pub(super) const SHIPPED_DASHBOARDS: [&str; 4] = [
     "deploy/components/dashboards/kubernetes-cluster.json",
@@ -49,6 +50,29 @@ pub(super) struct Dashboard {
     pub(super) name: String,
     /// The queries of its panels, with Grafana's variables.
     templates: Vec<String>,
+}
+
+#[derive(serde::Deserialize)]
+struct RuleFile {
+    groups: Vec<RuleGroup>,
+}
+
+/// The fields of a group that determine its recorded series.
+#[derive(serde::Deserialize)]
+pub(super) struct RuleGroup {
+    pub(super) name: String,
+    pub(super) interval: Option<String>,
+    #[serde(default)]
+    pub(super) labels: BTreeMap<String, String>,
+    pub(super) rules: Vec<Rule>,
+}
+
+#[derive(serde::Deserialize)]
+pub(super) struct Rule {
+    pub(super) record: Option<String>,
+    pub(super) expr: String,
+    #[serde(default)]
+    pub(super) labels: BTreeMap<String, String>,
 }
 
 impl Workload {
@@ -101,6 +125,19 @@ impl Workload {
         })
     }
 
+    pub(super) fn rule_groups(&self) -> anyhow::Result<Vec<RuleGroup>> {
+        let mut groups = Vec::new();
+        for text in &self.rules {
+            let file: Value = serde_saphyr::from_str(text).context("parse a rule file")?;
+            groups.extend(
+                serde_json::from_value::<RuleFile>(file)
+                    .context("parse a rule file")?
+                    .groups,
+            );
+        }
+        Ok(groups)
+    }
+
     /// Writes the rule files into `folder`. Their paths set the times of evaluations, which therefore differ between folders.
     pub(super) fn write_rules(&self, folder: &Path) -> std::io::Result<Vec<PathBuf>> {
         let write = |(number, text)| {
@@ -122,7 +159,7 @@ impl Dashboard {
         find_queries(&serde_json::from_str(json)?, &mut templates);
         ensure!(!templates.is_empty(), "it has no query");
         for template in &templates {
-            fill(template, &variables("", "", ""))?;
+            fill(template, &variables(View::LAST_HOUR, "", "", ""))?;
         }
         Ok(Self {
             name: name.to_owned(),
@@ -131,10 +168,20 @@ impl Dashboard {
     }
 
     /// Returns the queries for the oldest pod of the first node at `at`.
-    pub(super) fn queries(&self, cluster: Cluster, at: Timestamp) -> anyhow::Result<Vec<String>> {
-        let pod = cluster.pods(0, at).min_by_key(|pod| pod.started);
+    pub(super) fn queries(
+        &self,
+        cluster: Cluster,
+        at: Timestamp,
+        view: View,
+    ) -> anyhow::Result<Vec<String>> {
+        let pod = cluster.pods(0, at).min_by_key(|pod| pod.life.start);
         let pod = pod.context("a node has no pods")?;
-        let variables = variables(&pod.deployment.namespace, &pod.deployment.name, &pod.name);
+        let variables = variables(
+            view,
+            &pod.deployment.namespace,
+            &pod.deployment.name,
+            &pod.name,
+        );
         self.templates
             .iter()
             .map(|template| fill(template, &variables))
@@ -143,11 +190,18 @@ impl Dashboard {
 }
 
 /// Returns the names and values of the variables that dashboards may use.
-fn variables<'v>(namespace: &'v str, workload: &'v str, pod: &'v str) -> [(&'v str, &'v str); 10] {
+fn variables(
+    view: View,
+    namespace: &str,
+    workload: &str,
+    pod: &str,
+) -> [(&'static str, String); 10] {
+    let [step, span, rate_interval] =
+        [view.step, view.span, view.rate_interval].map(format_duration);
     [
-        ("__interval", "30s"),
-        ("__range", "1h"),
-        ("__rate_interval", "2m"),
+        ("__interval", step.as_str()),
+        ("__range", &span),
+        ("__rate_interval", &rate_interval),
         ("cluster", CLUSTER_NAME),
         ("instance", "node-0"),
         ("namespace", namespace),
@@ -156,10 +210,11 @@ fn variables<'v>(namespace: &'v str, workload: &'v str, pod: &'v str) -> [(&'v s
         ("type", "deployment"),
         ("workload", workload),
     ]
+    .map(|(name, value)| (name, value.to_owned()))
 }
 
 /// Replaces `$name` and `${name}` in `template`.
-fn fill(template: &str, variables: &[(&str, &str)]) -> anyhow::Result<String> {
+fn fill(template: &str, variables: &[(&str, String)]) -> anyhow::Result<String> {
     let mut parts = template.split('$');
     let mut text = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -169,7 +224,7 @@ fn fill(template: &str, variables: &[(&str, &str)]) -> anyhow::Result<String> {
             None => part.split_at(end.unwrap_or(part.len())),
         };
         match variables.iter().find(|(known, _)| *known == name) {
-            Some((_, value)) => text.extend([value, rest]),
+            Some((_, value)) => text.extend([value.as_str(), rest]),
             // The end of a regular expression, or one of its groups.
             None if name.bytes().all(|byte| byte.is_ascii_digit()) => text.extend(["$", part]),
             None => {
@@ -226,7 +281,7 @@ mod tests {
 
     #[test]
     fn variables_are_filled_and_unknown_ones_are_named() {
-        let variables = variables("n", "w", "p");
+        let variables = variables(View::LAST_HOUR, "n", "w", "p");
         let filled = fill(
             r#"f(a{pod=~"${pod}x$"}[$__rate_interval], "$1")"#,
             &variables,
@@ -244,7 +299,10 @@ mod tests {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         for file in SHIPPED_DASHBOARDS {
             for template in Dashboard::load(&root.join(file)).unwrap().templates {
-                promql::parse(&fill(&template, &variables("n", "w", "p")).unwrap()).unwrap();
+                promql::parse(
+                    &fill(&template, &variables(View::LAST_HOUR, "n", "w", "p")).unwrap(),
+                )
+                .unwrap();
             }
         }
     }

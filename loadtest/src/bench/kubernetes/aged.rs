@@ -1,0 +1,125 @@
+//! Measures a cluster that has a history, so that the windows of rules and dashboards are full.
+//!
+//! ```text
+//! history ─> blocks or remote write ─> restart ─> settle     one system at a time
+//!         ─> the samples since then ─> scrapes and rules     all systems together
+//!         ─> comparison ─> dashboards                        without scrapes and rules
+//! ```
+//!
+//! VictoriaMetrics has no ruler. It gets generated samples for the time in which the others scrape.
+mod block;
+mod candidate;
+mod comparison;
+mod dashboards;
+mod delivery;
+mod history;
+mod live;
+mod loading;
+mod recorded;
+
+use std::{num::NonZeroU32, path::Path};
+
+use anyhow::{Context as _, ensure};
+use model::Millis;
+
+use self::{
+    candidate::Candidate,
+    comparison::Comparison,
+    delivery::{Delivery, Route},
+    history::History,
+    loading::Loading,
+};
+use super::{report::table, trial::Trial};
+use crate::{
+    bench::{server::Server, system::Installation},
+    duration, now, print_line,
+};
+
+const HOUR: Millis = Millis::from_seconds(3600);
+const DAY: Millis = Millis::from_seconds(86_400);
+
+/// The arguments of `bench kubernetes` that concern the history.
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct AgeArgs {
+    /// Give the cluster this much history, at least 1h. Values and cAdvisor's timestamps then have jitter.
+    #[arg(long, value_parser = duration)]
+    pub(super) age: Option<Millis>,
+    /// How the systems get the history. VictoriaMetrics always gets it by remote write.
+    #[arg(long, value_enum, default_value = "imported", requires = "age")]
+    history: Route,
+    /// The interval between the samples of the history, from 1s to 5m. The default is --interval.
+    #[arg(long, value_parser = duration, requires = "age")]
+    history_interval: Option<Millis>,
+    /// How long a system must be idle until its work on the history counts as done. Sealing begins after up to 15s.
+    #[arg(long, default_value = "20s", value_parser = duration, requires = "age")]
+    settle: Millis,
+    /// The number of times that each dashboard is timed over each range.
+    #[arg(long, default_value = "3", requires = "age")]
+    repeat: NonZeroU32,
+}
+
+/// Prints a table for each phase, and fails if results differ from those of Prometheus.
+pub(super) async fn run(
+    age: Millis,
+    args: &AgeArgs,
+    trial: &Trial<'_>,
+    servers: &[Server],
+    pleiades: &Installation,
+    work: &Path,
+) -> anyhow::Result<()> {
+    let interval = args.history_interval.unwrap_or(trial.interval.into());
+    ensure!(age >= HOUR, "--age must be at least 1h");
+    ensure!(
+        (1.0..=300.0).contains(&interval.as_seconds()),
+        "--history-interval must be from 1s to 5m"
+    );
+    let recorded = recorded::probe(trial, interval, pleiades, work).await;
+    let history = History {
+        cluster: trial.cluster,
+        interval,
+        recorded: recorded.context("find the recorded series")?,
+    };
+    let delivery = Delivery {
+        history: &history,
+        route: args.history,
+        pleiades,
+        work,
+    };
+    let end = now().floor(Millis::from_seconds(1));
+    let loading = Loading::prepare(&delivery, end - age..end, args.settle.to_std())?;
+    let (mut candidates, mut costs) = (Vec::new(), Vec::new());
+    for server in servers {
+        print_line(&format!("{server} loads the history …"));
+        let candidate = candidates.push_mut(Candidate::new(server, age, work)?);
+        let loaded = loading.measure(candidate).await;
+        costs.push(loaded.with_context(|| format!("load the history into {server}"))?);
+    }
+    print_line(&table(servers, &costs).to_string());
+
+    let mut systems = Vec::new();
+    for candidate in &candidates {
+        let system = systems.push_mut(candidate.start().await?);
+        print_line(&format!(
+            "{} at {} …",
+            candidate.server,
+            system.receiver.client.url()
+        ));
+        loading.check(&system.receiver).await?;
+    }
+    for system in &systems {
+        system
+            .receiver
+            .wait_until_settled(args.settle.to_std())
+            .await?;
+    }
+    let (costs, live_end) = live::measure(trial, &delivery, &systems, end).await?;
+    print_line(&table(servers, &costs).to_string());
+
+    // The comparison also fills the caches of all systems.
+    let past = dashboards::screens(trial, age, interval, end)?;
+    let comparison = Comparison::of(&systems, &past).await?;
+    let current = dashboards::screens(trial, age, interval, live_end)?;
+    let costs = dashboards::measure(&systems, &current, args.repeat).await;
+    print_line(&table(servers, &costs).to_string());
+    comparison.report()
+}

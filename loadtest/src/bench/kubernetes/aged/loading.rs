@@ -1,0 +1,149 @@
+//! Measures how one system takes the history, restarts right afterwards, and settles.
+use std::{
+    ops::Range,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use model::{Millis, Timestamp};
+
+use super::{
+    block,
+    candidate::Candidate,
+    delivery::{Delivery, Route, push},
+};
+use crate::{
+    bench::{
+        kubernetes::report::Costs,
+        receiver::{Receiver, stored_bytes},
+        system::System,
+    },
+    print_line,
+};
+
+/// The part of the history that all systems load.
+pub(super) struct Loading<'l> {
+    delivery: &'l Delivery<'l>,
+    range: Range<Timestamp>,
+    /// The folder of the blocks and the number of their samples, if the history is imported.
+    blocks: Option<(PathBuf, usize)>,
+    settle: Duration,
+}
+
+impl<'l> Loading<'l> {
+    /// Writes the blocks, if the route needs them.
+    pub(super) fn prepare(
+        delivery: &'l Delivery<'l>,
+        range: Range<Timestamp>,
+        settle: Duration,
+    ) -> anyhow::Result<Self> {
+        let mut blocks = None;
+        if delivery.route == Route::Imported {
+            let (folder, begun) = (delivery.work.join("blocks"), Instant::now());
+            let n_samples = block::write_all(delivery.history, range.clone(), &folder)?;
+            print_line(&format!(
+                "wrote blocks with {n_samples} samples in {:.1?}",
+                begun.elapsed()
+            ));
+            blocks = Some((folder, n_samples));
+        }
+        Ok(Self {
+            delivery,
+            range,
+            blocks,
+            settle,
+        })
+    }
+
+    /// Loads the history, and leaves the system stopped. Each protocol has rows of its own, since the work differs.
+    pub(super) async fn measure(&self, candidate: &Candidate<'_>) -> anyhow::Result<Costs> {
+        let kind = candidate.server.system();
+        if let (System::Prometheus, Some((blocks, _))) = (kind, &self.blocks) {
+            candidate.link_blocks(blocks).await?;
+        }
+        let system = candidate.start().await?;
+        // The ingesters of a new cluster copy from each other once, which would include the first part of the history.
+        if system.receiver.processes.cluster().is_some() {
+            system.receiver.wait_until_settled(self.settle).await?;
+        }
+        let start_cpu = system.receiver.cpu_seconds()?;
+        let (begun, mut n_repeated) = (Instant::now(), None);
+        let (protocol, n_samples) = match (kind, &self.blocks) {
+            (System::Prometheus, Some((_, n_samples))) => (None, *n_samples),
+            (System::Pleiades, Some((blocks, n_samples))) => {
+                n_repeated = Some(self.delivery.import(blocks, &system.receiver).await?);
+                (Some("import"), *n_samples)
+            }
+            _ => {
+                let pushed = push(self.delivery.history, self.range.clone(), &system.receiver);
+                (Some("remote write"), pushed.await?)
+            }
+        };
+        let (load_time, load_cpu) = (begun.elapsed(), system.receiver.cpu_seconds()? - start_cpu);
+        let load_peak = system.peak_mebibytes()?;
+        let mut total_cpu = system.stop().await? - start_cpu;
+
+        let begun = Instant::now();
+        let system = candidate.start().await?;
+        let start_time = begun.elapsed();
+        self.settle(kind, &system.receiver).await?;
+        let peak = load_peak.max(system.peak_mebibytes()?);
+        let n_unsealed = system.metric_sum("pleiades_ingester_unsealed_days").await?;
+        if n_unsealed > 0.0 {
+            print_line(&format!(
+                "  the ingesters are idle, but {n_unsealed} days are not sealed"
+            ));
+        }
+        let data = system.receiver.data.clone();
+        total_cpu += system.stop().await?;
+
+        let millions = n_samples as f64 / 1e6;
+        let common = [
+            ("history, million samples", millions),
+            (
+                "bytes / sample",
+                stored_bytes(kind, &data)? as f64 / n_samples as f64,
+            ),
+            ("ready after a restart, s", start_time.as_secs_f64()),
+        ];
+        let mut costs = Vec::from(common.map(|(name, cost)| (name.to_owned(), cost)));
+        if let Some(protocol) = protocol {
+            let rows = [
+                ("million samples / s", millions / load_time.as_secs_f64()),
+                ("CPU s / million samples", load_cpu / millions),
+                ("the same with restart and settling", total_cpu / millions),
+                ("peak memory, MiB", peak),
+            ];
+            let rows = rows
+                .into_iter()
+                .chain(n_repeated.map(|n| ("repeated requests", n as f64)));
+            costs.extend(rows.map(|(name, cost)| (format!("{protocol}: {name}"), cost)));
+        }
+        Ok(costs)
+    }
+
+    /// Lets the system bring the history into its final form.
+    async fn settle(&self, kind: System, receiver: &Receiver) -> anyhow::Result<()> {
+        if kind == System::VictoriaMetrics {
+            receiver.force_merge().await?;
+        }
+        receiver.wait_until_settled(self.settle).await?;
+        if kind == System::Prometheus {
+            receiver.snapshot().await?;
+        }
+        Ok(())
+    }
+
+    /// Fails unless the system has a sample of `up` for each scrape of the history.
+    pub(super) async fn check(&self, receiver: &Receiver) -> anyhow::Result<()> {
+        let Range { start, end } = self.range;
+        let mut plans = self.delivery.history.plans(&(end..end));
+        plans.retain(|plan| plan.labels.metric_name() == "up");
+        let counts = plans
+            .iter()
+            .map(|plan| plan.generate(&self.range).n_samples() as f64);
+        let window = (end - start + Millis::from_seconds(1)).as_millis();
+        let text = format!("sum(count_over_time(up[{window}ms]))");
+        receiver.wait_for_value(&text, end, counts.sum()).await
+    }
+}
