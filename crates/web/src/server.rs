@@ -9,6 +9,7 @@ use axum::{
 };
 use futures::future::BoxFuture;
 use http_body::Body as _;
+use http_body_util::BodyExt as _;
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo},
@@ -269,7 +270,18 @@ impl Site {
                 ))
             }
         });
-        self.answer(request).await
+        let response = self.answer(request).await;
+        if response.body().size_hint().exact().is_some() {
+            return response;
+        }
+        // A client that takes each part of a stream makes progress, even if the server has only short lines for minutes.
+        let client = Arc::clone(client);
+        response.map(|body| {
+            Body::new(body.map_frame(move |frame| {
+                client.record_progress();
+                frame
+            }))
+        })
     }
 
     async fn answer(&self, request: Request<Body>) -> Response {

@@ -26,6 +26,10 @@ async fn serve(settings: Settings) -> InProcess {
     let listener = network.listen(ADDRESS.to_owned()).await.unwrap();
     let router = Router::new()
         .route("/", get(async || "page").post(async |body: Bytes| body))
+        .route(
+            "/slow",
+            get(async || axum::body::Body::from_stream(futures::stream::unfold(0, slow_line))),
+        )
         .route("/busy", get(std::future::pending::<()>))
         .route("/large", get(async || vec![0_u8; LARGE]))
         .route("/metrics", get(async || "metrics"))
@@ -33,6 +37,11 @@ async fn serve(settings: Settings) -> InProcess {
     let server = Server::new(listener, settings).unwrap();
     tokio::spawn(server.serve(router, CancellationToken::new()));
     network
+}
+
+async fn slow_line(second: u32) -> Option<(std::io::Result<String>, u32)> {
+    sleep(Duration::from_secs(1)).await;
+    (second < 200).then(|| (Ok(format!("second {second}\n")), second + 1))
 }
 
 /// Sends `request` and returns everything that the server answers until it closes the connection.
@@ -123,6 +132,12 @@ async fn only_a_client_that_reads_too_slowly_is_disconnected() {
         connection.read_to_end(&mut received).await.unwrap();
         assert_eq!(received.len() > LARGE, is_served);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_that_reports_its_progress_for_minutes_is_not_cut_off() {
+    let answer = ask(&serve(Settings::default()).await, &get_page("/slow", "")).await;
+    assert!(answer.contains("second 199"), "{answer}");
 }
 
 #[tokio::test(start_paused = true)]
