@@ -33,7 +33,10 @@ impl Api {
     pub fn from_url(url: &str) -> Self {
         Self {
             url: url.trim_end_matches('/').to_owned(),
-            client: Client::builder(TokioExecutor::new()).build_http(),
+            // Pleiades closes a connection that is idle for a minute, which a request at that moment would not survive.
+            client: Client::builder(TokioExecutor::new())
+                .pool_idle_timeout(Duration::from_secs(20))
+                .build_http(),
             timeout: TIMEOUT,
         }
     }
