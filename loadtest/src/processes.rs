@@ -31,6 +31,15 @@ impl Processes {
 /// Replaces `program` by a copy of `binary`. Running processes keep the old one.
 pub(crate) fn install(binary: &Path, program: &Path) -> anyhow::Result<()> {
     let new = program.with_extension("new");
-    fs::copy(binary, &new).with_context(|| format!("copy {}", binary.display()))?;
+    // A child that another thread starts would inherit a file that this process writes, which then cannot be executed for a moment.
+    let copied = std::process::Command::new("cp")
+        .arg("--")
+        .args([binary, new.as_path()])
+        .status();
+    anyhow::ensure!(
+        copied.context("run cp")?.success(),
+        "cannot copy {}",
+        binary.display()
+    );
     fs::rename(&new, program).with_context(|| format!("replace {}", program.display()))
 }
