@@ -112,7 +112,7 @@ impl Evaluator {
         let (cluster, channels) = (self.cluster.borrow().clone(), &self.components.channels);
         slots::wait_for(
             slot - group.query_offset,
-            group.interval,
+            slots::remaining_wait(group.interval, self.now() - slot),
             &cluster,
             channels,
         )

@@ -9,10 +9,18 @@ use tokio::time::timeout;
 /// The longest delay of an evaluation. It is also at most half of the interval.
 const MAX_WAIT: Millis = Millis::from_seconds(5);
 
-/// Waits until some replica of each shard has passed all slots up to `until`, as long as a group with `interval` can.
+/// Returns how long the evaluation of a group with `interval` may still wait when it is `late` already.
+///
+/// An edit, a move or a takeover starts the evaluation again. If each waited in full, they would delay it beyond the next one.
+pub(crate) fn remaining_wait(interval: Millis, late: Millis) -> Millis {
+    let limit = MAX_WAIT.min(Millis::new(interval.as_millis() / 2));
+    limit - late.clamp(Millis::ZERO, limit)
+}
+
+/// Waits until some replica of each shard has passed all slots up to `until`, at most for `limit`.
 pub(crate) async fn wait_for(
     until: Timestamp,
-    interval: Millis,
+    limit: Millis,
     cluster: &Cluster,
     channels: &Channels,
 ) {
@@ -32,7 +40,6 @@ pub(crate) async fn wait_for(
             .await
             .ok()
     });
-    let limit = MAX_WAIT.min(Millis::new(interval.as_millis() / 2));
     let passed = until_each_shard_answered(calls.collect(), cluster.replication_factor);
     // After the limit, the rules see the previous samples of slow targets.
     let _ = timeout(limit.to_std(), passed).await;
@@ -62,6 +69,16 @@ mod tests {
         };
         until_each_shard_answered(delays.iter().map(call).collect(), n_copies).await;
         started.elapsed().as_secs()
+    }
+
+    #[test]
+    fn the_wait_counts_from_the_time_of_the_evaluation() {
+        let wait =
+            |interval, late| remaining_wait(Millis::new(interval), Millis::new(late)).as_millis();
+        assert_eq!(wait(30_000, 0), 5000);
+        assert_eq!(wait(30_000, -3), 5000);
+        assert_eq!(wait(2000, 800), 200);
+        assert_eq!(wait(30_000, 20_000), 0);
     }
 
     #[tokio::test(start_paused = true)]
