@@ -8,6 +8,7 @@ mod noise;
 mod report;
 mod rules;
 mod servers;
+mod sides;
 
 use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
 
@@ -20,6 +21,7 @@ use self::{
     noise::N_STEPS,
     report::{Area, Report},
     servers::Servers,
+    sides::Both,
 };
 use crate::{
     api::{Api, items, text},
@@ -86,27 +88,29 @@ impl Compare {
             .iter()
             .map(|path| dashboards::read(path))
             .collect::<anyhow::Result<Vec<_>>>()?;
-        let apis = [
-            Api::new(
+        let apis = Both {
+            prometheus: Api::new(
                 &ClientArgs::of_file(self.against_http.clone()),
                 &self.against,
             )?,
-            Api::new(&self.client, &self.url)?,
-        ];
+            pleiades: Api::new(&self.client, &self.url)?,
+        };
         let (targets, groups) = (
             servers::get(&apis, "targets?state=active").await?,
             servers::get(&apis, "rules").await?,
         );
         let (targets, groups) = (
-            targets.each_ref().map(|data| items(&data["activeTargets"])),
-            groups.each_ref().map(|data| items(&data["groups"])),
+            Both::from_fn(|side| items(&targets[side]["activeTargets"])),
+            Both::from_fn(|side| items(&groups[side]["groups"])),
         );
         let of_targets = targets
-            .into_iter()
+            .iter()
+            .copied()
             .flatten()
             .filter_map(|target| parse_duration(text(&target["scrapeInterval"])).ok());
         let of_rules = groups
-            .into_iter()
+            .iter()
+            .copied()
             .flatten()
             .filter_map(|group| Some(Millis::new((group["interval"].as_f64()? * 1e3) as i64)));
         let step = of_targets
@@ -155,7 +159,10 @@ impl Compare {
         }
         comparison.metric(Area::Alerts, "ALERTS").await?;
         for dashboard in dashboards.iter().flatten() {
-            for (place, query) in dashboard.queries(&servers.apis[0], servers.end, step).await {
+            for (place, query) in dashboard
+                .queries(&servers.apis.prometheus, servers.end, step)
+                .await
+            {
                 comparison.report.count(Area::Panels, 1);
                 comparison.query(Area::Panels, &place, &query).await?;
             }

@@ -10,7 +10,8 @@ use super::{
     Area, Report,
     nearest::Nearest,
     noise::{N_LASTING, Track},
-    servers::{SIDES, Servers, Tracks},
+    servers::{Servers, Tracks},
+    sides::{Both, Side},
 };
 use crate::api::{self, text};
 
@@ -28,7 +29,7 @@ pub(super) struct Comparison<'s> {
     pub(super) servers: &'s Servers,
     pub(super) report: Report,
     tolerance: f64,
-    ages: [Option<Millis>; 2],
+    ages: Both<Option<Millis>>,
     /// The cause for each target that differs, by its job and instance.
     targets: BTreeMap<Labels, String>,
     /// The labels that differing series have at least, with their causes, by metric.
@@ -38,23 +39,26 @@ pub(super) struct Comparison<'s> {
 /// A series that only one side has.
 struct Unmatched<'t> {
     labels: &'t Labels,
-    side: usize,
+    side: Side,
     /// How the series differs that Pleiades has in its place, and that series.
     counterpart: Option<(String, &'t Labels)>,
 }
 
-fn unmatched(both: &[Tracks; 2]) -> Vec<Unmatched<'_>> {
-    let [theirs, mut own] = [0, 1].map(|side| {
+fn unmatched(both: &Both<Tracks>) -> Vec<Unmatched<'_>> {
+    let Both {
+        prometheus: theirs,
+        pleiades: mut own,
+    } = Both::from_fn(|side| {
         let missing = both[side].iter().filter(|(labels, track)| {
-            track.is_missing_in(&both[1 - side].get(*labels).copied().unwrap_or_default())
+            track.is_missing_in(&both[side.other()].get(*labels).copied().unwrap_or_default())
         });
         BTreeSet::from_iter(missing.map(|(labels, _)| labels))
     });
     let nearest = Nearest::new(own.iter().copied());
     let mut all = Vec::from_iter(theirs.into_iter().map(|labels| Unmatched {
         labels,
-        side: 0,
-        counterpart: nearest.difference(labels, SIDES),
+        side: Side::Prometheus,
+        counterpart: nearest.difference(labels, "Prometheus", "Pleiades"),
     }));
     // Each counterpart stands for the series that is nearest to it.
     all.sort_by_key(|one| one.counterpart.as_ref().map(|(cause, _)| cause.len()));
@@ -63,21 +67,28 @@ fn unmatched(both: &[Tracks; 2]) -> Vec<Unmatched<'_>> {
     }
     all.extend(own.into_iter().map(|labels| Unmatched {
         labels,
-        side: 1,
+        side: Side::Pleiades,
         counterpart: None,
     }));
     all
 }
 
 /// Returns the series whose values differ, with the last ones.
-fn differing(
-    [theirs, own]: &[Tracks; 2],
-    tolerance: f64,
-) -> impl Iterator<Item = (&Labels, [f64; 2])> {
-    theirs.iter().filter_map(move |(labels, track)| {
-        own.get(labels)
+fn differing(both: &Both<Tracks>, tolerance: f64) -> impl Iterator<Item = (&Labels, Both<f64>)> {
+    both.prometheus.iter().filter_map(move |(labels, track)| {
+        both.pleiades
+            .get(labels)
             .filter(|other| track.differs_from(other, tolerance))
-            .map(|other| (labels, [track, other].map(Track::last)))
+            .map(|other| {
+                (
+                    labels,
+                    Both {
+                        prometheus: track,
+                        pleiades: other,
+                    }
+                    .map(Track::last),
+                )
+            })
     })
 }
 
@@ -115,22 +126,25 @@ impl<'s> Comparison<'s> {
         }
     }
 
-    async fn series(&mut self, area: Area, metric: &str) -> anyhow::Result<[Tracks; 2]> {
-        let [theirs, own] = self.servers.tracks(&api::selector(metric)).await;
-        let context = |side: usize| move || format!("cannot get {metric} from {}", SIDES[side]);
-        let both = [
-            theirs.with_context(context(0))?,
-            own.with_context(context(1))?,
-        ];
-        self.report.count(area, both[0].len().max(both[1].len()));
+    async fn series(&mut self, area: Area, metric: &str) -> anyhow::Result<Both<Tracks>> {
+        let both = self
+            .servers
+            .tracks(&api::selector(metric))
+            .await
+            .try_map(|side, tracks| {
+                tracks.with_context(|| format!("cannot get {metric} from {side}"))
+            })?;
+        self.report
+            .count(area, both.prometheus.len().max(both.pleiades.len()));
         Ok(both)
     }
 
     /// Compares `up`, which shows what lasts. `listed` are the targets in the APIs.
-    pub(super) async fn targets(&mut self, listed: [&[Value]; 2]) -> anyhow::Result<()> {
+    pub(super) async fn targets(&mut self, listed: Both<&[Value]>) -> anyhow::Result<()> {
         let both = self.series(Area::Targets, "up").await?;
         anyhow::ensure!(
-            listed.iter().all(|targets| targets.is_empty()) || self.ages != [Some(Millis::ZERO); 2],
+            listed.iter().all(|targets| targets.is_empty())
+                || self.ages.iter().any(|age| *age != Some(Millis::ZERO)),
             "nothing is scraped yet; compare again later"
         );
         let mut found = Vec::new();
@@ -148,21 +162,26 @@ impl<'s> Comparison<'s> {
             found.push((
                 labels,
                 counterpart.map_or_else(
-                    || format!("targets{} exist only in {}", of_job(labels), SIDES[side]),
+                    || format!("targets{} exist only in {side}", of_job(labels)),
                     |(cause, _)| cause,
                 ),
                 "",
             ));
         }
-        for (labels, [_, own]) in differing(&both, 0.0) {
-            let (side, target) = (usize::from(own == 0.0), labels.without_metric_name());
+        for (labels, up) in differing(&both, 0.0) {
+            let side = if up.pleiades == 0.0 {
+                Side::Pleiades
+            } else {
+                Side::Prometheus
+            };
+            let target = labels.without_metric_name();
             let error = listed[side]
                 .iter()
                 .find(|listed| api::labels(&listed["labels"]) == target)
                 .map_or("", |listed| text(&listed["lastError"]));
             found.push((
                 labels,
-                format!("targets{} are down only in {}", of_job(labels), SIDES[side]),
+                format!("targets{} are down only in {side}", of_job(labels)),
                 error,
             ));
         }
@@ -183,9 +202,10 @@ impl<'s> Comparison<'s> {
     /// Compares which series of a metric exist.
     pub(super) async fn metric(&mut self, area: Area, name: &str) -> anyhow::Result<()> {
         let both = self.series(area, name).await?;
-        let jobs = both.each_ref().map(|all| {
+        let jobs = Both::from_fn(|side| {
             BTreeSet::from_iter(
-                all.iter()
+                both[side]
+                    .iter()
                     .filter(|(_, track)| track.lasts())
                     .map(|(labels, _)| labels.value(JOB_LABEL)),
             )
@@ -214,14 +234,12 @@ impl<'s> Comparison<'s> {
                 .or(counterpart.map(|(cause, _)| cause))
                 .unwrap_or_else(|| match labels.get("alertname") {
                     Some(alert) if area == Area::Alerts => {
-                        format!("the alert `{alert}` is active only in {}", SIDES[side])
+                        format!("the alert `{alert}` is active only in {side}")
                     }
-                    _ if jobs[1 - side].contains(labels.value(JOB_LABEL)) => format!(
-                        "some series{} exist only in {}",
-                        of_job(labels),
-                        SIDES[side]
-                    ),
-                    _ => format!("metrics{} exist only in {}", of_job(labels), SIDES[side]),
+                    _ if jobs[side.other()].contains(labels.value(JOB_LABEL)) => {
+                        format!("some series{} exist only in {side}", of_job(labels))
+                    }
+                    _ => format!("metrics{} exist only in {side}", of_job(labels)),
                 });
             self.report.add(area, &cause, labels.to_string());
             self.blame(labels.clone(), cause);
@@ -239,31 +257,40 @@ impl<'s> Comparison<'s> {
         let expr = promql::parse_with(query, promql::Options::ALL).ok();
         // Near ties choose other series, but hardly change the sum.
         let is_choice = expr.as_ref().is_some_and(|expr| matches!(&expr.unparenthesized().node, Node::Aggregate(call) if matches!(call.op, AggregateOp::Topk | AggregateOp::Bottomk)));
-        let difference = match self
+        let answers = self
             .servers
             .tracks(&if is_choice {
                 format!("sum({query}\n)")
             } else {
                 query.to_owned()
             })
-            .await
-        {
-            [Err(error), _] | [_, Err(error)] if error.is::<fetch::FetchError>() => {
+            .await;
+        let difference = match (answers.prometheus, answers.pleiades) {
+            (Err(error), _) | (_, Err(error)) if error.is::<fetch::FetchError>() => {
                 return Err(error);
             }
-            [Err(error), Err(_)] => {
+            (Err(error), Err(_)) => {
                 self.report.skipped.push(format!("{place}: {error:#}"));
                 None
             }
-            [Err(error), _] => Some((
-                format!("queries fail only in {}", SIDES[0]),
+            (Err(error), _) => Some((
+                "queries fail only in Prometheus".to_owned(),
                 format!("{error:#}"),
             )),
-            [_, Err(error)] => Some((
-                format!("queries fail only in {}", SIDES[1]),
+            (_, Err(error)) => Some((
+                "queries fail only in Pleiades".to_owned(),
                 format!("{error:#}"),
             )),
-            [Ok(theirs), Ok(own)] => self.results(expr.as_ref(), &[theirs, own]).await?,
+            (Ok(prometheus), Ok(pleiades)) => {
+                self.results(
+                    expr.as_ref(),
+                    &Both {
+                        prometheus,
+                        pleiades,
+                    },
+                )
+                .await?
+            }
         };
         Ok(difference.map(|(cause, example)| {
             self.report.add(area, &cause, format!("{place}: {example}"));
@@ -275,7 +302,7 @@ impl<'s> Comparison<'s> {
     async fn results(
         &mut self,
         expr: Option<&Expr>,
-        both: &[Tracks; 2],
+        both: &Both<Tracks>,
     ) -> anyhow::Result<Option<(String, String)>> {
         self.report.n_empty += usize::from(both.iter().all(Tracks::is_empty));
         let first_step = self.servers.before(N_LASTING as i64);
@@ -306,12 +333,15 @@ impl<'s> Comparison<'s> {
         });
         let (reach, step) = (self.servers.end - oldest, self.servers.step);
         let example = if let Some(one) = unmatched(both).first() {
-            format!("{} is only in {}", one.labels, SIDES[one.side])
-        } else if let Some((labels, [a, b])) = differing(both, self.tolerance)
+            format!("{} is only in {}", one.labels, one.side)
+        } else if let Some((labels, last)) = differing(both, self.tolerance)
             .next()
             .filter(|_| !has_own_values)
         {
-            format!("{labels} is {a} in {}, {b} in {}", SIDES[0], SIDES[1])
+            format!(
+                "{labels} is {} in Prometheus, {} in Pleiades",
+                last.prometheus, last.pleiades
+            )
         } else {
             return Ok(None);
         };
@@ -329,10 +359,10 @@ impl<'s> Comparison<'s> {
                 })
             })
         });
-        let cause = match (inherited, self.ages) {
+        let cause = match (inherited, self.ages.prometheus.zip(self.ages.pleiades)) {
             (Some((_, cause)), _) => cause.clone(),
             // Servers that were started together still differ by their first scrapes.
-            (_, [Some(a), Some(b)])
+            (_, Some((a, b)))
                 if reach + step > a.min(b)
                     && a.max(b) - a.min(b) <= step + Millis::from_seconds(10) =>
             {
@@ -342,7 +372,10 @@ impl<'s> Comparison<'s> {
                 ));
                 return Ok(None);
             }
-            _ if self.servers.apis[1]
+            _ if self
+                .servers
+                .apis
+                .pleiades
                 .label_sets("count(up)", oldest)
                 .await?
                 .is_empty() =>

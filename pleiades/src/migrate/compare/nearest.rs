@@ -24,11 +24,12 @@ impl<'l> Nearest<'l> {
         Self { all, by_pair }
     }
 
-    /// Describes how `labels` differs from the nearest set, and returns that set. `sides` names the system of `labels`, and that of the sets.
+    /// Describes how `labels` differs from the nearest set, and returns that set. `labels` is from the place `here`, and the sets from `there`.
     pub(crate) fn difference(
         &self,
         labels: &Labels,
-        sides: [&str; 2],
+        here: &str,
+        there: &str,
     ) -> Option<(String, &'l Labels)> {
         let mut lists = Vec::from_iter(labels.iter().filter_map(|pair| self.by_pair.get(&pair)));
         lists.sort_by_key(|list| list.len());
@@ -54,8 +55,8 @@ impl<'l> Nearest<'l> {
         let describe = |name: &str| {
             let how = match (labels.get(name), nearest.get(name)) {
                 (own, other) if own == other => return None,
-                (_, None) => format!("exists only in {}", sides[0]),
-                (None, _) => format!("exists only in {}", sides[1]),
+                (_, None) => format!("exists only in {here}"),
+                (None, _) => format!("exists only in {there}"),
                 _ => "has other values".to_owned(),
             };
             Some(format!("the label `{}` {how}", name.escape_debug()))

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use model::{Labels, METRIC_NAME};
 use serde_json::Value;
 
-use super::{Area, Comparison, servers::SIDES};
+use super::{
+    Area, Comparison,
+    sides::{Both, Side},
+};
 use crate::api::{self, items, text};
 
 /// A rule as the API describes it.
@@ -59,20 +62,30 @@ impl Rule {
 }
 
 /// Reports the rules that differ between the `groups` of both servers, and returns the others in their order.
-pub(super) fn compare(groups: [&[Value]; 2], comparison: &mut Comparison<'_>) -> Vec<Rule> {
-    let [theirs, own] = groups.map(|groups| {
+pub(super) fn compare(groups: Both<&[Value]>, comparison: &mut Comparison<'_>) -> Vec<Rule> {
+    let Both {
+        prometheus: theirs,
+        pleiades: own,
+    } = groups.map(|groups| {
         let all = groups
             .iter()
             .flat_map(|group| items(&group["rules"]))
             .map(Rule::of);
         Vec::from_iter(all.filter(|rule| !comparison.servers.is_ignored(&rule.output)))
     });
-    let (mut unmatched, mut shared) = (BTreeMap::<Labels, [Vec<Rule>; 2]>::new(), Vec::new());
+    let (mut unmatched, mut shared) = (BTreeMap::<Labels, Both<Vec<Rule>>>::new(), Vec::new());
     for rule in own {
-        unmatched.entry(rule.output.clone()).or_default()[1].push(rule);
+        unmatched
+            .entry(rule.output.clone())
+            .or_default()
+            .pleiades
+            .push(rule);
     }
     for rule in theirs {
-        let [theirs, own] = unmatched.entry(rule.output.clone()).or_default();
+        let Both {
+            prometheus: theirs,
+            pleiades: own,
+        } = unmatched.entry(rule.output.clone()).or_default();
         match own.iter().position(|other| other.parts == rule.parts) {
             Some(index) => {
                 own.remove(index);
@@ -82,7 +95,14 @@ pub(super) fn compare(groups: [&[Value]; 2], comparison: &mut Comparison<'_>) ->
         }
     }
     comparison.report.count(Area::Rules, shared.len());
-    for (output, [mut theirs, mut own]) in unmatched {
+    for (
+        output,
+        Both {
+            prometheus: mut theirs,
+            pleiades: mut own,
+        },
+    ) in unmatched
+    {
         while let Some((cause, example)) = describe(theirs.pop(), own.pop()) {
             comparison.report.count(Area::Rules, 1);
             comparison.report.add(Area::Rules, &cause, example);
@@ -97,16 +117,18 @@ fn describe(theirs: Option<Rule>, own: Option<Rule>) -> Option<(String, String)>
     if let (Some(theirs), Some(own)) = (&theirs, &own) {
         let ((what, a), (_, b)) = theirs.parts.iter().zip(&own.parts).find(|(a, b)| a != b)?;
         let example = format!(
-            "{a} in {}, {b} in {}. {}{}",
-            SIDES[0], SIDES[1], theirs.error, own.error
+            "{a} in Prometheus, {b} in Pleiades. {}{}",
+            theirs.error, own.error
         );
         return Some((
             format!("the rule `{}` has {what}", own.name),
             example.trim_end_matches([' ', '.']).to_owned(),
         ));
     }
-    Some((
-        format!("rules exist only in {}", SIDES[usize::from(own.is_some())]),
-        theirs.or(own)?.name,
-    ))
+    let side = if own.is_some() {
+        Side::Pleiades
+    } else {
+        Side::Prometheus
+    };
+    Some((format!("rules exist only in {side}"), theirs.or(own)?.name))
 }

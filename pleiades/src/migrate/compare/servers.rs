@@ -2,15 +2,16 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, ensure};
-use futures::future::{join, try_join};
+use futures::future::try_join;
 use model::{Labels, Matcher, Millis, Timestamp, format_duration};
 use serde_json::Value;
 
-use super::noise::{N_LASTING, N_STEPS, Track};
+use super::{
+    noise::{N_LASTING, N_STEPS, Track},
+    sides::Both,
+};
 use crate::api::{self, Api, items, text};
 
-/// The names of the servers, in the order of all pairs.
-pub(super) const SIDES: [&str; 2] = ["Prometheus", "Pleiades"];
 /// For so many intervals back, the beginning of a server's samples is looked for.
 const MAX_AGE: i64 = 200;
 
@@ -19,15 +20,20 @@ pub(super) type Tracks = BTreeMap<Labels, Track>;
 
 /// The two servers, and the times at which they are compared.
 pub(super) struct Servers {
-    pub(super) apis: [Api; 2],
+    pub(super) apis: Both<Api>,
     pub(super) end: Timestamp,
     pub(super) step: Millis,
     pub(super) ignored: Vec<Vec<Matcher>>,
 }
 
 /// Returns the data of both servers at `path`.
-pub(super) async fn get(apis: &[Api; 2], path: &str) -> anyhow::Result<[Value; 2]> {
-    Ok(try_join(apis[0].get(path), apis[1].get(path)).await?.into())
+pub(super) async fn get(apis: &Both<Api>, path: &str) -> anyhow::Result<Both<Value>> {
+    let (prometheus, pleiades) =
+        try_join(apis.prometheus.get(path), apis.pleiades.get(path)).await?;
+    Ok(Both {
+        prometheus,
+        pleiades,
+    })
 }
 
 impl Servers {
@@ -41,7 +47,7 @@ impl Servers {
             .any(|selector| Matcher::all_match(selector, labels))
     }
 
-    async fn range(&self, query: &str, start: Timestamp) -> [anyhow::Result<Value>; 2] {
+    async fn range(&self, query: &str, start: Timestamp) -> Both<anyhow::Result<Value>> {
         let [start, end] = [start, self.end].map(|at| at.as_seconds().to_string());
         let form = api::form(&[
             ("query", query),
@@ -52,10 +58,10 @@ impl Servers {
         let ask = async |api: &Api| {
             Ok(api.call("query_range", Some(form.clone())).await?["data"]["result"].take())
         };
-        join(ask(&self.apis[0]), ask(&self.apis[1])).await.into()
+        Both::from_fn(|side| ask(&self.apis[side])).join().await
     }
 
-    pub(super) async fn tracks(&self, query: &str) -> [anyhow::Result<Tracks>; 2] {
+    pub(super) async fn tracks(&self, query: &str) -> Both<anyhow::Result<Tracks>> {
         let start = self.before(N_STEPS as i64 - 1);
         let track = |series: &Value| {
             let mut track = Track::default();
@@ -82,24 +88,18 @@ impl Servers {
     }
 
     /// Returns for how long each server has scraped, unless that is long. Fails if it is too short to see any difference.
-    pub(super) async fn ages(&self) -> anyhow::Result<[Option<Millis>; 2]> {
-        let mut ages = [None; 2];
-        for (side, result) in self
-            .range("count(up)", self.before(MAX_AGE))
+    pub(super) async fn ages(&self) -> anyhow::Result<Both<Option<Millis>>> {
+        self.range("count(up)", self.before(MAX_AGE))
             .await
-            .into_iter()
-            .enumerate()
-        {
-            let n_steps = items(&result.context(SIDES[side])?[0]["values"]).len() as i64;
-            let (needed, span) = (N_LASTING as i64 + 2, |n: i64| self.end - self.before(n));
-            ensure!(
-                n_steps == 0 || n_steps >= needed,
-                "{} has just begun to scrape; compare again in {}",
-                SIDES[side],
-                format_duration(span(needed - n_steps))
-            );
-            ages[side] = (n_steps <= MAX_AGE).then(|| span(n_steps));
-        }
-        Ok(ages)
+            .try_map(|side, result| {
+                let n_steps = items(&result.context(side)?[0]["values"]).len() as i64;
+                let (needed, span) = (N_LASTING as i64 + 2, |n: i64| self.end - self.before(n));
+                ensure!(
+                    n_steps == 0 || n_steps >= needed,
+                    "{side} has just begun to scrape; compare again in {}",
+                    format_duration(span(needed - n_steps))
+                );
+                Ok((n_steps <= MAX_AGE).then(|| span(n_steps)))
+            })
     }
 }

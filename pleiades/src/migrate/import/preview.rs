@@ -189,7 +189,7 @@ impl Preview {
             );
             for labels in theirs.into_iter().filter(|labels| !own.contains(*labels)) {
                 let cause = nearest
-                    .difference(labels, ["the source", "Pleiades"])
+                    .difference(labels, "the source", "Pleiades")
                     .map(|(cause, _)| cause);
                 *causes
                     .entry(cause.unwrap_or_else(|| "Pleiades has no similar series".to_owned()))
