@@ -3,12 +3,14 @@
 //! Rows move in this order, and the cursor lists each kind of part only when it gets there. So it finds a row that moves
 //! meanwhile at least once. A part has a bounded number of rows, and its columns are read only on demand.
 mod scan;
+mod selected;
 
 use std::{collections::BTreeMap, iter::once};
 
 use column::Values;
 use model::{GroupKey, Millis, RowHeader, TimeRange, Timestamp};
 
+pub(crate) use self::selected::{Unsealed, Wanted};
 use super::{
     select::GroupSelection,
     store_reader::{ReadPurpose, StoreReader},
@@ -76,11 +78,12 @@ impl<'r> Cursor<'r> {
         let sealed = shelf
             .with_slots_in(self.slots())
             .flat_map(move |volume| self.sealed(volume));
-        once(Ok(Part::Head)).chain(
-            self.unsealed()
-                .chain(sealed)
-                .map(|block| block.map(Part::Stored)),
-        )
+        self.unsealed_parts()
+            .chain(sealed.map(|block| block.map(Part::Stored)))
+    }
+
+    fn unsealed_parts(self) -> impl Iterator<Item = Result<Part, TsdbError>> {
+        once(Ok(Part::Head)).chain(self.unsealed().map(|block| block.map(Part::Stored)))
     }
 
     /// Iterates over the segments, and then over the blocks that are not sealed.
@@ -115,6 +118,14 @@ impl<'r> Cursor<'r> {
             self.blocks_in(family.as_ref())
                 .unwrap_or_else(|error| Box::new(once(Err(error))))
         })
+    }
+
+    /// Returns false if `part` has no row or sample in the range.
+    pub(crate) fn reaches(self, part: &Part) -> bool {
+        match part {
+            Part::Head => self.reader.db.head.may_reach(self.group, self.times()),
+            Part::Stored(block) => block.head.bounds.overlaps(self.times()),
+        }
     }
 
     /// Returns the headers of the rows of `part`. Some may lie outside of the range.

@@ -1,22 +1,19 @@
 //! Merges the head, segments, blocks and volumes of one group.
 //!
 //! What is not sealed is read once. Volumes never change, so they can be read for a few series at a time, and again.
-use std::{borrow::Cow, collections::BTreeMap};
+use std::collections::BTreeMap;
 
 use model::{GroupKey, GroupSlice, Labels, TimeRange, Windows};
-use roaring::RoaringBitmap;
 
 use super::{
-    head::LastRow,
+    cursor::{Unsealed, Wanted},
     select::{GroupSelection, ReadView},
-    series_labels::SeriesLabels,
     store_reader::StoreReader,
     volume::VolumeRead,
 };
 use crate::{
-    db::state::{families::slots_around, head::Head, volumes::Volumes},
+    db::state::{families::slots_around, volumes::Volumes},
     error::TsdbError,
-    keys::FamilyKind,
     row::{DictionaryId, Ordinal},
     table::{RowRange, Table, interleaved, slice, union},
 };
@@ -28,10 +25,7 @@ pub(crate) struct GroupRead<'r> {
     group: GroupKey,
     selection: &'r GroupSelection,
     range: TimeRange,
-    labels: SeriesLabels,
-    unsealed: Vec<Table>,
-    /// Whether some of `unsealed` are compacted blocks.
-    has_blocks: bool,
+    unsealed: Unsealed,
 }
 
 /// What suffices for the caller of a read. Unless that is the default, the result must not be merged with another replica.
@@ -62,100 +56,25 @@ impl<'r> GroupRead<'r> {
         needs: Needs<'_>,
         view: &'r ReadView,
     ) -> Result<Self, TsdbError> {
-        let mut read = Self {
-            view,
-            group,
+        let wanted = Wanted {
             selection,
-            range,
-            labels: SeriesLabels::default(),
-            unsealed: Vec::new(),
-            has_blocks: false,
+            view,
+            latest: view.latest(needs.windows, range),
+            // Deletions, and the columns of a series in several dictionaries, are found by whole label sets.
+            label_names: needs
+                .labels
+                .filter(|_| selection.len() == 1 && view.tombstones.is_empty()),
         };
-        let mut last_row = read.read_head(&reader.db.head, needs);
-        if let Some(row) = &last_row
-            && reader
-                .db
-                .has_stored(group, TimeRange::between(row.since, range.end()))?
-        {
-            last_row = read.read_head(
-                &reader.db.head,
-                Needs {
-                    windows: None,
-                    ..needs
-                },
-            );
-        }
-        reader.add_cached_labels(group, selection, &mut read.labels)?;
-        reader.load_missing_labels(group, selection, range, &mut read.labels)?;
-        match last_row {
-            Some(row) if row.others.is_empty() => {}
-            Some(row) => read.read_unsealed(reader, &row.others)?,
-            None => read.read_unsealed(reader, selection)?,
-        }
-        read.unsealed
-            .retain(|table| view.dictionaries.contains(table.dictionary));
-        Ok(read)
-    }
-
-    /// Replaces the tables by those of the head. Returns the last row if some series were read from that row alone.
-    fn read_head(&mut self, head: &Head, needs: Needs<'_>) -> Option<LastRow> {
-        let Self {
+        let unsealed = reader
+            .cursor(group, RowRange::Times(range))
+            .read_selected(wanted)?;
+        Ok(Self {
             view,
             group,
             selection,
             range,
-            ..
-        } = *self;
-        // Deletions, and the columns of a series in several dictionaries, are found by whole label sets.
-        let names = needs
-            .labels
-            .filter(|_| selection.len() == 1 && view.tombstones.is_empty());
-        let add_labels =
-            &mut |dictionary: &_, ordinals: &_| self.labels.insert(dictionary, ordinals, names);
-        let tables = &mut self.unsealed;
-        tables.clear();
-        if group.is_pushed() {
-            head.read_pushed_head(group, selection, range, tables, add_labels);
-            return None;
-        }
-        let latest = view.latest(needs.windows, range);
-        head.read_head(group, selection, (range, latest), view, tables, add_labels)
-    }
-
-    /// Adds the segments and blocks with data in the range: all their rows, and the columns of `selection`.
-    fn read_unsealed(
-        &mut self,
-        reader: &StoreReader<'_>,
-        selection: &GroupSelection,
-    ) -> Result<(), TsdbError> {
-        for block in reader
-            .cursor(self.group, RowRange::Times(self.range))
-            .selecting(selection)
-            .unsealed()
-        {
-            let mut block = block?;
-            if let Some(wanted) = self.wanted(selection, block.id.dictionary)
-                && block.head.bounds.overlaps(self.range)
-                && self.view.dictionaries.contains_block(block.id)
-            {
-                block.head.narrow(|row| self.range.contains(row.at));
-                self.unsealed.extend(reader.read(&block, &wanted)?);
-                self.has_blocks |= FamilyKind::Blocks.includes(&block.family);
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the columns to read of `dictionary`, or `None` if not even its rows matter: absence from a pushed row has no meaning.
-    fn wanted<'s>(
-        &self,
-        selection: &'s GroupSelection,
-        dictionary: DictionaryId,
-    ) -> Option<Cow<'s, RoaringBitmap>> {
-        selection
-            .get(&dictionary)
-            .map(Cow::Borrowed)
-            .or_else(|| (!self.group.is_pushed()).then(Cow::default))
+            unsealed,
+        })
     }
 
     /// Divides the series into parts with about `max_days` sealed days each. Returns no part if none of them is in a volume.
@@ -174,7 +93,7 @@ impl<'r> GroupRead<'r> {
         for (id, ordinals) in self.selection {
             let n_days = days_of(*id);
             for ordinal in ordinals {
-                if let Some(labels) = self.labels.get(*id, Ordinal(ordinal)) {
+                if let Some(labels) = self.unsealed.labels.get(*id, Ordinal(ordinal)) {
                     series
                         .entry(labels)
                         .or_default()
@@ -203,7 +122,7 @@ impl<'r> GroupRead<'r> {
         windows: Option<&Windows>,
         reader: &StoreReader<'_>,
     ) -> Result<Vec<GroupSlice>, TsdbError> {
-        let tables = std::mem::take(&mut self.unsealed);
+        let tables = std::mem::take(&mut self.unsealed.tables);
         self.merge(tables, self.selection, windows, Layout::Divisible, reader)
     }
 
@@ -225,7 +144,7 @@ impl<'r> GroupRead<'r> {
             }
         };
         self.merge(
-            self.unsealed.iter().map(copy).collect(),
+            self.unsealed.tables.iter().map(copy).collect(),
             part,
             windows,
             Layout::Divisible,
@@ -243,17 +162,18 @@ impl<'r> GroupRead<'r> {
         reader: &StoreReader<'_>,
     ) -> Result<Vec<GroupSlice>, TsdbError> {
         let Self {
-            group,
-            range,
-            view,
+            group, range, view, ..
+        } = *self;
+        let Unsealed {
             ref labels,
             mut has_blocks,
             ..
-        } = *self;
+        } = self.unsealed;
+        let cursor = reader.cursor(group, RowRange::Times(range));
 
         for volume in view.shelf.with_slots_in(slots_around(range)) {
             let id = volume.volume.dictionary;
-            let Some(wanted) = &self.wanted(selection, id) else {
+            let Some(wanted) = &cursor.columns_of(selection, id) else {
                 continue;
             };
             let mut tombstones = view
@@ -307,7 +227,7 @@ impl StoreReader<'_> {
         view: &ReadView,
     ) -> Result<Option<GroupSlice>, TsdbError> {
         let mut read = GroupRead::begin(self, group, selection, range, Needs::default(), view)?;
-        let tables = std::mem::take(&mut read.unsealed);
+        let tables = std::mem::take(&mut read.unsealed.tables);
         Ok(read
             .merge(tables, selection, None, Layout::OneSlice, self)?
             .pop())

@@ -8,7 +8,7 @@ use crate::{
     block::{PackedRows, SealedHead},
     db::{
         EXPLICIT_AFTER, EXPLICIT_BEFORE,
-        read::{cursor::Part, select::GroupSelection, store_reader::StoreReader},
+        read::{select::GroupSelection, store_reader::StoreReader},
         state::families::slots_around,
     },
     error::TsdbError,
@@ -27,11 +27,7 @@ impl PinnedSelection {
             .cursor(key, RowRange::Times(self.range))
             .selecting(&self.groups[&key].series);
         for part in cursor.parts(&self.view.shelf) {
-            let reaches = match part? {
-                Part::Head => self.db.head.may_reach(key, self.range),
-                Part::Stored(block) => block.head.bounds.overlaps(self.range),
-            };
-            if reaches {
+            if cursor.reaches(&part?) {
                 return Ok(true);
             }
         }
