@@ -84,6 +84,7 @@ class Exporter(http.server.BaseHTTPRequestHandler):
             self.send_error(500)
             return
         slow, fast = n + n // 3, n * 2 + n % 2
+        began = now()
         lines = [
             "# TYPE sales counter",
             "# HELP sales Sales of a till.",
@@ -99,6 +100,7 @@ class Exporter(http.server.BaseHTTPRequestHandler):
             f"odd {['NaN', '+Inf', '-0', '1'][n % 4]}",
             *([f"tracked {n - 1} {now() - 0.5:.3f}", f"tracked {n} {now() - 0.25:.3f}"] if n % 10 < 4 else []),
             f'stamped{{city="Zürich"}} {n} {now() - 0.25:.3f}',
+            *(f'usage_{metric}{{container="{i}"}} {metric} {began - n * n * (i + 7) % 499 / 1000:.3f}' for metric in range(13) for i in range(3)),
             f'doomed{{by="first"}} {n}',
             f'doomed{{by="second"}} {n}',
             *(["sometimes 1"] if n % 10 < 6 else []),

@@ -8,6 +8,7 @@
 //! (`crates/tsdb/src/block/chain.rs`). Segments and gRPC use encodings that are faster to read.
 mod builder;
 mod chain;
+mod explicit_times;
 mod order;
 mod ordinal_set;
 mod rows;
@@ -21,14 +22,18 @@ use model::{Presence, RowHeader, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 
 pub(crate) use self::{
-    builder::BlockBuilder, order::compacted_order, ordinal_set::OrdinalSet, rows::PackedRows,
+    builder::BlockBuilder,
+    explicit_times::{EncodedColumns, LoadColumns},
+    order::compacted_order,
+    ordinal_set::OrdinalSet,
+    rows::PackedRows,
     sealed::SealedHead,
 };
-use self::{builder::encode_chunk, chain::Chain};
+use self::{builder::encode_chunk, chain::Chain, explicit_times::TimesReader};
 use crate::{
     codec::{DecodeError, Reader, extras, open_any, presence, times},
     record::MAX_ORDINALS,
-    row::{OWN_TIME, Ordinal},
+    row::Ordinal,
     table::Column,
 };
 
@@ -38,6 +43,9 @@ const MAX_ROWS: usize = 1 << 16;
 const SAMPLES_PER_BATCH: usize = 1 << 20;
 /// The number of columns in a chunk, except in sealed blocks.
 pub(crate) const CHUNK: usize = 48;
+
+/// Fewer values with explicit timestamps are decoded at once: their timestamps take as much memory, and short messages need them so.
+const MIN_ENCODED_WITH_TIMES: usize = 64;
 
 /// The columns follow in the head.
 const INLINE: u8 = 1;
@@ -50,7 +58,9 @@ const TIMES_OWN: u8 = 0;
 const TIMES_FOLLOW: u8 = 1;
 /// A column has the timestamps of the column before it: the series of one container share them.
 const TIMES_SAME: u8 = 2;
-/// The mask of the three kinds above.
+/// A column has the timestamps of an earlier one, whose place follows its values.
+const TIMES_BORROWED: u8 = 3;
+/// The mask of the four kinds above.
 const TIMES: u8 = 3;
 /// A column has histograms or start timestamps.
 const EXTRAS: u8 = 4;
@@ -104,25 +114,6 @@ pub(crate) struct EncodedBlock {
     pub(crate) chunks: Vec<Vec<u8>>,
     /// The summaries of those chunks of a sealed block that have one, by the number of the chunk.
     pub(crate) summaries: Vec<(u16, Vec<u8>)>,
-}
-
-fn read_times(
-    reader: &mut Reader<'_>,
-    present: &Presence,
-    head: &BlockHead,
-) -> Result<Vec<i64>, DecodeError> {
-    let samples = presence::decode(reader, present.len())?;
-    if samples.is_empty() {
-        return Err(reader.error("no explicit times"));
-    }
-    let distances = times::decode(reader, samples.len())?;
-    let mut times = vec![OWN_TIME; present.len()];
-    for (sample, distance) in samples.iter().zip(distances) {
-        let sample = sample as usize;
-        let row = present.get(sample).expect("each sample has a row");
-        times[sample] = head.time_of(row as usize).wrapping_add(distance);
-    }
-    Ok(times)
 }
 
 impl BlockHead {
@@ -325,9 +316,9 @@ impl BlockHead {
         Ok(all)
     }
 
-    /// Encodes a chunk of `columns`.
+    /// Encodes a chunk of `columns` again. They keep their positions and timestamps, since other chunks may borrow these.
     pub(crate) fn encode_chunk(&self, columns: &[Column]) -> Vec<u8> {
-        encode_chunk(columns, &self.rows, self.compression)
+        encode_chunk(columns, &self.rows, self.compression, None)
     }
 
     /// Appends the columns of `wanted` that the head contains.
@@ -337,21 +328,41 @@ impl BlockHead {
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
         match &self.inline {
-            Some(columns) => self.read_columns(Reader::new(columns), &self.ordinals, wanted, dst),
+            Some(columns) => self.read_columns(
+                Reader::new(columns),
+                &self.ordinals,
+                wanted,
+                &|_| {
+                    Err(DecodeError {
+                        offset: 0,
+                        what: "borrowed times without chunks",
+                    })
+                },
+                dst,
+            ),
             None => Ok(()),
         }
     }
 
-    /// Appends the columns of `wanted` that the chunk `number` contains.
+    /// Checks a stored `chunk` that lends timestamps.
+    pub(crate) fn encoded_columns(&self, chunk: &[u8]) -> Result<EncodedColumns, DecodeError> {
+        Ok(EncodedColumns {
+            n_rows: self.n_rows(),
+            bytes: open(chunk)?.1.rest().to_vec(),
+        })
+    }
+
+    /// Appends the columns of `wanted` that the chunk `number` contains. `load` returns the other chunks.
     pub(crate) fn chunk_columns(
         &self,
         number: u16,
         chunk: &[u8],
         wanted: &OrdinalSet,
+        load: LoadColumns<'_>,
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
         let (_, reader) = open(chunk)?;
-        self.read_columns(reader, self.chunk_ordinals(number), wanted, dst)
+        self.read_columns(reader, self.chunk_ordinals(number), wanted, load, dst)
     }
 
     fn read_columns(
@@ -359,11 +370,14 @@ impl BlockHead {
         mut reader: Reader<'_>,
         ordinals: &[u32],
         wanted: &OrdinalSet,
+        load: LoadColumns<'_>,
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
         // The next column may share the timestamps of a column that is skipped.
         let mut skipped: Option<&[u8]> = None;
-        let mut last: Option<Column> = None;
+        let (mut shared, times_reader) = (Vec::new(), &mut TimesReader::new(load));
+        // The index in `dst` of the last column with timestamps.
+        let mut last: Option<usize> = None;
         let mut chain = Chain::default();
         for ordinal in ordinals {
             let body = reader.bytes()?;
@@ -374,25 +388,32 @@ impl BlockHead {
                 continue;
             }
             let times = body.first().map(|kind| kind & TIMES);
-            if times == Some(TIMES_FOLLOW) {
+            if matches!(times, Some(TIMES_FOLLOW | TIMES_BORROWED)) {
                 skipped = Some(body);
             }
             if !wanted.contains(*ordinal) {
                 continue;
             }
-            let shared = match times {
-                Some(TIMES_SAME) => match (skipped.take(), last.take()) {
-                    (Some(body), _) => Some(self.read_column(body, Ordinal(0), None)?),
-                    (None, last) => last,
-                },
-                _ => None,
-            };
-            let column = self.read_column(body, Ordinal(*ordinal), shared.as_ref())?;
+            if times == Some(TIMES_SAME) {
+                shared = match skipped.take() {
+                    Some(body) => {
+                        self.read_column(body, Ordinal(0), Vec::new(), times_reader)?
+                            .times
+                    }
+                    None => last.map(|last| dst[last].times.clone()).unwrap_or_default(),
+                };
+            }
+            let column = self.read_column(
+                body,
+                Ordinal(*ordinal),
+                std::mem::take(&mut shared),
+                times_reader,
+            )?;
             if column.rows.is_empty() {
                 continue;
             }
             if !column.times.is_empty() {
-                last = Some(column.clone());
+                last = Some(dst.len());
                 skipped = None;
             }
             dst.push(column);
@@ -424,7 +445,8 @@ impl BlockHead {
         &self,
         body: &[u8],
         ordinal: Ordinal,
-        before: Option<&Column>,
+        times_before: Vec<i64>,
+        times_reader: &mut TimesReader<'_>,
     ) -> Result<Column, DecodeError> {
         let mut reader = Reader::new(body);
         let kind = reader.u8()?;
@@ -445,12 +467,18 @@ impl BlockHead {
             }
             rows = rows.slice(part.clone());
         } else {
-            values =
-                self.read_values(&mut reader, n, 0..n, times == TIMES_OWN && extras.is_none())?;
-            explicit = match (times, before) {
-                (TIMES_OWN, _) => Vec::new(),
-                (TIMES_FOLLOW, _) => read_times(&mut reader, &rows, self)?,
-                (TIMES_SAME, Some(before)) if before.times.len() == n => before.times.clone(),
+            values = self.read_values(
+                &mut reader,
+                n,
+                0..n,
+                (times == TIMES_OWN || n >= MIN_ENCODED_WITH_TIMES) && extras.is_none(),
+            )?;
+            explicit = match times {
+                TIMES_OWN => Vec::new(),
+                TIMES_FOLLOW | TIMES_BORROWED => {
+                    times_reader.read(times, &mut reader, &rows, self)?
+                }
+                TIMES_SAME if times_before.len() == n => times_before,
                 _ => return Err(reader.error("shared times are missing")),
             };
             reader.finish()?;

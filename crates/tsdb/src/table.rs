@@ -124,9 +124,21 @@ impl Column {
     /// Keeps the samples in the rows `kept`.
     fn crop(&mut self, kept: Range<u32>) {
         let bounds = [self.rows.get(0), self.rows.last()];
-        if !bounds.iter().flatten().all(|row| kept.contains(row)) {
-            self.retain(|row, _| kept.contains(&row));
+        if bounds.iter().flatten().all(|row| kept.contains(row)) {
+            return;
         }
+        if !self.is_plain() || !self.omitted.is_empty() {
+            return self.retain(|row, _| kept.contains(&row));
+        }
+        let part = self.rows.count_below(kept.start)..self.rows.count_below(kept.end);
+        self.rows = self.rows.slice(part.clone());
+        let times = self
+            .times
+            .get(part.clone())
+            .filter(|times| times.iter().any(|time| *time != OWN_TIME));
+        self.times = times.unwrap_or_default().to_vec();
+        let values = std::mem::take(&mut self.values);
+        self.values.append(values, part);
     }
 
     /// Replaces the sample `i` by [`model::DELETED_NAN`].

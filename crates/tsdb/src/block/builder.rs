@@ -1,9 +1,11 @@
 //! Encodes blocks.
-use model::{GroupKey, Presence, RowHeader, TimeRange, Timestamp};
+use model::{GroupKey, RowHeader, TimeRange, Timestamp};
 
 use super::{
     CHUNK, Compression, EXPLICIT_TIMES, EXTRAS, EncodedBlock, INLINE, PackedRows, SealedHead,
-    TIMES_FOLLOW, TIMES_OWN, TIMES_SAME, chain, summary::Summarizer,
+    TIMES_OWN, TIMES_SAME, chain,
+    explicit_times::{self, Lenders},
+    summary::Summarizer,
 };
 use crate::{
     codec::{extras, floats, presence, put_bytes, put_uvarint, put_varint, seal, times},
@@ -21,6 +23,7 @@ pub(crate) struct BlockBuilder {
     has_explicit_times: bool,
     chunks: Vec<Vec<u8>>,
     pending: Vec<Column>,
+    lenders: Lenders,
     sealing: Option<Sealing>,
 }
 
@@ -46,6 +49,7 @@ impl BlockBuilder {
             has_explicit_times: false,
             chunks: Vec::new(),
             pending: Vec::new(),
+            lenders: Lenders::default(),
             sealing: None,
         }
     }
@@ -95,7 +99,14 @@ impl BlockBuilder {
     }
 
     fn finish_chunk(&mut self) {
-        let chunk = encode_chunk(&self.pending, &self.rows, self.compression);
+        let number = self.chunks.len() as u16;
+        self.lenders.chunk = number;
+        let chunk = encode_chunk(
+            &self.pending,
+            &self.rows,
+            self.compression,
+            Some(&mut self.lenders),
+        );
         if let Some(sealing) = &mut self.sealing {
             let lifetimes = self.pending.iter().map(SealedHead::lifetime);
             sealing.lifetimes.extend(lifetimes);
@@ -105,8 +116,9 @@ impl BlockBuilder {
                 .map(|c| c.rows.len() as u64)
                 .sum::<u64>();
             let (summarizer, rows) = (sealing.summarizer.as_mut(), &sealing.head.rows);
-            let summary = summarizer.and_then(|s| s.encode(rows, &self.pending, chunk.len()));
-            let number = self.chunks.len() as u16;
+            let summary =
+                summarizer.and_then(|s| s.encode(number, rows, &self.pending, chunk.len()));
+
             sealing
                 .summaries
                 .extend(summary.map(|bytes| (number, bytes)));
@@ -138,7 +150,7 @@ impl BlockBuilder {
             sealing.head.encode(&mut dst, &sealing.lifetimes);
         }
         if inline {
-            put_columns(&mut dst, &self.pending, &self.rows, self.compression);
+            put_columns(&mut dst, &self.pending, &self.rows, self.compression, None);
         }
         let encoded = EncodedBlock {
             head: seal(dst),
@@ -153,9 +165,10 @@ pub(super) fn encode_chunk(
     columns: &[Column],
     rows: &[RowHeader],
     compression: Compression,
+    lenders: Option<&mut Lenders>,
 ) -> Vec<u8> {
     let mut body = vec![compression as u8];
-    put_columns(&mut body, columns, rows, compression);
+    put_columns(&mut body, columns, rows, compression, lenders);
     seal(body)
 }
 
@@ -164,10 +177,11 @@ pub(super) fn put_columns(
     columns: &[Column],
     rows: &[RowHeader],
     compression: Compression,
+    mut lenders: Option<&mut Lenders>,
 ) {
     let mut last: Option<&Column> = None;
     let mut body = Vec::new();
-    for column in columns {
+    for (position, column) in columns.iter().enumerate() {
         body.clear();
         let before = last.replace(column);
         let base = before.filter(|_| compression != Compression::Fast);
@@ -176,12 +190,12 @@ pub(super) fn put_columns(
             continue;
         }
         let has_same_times = |b: &Column| b.rows == column.rows && b.times == column.times;
-        let kind = if column.times.is_empty() {
-            TIMES_OWN
+        let (kind, times) = if column.times.is_empty() {
+            (TIMES_OWN, Vec::new())
         } else if before.is_some_and(has_same_times) {
-            TIMES_SAME
+            (TIMES_SAME, Vec::new())
         } else {
-            TIMES_FOLLOW
+            explicit_times::encode(column, rows, position, lenders.as_deref_mut())
         };
         body.push(kind + u8::from(!column.is_plain()) * EXTRAS);
         presence::encode(&mut body, &column.rows, rows.len());
@@ -197,23 +211,7 @@ pub(super) fn put_columns(
                 floats::compress(&mut body, &column.values.to_numbers())
             }
         }
-        if kind == TIMES_FOLLOW {
-            put_times(&mut body, column, rows);
-        }
+        body.extend(times);
         put_bytes(dst, &body);
     }
-}
-
-/// Appends which samples have an explicit timestamp, then the distance of each timestamp from its row's time.
-fn put_times(dst: &mut Vec<u8>, column: &Column, rows: &[RowHeader]) {
-    let explicit = (0..).zip(&column.times).filter(|(_, t)| **t != OWN_TIME);
-    let samples: Presence = explicit.clone().map(|(i, _)| i).collect();
-    let distances: Vec<i64> = explicit
-        .map(|(i, time)| {
-            let row = column.rows.get(i as usize).expect("each time has a row");
-            time.wrapping_sub(rows[row as usize].at.as_millis())
-        })
-        .collect();
-    presence::encode(dst, &samples, column.times.len());
-    times::encode(dst, &distances);
 }

@@ -10,7 +10,10 @@
 //! samples, and make a gap. The other lists are values, one for each gap. Repeats are neighbors that do not differ.
 use model::{GroupKey, KahanSum, Statistic};
 
-use super::{BlockHead, Compression, OrdinalSet, PackedRows, builder::put_columns};
+use super::{
+    BlockHead, Compression, EncodedColumns, LoadColumns, OrdinalSet, PackedRows,
+    builder::put_columns, explicit_times::Lenders,
+};
 use crate::{
     codec::{DecodeError, Reader, floats, open, presence, put_bytes, seal, times},
     table::Column,
@@ -43,7 +46,10 @@ pub(crate) fn may_serve(edges: &[i64], statistic: Statistic) -> bool {
 
 /// Encodes the summaries of one block.
 #[derive(Debug)]
-pub(super) struct Summarizer(Thinner);
+pub(super) struct Summarizer {
+    thinner: Thinner,
+    lenders: Lenders,
+}
 
 impl Summarizer {
     /// Returns `None` if the rows are too far apart for summaries.
@@ -60,13 +66,16 @@ impl Summarizer {
         edges.sort_unstable();
         edges.dedup();
         let is_in_tail = |at: i64| (HOUR - at.rem_euclid(HOUR)) % HOUR < TAIL;
-        (rows.len() >= hours.len() * MIN_ROWS_PER_HOUR)
-            .then(|| Self(Thinner::new(group, edges, Some(is_in_tail))))
+        (rows.len() >= hours.len() * MIN_ROWS_PER_HOUR).then(|| Self {
+            thinner: Thinner::new(group, edges, Some(is_in_tail)),
+            lenders: Lenders::default(),
+        })
     }
 
-    /// Returns the summary of a chunk of `columns`, unless it would save little against the `chunk_bytes` of the samples.
+    /// Returns the summary of the chunk `number` with `columns`, unless it would save little against the `chunk_bytes` of the samples.
     pub(super) fn encode(
         &mut self,
+        number: u16,
         rows: &PackedRows,
         columns: &[Column],
         chunk_bytes: usize,
@@ -87,9 +96,20 @@ impl Summarizer {
         presence::encode(&mut dst, &kept.iter().copied().collect(), rows.len());
         dst.extend(statistics);
         let headers = rows.headers(kept.iter().map(|row| *row as usize));
-        put_columns(&mut dst, &thinned, &headers, Compression::Small);
+        self.lenders.chunk = number;
+        put_columns(
+            &mut dst,
+            &thinned,
+            &headers,
+            Compression::Small,
+            Some(&mut self.lenders),
+        );
         let max_bytes = (chunk_bytes / 2).max(columns.len() * SMALL_BYTES);
-        (!thinned.is_empty() && dst.len() <= max_bytes).then(|| seal(dst))
+        if thinned.is_empty() || dst.len() > max_bytes {
+            self.lenders.discard_chunk();
+            return None;
+        }
+        Some(seal(dst))
     }
 
     /// Returns the kept samples of `column`, and appends the statistics of the others to `dst`.
@@ -103,7 +123,7 @@ impl Summarizer {
         let points = Points::all(column, &values);
         let n_resets = pairs_where(&values, |a, b| b < a).len() / 2;
         let is_counter = n_resets <= values.len().div_ceil(SAMPLES_PER_RESET);
-        let kept = self.0.kept(rows, points, is_counter)?;
+        let kept = self.thinner.kept(rows, points, is_counter)?;
         let thinned = points.pick(&kept);
 
         let pairs = || kept.windows(2).map(|k| (k[0] as usize, k[1] as usize));
@@ -243,6 +263,23 @@ impl HourlySummary {
     }
 }
 
+/// Checks the stored `summary` of a chunk with `n_columns`, which lends timestamps.
+pub(crate) fn encoded_columns(
+    summary: &[u8],
+    rows: &PackedRows,
+    n_columns: usize,
+) -> Result<EncodedColumns, DecodeError> {
+    let mut reader = Reader::new(open(summary, VERSION)?);
+    let n_rows = presence::decode(&mut reader, rows.len())?.len();
+    for _ in 0..n_columns {
+        reader.bytes()?;
+    }
+    Ok(EncodedColumns {
+        n_rows,
+        bytes: reader.rest().to_vec(),
+    })
+}
+
 /// Returns those columns of `wanted` whose summary has `statistic`. `ordinals` are the columns of the chunk.
 pub(crate) fn decode(
     summary: &[u8],
@@ -250,6 +287,7 @@ pub(crate) fn decode(
     ordinals: &[u32],
     wanted: &OrdinalSet,
     statistic: Statistic,
+    load: LoadColumns<'_>,
 ) -> Result<Vec<HourlySummary>, DecodeError> {
     let mut reader = Reader::new(open(summary, VERSION)?);
     let all = presence::decode(&mut reader, rows.len())?;
@@ -264,7 +302,7 @@ pub(crate) fn decode(
     }
     let head = BlockHead::of_rows(rows.headers(kept.iter().map(|row| *row as usize)));
     let (mut columns, mut summaries) = (Vec::new(), Vec::new());
-    head.read_columns(reader, &summarized, wanted, &mut columns)?;
+    head.read_columns(reader, &summarized, wanted, load, &mut columns)?;
     let mut statistics = summarized.iter().zip(statistics);
     for mut column in columns {
         column.rows = if column.rows.len() == kept.len() {

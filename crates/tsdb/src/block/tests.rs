@@ -2,7 +2,10 @@
 use roaring::RoaringBitmap;
 
 use super::*;
-use crate::codec::{hex, histograms::tests::histogram, seal};
+use crate::{
+    codec::{hex, histograms::tests::histogram, seal},
+    row::OWN_TIME,
+};
 use expect_test::expect;
 use model::{Histogram, NodeId, Outcome, Stamp, histogram::Buckets};
 use proptest::prelude::*;
@@ -53,10 +56,24 @@ fn read(
                 offset: 0,
                 what: "no such chunk",
             })?;
-            head.chunk_columns(number, chunk, wanted, &mut columns)?;
+            head.chunk_columns(number, chunk, wanted, &loader(&head, encoded), &mut columns)?;
         }
     }
     Ok((head, columns))
+}
+
+fn loader(
+    head: &BlockHead,
+    encoded: &EncodedBlock,
+) -> impl Fn(u16) -> Result<EncodedColumns, DecodeError> {
+    |number| {
+        head.encoded_columns(
+            encoded
+                .chunks
+                .get(usize::from(number))
+                .map_or(&[], |chunk| chunk),
+        )
+    }
 }
 
 fn same(a: &[Column], b: &[Column]) -> bool {
@@ -150,7 +167,7 @@ proptest! {
             let wanted = RoaringBitmap::from_iter([whole.ordinal.0]);
             let mut found = Vec::new();
             match encoded.chunks.get(i / CHUNK) {
-                Some(chunk) => head.chunk_columns((i / CHUNK) as u16, chunk, &(&wanted).into(), &mut found),
+                Some(chunk) => head.chunk_columns((i / CHUNK) as u16, chunk, &(&wanted).into(), &loader(&head, &encoded), &mut found),
                 None => head.inline_columns(&(&wanted).into(), &mut found),
             }.unwrap();
             let mut part = Column::new(whole.ordinal);
@@ -244,4 +261,56 @@ proptest! {
         encoded.head = seal(encoded.head);
         let _ = read(&encoded, &(0..4).collect());
     }
+}
+
+/// Returns the rows and columns of `n_metrics` in 30 containers, each of which has its own timestamps and its own first row.
+fn containers(n_metrics: u32) -> (Vec<RowHeader>, Vec<Column>) {
+    let series = |ordinal: u32| {
+        let container = ordinal % 30;
+        let sample = |row: u32| {
+            (
+                row,
+                f64::from(ordinal),
+                Some(i64::from(row * 7000) - i64::from(row * row * (container + 7919) % 5003)),
+            )
+        };
+        column(ordinal, &Vec::from_iter((container..240).map(sample)))
+    };
+    (
+        (0..240).map(|i| row(i * 7000, 1)).collect(),
+        (0..30 * n_metrics).map(series).collect(),
+    )
+}
+
+#[test]
+fn the_metrics_of_a_container_store_their_timestamps_once() {
+    let [few, many] = [2, 20].map(|n_metrics| {
+        let (rows, columns) = containers(n_metrics);
+        block(&rows, &columns).chunks.concat().len()
+    });
+    assert!(many < 2 * few, "{few} {many}");
+    let (rows, columns) = containers(20);
+    let mut encoded = block(&rows, &columns);
+    let wanted = RoaringBitmap::from_iter(500..540);
+    let (head, found) = read(&encoded, &wanted).unwrap();
+    assert!(same(&found, &columns[500..540]));
+
+    // A deletion rewrites the chunk that has the timestamps.
+    let mut lenders = columns[..CHUNK].to_vec();
+    lenders.iter_mut().for_each(|column| column.delete(3));
+    encoded.chunks[0] = head.encode_chunk(&lenders);
+    assert!(same(&read(&encoded, &wanted).unwrap().1, &found));
+
+    encoded.chunks[0][9] ^= 1;
+    assert!(read(&encoded, &wanted).is_err());
+}
+
+#[test]
+fn golden_bytes_of_borrowed_timestamps() {
+    let (rows, columns) = containers(2);
+    expect!["01 0b 03 02 01 12 dd 01 00 60 00 00 12 4b 98 55 de"].assert_eq(&hex(&block(
+        &rows,
+        &columns[..=CHUNK],
+    )
+    .chunks[1]));
 }

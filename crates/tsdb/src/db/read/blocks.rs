@@ -1,5 +1,5 @@
 //! Reads segments and blocks from their column families.
-use std::sync::Arc;
+use std::{cell::Cell, sync::Arc};
 
 use model::{GroupKey, Presence, TimeRange};
 use roaring::RoaringBitmap;
@@ -164,9 +164,29 @@ impl StoreReader<'_> {
         wanted: &OrdinalSet,
         columns: &mut Vec<Column>,
     ) -> Result<(), TsdbError> {
-        self.with_chunk(block, number, |chunk| {
-            block.head.chunk_columns(number, chunk, wanted, columns)
+        let StoredBlock { family, id, head } = block;
+        self.with_entries(family, |get| {
+            let load = |lender| head.encoded_columns(&get(id.key(CHUNK).u16(lender).bytes())?);
+            self.with_chunk(block, number, |chunk| {
+                head.chunk_columns(number, chunk, wanted, &load, columns)
+            })
         })
+    }
+
+    /// Lets `decode` get further entries of `family`. If the store fails meanwhile, its error is returned, so that it does not count as damage.
+    pub(super) fn with_entries<T>(
+        &self,
+        family: &str,
+        decode: impl FnOnce(&dyn Fn(Vec<u8>) -> Result<Vec<u8>, DecodeError>) -> Result<T, TsdbError>,
+    ) -> Result<T, TsdbError> {
+        let failure = Cell::new(None);
+        let decoded = decode(&|key| {
+            let entry = self
+                .get(family, &key)
+                .map_err(|error| failure.set(Some(error)));
+            entry.ok().flatten().ok_or(MISSING_CHUNK)
+        });
+        failure.take().map_or(decoded, |error| Err(error.into()))
     }
 
     fn with_chunk<T>(

@@ -149,14 +149,24 @@ impl StoreReader<'_> {
             return Ok(Vec::new());
         };
         let what = || format!("summary {number} of {}", id.description());
-        summary::decode(
-            &stored,
-            &sealed.rows,
-            head.chunk_ordinals(number),
-            wanted,
-            statistic,
-        )
-        .map_err(|source| TsdbError::corrupt(family, what(), source))
+        self.with_entries(family, |get| {
+            let load = |lender| {
+                summary::encoded_columns(
+                    &get(id.summary_key(lender))?,
+                    &sealed.rows,
+                    head.chunk_ordinals(lender).len(),
+                )
+            };
+            summary::decode(
+                &stored,
+                &sealed.rows,
+                head.chunk_ordinals(number),
+                wanted,
+                statistic,
+                &load,
+            )
+            .map_err(|source| TsdbError::corrupt(family, what(), source))
+        })
     }
 
     /// Decodes the summaries of a block.
