@@ -21,16 +21,6 @@ pub fn decode(reader: &mut Reader<'_>, n: usize) -> Result<Vec<i64>, DecodeError
     ints::decode(reader, encoding, n)
 }
 
-/// Skips what [`decode`] reads.
-///
-/// # Errors
-/// The bytes are malformed.
-pub fn skip(reader: &mut Reader<'_>, n: usize) -> Result<(), DecodeError> {
-    let encoding = Encoding::from_tag(reader.u8()?);
-    let encoding = encoding.ok_or_else(|| reader.error("unknown encoding"))?;
-    ints::skip_first(reader, encoding, n, n)
-}
-
 #[cfg(test)]
 mod tests {
     use crate::{decode_times, encode_times, hex};

@@ -145,7 +145,7 @@ impl BlockHead {
                 let sealed = SealedHead::decode(rows, &mut reader)?;
                 (Vec::new(), Some(Arc::new(sealed)))
             }
-            _ => (rows.headers(0..n_rows), None),
+            _ => (rows.headers_in(0..n_rows), None),
         };
         let inline = match flags & INLINE {
             0 => {
@@ -166,30 +166,6 @@ impl BlockHead {
         })
     }
 
-    /// Returns true if an encoded `head` has at most `max_columns` columns, and none of `wanted`. Its rows are not decoded.
-    pub(crate) fn lacks_all(
-        head: &[u8],
-        wanted: &RoaringBitmap,
-        max_columns: usize,
-    ) -> Result<bool, DecodeError> {
-        let (_, mut reader) = open(head)?;
-        let flags = reader.u8()?;
-        PackedRows::skip(&mut reader)?;
-        if flags & EXPLICIT_TIMES != 0 {
-            reader.varint()?;
-            reader.varint()?;
-        }
-        Ok(match reader.count(MAX_ORDINALS)? {
-            0 => true,
-            n => {
-                n <= max_columns
-                    && !times::decode(&mut reader, n)?
-                        .into_iter()
-                        .any(|ordinal| wanted.contains(ordinal as u32))
-            }
-        })
-    }
-
     /// Returns the head of a block whose columns are read from elsewhere.
     fn of_rows(rows: Vec<RowHeader>) -> Self {
         Self {
@@ -207,7 +183,7 @@ impl BlockHead {
     /// Makes the rows of a sealed block available as [`Self::rows`].
     pub(crate) fn unpack(&mut self) {
         if let Some(sealed) = &self.sealed {
-            self.rows = sealed.rows.headers(0..sealed.rows.len());
+            self.rows = sealed.rows.headers_in(0..sealed.rows.len());
         }
     }
 
@@ -255,7 +231,15 @@ impl BlockHead {
     /// Returns the approximate size in memory.
     pub(crate) fn n_bytes(&self) -> usize {
         let columns = self.inline.as_ref().map_or(0, Vec::len);
-        size_of::<Self>() + size_of_val(&self.rows[..]) + size_of_val(&self.ordinals[..]) + columns
+        let packed = self
+            .sealed
+            .as_ref()
+            .map_or(0, |sealed| 2 * size_of_val(&sealed.rows.slots[..]));
+        size_of::<Self>()
+            + packed
+            + size_of_val(&self.rows[..])
+            + size_of_val(&self.ordinals[..])
+            + columns
     }
 
     /// Returns true if the head contains the columns.

@@ -65,14 +65,6 @@ impl PackedRows {
         })
     }
 
-    /// Skips what [`Self::decode`] reads.
-    pub(super) fn skip(reader: &mut Reader<'_>) -> Result<(), DecodeError> {
-        let n = read_count(reader)?;
-        times::skip(reader, n)?;
-        times::skip(reader, n)?;
-        read_stamps(reader, n).map(drop)
-    }
-
     pub(crate) fn len(&self) -> usize {
         self.slots.len()
     }
@@ -91,6 +83,21 @@ impl PackedRows {
             }
         };
         rows.map(header).collect()
+    }
+
+    /// Like [`Self::headers`] for consecutive rows, and several times faster.
+    pub(crate) fn headers_in(&self, rows: Range<usize>) -> Vec<RowHeader> {
+        let mut headers = Vec::with_capacity(rows.len());
+        for &(ref run, stamp) in &self.stamps {
+            let run = run.start.clamp(rows.start, rows.end)..run.end.clamp(rows.start, rows.end);
+            let pairs = self.slots[run.clone()].iter().zip(&self.times[run]);
+            headers.extend(pairs.map(|(slot, at)| RowHeader {
+                slot: Timestamp::from_millis(*slot),
+                at: Timestamp::from_millis(*at),
+                stamp,
+            }));
+        }
+        headers
     }
 
     /// Returns the range from the slot of the row `first` to that of the row `last`.

@@ -20,7 +20,7 @@ use crate::{
         MAX_SLOT_DISTANCE,
         state::{
             families::slots_around,
-            stored_block::StoredBlock,
+            stored_block::{BlockSet, StoredBlock},
             volumes::{OpenVolume, Shelf},
         },
     },
@@ -51,6 +51,8 @@ pub(crate) struct Cursor<'r> {
     range: RowRange,
     /// If set, blocks without any of these series may be left out.
     selection: Option<&'r GroupSelection>,
+    /// The blocks that a query has read already.
+    skipped: Option<&'r BlockSet>,
 }
 
 impl StoreReader<'_> {
@@ -60,6 +62,7 @@ impl StoreReader<'_> {
             group,
             range,
             selection: None,
+            skipped: None,
         }
     }
 }
@@ -69,6 +72,14 @@ impl<'r> Cursor<'r> {
     pub(crate) fn selecting(self, selection: &'r GroupSelection) -> Self {
         Self {
             selection: self.group.is_pushed().then_some(selection),
+            ..self
+        }
+    }
+
+    /// Leaves the unsealed `blocks` out of a query.
+    pub(crate) fn without(self, blocks: &'r BlockSet) -> Self {
+        Self {
+            skipped: Some(blocks),
             ..self
         }
     }

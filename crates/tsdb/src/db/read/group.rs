@@ -65,9 +65,15 @@ impl<'r> GroupRead<'r> {
                 .labels
                 .filter(|_| selection.len() == 1 && view.tombstones.is_empty()),
         };
-        let unsealed = reader
+        let mut unsealed = reader
             .cursor(group, RowRange::Times(range))
             .read_selected(wanted)?;
+        for open in view.shelf.with_slots_in(slots_around(range)) {
+            let id = open.volume.dictionary;
+            if let Some(ordinals) = selection.get(&id) {
+                reader.add_labels(group, id, ordinals, range, &mut unsealed.labels)?;
+            }
+        }
         Ok(Self {
             view,
             group,

@@ -1,6 +1,7 @@
 //! Selections whose groups are summarized first, and read later if the caller needs them.
 mod content;
 mod open_group;
+mod stored_digest;
 
 use std::{borrow::Cow, collections::BTreeMap, sync::OnceLock};
 
@@ -14,7 +15,6 @@ pub use self::open_group::OpenGroup;
 use super::{
     group::{GroupRead, Needs},
     select::{GroupSelection, ReadView, Selection},
-    series_labels::SeriesLabels,
     small_queries::MAX_RANGE,
     store_reader::{ReadPurpose, StoreReader},
 };
@@ -124,9 +124,9 @@ impl PinnedSelection {
         } else if key.is_pushed()
             && options.with_running_digests
             && let Some(digest) =
-                self.intact(key, |reader| self.sealed_digest(key, &group.series, reader))?
+                self.intact(key, |reader| self.stored_digest(key, &group.series, reader))?
         {
-            Some(GroupContent::RunningDigest(digest))
+            (digest != 0).then_some(GroupContent::RunningDigest(digest))
         } else if key.is_pushed() {
             let slice = self
                 .read(key)?
@@ -257,13 +257,8 @@ impl PinnedSelection {
                 in_memory.push(dictionary.id);
             }
         });
-        if in_memory.len() < series.len() {
-            let mut labels = SeriesLabels::default();
-            let mut stored = series.clone();
-            stored.retain(|id, _| !in_memory.contains(id));
-            reader.add_cached_labels(key, &stored, &mut labels)?;
-            reader.load_missing_labels(key, &stored, self.range, &mut labels)?;
-            instances.extend(labels.into_sets().map(|labels| InstanceHash::of(&labels)));
+        for (id, ordinals) in series.iter().filter(|(id, _)| !in_memory.contains(id)) {
+            instances.extend(reader.stored_instances(key, *id, ordinals, self.range)?);
         }
         instances.sort_unstable();
         instances.dedup();

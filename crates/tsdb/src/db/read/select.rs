@@ -9,7 +9,7 @@ use crate::{
     db::{
         Tsdb,
         state::{
-            families::{day_lookups::Periods, slots_around},
+            families::{Removals, day_lookups::Periods, slots_around},
             head::dictionary_ids::KnownDictionaries,
             tombstones::TombstoneSet,
             volumes::Shelf,
@@ -39,6 +39,7 @@ pub struct Selection {
 /// What existed when a selection began.
 #[derive(Debug)]
 pub(crate) struct ReadView {
+    pub(crate) removals: Removals,
     pub(crate) shelf: Shelf,
     pub(crate) tombstones: TombstoneSet,
     pub(crate) dictionaries: KnownDictionaries,
@@ -106,6 +107,10 @@ impl Tsdb {
         let index_version = self.head.index.read().version;
         // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
         let view = ReadView {
+            removals: Removals {
+                n_families: self.families.n_dropped(),
+                last_deletion: self.tombstones.last_deletion(),
+            },
             tombstones: self.tombstones.current(),
             shelf: self.families.volumes.shelf(),
             dictionaries: self.head.dictionary_ids.lock().known(),

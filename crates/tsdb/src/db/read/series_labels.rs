@@ -1,7 +1,7 @@
 //! The labels of series: from memory while their dictionary is there, and from the store afterwards.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use model::{GroupKey, Labels, TimeRange};
+use model::{GroupKey, InstanceHash, Labels, TimeRange};
 use roaring::RoaringBitmap;
 use store::KeyRange;
 
@@ -120,35 +120,68 @@ impl StoreReader<'_> {
         Ok(())
     }
 
-    /// Adds the labels of the selected series in volumes. A long query needs those of each group in each volume, twice.
-    pub(crate) fn add_cached_labels(
+    /// Adds the labels of `ordinals` to those of a query, unless it has their dictionary.
+    pub(crate) fn add_labels(
         &self,
         group: GroupKey,
-        selection: &GroupSelection,
+        id: DictionaryId,
+        ordinals: &RoaringBitmap,
+        range: TimeRange,
         labels: &mut SeriesLabels,
     ) -> Result<(), TsdbError> {
-        let cache = &self.db.families.day_lookups.labels;
-        for (id, ordinals) in selection {
-            if labels.contains(*id) {
-                continue;
-            }
-            let Some(volume) = self.db.families.volumes.with_dictionary(*id) else {
-                continue;
-            };
-            let key = (*id, group, Box::from_iter(ordinals));
-            let found = match cache.get(&key) {
-                Some(found) => found,
-                None => {
-                    let found = self.load_sealed_labels(volume, group, ordinals)?;
-                    if found.len() as u64 == ordinals.len() {
-                        cache.insert(key, found.clone());
-                    }
-                    found
-                }
-            };
-            labels.by_dictionary.insert(*id, found);
+        if !labels.contains(id) {
+            labels
+                .by_dictionary
+                .insert(id, self.cached_labels(group, id, ordinals, range)?);
         }
         Ok(())
+    }
+
+    /// Returns the distinct instances of some stored series.
+    pub(crate) fn stored_instances(
+        &self,
+        group: GroupKey,
+        id: DictionaryId,
+        ordinals: &RoaringBitmap,
+        range: TimeRange,
+    ) -> Result<Vec<InstanceHash>, TsdbError> {
+        let (cache, key) = (
+            &self.db.families.day_lookups.instances,
+            (id, group, Box::from_iter(ordinals)),
+        );
+        if let Some(instances) = cache.get(&key) {
+            return Ok(instances);
+        }
+        let all = self.cached_labels(group, id, ordinals, range)?;
+        let instances = Vec::from_iter(BTreeSet::from_iter(
+            all.iter().map(|(_, labels)| InstanceHash::of(labels)),
+        ));
+        if all.len() as u64 == ordinals.len() {
+            cache.insert(key, instances.clone());
+        }
+        Ok(instances)
+    }
+
+    /// Like [`Self::load_labels`], through the cache of queries.
+    fn cached_labels(
+        &self,
+        group: GroupKey,
+        id: DictionaryId,
+        ordinals: &RoaringBitmap,
+        range: TimeRange,
+    ) -> Result<Vec<(u32, Labels)>, TsdbError> {
+        let (cache, key) = (
+            &self.db.families.day_lookups.labels,
+            (id, group, Box::from_iter(ordinals)),
+        );
+        if let Some(found) = cache.get(&key) {
+            return Ok(found);
+        }
+        let found = self.load_labels(group, id, ordinals, range)?;
+        if found.len() as u64 == ordinals.len() {
+            cache.insert(key, found.clone());
+        }
+        Ok(found)
     }
 
     /// Like [`Self::load_dictionary`], but returns only the labels of `ordinals`, ascending.

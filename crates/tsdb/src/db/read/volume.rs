@@ -66,7 +66,11 @@ impl StoreReader<'_> {
                 continue;
             };
             let rows = &sealed.rows;
-            let near = rows.with_slots_in(slots_around(range));
+            let near = rows.with_slots_in(if group.is_pushed() {
+                range
+            } else {
+                slots_around(range)
+            });
             let windows = read.windows.filter(|_| is_alone(group, rows, tables));
             if let Some(windows) = windows
                 && let Some(edges) = windows.edges(bounds, near.len() / MIN_ROWS_PER_EDGE)
@@ -77,7 +81,7 @@ impl StoreReader<'_> {
             }
             block.head.narrow_to(near.clone());
             if let Some(table) = self.read(&block, read.wanted)? {
-                let (first, rows) = (near.start as u32, rows.headers(near));
+                let (first, rows) = (near.start as u32, rows.headers_in(near));
                 tables.push(block.own(Table::cropped(rows, first, table.columns)));
             }
         }

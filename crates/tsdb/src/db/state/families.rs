@@ -1,7 +1,7 @@
 //! The column families of the store. Changes to segments, blocks and indexes go through here, which invalidates the caches afterwards,
 //! before the data leaves its previous place.
 pub(crate) mod day_lookups;
-mod head_cache;
+pub(crate) mod head_cache;
 pub(crate) mod written_days;
 
 use std::{
@@ -10,7 +10,13 @@ use std::{
         Bound::{Included, Unbounded},
         Range,
     },
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{
+            AtomicU64,
+            Ordering::{Acquire, Release},
+        },
+    },
 };
 
 use model::{GroupKey, TimeRange};
@@ -26,11 +32,19 @@ use crate::{
     volume::{IndexId, Volume},
 };
 
+/// Changes whenever stored samples may have vanished. What a query has derived from some blocks holds as long as this stays the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Removals {
+    pub(crate) n_families: u64,
+    pub(crate) last_deletion: u64,
+}
+
 /// The existing column families, and what is cached of them.
 #[derive(Debug)]
 pub(crate) struct Families {
     pub(crate) store: Arc<dyn Store>,
     names: Mutex<BTreeSet<String>>,
+    n_dropped: AtomicU64,
     /// Locked for writing while an index is replaced, since a query would take its absence for a day without series.
     pub(crate) index_replacement: RwLock<()>,
     pub(crate) day_lookups: DayLookups,
@@ -45,6 +59,7 @@ impl Families {
         Ok(Self {
             volumes: Volumes::load(&*store, &names)?,
             written: Mutex::default(),
+            n_dropped: AtomicU64::new(0),
             names: Mutex::new(names.into_iter().collect()),
             store,
             index_replacement: RwLock::default(),
@@ -125,7 +140,10 @@ impl Families {
             watched.extend(self.note_write(family));
             self.ensure(family)?;
             days.extend(FamilyKind::Index.span_of(family));
-            if FamilyKind::Segments.includes(family) || FamilyKind::Blocks.includes(family) {
+            if FamilyKind::Segments.includes(family)
+                || FamilyKind::Blocks.includes(family)
+                || Volume::of_family(family).is_some()
+            {
                 groups
                     .extend(changed_groups(&batch, family).map(|group| (family.to_owned(), group)));
             }
@@ -183,10 +201,21 @@ impl Families {
     pub(crate) fn remove(&self, name: &str) -> Result<(), TsdbError> {
         let mut families = self.names.lock();
         self.store.drop_family(name)?;
+        if FamilyKind::Segments.includes(name)
+            || FamilyKind::Blocks.includes(name)
+            || Volume::of_family(name).is_some()
+        {
+            self.n_dropped.fetch_add(1, Release);
+        }
         if families.remove(name) {
             self.invalidate_family(name);
         }
         Ok(())
+    }
+
+    /// Returns how many families of segments and blocks, and how many volumes, this process has dropped.
+    pub(crate) fn n_dropped(&self) -> u64 {
+        self.n_dropped.load(Acquire)
     }
 
     /// Drops `volume` with its index. If a crash leaves it without the index, that is rebuilt.

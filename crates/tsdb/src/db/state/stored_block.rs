@@ -21,7 +21,7 @@ const SUMMARY: u8 = 2;
 pub(crate) const LABELS: u8 = 3;
 
 /// The identity of a block within its family.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct BlockId {
     pub(crate) group: GroupKey,
     /// The latest time of any row or sample.
@@ -120,6 +120,9 @@ impl BlockId {
         )
     }
 }
+
+/// Some segments and blocks, each with its family.
+pub(crate) type BlockSet = foldhash::HashSet<(Arc<str>, BlockId)>;
 
 /// A segment or block whose head was read. Its columns are read on demand.
 #[derive(Clone, Debug)]

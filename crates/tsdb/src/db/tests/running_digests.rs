@@ -128,7 +128,16 @@ fn check(operations: &[Operation]) {
         let copy = copy(&db);
         for first in 0..N_STEPS {
             let found = content(&db, first);
-            if found.is_none() || is_running(found.as_ref()) {
+            // Where none is in memory, the digest also has the earlier samples of the blocks that reach into the range.
+            let range = TimeRange::between(time(first), at(NOW));
+            let is_in_memory = db
+                .head
+                .all_pushed_groups()
+                .into_iter()
+                .any(|group| group.lock().digest.of(range).is_some());
+            let begins_block =
+                first == 0 || time(first) == time(first).floor(FamilyKind::Segments.span_length());
+            if found.is_none() || (is_running(found.as_ref()) && (is_in_memory || begins_block)) {
                 assert_eq!(
                     found,
                     content(&copy, first),

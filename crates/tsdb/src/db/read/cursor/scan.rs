@@ -2,25 +2,25 @@
 use std::sync::Arc;
 
 use model::Timestamp;
-use store::{Entry, KeyRange, Scan};
+use store::{KeyRange, Scan};
 
 use super::Cursor;
 use crate::{
-    block::BlockHead,
     db::{
         EXPLICIT_BEFORE,
-        read::{select::GroupSelection, store_reader::ReadPurpose},
+        read::store_reader::ReadPurpose,
         state::{
             damage::unless_corrupt,
-            stored_block::{BlockId, CHUNK, HEAD, StoredBlock},
+            families::head_cache::{Heads, ListedBlock},
+            stored_block::{CHUNK, HEAD, StoredBlock},
         },
     },
     error::TsdbError,
     keys::{DATA, FamilyKind, Key},
 };
 
-/// A query decodes heads of this size for the cache although it has selected none of their series.
-const MAX_UNSELECTED_BYTES: usize = 1 << 20;
+/// The size of the decoded heads that the list of a pushed group keeps. Those of many timelines are larger than their samples.
+const MAX_KEPT_BYTES: usize = if cfg!(test) { 1 << 10 } else { 512 << 10 };
 /// Looking for selected series in a block with more columns takes longer than it saves.
 const MAX_SEARCHED_COLUMNS: usize = 256;
 
@@ -31,64 +31,100 @@ struct BlockScan<'r> {
     cursor: Cursor<'r>,
     family: Arc<str>,
     entries: Scan<'r>,
+    /// The scan ends at the first block that begins later.
+    last_start: Timestamp,
     /// Whether no block was left out so far.
     is_complete: bool,
 }
 
 impl<'r> Cursor<'r> {
     pub(super) fn blocks_in(self, family: &str) -> Result<Blocks<'r>, TsdbError> {
+        let is_unsealed =
+            FamilyKind::Segments.includes(family) || FamilyKind::Blocks.includes(family);
         Ok(
-            if self.reader.purpose == ReadPurpose::Query && is_unsealed(family) {
-                Box::new(self.cached(family)?.into_iter().map(Ok))
+            if self.reader.purpose == ReadPurpose::Query && (is_unsealed || self.group.is_pushed())
+            {
+                Box::new(
+                    self.listed(family)?
+                        .filter_map(move |block| self.load(block).transpose()),
+                )
             } else {
-                Box::new(self.scan(family)?)
+                Box::new(self.scan(family, self.last_start())?)
             },
         )
     }
 
-    fn cached(self, family: &str) -> Result<Vec<StoredBlock>, TsdbError> {
-        let since = self.times().start();
-        let insert = match self
+    /// Iterates over the blocks in `family` that a query needs. Their heads are not read if their list is cached.
+    pub(crate) fn listed(
+        self,
+        family: &str,
+    ) -> Result<impl Iterator<Item = ListedBlock> + use<'r>, TsdbError> {
+        let all = self.list(family)?;
+        let first = all.partition_point(|block| block.id.end < self.times().start());
+        Ok((first..all.len())
+            .filter_map(move |i| Some(&all[i]).filter(|block| self.needs(block)).cloned()))
+    }
+
+    /// Returns `block` with its head. Returns `None` if that is damaged, or if its rows have moved to a part that the cursor reaches later.
+    pub(crate) fn load(self, block: ListedBlock) -> Result<Option<StoredBlock>, TsdbError> {
+        let ListedBlock {
+            family, id, head, ..
+        } = block;
+        if let Some(head) = head {
+            return Ok(Some(StoredBlock {
+                family,
+                id,
+                head: Arc::unwrap_or_clone(head),
+            }));
+        }
+        let key = id.key(HEAD).bytes();
+        let entry = self
             .reader
-            .db
-            .families
-            .head_cache
-            .get(family, self.group, since)
-        {
-            Ok(blocks) => {
-                let later = blocks.iter().filter(|block| block.id.end >= since);
-                let near =
-                    later.take_while(|block| block.head.slots().start() <= self.last_start());
-                return Ok(near
-                    .filter(|block| self.may_select(block))
-                    .cloned()
-                    .collect());
+            .get(&family, &key)
+            .map(|head| (key, head.unwrap_or_default()));
+        let skip = |damage| {
+            if self.reader.db.families.contains(&family) {
+                self.reader
+                    .skip_rows(self.group, FamilyKind::range_of(&family), damage);
             }
+        };
+        Ok(unless_corrupt(StoredBlock::decode(&family, entry))?
+            .map_err(skip)
+            .ok())
+    }
+
+    fn list(self, family: &str) -> Result<Heads, TsdbError> {
+        let cache = &self.reader.db.families.head_cache;
+        let insert = match cache.get(family, self.group, self.times().start()) {
+            Ok(blocks) => return Ok(blocks),
             Err(insert) => insert,
         };
-        let mut scan = Self {
-            selection: None,
-            ..self
-        }
-        .scan(family)?;
-        let (mut blocks, mut n_unselected_bytes) = (Vec::new(), 0);
+        // Only a list that reaches the end can be cached. A scraped group has so few blocks that it hardly needs one for old ranges.
+        let (last_start, max_bytes) = if self.group.is_pushed() {
+            (Timestamp::MAX, MAX_KEPT_BYTES)
+        } else {
+            (self.last_start(), usize::MAX)
+        };
+        let mut scan = self.scan(family, last_start)?;
+        let (mut blocks, mut first_kept, mut n_kept_bytes) = (Vec::new(), 0, 0);
         while let Some(block) = scan.next().transpose()? {
-            if !self.may_select(&block) {
-                n_unselected_bytes += block.head.n_bytes();
+            n_kept_bytes += block.head.n_bytes();
+            blocks.push(ListedBlock::from(block));
+            while n_kept_bytes > max_bytes {
+                n_kept_bytes -= blocks[first_kept]
+                    .head
+                    .take()
+                    .map_or(0, |head| head.n_bytes());
+                first_kept += 1;
             }
-            if n_unselected_bytes > MAX_UNSELECTED_BYTES {
-                scan.cursor = self;
-            }
-            blocks.push(block);
         }
         if scan.is_complete {
             insert(&blocks);
         }
-        blocks.retain(|block| self.may_select(block));
-        Ok(blocks)
+        Ok(blocks.into())
     }
 
-    fn scan(self, family: &str) -> Result<BlockScan<'r>, TsdbError> {
+    fn scan(self, family: &str, last_start: Timestamp) -> Result<BlockScan<'r>, TsdbError> {
         let key = |part| Key::tag(DATA).group(self.group).byte(part);
         let keys = KeyRange::between(
             key(HEAD).time(self.times().start()).bytes(),
@@ -98,6 +134,7 @@ impl<'r> Cursor<'r> {
             cursor: self,
             family: Arc::from(family),
             entries: self.reader.scan(family, keys)?,
+            last_start,
             is_complete: true,
         })
     }
@@ -108,14 +145,29 @@ impl<'r> Cursor<'r> {
         self.times().end() + EXPLICIT_BEFORE + FamilyKind::Segments.span_length()
     }
 
-    fn may_select(self, block: &StoredBlock) -> bool {
-        let ordinals = &block.head.ordinals;
-        self.selection.is_none_or(|selection| {
-            selection.get(&block.id.dictionary).is_some_and(|wanted| {
-                ordinals.len() > MAX_SEARCHED_COLUMNS
-                    || ordinals.iter().any(|ordinal| wanted.contains(*ordinal))
+    fn needs(self, block: &ListedBlock) -> bool {
+        let ListedBlock {
+            family,
+            id,
+            slots,
+            ordinals,
+            ..
+        } = block;
+        let is_near = if self.group.is_pushed() {
+            slots.overlaps(self.times())
+        } else {
+            slots.start() <= self.last_start()
+        };
+        is_near
+            && self.selection.is_none_or(|selection| {
+                selection.get(&id.dictionary).is_some_and(|wanted| {
+                    ordinals.len() > MAX_SEARCHED_COLUMNS
+                        || ordinals.iter().any(|ordinal| wanted.contains(*ordinal))
+                })
             })
-        })
+            && self
+                .skipped
+                .is_none_or(|skipped| !skipped.contains(&(Arc::clone(family), *id)))
     }
 }
 
@@ -123,26 +175,10 @@ impl Iterator for BlockScan<'_> {
     type Item = Result<StoredBlock, TsdbError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let Cursor {
-            reader,
-            group,
-            selection,
-            ..
-        } = self.cursor;
-        let last_start = self.cursor.last_start();
+        let Cursor { reader, group, .. } = self.cursor;
         loop {
-            let entry = self.entries.next()?;
-            if let (Ok(entry), Some(selection)) = (&entry, selection)
-                && let Some(id) = unselected(entry, selection)
-            {
-                self.is_complete = false;
-                if id.end > last_start && is_unsealed(&self.family) {
-                    return None;
-                }
-                continue;
-            }
-            match unless_corrupt(StoredBlock::decode(&self.family, entry)) {
-                Ok(Ok(block)) if block.head.slots().start() > last_start => {
+            match unless_corrupt(StoredBlock::decode(&self.family, self.entries.next()?)) {
+                Ok(Ok(block)) if block.head.slots().start() > self.last_start => {
                     self.is_complete = false;
                     return None;
                 }
@@ -160,18 +196,4 @@ impl Iterator for BlockScan<'_> {
             }
         }
     }
-}
-
-fn is_unsealed(family: &str) -> bool {
-    FamilyKind::Segments.includes(family) || FamilyKind::Blocks.includes(family)
-}
-
-/// Returns the ID of a block if it certainly has no series of `selection`.
-fn unselected((key, head): &Entry, selection: &GroupSelection) -> Option<BlockId> {
-    let id = BlockId::from_key(key)?;
-    let has_none = |wanted| BlockHead::lacks_all(head, wanted, MAX_SEARCHED_COLUMNS) == Ok(true);
-    selection
-        .get(&id.dictionary)
-        .is_none_or(has_none)
-        .then_some(id)
 }

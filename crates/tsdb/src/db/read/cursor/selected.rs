@@ -30,7 +30,7 @@ pub(crate) struct Wanted<'w> {
     pub(crate) label_names: Option<&'w [&'w str]>,
 }
 
-/// The labels of all selected series, and their samples outside of volumes.
+/// The selected samples outside of volumes, with the labels of their series.
 #[derive(Debug, Default)]
 pub(crate) struct Unsealed {
     pub(crate) labels: SeriesLabels,
@@ -39,26 +39,25 @@ pub(crate) struct Unsealed {
     pub(crate) has_blocks: bool,
 }
 
+impl<'w> Wanted<'w> {
+    /// Asks for all samples and labels of `selection`.
+    pub(crate) fn all(selection: &'w GroupSelection, view: &'w ReadView) -> Self {
+        Self {
+            selection,
+            view,
+            latest: None,
+            label_names: None,
+        }
+    }
+}
+
 impl Cursor<'_> {
     /// Reads part after part, until no series needs older samples.
     pub(crate) fn read_selected(self, wanted: Wanted<'_>) -> Result<Unsealed, TsdbError> {
         let (mut read, mut lacking) = (Unsealed::default(), Cow::Borrowed(wanted.selection));
         for part in self.selecting(wanted.selection).unsealed_parts() {
             match part? {
-                Part::Head => {
-                    lacking = self.add_head(wanted, &mut read)?;
-                    self.reader.add_cached_labels(
-                        self.group,
-                        wanted.selection,
-                        &mut read.labels,
-                    )?;
-                    self.reader.load_missing_labels(
-                        self.group,
-                        wanted.selection,
-                        self.times(),
-                        &mut read.labels,
-                    )?;
-                }
+                Part::Head => lacking = self.add_head(wanted, &mut read)?,
                 Part::Stored(block) if wanted.view.dictionaries.contains_block(block.id) => {
                     self.add_block(block, &lacking, &mut read)?
                 }
@@ -70,7 +69,26 @@ impl Cursor<'_> {
         }
         read.tables
             .retain(|table| wanted.view.dictionaries.contains(table.dictionary));
+        self.add_labels(wanted.selection, &mut read)?;
         Ok(read)
+    }
+
+    /// Adds the labels that the columns of `read` lack.
+    pub(crate) fn add_labels(
+        self,
+        selection: &GroupSelection,
+        read: &mut Unsealed,
+    ) -> Result<(), TsdbError> {
+        for table in read.tables.iter().filter(|table| !table.columns.is_empty()) {
+            self.reader.add_labels(
+                self.group,
+                table.dictionary,
+                &selection[&table.dictionary],
+                self.times(),
+                &mut read.labels,
+            )?;
+        }
+        Ok(())
     }
 
     /// Returns the columns to read of `dictionary`, or `None` if not even its rows matter: absence from a pushed row has no meaning.
@@ -128,7 +146,7 @@ impl Cursor<'_> {
     }
 
     /// Adds all rows of `block` and the columns of `selection`, if it has data in the range.
-    fn add_block(
+    pub(crate) fn add_block(
         self,
         mut block: StoredBlock,
         selection: &GroupSelection,

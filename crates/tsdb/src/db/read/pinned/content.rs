@@ -7,12 +7,10 @@ use super::PinnedSelection;
 use crate::{
     block::{PackedRows, SealedHead},
     db::{
-        EXPLICIT_AFTER, EXPLICIT_BEFORE,
-        read::{select::GroupSelection, store_reader::StoreReader},
+        EXPLICIT_AFTER, EXPLICIT_BEFORE, read::store_reader::StoreReader,
         state::families::slots_around,
     },
     error::TsdbError,
-    pushed::digest,
     table::RowRange,
 };
 
@@ -57,38 +55,6 @@ impl PinnedSelection {
             }
         }
         Ok(all)
-    }
-
-    /// Returns the stored digests of the sealed blocks of a pushed group, plus that of its other selected samples. Returns `None` if it has
-    /// no sealed block, or may have deleted samples in one.
-    pub(super) fn sealed_digest(
-        &self,
-        key: GroupKey,
-        series: &GroupSelection,
-        reader: &StoreReader<'_>,
-    ) -> Result<Option<u64>, TsdbError> {
-        let mut volumes = self.view.shelf.with_slots_in(self.range);
-        if volumes.any(|open| {
-            self.view
-                .tombstones
-                .values()
-                .any(|t| t.concerns(open.volume))
-        }) {
-            return Ok(None);
-        }
-        let heads = self.sealed_heads(key, self.range, reader)?;
-        if heads.is_empty() {
-            return Ok(None);
-        }
-        let (volumes, mut unsealed) = (&self.db.families.volumes, series.clone());
-        unsealed.retain(|id, _| volumes.with_dictionary(*id).is_none());
-        let rest = reader.read_group(key, &unsealed, self.range, &self.view)?;
-        let rest = rest.as_ref().map_or(0, digest::of_slice);
-        Ok(Some(
-            heads
-                .iter()
-                .fold(rest, |sum, head| sum.wrapping_add(head.digest)),
-        ))
     }
 
     /// Returns the best row of each slot of a scraped group that may have a sample in the range.

@@ -2,7 +2,7 @@
 use std::{collections::BTreeSet, fmt::Write as _, sync::Arc};
 
 use foldhash::HashMap;
-use model::{GroupKey, Labels, Matcher, TimeRange};
+use model::{GroupKey, InstanceHash, Labels, Matcher, TimeRange};
 use parking_lot::RwLock;
 use quick_cache::{Weighter, sync::Cache};
 
@@ -19,6 +19,8 @@ use crate::{
 const MAX_BYTES: u64 = 16 << 20;
 /// Gives each cache four locks. More would lower the size of the largest entry, which is the share of one lock.
 const N_EXPECTED: usize = 4 * 32;
+/// Enough for 160 selectors over 100 nodes.
+const MAX_DIGESTS: usize = 1 << 14;
 /// The approximate size of an entry or a bitmap without its contents.
 const OVERHEAD_BYTES: usize = 128;
 
@@ -38,8 +40,12 @@ pub(crate) struct DayLookups {
     series: Cache<Key, Arc<SeriesSet>, Bytes>,
     /// All values of a label.
     values: Cache<Key, Arc<Vec<String>>, Bytes>,
-    /// The label sets of some series in a volume, which never change.
+    /// The label sets of some stored series, which never change.
     pub(crate) labels: Cache<Ordinals, Vec<(u32, Labels)>, Bytes>,
+    /// Their distinct instances, which take much less space.
+    pub(crate) instances: Cache<Ordinals, Vec<InstanceHash>, Bytes>,
+    /// The digests of some columns in unsealed blocks, by a hash of the blocks and ordinals.
+    pub(crate) digests: Cache<u128, Option<u64>>,
 }
 
 #[derive(Clone)]
@@ -68,10 +74,18 @@ impl Weighter<Ordinals, Vec<(u32, Labels)>> for Bytes {
     }
 }
 
+impl Weighter<Ordinals, Vec<InstanceHash>> for Bytes {
+    fn weight(&self, (.., ordinals): &Ordinals, instances: &Vec<InstanceHash>) -> u64 {
+        (OVERHEAD_BYTES + size_of_val(&ordinals[..]) + size_of_val(&instances[..])) as u64
+    }
+}
+
 impl Default for DayLookups {
     fn default() -> Self {
         Self {
             versions: RwLock::default(),
+            instances: Cache::with_weighter(N_EXPECTED, MAX_BYTES / 2, Bytes),
+            digests: Cache::new(MAX_DIGESTS),
             series: Cache::with_weighter(N_EXPECTED, MAX_BYTES, Bytes),
             values: Cache::with_weighter(N_EXPECTED, MAX_BYTES, Bytes),
             labels: Cache::with_weighter(N_EXPECTED, MAX_BYTES, Bytes),

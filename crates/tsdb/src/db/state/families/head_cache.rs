@@ -1,14 +1,18 @@
-//! Caches the decoded heads of the newest blocks of each group. Finding them takes a seek in every table file of their family, which is
-//! most of the work for a selection with few series per group, such as `up`.
+//! Caches the list of the blocks of each group, and the decoded heads of the newest ones. Finding them takes a seek in every table file of
+//! their family, which is most of the work for a selection with few series per group, such as `up`. A group with many timelines has
+//! hundreds of blocks in a family, of which a query for one pod needs a few.
 use std::{sync::Arc, time::Duration};
 
-use model::{GroupKey, Timestamp};
+use model::{GroupKey, TimeRange, Timestamp};
 use quick_cache::{
     Weighter,
     sync::{Cache, GuardResult},
 };
 
-use crate::db::state::stored_block::StoredBlock;
+use crate::{
+    block::BlockHead,
+    db::state::stored_block::{BlockId, StoredBlock},
+};
 
 /// The size of the cache in bytes.
 const MAX_BYTES: u64 = 32 << 20;
@@ -19,7 +23,43 @@ const OVERHEAD_BYTES: usize = 128;
 /// The number of entries that is expected of a full cache.
 const N_EXPECTED: usize = 8192;
 
-type Heads = Arc<[StoredBlock]>;
+pub(crate) type Heads = Arc<[ListedBlock]>;
+
+/// What a query must know of a block to decide whether to read it.
+#[derive(Clone, Debug)]
+pub(crate) struct ListedBlock {
+    pub(crate) family: Arc<str>,
+    pub(crate) id: BlockId,
+    pub(crate) slots: TimeRange,
+    pub(crate) ordinals: Arc<[u32]>,
+    /// The digest of a sealed block.
+    pub(crate) digest: Option<u64>,
+    /// If this is not kept, it is read again.
+    pub(crate) head: Option<Arc<BlockHead>>,
+}
+
+impl From<StoredBlock> for ListedBlock {
+    fn from(StoredBlock { family, id, head }: StoredBlock) -> Self {
+        Self {
+            family,
+            id,
+            slots: head.slots(),
+            ordinals: Arc::clone(&head.ordinals),
+            digest: head.sealed.as_ref().map(|sealed| sealed.digest),
+            head: Some(Arc::new(head)),
+        }
+    }
+}
+
+impl ListedBlock {
+    fn n_bytes(&self) -> usize {
+        size_of::<Self>()
+            + self
+                .head
+                .as_deref()
+                .map_or(size_of_val(&self.ordinals[..]), BlockHead::n_bytes)
+    }
+}
 
 /// The heads by family and group.
 #[derive(Debug)]
@@ -58,7 +98,7 @@ impl HeadCache {
         family: &str,
         group: GroupKey,
         since: Timestamp,
-    ) -> Result<Heads, impl FnOnce(&[StoredBlock])> {
+    ) -> Result<Heads, impl FnOnce(&[ListedBlock])> {
         let key = (family.to_owned(), group);
         let place = loop {
             match self.0.get_value_or_guard(&key, Some(Duration::ZERO)) {
@@ -69,11 +109,13 @@ impl HeadCache {
                 GuardResult::Timeout => break None,
             }
         };
-        Err(move |heads: &[StoredBlock]| {
-            let n_bytes = heads
-                .iter()
-                .map(|block| block.head.n_bytes())
-                .sum::<usize>();
+        Err(move |heads: &[ListedBlock]| {
+            // Sealed heads are large, and would displace those that rules need.
+            let heads = Vec::from_iter(heads.iter().map(|block| ListedBlock {
+                head: block.head.clone().filter(|head| head.sealed.is_none()),
+                ..block.clone()
+            }));
+            let n_bytes = heads.iter().map(ListedBlock::n_bytes).sum::<usize>();
             let n_bytes = (OVERHEAD_BYTES + n_bytes) as u64;
             if let Some(place) = place.filter(|_| n_bytes <= MAX_ENTRY_BYTES) {
                 let heads = heads.into();
@@ -99,7 +141,6 @@ impl HeadCache {
 
 #[cfg(test)]
 mod tests {
-    use model::TimeRange;
     use store::MemoryStore;
 
     use super::*;
