@@ -20,7 +20,8 @@ const HOUR: i64 = 60 * MINUTE;
 const START: i64 = 20 * HOUR;
 const END: i64 = 28 * HOUR;
 const SCRAPED: GroupKey = GroupKey(1);
-const KINDS: [&str; 5] = ["counter", "gauge", "signed", "steps", "stamped"];
+/// The last two have the same explicit timestamps, and are no neighbors in a block.
+const KINDS: [&str; 6] = ["counter", "gauge", "signed", "steps", "stamped", "lender"];
 const FUNCTIONS: [&str; 15] = [
     "rate",
     "increase",
@@ -98,6 +99,11 @@ fn history(rng: &mut TestRng, rarity: u64) -> Vec<Row> {
                 samples.insert(kind, (value, (kind == "stamped").then_some(slot - lag)));
             }
         }
+        samples.extend(
+            samples
+                .get("stamped")
+                .map(|(_, time)| ("lender", (level, *time))),
+        );
         if below(rarity) != 0 {
             let (slot, at) = (at(slot), at(slot + delay));
             rows.push((RowHeader { slot, at, stamp }, samples));
@@ -290,6 +296,25 @@ proptest! {
     }
 }
 
+fn delete_sealed_chunks(disk: &MemoryStore) {
+    let mut batch = Batch::new();
+    for family in disk
+        .families()
+        .unwrap()
+        .iter()
+        .filter(|f| f.starts_with("sealed-"))
+    {
+        let keys = disk
+            .scan(family, KeyRange::prefix(&[1]))
+            .unwrap()
+            .map(|entry| entry.unwrap().0);
+        // The byte after the tag and the group is 1 for the chunks of samples.
+        keys.filter(|key| key[9] == 1)
+            .for_each(|key| batch.delete(family, key));
+    }
+    disk.write(batch).unwrap();
+}
+
 #[test]
 fn aligned_queries_need_only_the_summaries() {
     let (disk, now) = (MemoryStore::new(), 52 * HOUR);
@@ -320,22 +345,7 @@ fn aligned_queries_need_only_the_summaries() {
     };
     let expected = Vec::from_iter(queries.iter().map(|query| results(query, false).unwrap()));
 
-    let mut batch = Batch::new();
-    for family in disk
-        .families()
-        .unwrap()
-        .iter()
-        .filter(|f| f.starts_with("sealed-"))
-    {
-        let keys = disk
-            .scan(family, KeyRange::prefix(&[1]))
-            .unwrap()
-            .map(|entry| entry.unwrap().0);
-        // The byte after the tag and the group is 1 for the chunks of samples.
-        keys.filter(|key| key[9] == 1)
-            .for_each(|key| batch.delete(family, key));
-    }
-    disk.write(batch).unwrap();
+    delete_sealed_chunks(&disk);
     for (query, expected) in queries.iter().zip(expected) {
         assert_same(query, &results(query, true).unwrap(), &expected);
         assert!(results(query, false).is_err());
@@ -355,7 +365,7 @@ fn a_long_group_is_read_in_parts_that_ignore_later_rows() {
         let parts = group.parts().map(Result::unwrap);
         Vec::from_iter(parts.map(|part| (part.series.len(), part.rows.len())))
     };
-    let expected = [2, 2, 1].map(|n_series| (n_series, earlier.len()));
+    let expected = [2, 2, 2].map(|n_series| (n_series, earlier.len()));
     assert_eq!(shapes(), expected);
     store(&db, std::slice::from_ref(last));
     assert_eq!(shapes(), expected);
@@ -461,4 +471,95 @@ fn series_with_times_of_their_own_are_thinned_without_a_change_to_results() {
             .count(),
         60
     );
+}
+
+fn only_step(time: i64) -> Steps {
+    Steps::Range {
+        range: TimeRange::at(at(time)),
+        step: NonZeroU64::MIN,
+    }
+}
+
+/// Changes the past of `db` in the way with the number `change`, if there is one.
+fn change_the_past(db: &Tsdb, change: u64, now: i64, old_row: &Row) {
+    let slot = old_row.0.slot.as_millis();
+    match change {
+        0 => push(db, "gauge", [(at(slot + 1), 1e6)].into_iter()),
+        1 => push(db, &now.to_string(), [(at(slot), 1.0)].into_iter()),
+        2 => {
+            let (other, mut better) = (open(&MemoryStore::new(), now), old_row.clone());
+            better.0.stamp.epoch = 2;
+            better.1.values_mut().for_each(|(value, _)| *value = 0.5);
+            store(&other, &[better]);
+            let slices = other
+                .select(&[], TimeRange::ALL)
+                .unwrap()
+                .map(Result::unwrap);
+            db.receive(slices.collect(), &[], 0).unwrap();
+        }
+        3 | 4 => {
+            let deletion = Deletion {
+                number: now as u64,
+                selectors: vec![vec![Matcher::equal("kind", "counter")]],
+                range: TimeRange::between(at(slot), at(slot + 5 * MINUTE)),
+                committed: at(now),
+            };
+            db.apply_deletions(&Arc::new(vec![deletion])).unwrap();
+            if change == 3 {
+                db.clean_tombstones().unwrap();
+            }
+        }
+        5 => drop(db.compact(at(now)).unwrap()),
+        _ => {}
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    #[test]
+    fn a_moving_window_has_the_results_of_all_samples(
+        seed: [u8; 32],
+        rarity in prop::sample::select(vec![15, 150, 1000]),
+        width in prop::sample::select(vec!["1h", "100m", "4h", "1d"]),
+        functions in prop::sample::subsequence(&FUNCTIONS[..], 3),
+        n_earlier in 300..380_usize,
+    ) {
+        let mut rng = rng(seed);
+        let rows = history(&mut rng, rarity);
+        let options = Options { rows_per_segment: 8, ..Options::default() };
+        let db = Tsdb::open(Arc::new(MemoryStore::new()), options, rows[n_earlier].0.slot).unwrap();
+        store(&db, &rows[..n_earlier]);
+        db.compact(rows[n_earlier].0.slot).unwrap();
+        for row in rows[n_earlier..].chunks(1).take(40) {
+            let now = row[0].0.slot.as_millis();
+            db.maintain(at(now)).unwrap();
+            store(&db, row);
+            change_the_past(&db, rng.next_u64() % 60, now, &rows[n_earlier - rng.next_u64() as usize % 150]);
+            let time = now + [-90_000, 0, 1, 30_000][rng.next_u64() as usize % 4];
+            for function in &functions {
+                let query = format!("{function}(x[{width}])");
+                let [found, expected] = [Some(u64::MAX), None].map(|days| evaluate(&db, &query, only_step(time), days).unwrap());
+                assert_same(&format!("{query} at {time}"), &found, &expected);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_moving_window_reads_no_block_again() {
+    let disk = MemoryStore::new();
+    let db = open(&disk, END);
+    let mut rows = history(&mut rng([1; 32]), 1000);
+    rows.iter_mut()
+        .for_each(|(header, _)| header.stamp.timestamps.allows_out_of_order = false);
+    store(&db, &rows);
+    db.compact(at(END)).unwrap();
+    let query = "rate(x[6h10m])";
+    let result = |time, days| evaluate(&db, query, only_step(time), days);
+    let expected = result(END + 1000, None).unwrap();
+    result(END, Some(u64::MAX)).unwrap();
+    delete_sealed_chunks(&disk);
+    assert_same(query, &result(END + 1000, Some(1)).unwrap(), &expected);
+    assert!(result(END + 16 * MINUTE, Some(1)).is_err());
 }

@@ -61,6 +61,20 @@ impl Column {
         }
     }
 
+    /// Returns a series as a column without an ordinal.
+    pub(crate) fn of_series(series: SeriesSlice) -> (Labels, Self) {
+        let column = Self {
+            ordinal: Ordinal::default(),
+            rows: series.rows,
+            values: series.values,
+            times: series.times.iter().map(|at| at.as_millis()).collect(),
+            histograms: series.histograms,
+            starts: series.starts,
+            omitted: series.omitted,
+        };
+        (series.labels, column)
+    }
+
     /// Appends a sample. `row` must be greater than the rows before it.
     #[inline]
     pub(crate) fn push(&mut self, row: u32, value: f64, time: i64) {

@@ -108,6 +108,8 @@ pub(crate) struct Thinner {
     edges: Vec<i64>,
     /// Returns true for the times whose samples are all kept.
     is_kept: Option<fn(i64) -> bool>,
+    /// All samples up to this time are kept, and the next one.
+    whole_until: i64,
     /// The last column that was looked at. Most columns differ only in their values.
     last: Option<Shape>,
 }
@@ -127,7 +129,16 @@ impl Thinner {
             is_pushed: group.is_pushed(),
             edges,
             is_kept,
+            whole_until: i64::MIN,
             last: None,
+        }
+    }
+
+    /// Returns a thinner for all windows that begin up to `last_start` and end after the last sample.
+    pub(crate) fn for_starts_until(group: GroupKey, last_start: i64) -> Self {
+        Self {
+            whole_until: last_start,
+            ..Self::new(group, Vec::new(), None)
         }
     }
 
@@ -216,6 +227,7 @@ impl Thinner {
             let ahead = rows.slots[0].saturating_add(EXPLICIT_AFTER.as_millis());
             ahead.max(last_marker(0, row))
         };
+        newest = newest.max(self.whole_until);
         let is_regular =
             rows.are_in_order && points.times.is_empty() && points.n_omitted.is_empty();
         if let Some(run) = points

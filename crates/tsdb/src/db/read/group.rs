@@ -3,7 +3,7 @@
 //! What is not sealed is read once. Volumes never change, so they can be read for a few series at a time, and again.
 use std::collections::BTreeMap;
 
-use model::{GroupKey, GroupSlice, Labels, TimeRange, Windows};
+use model::{GroupKey, GroupSlice, Labels, TimeRange, Timestamp, Windows};
 
 use super::{
     cursor::{Unsealed, Wanted},
@@ -194,6 +194,7 @@ impl<'r> GroupRead<'r> {
                 wanted,
                 range,
                 windows: windows.filter(|_| !has_deleted),
+                whole_until: Timestamp::MIN,
             };
             reader.read_volume(&read, &mut tables)?;
             has_blocks = true;

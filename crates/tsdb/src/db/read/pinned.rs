@@ -1,6 +1,7 @@
 //! Selections whose groups are summarized first, and read later if the caller needs them.
 mod content;
 mod open_group;
+mod sliding;
 mod stored_digest;
 
 use std::{borrow::Cow, collections::BTreeMap, sync::OnceLock};
@@ -26,6 +27,7 @@ use crate::{db::Tsdb, error::TsdbError, pushed::digest};
 #[derive(Debug)]
 pub struct PinnedSelection {
     db: Tsdb,
+    selector: String,
     groups: BTreeMap<GroupKey, PinnedGroup>,
     range: TimeRange,
     view: ReadView,
@@ -63,6 +65,7 @@ impl Selection {
         };
         Ok(PinnedSelection {
             db: self.db,
+            selector: self.selector,
             groups: self.groups.map(pin).collect(),
             range: self.range,
             view: self.view,
@@ -190,6 +193,9 @@ impl PinnedSelection {
             .get(&key)
             .filter(|group| group.slice.get().is_none())
         {
+            if let Some(slices) = self.read_sliding(key, windows)? {
+                return Ok(slices);
+            }
             let needs = Needs {
                 windows,
                 labels: None,

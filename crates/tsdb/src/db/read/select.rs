@@ -9,7 +9,11 @@ use crate::{
     db::{
         Tsdb,
         state::{
-            families::{Removals, day_lookups::Periods, slots_around},
+            families::{
+                Removals,
+                day_lookups::{Periods, text_of},
+                slots_around,
+            },
             head::dictionary_ids::KnownDictionaries,
             tombstones::TombstoneSet,
             volumes::Shelf,
@@ -30,6 +34,8 @@ pub(crate) type GroupSelection = BTreeMap<DictionaryId, RoaringBitmap>;
 #[derive(Debug)]
 pub struct Selection {
     pub(crate) db: Tsdb,
+    /// The matchers, as a key for caches.
+    pub(crate) selector: String,
     pub(crate) groups: vec::IntoIter<(GroupKey, GroupSelection)>,
     pub(crate) range: TimeRange,
     pub(crate) view: ReadView,
@@ -126,6 +132,7 @@ impl Tsdb {
         errors.extend(losses);
         Ok(Selection {
             db: self.clone(),
+            selector: text_of(matchers),
             groups: groups.into_iter().collect::<Vec<_>>().into_iter(),
             range,
             view,

@@ -1,5 +1,5 @@
 //! Reads the blocks and label sets of volumes.
-use model::{GroupKey, Labels, Statistic, TimeRange, Windows};
+use model::{GroupKey, Labels, Statistic, TimeRange, Timestamp, Windows};
 use roaring::RoaringBitmap;
 
 use super::{select::GroupSelection, store_reader::StoreReader};
@@ -45,6 +45,8 @@ pub(crate) struct VolumeRead<'r> {
     pub(crate) range: TimeRange,
     /// The windows for which blocks may be thinned.
     pub(crate) windows: Option<&'r Windows>,
+    /// Blocks with data up to this time are not thinned.
+    pub(crate) whole_until: Timestamp,
 }
 
 impl StoreReader<'_> {
@@ -71,7 +73,9 @@ impl StoreReader<'_> {
             } else {
                 slots_around(range)
             });
-            let windows = read.windows.filter(|_| is_alone(group, rows, tables));
+            let windows = read
+                .windows
+                .filter(|_| read.whole_until < bounds.start() && is_alone(group, rows, tables));
             if let Some(windows) = windows
                 && let Some(edges) = windows.edges(bounds, near.len() / MIN_ROWS_PER_EDGE)
                 && let Some(columns) = self.thinned(&block, rows, read.wanted, windows, edges)?

@@ -2,6 +2,7 @@
 //! before the data leaves its previous place.
 pub(crate) mod day_lookups;
 pub(crate) mod head_cache;
+pub(crate) mod window_cache;
 pub(crate) mod written_days;
 
 use std::{
@@ -23,7 +24,10 @@ use model::{GroupKey, TimeRange};
 use parking_lot::{Mutex, RwLock};
 use store::{Batch, Change, Entry, Store, StoreError};
 
-use self::{day_lookups::DayLookups, head_cache::HeadCache, written_days::WrittenDays};
+use self::{
+    day_lookups::DayLookups, head_cache::HeadCache, window_cache::WindowCache,
+    written_days::WrittenDays,
+};
 use super::volumes::{Shelf, Volumes};
 use crate::{
     db::{EXPLICIT_BEFORE, MAX_AHEAD},
@@ -49,6 +53,7 @@ pub(crate) struct Families {
     pub(crate) index_replacement: RwLock<()>,
     pub(crate) day_lookups: DayLookups,
     pub(crate) head_cache: HeadCache,
+    pub(crate) window_cache: WindowCache,
     pub(crate) volumes: Volumes,
     pub(crate) written: Mutex<WrittenDays>,
 }
@@ -65,6 +70,7 @@ impl Families {
             index_replacement: RwLock::default(),
             day_lookups: DayLookups::default(),
             head_cache: HeadCache::default(),
+            window_cache: window_cache::new(),
         })
     }
 

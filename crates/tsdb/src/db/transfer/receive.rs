@@ -105,7 +105,7 @@ impl Tsdb {
                 group: slice.group,
                 new: (0..slice.rows.len()).collect(),
                 rows: slice.rows,
-                columns: slice.series.into_iter().map(column).collect(),
+                columns: slice.series.into_iter().map(Column::of_series).collect(),
             })
         })
     }
@@ -195,7 +195,8 @@ impl Tsdb {
             rows,
             series,
         } = slice;
-        let mut columns: Vec<(Labels, Column)> = series.into_iter().map(column).collect();
+        let mut columns: Vec<(Labels, Column)> =
+            series.into_iter().map(Column::of_series).collect();
         let tombstones = &self.tombstones;
         tombstones.delete_received(group, &rows, &mut columns, deletion);
         let slots = rows.iter().map(|row| TimeRange::at(row.slot));
@@ -386,20 +387,6 @@ impl Tsdb {
         }
         Ok(())
     }
-}
-
-/// Returns a series as a column without an ordinal.
-fn column(series: SeriesSlice) -> (Labels, Column) {
-    let column = Column {
-        ordinal: Ordinal::default(),
-        rows: series.rows,
-        values: series.values,
-        times: series.times.iter().map(|at| at.as_millis()).collect(),
-        histograms: series.histograms,
-        starts: series.starts,
-        omitted: series.omitted,
-    };
-    (series.labels, column)
 }
 
 #[cfg(test)]

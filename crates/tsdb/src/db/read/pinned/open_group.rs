@@ -38,6 +38,9 @@ impl PinnedSelection {
         let (mut whole, mut divided) = (Vec::new(), None);
         match self.groups.get(&key).filter(|g| g.slice.get().is_none()) {
             None => whole.extend(self.read(key)?),
+            Some(_) if let Some(slices) = self.read_sliding(key, needs.windows)? => {
+                whole.extend(slices.into_iter().map(Cow::Owned))
+            }
             Some(group) => {
                 let read =
                     self.intact(key, |reader| self.begin(key, &group.series, needs, reader))?;

@@ -127,7 +127,7 @@ impl DayLookups {
 }
 
 /// Returns a text that differs for all selectors.
-fn text_of(matchers: &[Matcher]) -> String {
+pub(crate) fn text_of(matchers: &[Matcher]) -> String {
     let mut key = String::with_capacity(256);
     for matcher in matchers {
         key.push_str(matcher.op().as_str());
