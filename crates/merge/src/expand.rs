@@ -63,7 +63,12 @@ impl<'s> Rows<'s> {
 
     /// Replaces the samples of `expanded` by those of `series` in the range, in strictly ascending order and with staleness
     /// markers. `buffer` is scratch space for decoding.
-    fn expand(&self, series: &SeriesSlice, buffer: &mut DecodeBuffer, expanded: &mut Series) {
+    pub(super) fn expand(
+        &self,
+        series: &SeriesSlice,
+        buffer: &mut DecodeBuffer,
+        expanded: &mut Series,
+    ) {
         clear(expanded);
         let values = series.values.numbers(buffer);
         let has_deleted = !series.values.are_finite() && values.iter().any(|v| is_deleted_nan(*v));

@@ -36,9 +36,8 @@ mod shared;
 mod tests;
 mod thinned;
 
-use std::{collections::BTreeMap, hash::BuildHasher as _, ops::Range};
+use std::{collections::BTreeMap, ops::Range};
 
-use foldhash::{HashMap, HashMapExt as _, HashSet, fast::FixedState};
 use model::{GroupKey, GroupSlice, Labels, Omitted, Sample, Series, SeriesSlice, TimeRange};
 use promql::{
     EvalError,
@@ -48,6 +47,7 @@ use promql::{
 pub use aggregate::{Aggregated, Groups, Parts, SliceVisitor, aggregate};
 use expand::Rows;
 use sample::finish;
+use shared::SharedSeries;
 use thinned::is_thinned;
 pub use thinned::n_omitted;
 
@@ -215,8 +215,7 @@ pub struct Merged {
     /// The slices of each group, sorted by group key. Each slice of a [divided](pushed::is_divided) group counts as a group.
     groups: Vec<Vec<GroupSlice>>,
     range: TimeRange,
-    /// The hashes of label sets that occur in more than one group.
-    shared: HashSet<u64>,
+    shared: SharedSeries,
     parts: Vec<Part>,
 }
 
@@ -227,8 +226,8 @@ enum Part {
     Series { group: usize, indexes: Range<usize> },
     /// All series of a group with several slices.
     Group(usize),
-    /// The series that occur in more than one group.
-    Shared,
+    /// Some of the series that occur in more than one group.
+    Shared(Range<usize>),
 }
 
 /// The number of series per part: enough to outweigh the overhead, and few enough to spread a large group over all threads.
@@ -245,23 +244,25 @@ impl Merged {
                 groups.push(of_group);
             }
         }
-        let shared = shared(&groups);
+        let shared = SharedSeries::find(&groups);
+        let divide = |n: usize| {
+            (0..n)
+                .step_by(PART_SERIES)
+                .map(move |from| from..n.min(from + PART_SERIES))
+        };
         let mut parts = Vec::new();
         for (group, replicas) in groups.iter().enumerate() {
             match &replicas[..] {
                 [slice] => {
-                    let n_series = slice.series.len();
-                    parts.extend((0..n_series).step_by(PART_SERIES).map(|from| Part::Series {
-                        group,
-                        indexes: from..(from + PART_SERIES).min(n_series),
-                    }));
+                    let own = divide(slice.series.len()).filter(|indexes| {
+                        !indexes.clone().all(|index| shared.contains(group, index))
+                    });
+                    parts.extend(own.map(|indexes| Part::Series { group, indexes }));
                 }
                 _ => parts.push(Part::Group(group)),
             }
         }
-        if !shared.is_empty() {
-            parts.push(Part::Shared);
-        }
+        parts.extend(divide(shared.len()).map(Part::Shared));
         Self {
             groups,
             range,
@@ -283,62 +284,40 @@ impl Merged {
     /// Returns the approximate memory that [`Self::part`] allocates at once for part `part`, in bytes.
     pub fn part_bytes(&self, part: usize) -> usize {
         let replicas = match &self.parts[part] {
-            Part::Series { .. } => return 0,
             Part::Group(group) => &self.groups[*group..=*group],
-            Part::Shared => &self.groups,
+            Part::Shared(numbers) if numbers.start == 0 => &self.groups,
+            Part::Series { .. } | Part::Shared(_) => return 0,
         };
         let series = replicas
             .iter()
+            .filter(|slices| slices.len() > 1)
             .filter_map(|slices| slices.iter().map(n_samples).max());
         series.sum::<usize>() * size_of::<Sample>()
     }
 
     /// Calls `each` with the series of part `part`. Parts are sorted by group key; series of several groups come last.
     pub fn part(&self, part: usize, each: &mut SeriesVisitor<'_>) -> Result<(), EvalError> {
-        let is_own =
-            |labels: &Labels| self.shared.is_empty() || !self.shared.contains(&hash(labels));
         match &self.parts[part] {
             Part::Series { group, indexes } => {
                 let slice = &self.groups[*group][0];
-                let columns = slice.series[indexes.clone()].iter();
-                let columns = columns.filter(|column| is_own(&column.labels));
+                let columns = indexes
+                    .clone()
+                    .filter(|index| !self.shared.contains(*group, *index))
+                    .map(|index| &slice.series[index]);
                 Rows::of(slice, self.range).visit(columns, each)
             }
             Part::Group(group) => {
-                let mut series = group_series(&self.groups[*group], self.range, is_own);
+                let shared = self.shared.labels_in(*group, &self.groups[*group]);
+                let mut series = group_series(&self.groups[*group], self.range, |labels| {
+                    !shared.contains(labels)
+                });
                 series.iter_mut().for_each(finish);
                 series.iter().try_for_each(each)
             }
-            Part::Shared => {
-                let is_shared = |labels: &Labels| self.shared.contains(&hash(labels));
-                let mut series = shared::series(&self.groups, self.range, is_shared);
-                series.iter_mut().for_each(finish);
-                series.iter().try_for_each(each)
+            Part::Shared(numbers) => {
+                self.shared
+                    .visit(&self.groups, self.range, numbers.clone(), each)
             }
         }
     }
-}
-
-/// Returns the hashes of label sets that occur in more than one group.
-fn shared(groups: &[Vec<GroupSlice>]) -> HashSet<u64> {
-    let mut shared = HashSet::default();
-    if groups.len() < 2 {
-        return shared;
-    }
-    let n_series = groups.iter().flatten().map(|slice| slice.series.len());
-    let mut owners: HashMap<u64, usize> = HashMap::with_capacity(n_series.sum());
-    for (group, replicas) in groups.iter().enumerate() {
-        for series in replicas.iter().flat_map(|slice| &slice.series) {
-            let hash = hash(&series.labels);
-            if *owners.entry(hash).or_insert(group) != group {
-                shared.insert(hash);
-            }
-        }
-    }
-    shared
-}
-
-/// Hashes labels. A collision only makes two series take the slower path of [`Part::Shared`].
-fn hash(labels: &Labels) -> u64 {
-    FixedState::default().hash_one(labels)
 }

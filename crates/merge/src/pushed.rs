@@ -41,12 +41,15 @@ pub(super) fn adds_nothing(slice: &GroupSlice, other: &GroupSlice) -> bool {
     let mut by_labels = HashMap::with_capacity(other.series.len());
     by_labels.extend(other.series.iter().map(|series| (&series.labels, series)));
     slice.series.iter().all(|series| {
-        let others = by_labels.get(&series.labels).into_iter();
-        let others = others.map(|series| Column {
+        let Some(same) = by_labels.get(&series.labels) else {
+            return series.rows.is_empty();
+        };
+        let mut others = Column {
             slice: other,
-            series,
-        });
-        let mut others = others.flat_map(Column::samples).peekable();
+            series: same,
+        }
+        .samples()
+        .peekable();
         Column { slice, series }.samples().all(|(full, stamp)| {
             let is_older = |other: &FullSample<'_>| other.sample.at < full.sample.at;
             while others.next_if(|(other, _)| is_older(other)).is_some() {}

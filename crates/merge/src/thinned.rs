@@ -1,8 +1,6 @@
 //! Thinned series, which lack the samples that a query does not need one by one, and so cannot be merged with others.
 use foldhash::HashMap;
-use model::{GroupSlice, OmittedSamples, Series, SeriesSlice, TimeRange, Timestamp};
-
-use super::hash;
+use model::{GroupSlice, Labels, OmittedSamples, Series, SeriesSlice, TimeRange, Timestamp};
 
 /// Returns true if any series of `slice` lacks samples.
 pub(super) fn is_thinned(slice: &GroupSlice) -> bool {
@@ -24,7 +22,7 @@ pub(super) fn needs_merge<'s>(groups: impl Iterator<Item = &'s Vec<GroupSlice>> 
     let competes = |replicas: &Vec<GroupSlice>| {
         replicas.len() > 1 && !replicas[0].group.is_pushed() && replicas.iter().any(is_thinned)
     };
-    let mut by_hash: HashMap<u64, Vec<Place<'_>>> = HashMap::default();
+    let mut by_labels: HashMap<&Labels, Vec<Place<'_>>> = HashMap::default();
     for replicas in groups.clone() {
         let is_only_slice = replicas.len() == 1 || super::pushed::is_divided(replicas);
         for slice in replicas {
@@ -34,7 +32,7 @@ pub(super) fn needs_merge<'s>(groups: impl Iterator<Item = &'s Vec<GroupSlice>> 
                     series,
                     is_only_slice,
                 };
-                let others = by_hash.entry(hash(&series.labels)).or_default();
+                let others = by_labels.entry(&series.labels).or_default();
                 if others
                     .iter()
                     .any(|other| place.is_disturbed_by(other) || other.is_disturbed_by(&place))
@@ -56,7 +54,7 @@ struct Place<'s> {
 }
 
 impl Place<'_> {
-    /// Returns true if this series is thinned, and `other` may have samples or markers among its own, or needs them one by one.
+    /// Returns true if this series is thinned, and `other` may have samples or markers among the omitted ones, or needs them one by one.
     fn is_disturbed_by(&self, other: &Self) -> bool {
         let is_apart = || {
             self.is_only_slice
@@ -64,32 +62,43 @@ impl Place<'_> {
                 && other.series.histograms.is_empty()
                 && other.series.starts.is_empty()
                 && self
-                    .extent()
-                    .zip(other.extent())
+                    .thinned_extent()
+                    .zip(other.extent(0, other.series.values.len().saturating_sub(1)))
                     .is_some_and(|(own, other)| !own.overlaps(other))
         };
         !self.series.omitted.is_empty() && !is_apart()
     }
 
-    /// Returns the times from the first sample to the last one or its staleness marker.
-    fn extent(&self) -> Option<TimeRange> {
-        let (rows, last) = (&self.slice.rows, self.series.rows.last()? as usize);
-        let end = rows
-            .len()
-            .min(last + if self.slice.group.is_pushed() { 1 } else { 2 });
-        let of_rows = rows[self.series.rows.get(0)? as usize..end]
-            .iter()
-            .flat_map(|row| [row.at, row.slot]);
-        let extent = of_rows
-            .chain(self.series.times.iter().copied())
-            .map(TimeRange::at)
-            .reduce(TimeRange::union)?;
+    /// Returns the times of the omitted samples and of two more on each side, which `irate` needs.
+    fn thinned_extent(&self) -> Option<TimeRange> {
+        let gaps = || self.series.omitted.iter().map(|(index, _)| index as usize);
+        self.extent(
+            gaps().next()?.saturating_sub(1),
+            (gaps().last()? + 2).min(self.series.values.len() - 1),
+        )
+    }
+
+    /// Returns the times from the sample `first` to the sample `last` or its staleness marker.
+    fn extent(&self, first: usize, last: usize) -> Option<TimeRange> {
+        let (rows, from, to) = (
+            &self.slice.rows,
+            self.series.rows.get(first)? as usize,
+            self.series.rows.get(last)? as usize,
+        );
+        let extent = if self.slice.group.is_pushed() {
+            TimeRange::between(rows[from].at, rows[to].at)
+        } else {
+            let of_rows = rows[from..rows.len().min(to + 2)]
+                .iter()
+                .flat_map(|row| [row.at, row.slot]);
+            let explicit = self.series.times.get(first..=last).unwrap_or_default();
+            of_rows
+                .chain(explicit.iter().copied())
+                .map(TimeRange::at)
+                .reduce(TimeRange::union)?
+        };
         // Omitted samples after the last one reach beyond the slice.
-        let is_open = self
-            .series
-            .omitted
-            .get(self.series.values.len() - 1)
-            .is_some();
+        let is_open = self.series.omitted.get(last).is_some();
         Some(if is_open {
             extent.union(TimeRange::at(Timestamp::MAX))
         } else {
