@@ -43,7 +43,12 @@ pub enum ReadMode {
     /// The samples that the windows of the selection need. They cannot be merged with another replica.
     Thinned,
     /// The states of the cuts of a query.
-    Aggregated(Aggregation),
+    Aggregated {
+        /// The query.
+        query: Aggregation,
+        /// The groups begin with bundles of these sizes. The groups of a bundle may have series in common, and are merged first.
+        bundle_sizes: Vec<u32>,
+    },
 }
 
 /// A part of an answer. The fields of all parts add up.

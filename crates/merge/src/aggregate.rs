@@ -1,14 +1,16 @@
-//! Aggregates groups that need no merge. Each is read when the evaluation reaches it, so that only a few are in memory.
-use std::sync::OnceLock;
+//! Aggregates the groups of one replica. Each is read when the evaluation reaches it, so that only a few are in memory.
+//!
+//! Groups that may have series in common form a **bundle**, and are merged first.
+use std::{ops::Range, sync::OnceLock};
 
-use model::{GroupKey, GroupSlice, TimeRange};
+use model::{GroupKey, GroupSlice, TimeRange, Windows};
 use promql::{
     Check, Clock, EvalError, Plan,
     partial::Partial,
     source::{SelectionSize, SeriesVisitor, Source},
 };
 
-use crate::{expand::Rows, n_omitted, n_samples};
+use crate::{Merged, Slices, expand::Rows, n_omitted, n_samples};
 
 /// Reading a series takes about as long as evaluating this many samples, and as many again for each hour of its range.
 const SAMPLES_PER_READ: usize = 32;
@@ -18,16 +20,24 @@ pub type Parts<'g> = Box<dyn Fn(&mut SliceVisitor<'_>) -> Result<(), EvalError> 
 /// Receives the slices of [`Parts`].
 pub type SliceVisitor<'v> = dyn FnMut(&GroupSlice) -> Result<(), EvalError> + 'v;
 
-/// Some groups of a selection, which have no instance in common with any other group.
+/// Returns all slices of a group, which may be thinned for some windows.
+pub type ReadWhole<'g> =
+    dyn Fn(GroupKey, Option<Windows>) -> Result<Vec<GroupSlice>, EvalError> + Sync + 'g;
+
+/// Some groups of a selection, which have no series in common with any group outside of their bundle.
 pub struct Groups<'g, R> {
     /// The index of the selection in the plan.
     pub selection: usize,
     /// The groups.
     pub keys: &'g [GroupKey],
+    /// The sizes of the bundles with which `keys` begins. The other groups stand alone.
+    pub bundle_sizes: &'g [u32],
     /// The approximate number of their series.
     pub n_series: usize,
-    /// Opens a group.
+    /// Opens a group that stands alone.
     pub read: R,
+    /// Reads a group of a bundle.
+    pub read_whole: &'g ReadWhole<'g>,
 }
 
 /// The result of [`aggregate`].
@@ -59,12 +69,15 @@ where
     R: Fn(GroupKey) -> Result<Parts<'g>, EvalError> + Sync,
 {
     let cuts = plan.cuts_of(groups.selection);
+    let parts = parts(groups.keys.len(), groups.bundle_sizes)?;
     let source = GroupSource {
+        windows: plan.selections[groups.selection].windows,
         groups,
         range: plan.selections[groups.selection].range,
         check,
         sizes: vec![OnceLock::new(); groups.keys.len()],
-        kept: (cuts.len() > 1).then(|| groups.keys.iter().map(|_| OnceLock::new()).collect()),
+        kept: (cuts.len() > 1).then(|| parts.iter().map(|_| OnceLock::new()).collect()),
+        parts,
     };
     let evaluate = |cut| Ok((cut, promql::evaluate_cut(plan, cut, &source, check, clock)?));
     let partials = cuts
@@ -84,15 +97,30 @@ where
     })
 }
 
-/// A source with one part for each group.
+/// Divides the indexes of `n_groups` into those of each bundle and of each other group.
+fn parts(n_groups: usize, bundle_sizes: &[u32]) -> Result<Vec<Range<usize>>, EvalError> {
+    let (mut parts, mut next) = (Vec::with_capacity(n_groups), 0);
+    for size in bundle_sizes.iter().map(|size| *size as usize) {
+        parts.push(next..next + size);
+        next += size;
+    }
+    parts.extend((next..n_groups).map(|index| index..index + 1));
+    (next <= n_groups)
+        .then_some(parts)
+        .ok_or(EvalError::Indivisible("the bundles exceed the groups"))
+}
+
+/// A source with one part for each bundle, and for each other group.
 struct GroupSource<'s, 'g, R> {
     groups: &'s Groups<'g, R>,
     range: TimeRange,
+    windows: Option<Windows>,
+    parts: Vec<Range<usize>>,
     check: &'s Check<'s>,
     /// The sizes of the groups that were read.
     sizes: Vec<OnceLock<GroupSize>>,
     /// The groups that were opened, if there are several cuts: `sum(x) / count(x)` must see the same rows twice.
-    kept: Option<Vec<OnceLock<ReadResult<'g>>>>,
+    kept: Option<Vec<OnceLock<Result<OpenPart<'g>, EvalError>>>>,
 }
 
 /// The numbers of series, samples and omitted samples of a group.
@@ -113,11 +141,55 @@ impl GroupSize {
 
 type ReadResult<'g> = Result<Parts<'g>, EvalError>;
 
+enum OpenPart<'g> {
+    Group(Parts<'g>),
+    Bundle(Merged),
+}
+
+impl<'g, R: Fn(GroupKey) -> ReadResult<'g>> GroupSource<'_, 'g, R> {
+    fn open(&self, indexes: Range<usize>) -> Result<OpenPart<'g>, EvalError> {
+        let keys = &self.groups.keys[indexes.clone()];
+        if let [key] = keys {
+            return (self.groups.read)(*key).map(OpenPart::Group);
+        }
+        let mut slices = self.read_bundle(keys, self.windows)?;
+        if slices.needs_raw_samples() {
+            slices = self.read_bundle(keys, None)?;
+        }
+        for (key, known) in keys.iter().zip(&self.sizes[indexes]) {
+            let mut size = GroupSize::default();
+            slices
+                .groups
+                .get(key)
+                .into_iter()
+                .flatten()
+                .for_each(|slice| size.add(slice));
+            known.get_or_init(|| size);
+        }
+        Ok(OpenPart::Bundle(Merged::new(slices, self.range)))
+    }
+
+    fn read_bundle(
+        &self,
+        keys: &[GroupKey],
+        windows: Option<Windows>,
+    ) -> Result<Slices, EvalError> {
+        let mut all = Slices::default();
+        for key in keys {
+            let slices = (self.groups.read_whole)(*key, windows)?;
+            all.groups
+                .extend((!slices.is_empty()).then_some((*key, slices)));
+            (self.check)(0)?;
+        }
+        Ok(all)
+    }
+}
+
 impl<'g, R: Fn(GroupKey) -> ReadResult<'g> + Sync> Source for GroupSource<'_, 'g, R> {
     fn size(&self, _: usize) -> SelectionSize {
         let hours = (self.range.end() - self.range.start()).as_seconds() / 3600.0;
         SelectionSize {
-            n_parts: self.groups.keys.len(),
+            n_parts: self.parts.len(),
             n_series: self.groups.n_series,
             n_samples: self.groups.n_series * SAMPLES_PER_READ * (1 + hours.min(1e5) as usize),
         }
@@ -131,16 +203,27 @@ impl<'g, R: Fn(GroupKey) -> ReadResult<'g> + Sync> Source for GroupSource<'_, 'g
     ) -> Result<(), EvalError> {
         let temporary = OnceLock::new();
         let place = self.kept.as_ref().map_or(&temporary, |kept| &kept[part]);
-        let read = place.get_or_init(|| (self.groups.read)(self.groups.keys[part]));
-        let mut size = GroupSize::default();
-        read.as_ref().map_err(Clone::clone)?(&mut |slice| {
-            size.add(slice);
-            Rows::of(slice, self.range).visit(slice.series.iter(), &mut |series| {
-                (self.check)(0)?;
-                visit(series)
-            })
-        })?;
-        self.sizes[part].get_or_init(|| size);
-        Ok(())
+        let (indexes, mut size) = (&self.parts[part], GroupSize::default());
+        let visit: &mut SeriesVisitor<'_> = &mut |series| {
+            (self.check)(0)?;
+            visit(series)
+        };
+        match place
+            .get_or_init(|| self.open(indexes.clone()))
+            .as_ref()
+            .map_err(Clone::clone)?
+        {
+            OpenPart::Bundle(merged) => {
+                (0..merged.size().n_parts).try_for_each(|part| merged.part(part, visit))
+            }
+            OpenPart::Group(read) => {
+                read(&mut |slice| {
+                    size.add(slice);
+                    Rows::of(slice, self.range).visit(slice.series.iter(), visit)
+                })?;
+                self.sizes[indexes.start].get_or_init(|| size);
+                Ok(())
+            }
+        }
     }
 }

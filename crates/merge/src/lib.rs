@@ -44,7 +44,7 @@ use promql::{
     source::{SelectionSize, SeriesVisitor},
 };
 
-pub use aggregate::{Aggregated, Groups, Parts, SliceVisitor, aggregate};
+pub use aggregate::{Aggregated, Groups, Parts, ReadWhole, SliceVisitor, aggregate};
 use expand::Rows;
 use sample::finish;
 use shared::SharedSeries;

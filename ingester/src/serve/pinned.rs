@@ -240,6 +240,7 @@ impl PinnedQuery {
         self: Arc<Self>,
         selection: usize,
         keys: Vec<GroupKey>,
+        bundle_sizes: Vec<u32>,
         query: impl FnOnce() -> Result<Aggregation, Status> + Send + 'static,
         encode: Encode<M>,
     ) -> Messages<M> {
@@ -253,7 +254,7 @@ impl PinnedQuery {
                 // Released when the work ends, even if the caller is gone.
                 let _permit = permit;
                 self.limit(&canceled, |check| {
-                    self.aggregate(selection, &keys, &query()?, check)
+                    self.aggregate(selection, &keys, &bundle_sizes, &query()?, check)
                 })
             };
             let batches = offload.run(work).await?;
@@ -266,6 +267,7 @@ impl PinnedQuery {
         &self,
         selection: usize,
         keys: &[GroupKey],
+        bundle_sizes: &[u32],
         query: &Aggregation,
         check: &Check<'_>,
     ) -> Result<Vec<ReadBatch>, Status> {
@@ -279,12 +281,14 @@ impl PinnedQuery {
             windows: self.windows[selection],
             labels: labels.as_deref(),
         };
+        let unreadable = |_| EvalError::Indivisible("a group cannot be read");
         let groups = Groups {
             selection,
             keys,
+            bundle_sizes,
+            read_whole: &|key, windows| pinned.read_only_copy(key, windows).map_err(unreadable),
             n_series: keys.iter().map(|key| pinned.n_series(*key) as usize).sum(),
             read: |key| {
-                let unreadable = |_| EvalError::Indivisible("a group cannot be read");
                 let group = pinned.open(key, needs, SERIES_DAYS_PER_PART);
                 let group = group.map_err(unreadable)?;
                 let parts = move |visit: &mut SliceVisitor<'_>| {
@@ -320,8 +324,12 @@ impl Pin for PinnedQuery {
         groups: Vec<GroupKey>,
         mode: ReadMode,
     ) -> ReadBatches {
-        if let ReadMode::Aggregated(query) = mode {
-            return self.aggregates(selection, groups, || Ok(query), unencoded);
+        if let ReadMode::Aggregated {
+            query,
+            bundle_sizes,
+        } = mode
+        {
+            return self.aggregates(selection, groups, bundle_sizes, || Ok(query), unencoded);
         }
         let options = SampleOptions::of_read(matches!(mode, ReadMode::Thinned));
         self.samples(selection, groups, options, unencoded)

@@ -60,6 +60,7 @@ impl PushdownService {
         pins.insert(id, Arc::downgrade(&query));
         let last = v1::SummarizeResponse {
             pin: Some(id),
+            merges_bundles: true,
             ..v1::SummarizeResponse::default()
         };
         let keep_open = stream::once(async move {
@@ -113,7 +114,7 @@ impl Pushdown for PushdownService {
                         text: query.text.into(),
                     })
                 };
-                pinned.aggregates(selection, keys, query, encode)
+                pinned.aggregates(selection, keys, request.bundle_sizes, query, encode)
             }
             None => {
                 let options = SampleOptions::of_read(request.accepts_thinned);

@@ -63,7 +63,14 @@ async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, 
         text: text.into(),
         plan: Arc::new(plan),
     };
-    let read = Arc::clone(&pin).read(last, groups, ReadMode::Aggregated(aggregation));
+    let read = Arc::clone(&pin).read(
+        last,
+        groups,
+        ReadMode::Aggregated {
+            query: aggregation,
+            bundle_sizes: Vec::new(),
+        },
+    );
     let states = read.try_filter_map(async |batch| Ok(batch.partial));
     let states: Result<Vec<_>, _> = states.map_err(IngesterError::of_read).try_collect().await;
     (

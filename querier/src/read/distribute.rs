@@ -9,6 +9,7 @@
 mod assign;
 mod dispatch;
 mod jobs;
+mod sharing;
 #[cfg(test)]
 mod tests;
 
@@ -112,7 +113,7 @@ impl Distribution<'_> {
             }
             if self.shortcuts.instances_suffice
                 && self.may_compare_label_sets(selection)
-                && needs_label_sets(&groups)
+                && needs_label_sets(&groups, self.request.selections[selection].range)
             {
                 return Err(Retry::InstancesShared.into());
             }

@@ -22,6 +22,8 @@ type Summarized = (Arc<Coverage>, Option<Arc<dyn Pin>>);
 
 /// A pin of an ingester in another process, which exists as long as the call that has created it.
 struct RemotePin {
+    /// Ingesters of 0.1.0 would aggregate each group of a bundle by itself.
+    merges_bundles: bool,
     client: IngesterClient,
     id: u64,
     _call: Mutex<Streaming<v1::SummarizeResponse>>,
@@ -78,6 +80,7 @@ impl IngesterClient {
             self.count(&message);
             if let Some(id) = message.pin {
                 let pin = RemotePin {
+                    merges_bundles: message.merges_bundles,
                     client: self,
                     id,
                     _call: Mutex::new(call),
@@ -200,7 +203,7 @@ impl Pin for RemotePin {
             selection: selection as u32,
             groups: groups.iter().map(|key| key.0).collect(),
             query: match &mode {
-                ReadMode::Aggregated(query) => {
+                ReadMode::Aggregated { query, .. } => {
                     Some(partial::query_message(&query.text, &query.plan))
                 }
                 ReadMode::Raw | ReadMode::Thinned => None,
@@ -208,7 +211,14 @@ impl Pin for RemotePin {
             is_rule: false,
             accepts_encoded: true,
             accepts_thinned: matches!(mode, ReadMode::Thinned),
+            bundle_sizes: match mode {
+                ReadMode::Aggregated { bundle_sizes, .. } => bundle_sizes,
+                ReadMode::Raw | ReadMode::Thinned => Vec::new(),
+            },
         };
+        if !self.merges_bundles && !request.bundle_sizes.is_empty() {
+            return futures::stream::iter([Err(Status::unimplemented(""))]).boxed();
+        }
         let mut client = self.client.pushdown();
         let call = async move { Ok(client.read(request).await?.into_inner()) };
         let mut joiner = SliceJoiner::default();

@@ -1,18 +1,23 @@
 //! Decides which ingester reads each group of a selection, and whether it aggregates the group.
 use std::{collections::BTreeMap, sync::Arc};
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashMap;
 use model::{
-    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, NodeId,
-    SummaryOptions,
+    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, Millis, NodeId,
+    SummaryOptions, TimeRange,
 };
 
+use super::sharing::Sharing;
 use crate::read::explain::Handling;
 
 /// Sending a series from all replicas takes about as long as reading this many for their digests.
 const SEND_COST: u64 = 8;
 /// Another call to the ingesters takes about as long as reading this many series.
 const CALL_COST: u64 = 1000;
+/// An ingester reads a bundle as a whole, on one thread. So the querier merges bundles of more groups, and for a longer range it first tries to
+/// tell the groups apart by their label sets.
+const MAX_BUNDLE: usize = 16;
+const MAX_BUNDLED_RANGE: Millis = Millis::from_seconds(8 * 86_400);
 
 /// What the ingesters have reported about one selection.
 #[derive(Debug, Default)]
@@ -23,19 +28,13 @@ pub(super) struct Survey {
     label_sets: Option<Sharing>,
 }
 
-/// Finds the groups that have a hash in common with another one.
-#[derive(Debug, Default)]
-struct Sharing {
-    /// The first group with each hash.
-    owners: HashMap<u64, GroupKey>,
-    groups: HashSet<GroupKey>,
-}
-
 /// A group, and the replicas from which it can be read.
 #[derive(Clone, Debug)]
 pub(super) struct Group {
     pub(super) key: GroupKey,
     pub(super) handling: Handling,
+    /// Set if the group must be aggregated together with the others that have this value.
+    bundle: Option<GroupKey>,
     n_series: u64,
     replicas: Vec<(NodeId, Arc<GroupContent>)>,
 }
@@ -52,14 +51,13 @@ pub(super) struct Job {
     pub(super) groups: Vec<Group>,
 }
 
-impl Sharing {
-    fn add(&mut self, key: GroupKey, hashes: impl Iterator<Item = u64>) {
-        for hash in hashes {
-            let owner = *self.owners.entry(hash).or_insert(key);
-            if owner != key {
-                self.groups.extend([owner, key]);
-            }
-        }
+impl Job {
+    /// Returns the sizes of the bundles with which the groups begin.
+    pub(super) fn bundle_sizes(&self) -> Vec<u32> {
+        let runs = self.groups.chunk_by(|a, b| a.bundle == b.bundle);
+        runs.take_while(|run| run[0].is_bundled())
+            .map(|run| run.len() as u32)
+            .collect()
     }
 }
 
@@ -101,6 +99,7 @@ impl Survey {
         self.groups.entry(key).or_insert(Group {
             key,
             handling: Handling::Aggregated,
+            bundle: None,
             n_series: 0,
             replicas: Vec::new(),
         })
@@ -112,27 +111,35 @@ impl Survey {
         may_aggregate: bool,
         has_answered: impl Fn(NodeId) -> bool,
     ) -> Vec<Group> {
-        let sharing = self.label_sets.unwrap_or(self.instances).groups;
+        let mut sharing = self.label_sets.unwrap_or(self.instances);
         let decide = |mut group: Group| {
             group.replicas.retain(|(node, _)| has_answered(*node));
+            group.bundle = sharing.bundle_of(group.key);
             group.handling = if group.handling == Handling::SmallSelection {
                 Handling::SmallSelection
             } else if group.best_replicas().is_empty() {
                 Handling::ReplicasDiffer
             } else if !may_aggregate {
                 Handling::SamplesNeeded
-            } else if sharing.contains(&group.key) {
-                Handling::SharedInstance
             } else {
                 Handling::Aggregated
             };
             group
         };
-        self.groups.into_values().map(decide).collect()
+        let units = units(self.groups.into_values().map(decide).collect());
+        units.into_iter().flat_map(|unit| unit.groups).collect()
     }
 }
 
 impl Group {
+    pub(super) fn is_bundled(&self) -> bool {
+        self.bundle.is_some()
+    }
+
+    pub(super) fn has_replicas(&self) -> bool {
+        !self.replicas.is_empty()
+    }
+
     /// Returns the ingesters whose replica is the result of merging all replicas.
     fn best_replicas(&self) -> Vec<NodeId> {
         let is_best =
@@ -172,41 +179,91 @@ pub(super) fn needs_exact_digests(groups: &[Group]) -> bool {
 }
 
 /// Returns true if comparing the label sets of all `groups` is cheaper than sending those that share an instance.
-pub(super) fn needs_label_sets(groups: &[Group]) -> bool {
-    let sharing = groups
-        .iter()
-        .filter(|group| group.handling == Handling::SharedInstance);
+pub(super) fn needs_label_sets(groups: &[Group], range: TimeRange) -> bool {
+    let is_long = range.end() - range.start() > MAX_BUNDLED_RANGE;
+    let sharing = groups.iter().filter(|group| {
+        group.handling == Handling::SharedInstance || (is_long && group.is_bundled())
+    });
     sharing.map(|group| group.n_series).sum::<u64>() * SEND_COST
         > groups.iter().map(|group| group.n_series).sum::<u64>() + CALL_COST
+}
+
+/// A bundle, or a group that stands alone.
+struct Unit {
+    groups: Vec<Group>,
+    /// The ingesters that have a best replica of each group.
+    best: Vec<NodeId>,
+}
+
+/// Puts the groups of each bundle together. If no ingester can aggregate all of them, they stand alone and are sent to the querier.
+fn units(groups: Vec<Group>) -> Vec<Unit> {
+    let alone = |group: Group| Unit {
+        best: group.best_replicas(),
+        groups: vec![group],
+    };
+    let (mut units, mut bundles) = (
+        Vec::with_capacity(groups.len()),
+        BTreeMap::<GroupKey, Vec<Group>>::new(),
+    );
+    for group in groups {
+        match group.bundle {
+            Some(bundle) => bundles.entry(bundle).or_default().push(group),
+            None => units.push(alone(group)),
+        }
+    }
+    for groups in bundles.into_values() {
+        let mut best = groups[0].best_replicas();
+        best.retain(|node| {
+            groups.iter().all(|group| {
+                group.handling == Handling::Aggregated && group.best_replicas().contains(node)
+            })
+        });
+        if !best.is_empty() && groups.len() <= MAX_BUNDLE {
+            units.push(Unit { groups, best });
+            continue;
+        }
+        for group in groups {
+            let handling = match group.handling {
+                Handling::Aggregated => Handling::SharedInstance,
+                other => other,
+            };
+            units.push(alone(Group {
+                handling,
+                bundle: None,
+                ..group
+            }));
+        }
+    }
+    units
 }
 
 /// Assigns each group to one of its best replicas, or to all replicas if there is no best one. Ingesters get about the same number
 /// of series, and slow ones as few as possible.
 pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Vec<Job> {
-    let mut groups: Vec<_> = groups
-        .into_iter()
-        .map(|group| (group.best_replicas(), group))
-        .collect();
+    let mut units = units(groups);
     // The groups with a choice come last, to even out the load.
-    groups.sort_by_key(|(best, _)| best.len());
+    units.sort_by_key(|unit| unit.best.len());
     let mut loads: HashMap<NodeId, u64> = HashMap::default();
     let mut jobs: BTreeMap<_, Vec<Group>> = BTreeMap::new();
-    for (best, mut group) in groups {
+    for Unit { mut groups, best } in units {
         let order = |node: &NodeId| {
             (
                 is_slow(*node),
                 loads.get(node).copied(),
-                group.key.0 ^ u64::from(node.0),
+                groups[0].key.0 ^ u64::from(node.0),
             )
         };
         let nodes = match best.iter().copied().min_by_key(order) {
             Some(node) => vec![node],
             None => {
-                group.handling = Handling::ReplicasDiffer;
-                group.replicas.iter().map(|(node, _)| *node).collect()
+                groups[0].handling = Handling::ReplicasDiffer;
+                groups[0].replicas.iter().map(|(node, _)| *node).collect()
             }
         };
-        for node in nodes {
+        for (node, group) in nodes
+            .into_iter()
+            .flat_map(|node| groups.iter().map(move |group| (node, group)))
+        {
             *loads.entry(node).or_default() += group.n_series;
             let is_only_copy = !matches!(
                 group.handling,
@@ -221,6 +278,8 @@ pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Ve
             jobs.entry(job).or_default().push(group.clone());
         }
     }
+    jobs.values_mut()
+        .for_each(|groups| groups.sort_by_key(|group| !group.is_bundled()));
     let job = |((node, is_aggregated, is_replaceable, is_only_copy), groups)| Job {
         node,
         is_aggregated,
@@ -237,8 +296,8 @@ mod tests {
 
     use super::*;
 
-    /// Returns the handling of three groups with one instance, of which the last two differ only in the name of their metric.
-    fn handlings(lists_label_sets: [bool; 3]) -> Vec<Handling> {
+    /// Returns three groups with one instance on `nodes`, of which the last two differ only in the name of their metric.
+    fn groups(lists_label_sets: [bool; 3], nodes: [&[u32]; 3]) -> Vec<Group> {
         let mut survey = Survey::new(SummaryOptions {
             with_label_sets: true,
             ..SummaryOptions::default()
@@ -259,13 +318,38 @@ mod tests {
                 label_sets: Vec::from_iter(lists_label_sets[i].then(|| LabelSetHash::of(&labels))),
                 content: GroupContent::Digest(1),
             };
-            survey.add_summary(NodeId(1), summary);
+            nodes[i]
+                .iter()
+                .for_each(|node| survey.add_summary(NodeId(*node), summary.clone()));
         }
-        survey
-            .into_groups(true, |_| true)
+        survey.into_groups(true, |_| true)
+    }
+
+    fn handlings(lists_label_sets: [bool; 3]) -> Vec<Handling> {
+        groups(lists_label_sets, [&[1], &[2], &[3]])
             .iter()
             .map(|group| group.handling)
             .collect()
+    }
+
+    #[test]
+    fn groups_that_share_series_are_aggregated_by_an_ingester_that_has_them_all() {
+        let all = groups([true; 3], [&[2], &[1, 2], &[2, 3]]);
+        let [job] = &assign(all.clone(), |_| false)[..] else {
+            panic!("several jobs")
+        };
+        assert_eq!(
+            (job.node, job.is_aggregated, job.bundle_sizes()),
+            (NodeId(2), true, vec![2])
+        );
+        let others = assign(
+            all.iter().map(|group| group.without(job.node)).collect(),
+            |_| false,
+        );
+        assert_eq!(
+            Vec::from_iter(others.iter().map(|job| (job.node.0, job.is_aggregated))),
+            [(1, false), (3, false)]
+        );
     }
 
     #[test]

@@ -94,7 +94,17 @@ async fn run<R: Replicas>(
     let (output, empty) = result?;
     // A replica without a selected sample takes no part in a merge, so its rows do not replace those of others.
     let empty = job.groups.iter().filter(|group| empty.contains(&group.key));
-    let others = empty.map(|group| group.without_copies(node)).collect();
+    let others = Vec::from_iter(
+        empty
+            .map(|group| group.without_copies(node))
+            .filter(Group::has_replicas),
+    );
+    if others.iter().any(Group::is_bundled) {
+        return Err(IngesterError::Rejected(
+            "only another replica may have the series of a group that was merged".to_owned(),
+        )
+        .into());
+    }
     let mut outputs = dispatch(replicas, others, excluded).await?;
     outputs.push(output);
     Ok(outputs)

@@ -99,7 +99,10 @@ impl Replicas for PinnedReplicas<'_> {
         let (selection, fetch) = (self.selection, self.distribution.fetch);
         let keys: Vec<GroupKey> = job.groups.iter().map(|group| group.key).collect();
         let mode = match self.aggregation {
-            Some(aggregation) if job.is_aggregated => ReadMode::Aggregated(aggregation.clone()),
+            Some(aggregation) if job.is_aggregated => ReadMode::Aggregated {
+                query: aggregation.clone(),
+                bundle_sizes: job.bundle_sizes(),
+            },
             _ if job.is_only_copy && self.distribution.shortcuts.thinned_samples => {
                 ReadMode::Thinned
             }

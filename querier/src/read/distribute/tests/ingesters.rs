@@ -148,6 +148,8 @@ impl Replicas for Selection<'_> {
         let groups = Groups {
             selection: self.index,
             keys: &keys,
+            bundle_sizes: &job.bundle_sizes(),
+            read_whole: &|key, windows| Ok(pin.read_only_copy(key, windows).unwrap()),
             n_series: 0,
             read: |key| {
                 let group = pin.open(key, needs, u64::MAX).unwrap();

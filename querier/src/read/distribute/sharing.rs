@@ -1,0 +1,37 @@
+//! Finds the groups that may have series in common.
+use foldhash::HashMap;
+use model::GroupKey;
+
+/// Joins the groups that have a hash in common, directly or through others, into **bundles**.
+#[derive(Debug, Default)]
+pub(super) struct Sharing {
+    /// The first group with each hash.
+    owners: HashMap<u64, GroupKey>,
+    /// A tree for each bundle, whose root is its own parent.
+    parents: HashMap<GroupKey, GroupKey>,
+}
+
+impl Sharing {
+    pub(super) fn add(&mut self, key: GroupKey, hashes: impl Iterator<Item = u64>) {
+        for hash in hashes {
+            let owner = *self.owners.entry(hash).or_insert(key);
+            if owner != key {
+                let (a, b) = (
+                    self.bundle_of(owner).unwrap_or(owner),
+                    self.bundle_of(key).unwrap_or(key),
+                );
+                self.parents.extend([(a, a.min(b)), (b, a.min(b))]);
+            }
+        }
+    }
+
+    /// Returns the least key in the bundle of `key`, or `None` if the group stands alone.
+    pub(super) fn bundle_of(&mut self, key: GroupKey) -> Option<GroupKey> {
+        let mut root = *self.parents.get(&key)?;
+        while self.parents[&root] != root {
+            root = self.parents[&root];
+        }
+        self.parents.insert(key, root);
+        Some(root)
+    }
+}
