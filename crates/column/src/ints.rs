@@ -70,6 +70,10 @@ impl Encoding {
 /// exceed the size of another encoding.
 pub(super) fn best(values: &[i64]) -> (Encoding, usize) {
     let varint = |n| uvarint_len(zigzag(n));
+    // About half of the series of a cluster are constant.
+    if values.len() > 1 && values[1..] == values[..values.len() - 1] {
+        return (Encoding::Runs0, varint(values[0]) + 1);
+    }
     let first = differences(values);
     let second = differences(&first);
     let first_size = varint(values[0]);

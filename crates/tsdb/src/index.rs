@@ -6,8 +6,10 @@ mod day_index;
 pub(crate) use active_index::{ActiveIndex, SeriesRef};
 pub use cardinality::{CardinalityStats, LabelCardinality, LabelUsage};
 pub(crate) use day_index::{DayIndex, PresentSeries, SeriesSet};
-use model::{MatchOp, Matcher};
-use roaring::RoaringBitmap;
+use std::ops::RangeInclusive;
+
+use model::{INSTANCE_LABEL, MatchOp, Matcher};
+use roaring::{MultiOps as _, RoaringBitmap};
 
 use crate::error::TsdbError;
 
@@ -24,8 +26,13 @@ pub(crate) trait Postings {
     /// Returns all series.
     fn all(&self) -> Result<RoaringBitmap, TsdbError>;
 
-    /// Returns the series whose label `name` has the non-empty value `value`.
-    fn equal(&self, name: &str, value: &str) -> Result<Ids<'_>, TsdbError>;
+    /// Returns the series whose label `name` has the non-empty value `value`. Those outside of `among` may be missing.
+    fn equal(
+        &self,
+        name: &str,
+        value: &str,
+        among: RangeInclusive<u32>,
+    ) -> Result<Ids<'_>, TsdbError>;
 
     /// Returns the series that have the label `name`.
     fn having(&self, name: &str) -> Result<Ids<'_>, TsdbError>;
@@ -50,7 +57,14 @@ pub(crate) fn matching(
     // series, by the values that it rejects.
     let (excluding, mut selecting): (Vec<_>, Vec<_>) =
         matchers.iter().partition(|m| m.matches_empty());
-    selecting.sort_by_key(|matcher| !is_look_up(matcher));
+    // The series of an instance mostly have neighboring IDs, which narrows the other look-ups.
+    selecting.sort_by_cached_key(|matcher| {
+        (
+            matcher.name() != INSTANCE_LABEL
+                || !(is_look_up(matcher) || literals(matcher.value()).is_some()),
+            !is_look_up(matcher),
+        )
+    });
     let mut all = Vec::with_capacity(selecting.len());
     for matcher in selecting {
         // Values are scanned only if the look-ups have left a series.
@@ -60,16 +74,21 @@ pub(crate) fn matching(
         if all.last().is_some_and(|ids| ids.is_empty()) {
             return Ok(RoaringBitmap::new());
         }
-        all.push(unlike_empty(postings, matcher)?);
+        let among = all.first().map_or(0..=u32::MAX, |ids| span(ids));
+        all.push(unlike_empty(postings, matcher, among)?);
     }
     let mut found = intersection(all).map_or_else(|| postings.all(), Ok)?;
     for matcher in excluding {
         if found.is_empty() {
             break;
         }
-        found -= &*unlike_empty(postings, matcher)?;
+        found -= &*unlike_empty(postings, matcher, span(&found))?;
     }
     Ok(found)
+}
+
+fn span(ids: &RoaringBitmap) -> RangeInclusive<u32> {
+    ids.min().unwrap_or(0)..=ids.max().unwrap_or(0)
 }
 
 /// Returns the series that are in each of `all`, or `None` if `all` is empty.
@@ -86,18 +105,27 @@ fn intersection(mut all: Vec<Ids<'_>>) -> Option<RoaringBitmap> {
 }
 
 /// Returns the series that `matcher` selects if it rejects the empty value, and otherwise those that it rejects.
-fn unlike_empty<'p>(postings: &'p impl Postings, matcher: &Matcher) -> Result<Ids<'p>, TsdbError> {
+fn unlike_empty<'p>(
+    postings: &'p impl Postings,
+    matcher: &Matcher,
+    among: RangeInclusive<u32>,
+) -> Result<Ids<'p>, TsdbError> {
     let (name, value, of_empty) = (matcher.name(), matcher.value(), matcher.matches_empty());
     if is_presence_test(matcher) {
         return postings.having(name);
     }
     if is_look_up(matcher) {
-        return postings.equal(name, value);
+        return postings.equal(name, value, among);
     }
     let found = match literals(value) {
-        Some(values) => values.iter().try_fold(RoaringBitmap::new(), |set, value| {
-            Ok(set | &*postings.equal(name, value)?)
-        }),
+        Some(values) => values
+            .iter()
+            .map(|value| {
+                postings
+                    .equal(name, value, among.clone())
+                    .map(Ids::into_owned)
+            })
+            .union(),
         None if value == ".*" => Ok(RoaringBitmap::new()),
         // A pattern with a prefix rejects the empty value, so only values with the prefix can differ from that.
         None => postings.passing(name, literal_prefix(value), &|value| {
@@ -125,11 +153,25 @@ const SPECIAL: &[char] = &[
     '\\', '.', '+', '*', '?', '(', ')', '|', '[', ']', '{', '}', '^', '$',
 ];
 
-/// Returns the alternatives of a pattern such as `a|b|c`, or `None` if it is anything else.
-pub(crate) fn literals(pattern: &str) -> Option<Vec<&str>> {
-    let values: Vec<&str> = pattern.split('|').collect();
-    let plain = |value: &&str| !value.is_empty() && !value.contains(SPECIAL);
-    values.iter().all(plain).then_some(values)
+/// Returns the alternatives of a pattern such as `a|b\.c`, or `None` if it is anything else.
+fn literals(pattern: &str) -> Option<Vec<String>> {
+    let (mut values, mut chars) = (vec![String::new()], pattern.chars());
+    while let Some(next) = chars.next() {
+        match next {
+            '|' => values.push(String::new()),
+            '\\' => values.last_mut()?.push(
+                chars
+                    .next()
+                    .filter(|escaped| SPECIAL.contains(escaped) || *escaped == '-')?,
+            ),
+            _ if SPECIAL.contains(&next) => return None,
+            _ => values.last_mut()?.push(next),
+        }
+    }
+    values
+        .iter()
+        .all(|value| !value.is_empty())
+        .then_some(values)
 }
 
 /// Returns the prefix that all matches of `pattern` share.
@@ -155,8 +197,8 @@ mod tests {
 
     #[test]
     fn literals_are_found_in_patterns() {
-        assert_eq!(literals("a|bc"), Some(vec!["a", "bc"]));
-        for pattern in ["a|b.", "a|", "", "(a|b)", "(?i)a"] {
+        assert_eq!(literals(r"a|b\.c\|\-").unwrap(), ["a", "b.c|-"]);
+        for pattern in ["a|b.", "a|", "", "(a|b)", "(?i)a", r"a\d", r"\Qa"] {
             assert_eq!(literals(pattern), None);
         }
     }

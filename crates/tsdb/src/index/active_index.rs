@@ -212,7 +212,12 @@ impl Postings for ActiveIndex {
         Ok(self.all.clone())
     }
 
-    fn equal(&self, name: &str, value: &str) -> Result<Ids<'_>, TsdbError> {
+    fn equal(
+        &self,
+        name: &str,
+        value: &str,
+        _: std::ops::RangeInclusive<u32>,
+    ) -> Result<Ids<'_>, TsdbError> {
         let postings = self.names.get(name).and_then(|v| v.postings.get(value));
         Ok(postings.map(Ids::Borrowed).unwrap_or_default())
     }

@@ -13,9 +13,10 @@
 mod periods;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::RangeInclusive;
 
 use model::{GroupKey, Labels};
-use roaring::RoaringBitmap;
+use roaring::{MultiOps as _, RoaringBitmap};
 use store::{Entry, KeyRange, Store};
 
 pub(crate) use self::periods::PresentSeries;
@@ -33,7 +34,7 @@ const LABEL: u8 = 1;
 const NAME: u8 = 2;
 const PERIOD: u8 = 3;
 const VERSION: u8 = 1;
-/// Up to this many IDs are looked up one by one; for more, all series runs are read.
+/// Up to this many IDs are looked up one by one; for more, all series runs between them are read.
 const FEW_IDS: u64 = 256;
 
 /// Appends `text` so that keys sort as their texts do and no text is a prefix of another.
@@ -163,7 +164,11 @@ impl<'a> DayIndex<'a> {
     }
 
     fn series_runs(&self) -> Result<Vec<SeriesRun>, TsdbError> {
-        let scan = self.store.scan(&self.family, KeyRange::prefix(&[SERIES]))?;
+        self.series_runs_in(KeyRange::prefix(&[SERIES]))
+    }
+
+    fn series_runs_in(&self, keys: KeyRange) -> Result<Vec<SeriesRun>, TsdbError> {
+        let scan = self.store.scan(&self.family, keys)?;
         scan.map(|entry| {
             let (key, value) = entry?;
             SeriesRun::decode(&key, &value).map_err(|e| self.corrupt("a run", e))
@@ -200,7 +205,9 @@ impl<'a> DayIndex<'a> {
             }
         };
         if ids.len() > FEW_IDS {
-            self.series_runs()?.iter().for_each(take);
+            self.series_runs_in(self.keys_among(&[SERIES], super::span(ids))?)?
+                .iter()
+                .for_each(take);
             return Ok(series);
         }
         let mut done = 0;
@@ -366,7 +373,26 @@ impl<'a> DayIndex<'a> {
         by_period: &PresentSeries,
         labels: &mut LookUpLabels<'_>,
     ) -> Result<Vec<Entry>, TsdbError> {
-        let (present, mut runs) = (&by_period.all(), self.series_runs()?);
+        Self::additions_after(self.series_runs()?, by_period, labels)
+    }
+
+    /// Like [`Self::additions`], for dictionaries that the index does not have. It reads one entry, however large the index is.
+    pub(crate) fn additions_of_new(
+        &self,
+        by_period: &PresentSeries,
+        labels: &mut LookUpLabels<'_>,
+    ) -> Result<Vec<Entry>, TsdbError> {
+        let last = self.series_runs_in(self.keys_among(&[SERIES], u32::MAX..=u32::MAX)?)?;
+        Self::additions_after(last, by_period, labels)
+    }
+
+    /// `runs` has the last series run, and all of the dictionaries in `by_period`.
+    fn additions_after(
+        mut runs: Vec<SeriesRun>,
+        by_period: &PresentSeries,
+        labels: &mut LookUpLabels<'_>,
+    ) -> Result<Vec<Entry>, TsdbError> {
+        let present = &by_period.all();
         let next = runs.iter().map(SeriesRun::end).max().unwrap_or(0);
         runs.retain(|run| present.contains_key(&(run.group, run.dictionary)));
         let mut indexed = HashMap::<_, RoaringBitmap>::new();
@@ -431,13 +457,29 @@ impl<'a> DayIndex<'a> {
         Ok(entries.into_iter().collect())
     }
 
-    /// Returns the IDs in all entries of the label `name` whose keys begin with `prefix`.
-    fn ids_under(&self, name: &str, prefix: &[u8]) -> Result<RoaringBitmap, TsdbError> {
-        let mut found = RoaringBitmap::new();
-        for entry in self.store.scan(&self.family, KeyRange::prefix(prefix))? {
-            found |= self.ids(name, &entry?.1)?;
-        }
-        Ok(found)
+    /// Returns the keys of those entries that may have some of `ids`. Each key is `prefix` and the first ID that was new with its entry.
+    ///
+    /// An import adds an entry for each request, and its next request must not read them all.
+    fn keys_among(&self, prefix: &[u8], ids: RangeInclusive<u32>) -> Result<KeyRange, TsdbError> {
+        let after = |id: &u32| [prefix, &id.to_be_bytes(), &[0]].concat();
+        let first = match ids.start() {
+            0 => None,
+            id => self
+                .store
+                .last(&self.family, KeyRange::between(prefix.to_vec(), after(id)))?,
+        };
+        Ok(KeyRange::between(
+            first.map_or_else(|| prefix.to_vec(), |(key, _)| key),
+            after(ids.end()),
+        ))
+    }
+
+    /// Returns the IDs in the entries of the label `name` with `keys`.
+    fn ids_under(&self, name: &str, keys: KeyRange) -> Result<RoaringBitmap, TsdbError> {
+        self.store
+            .scan(&self.family, keys)?
+            .map(|entry| self.ids(name, &entry?.1))
+            .union()
     }
 }
 
@@ -453,17 +495,23 @@ impl Postings for DayIndex<'_> {
         Ok(all)
     }
 
-    fn equal(&self, name: &str, value: &str) -> Result<Ids<'_>, TsdbError> {
+    fn equal(
+        &self,
+        name: &str,
+        value: &str,
+        among: RangeInclusive<u32>,
+    ) -> Result<Ids<'_>, TsdbError> {
         let mut key = vec![LABEL];
         put_text(&mut key, name);
         put_text(&mut key, value);
-        self.ids_under(name, &key).map(Ids::Owned)
+        self.ids_under(name, self.keys_among(&key, among)?)
+            .map(Ids::Owned)
     }
 
     fn having(&self, name: &str) -> Result<Ids<'_>, TsdbError> {
         let mut key = vec![NAME];
         put_text(&mut key, name);
-        self.ids_under(name, &key).map(Ids::Owned)
+        self.ids_under(name, KeyRange::prefix(&key)).map(Ids::Owned)
     }
 
     fn passing(

@@ -42,6 +42,8 @@ pub struct TransferOutcome {
 
 /// A transfer that is not written yet.
 struct PendingTransfer {
+    /// The dictionaries that the transfer creates have greater IDs.
+    number: DictionaryId,
     batch: Batch,
     /// The position of the next block. No other transfer has the same positions, so that blocks with the same dictionary
     /// have different keys.
@@ -151,6 +153,7 @@ impl Tsdb {
             .lock()
             .allocate_for_transfer(&*self.store)?;
         let mut transfer = PendingTransfer {
+            number,
             batch: Batch::new(),
             next_position: first_position(number),
             series: BTreeMap::new(),
@@ -373,7 +376,13 @@ impl Tsdb {
                 continue;
             }
             let family = index.family();
-            match self.families.index(index).additions(series, &mut labels) {
+            let stored = self.families.index(index);
+            let additions = if dictionaries.keys().all(|id| *id > transfer.number) {
+                stored.additions_of_new(series, &mut labels)
+            } else {
+                stored.additions(series, &mut labels)
+            };
+            match additions {
                 Ok(entries) => {
                     for (key, value) in entries {
                         transfer.batch.put(&family, key, value);
