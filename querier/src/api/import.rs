@@ -9,12 +9,16 @@ use merge::{
     gaps::{REACH, keep_in_gaps},
 };
 use model::{Labels, Matcher, RowHeader, Series, Stamp, TimeRange, Timestamp};
+use promql::EvalError;
 
 use super::{
     Api, ApiError, Reply, admin, body,
     push::{self, MAX_BODY_BYTES, MAX_DECODED_BYTES, WriteRejection},
 };
-use crate::answers::{Import, Stored};
+use crate::{
+    answers::{Import, Stored},
+    query::QueryError,
+};
 
 /// The most series of a request, which may need a selector each.
 const MAX_SERIES: usize = 5000;
@@ -49,10 +53,17 @@ pub(super) async fn import(State(api): State<Arc<Api>>, body: Body) -> Result<Re
         })
         .await;
     if let Some((selectors, range)) = selection {
-        let (stored, _) = engine
-            .read_whole(selectors, range)
-            .await
-            .map_err(ApiError::from)?;
+        let (stored, _) =
+            engine
+                .read_whole(selectors, range)
+                .await
+                .map_err(|error| match error {
+                    // Other requests hold the memory, so the client may try again.
+                    QueryError::Eval(EvalError::TooMuchMemory) => {
+                        ApiError::unavailable(error.to_string())
+                    }
+                    error => error.into(),
+                })?;
         all = offload
             .run(move || {
                 let stored = stored;

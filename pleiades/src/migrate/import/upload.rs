@@ -24,8 +24,10 @@ const MAX_SERIES: usize = 2000;
 const MAX_SAMPLES: usize = 450_000;
 /// More requests at once would only wait for each other in the ingesters.
 const CONCURRENCY: usize = 2;
-/// How long a request may take, and for how long one that fails is repeated.
+/// For how long a request is repeated while the server fails or cannot be reached. One that says that it is busy is asked without a limit.
 const PATIENCE: Duration = Duration::from_secs(180);
+/// How long a request may take. The server answers sooner even if it is overloaded.
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The requests of an import.
 pub(super) struct Upload<'p> {
@@ -165,10 +167,10 @@ impl<'p> Upload<'p> {
     }
 }
 
-/// Sends `body`, and repeats that for up to `patience` while the cluster is unavailable.
+/// Sends `body`, and repeats that for up to `patience` after the last answer of a working server.
 async fn send(api: Arc<Api>, body: Bytes, patience: Duration) -> anyhow::Result<Import> {
-    let (mut request, deadline) = (api.request("admin/tsdb/import"), Instant::now() + patience);
-    request.timeout = PATIENCE;
+    let (mut request, mut deadline) = (api.request("admin/tsdb/import"), Instant::now() + patience);
+    request.timeout = TIMEOUT;
     loop {
         let error = match api
             .client
@@ -179,11 +181,15 @@ async fn send(api: Arc<Api>, body: Bytes, patience: Duration) -> anyhow::Result<
                 return Ok(Import::deserialize(&api::success(&response.body)?["data"])?);
             }
             Ok(response)
-                if response.status.is_server_error()
-                    || response.status == StatusCode::TOO_MANY_REQUESTS =>
+                if matches!(
+                    response.status,
+                    StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS
+                ) =>
             {
+                deadline = Instant::now() + patience;
                 response.error()
             }
+            Ok(response) if response.status.is_server_error() => response.error(),
             Ok(response) => bail!(response.error()),
             Err(error) => error.to_string(),
         };
@@ -192,5 +198,46 @@ async fn send(api: Arc<Api>, body: Bytes, patience: Duration) -> anyhow::Result<
         }
         tracing::warn!(error, "request failed and is repeated");
         sleep(Duration::from_secs(2)).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+
+    use super::*;
+    use crate::client::ClientArgs;
+
+    /// Sends a request to a server that answers twice with `status`, which takes longer than the patience lasts.
+    async fn outlasts(status: StatusCode) -> bool {
+        let n_requests = Arc::new(AtomicU32::new(0));
+        let answer = move || async move {
+            let status = if n_requests.fetch_add(1, Relaxed) < 2 {
+                status
+            } else {
+                StatusCode::OK
+            };
+            (
+                status,
+                serde_json::json!({"status": "success", "data": Import::default()}).to_string(),
+            )
+        };
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(axum::serve(listener, axum::Router::new().fallback(answer)).into_future());
+        let api = Api::new(&ClientArgs::of_file(None), &url).unwrap();
+        send(Arc::new(api), Bytes::new(), Duration::from_secs(1))
+            .await
+            .is_ok()
+    }
+
+    #[tokio::test]
+    async fn a_busy_server_is_awaited_and_a_broken_one_is_not() {
+        let outcomes = tokio::join!(
+            outlasts(StatusCode::SERVICE_UNAVAILABLE),
+            outlasts(StatusCode::TOO_MANY_REQUESTS),
+            outlasts(StatusCode::INTERNAL_SERVER_ERROR)
+        );
+        assert_eq!(outcomes, (true, true, false));
     }
 }
