@@ -16,11 +16,13 @@ mod history;
 mod live;
 mod loading;
 mod recorded;
+mod scraped;
 
 use std::{num::NonZeroU32, path::Path};
 
 use anyhow::{Context as _, ensure};
-use model::Millis;
+use futures::future::try_join_all;
+use model::{Millis, Timestamp};
 
 use self::{
     candidate::Candidate,
@@ -91,13 +93,20 @@ pub(super) async fn run(
     for server in servers {
         print_line(&format!("{server} loads the history …"));
         let candidate = candidates.push_mut(Candidate::new(server, age, work)?);
-        let loaded = loading.measure(candidate).await;
+        let loaded = loading.measure(candidate, trial).await;
         costs.push(loaded.with_context(|| format!("load the history into {server}"))?);
     }
     print_line(&table(servers, &costs).to_string());
 
+    // Scraped rows can be added only while Pleiades is stopped. So all systems lack the time that their start takes.
+    let until = if args.history == Route::Scraped {
+        now()
+    } else {
+        Timestamp::MAX
+    };
     let mut systems = Vec::new();
     for candidate in &candidates {
+        loading.write_scraped(candidate, end..until)?;
         let system = systems.push_mut(candidate.start().await?);
         print_line(&format!(
             "{} at {} …",
@@ -106,13 +115,13 @@ pub(super) async fn run(
         ));
         loading.check(&system.receiver).await?;
     }
-    for system in &systems {
-        system
-            .receiver
-            .wait_until_settled(args.settle.to_std())
-            .await?;
-    }
-    let (costs, live_end) = live::measure(trial, &delivery, &systems, end).await?;
+    try_join_all(
+        systems
+            .iter()
+            .map(|system| system.receiver.wait_until_settled(args.settle.to_std())),
+    )
+    .await?;
+    let (costs, live_end) = live::measure(trial, &delivery, &systems, end, until).await?;
     print_line(&table(servers, &costs).to_string());
 
     // The comparison also fills the caches of all systems.

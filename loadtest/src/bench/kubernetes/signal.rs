@@ -120,7 +120,8 @@ impl Housekeeping {
         };
         let period = (at - self.started).as_millis() / HOUSEKEEPING;
         match time_in(period) {
-            time if time <= at => time,
+            // Pleiades takes a timestamp that equals the time of its scrape for none, and would end the series sooner.
+            time if time < at || (time == at && self.jitter.is_none()) => time,
             _ => time_in(period - 1).max(self.started),
         }
     }

@@ -24,7 +24,27 @@ pub(super) fn write_all(
     range: Range<Timestamp>,
     folder: &Path,
 ) -> anyhow::Result<usize> {
-    let counts = split(range, LENGTH).map(|range| write(history.plans(&range), &range, folder));
+    write_some(history, |_| true, range, folder)
+}
+
+/// Like [`write_all`], for the series that `is_wanted` accepts.
+pub(super) fn write_some(
+    history: &History,
+    is_wanted: impl Fn(&SeriesPlan) -> bool,
+    range: Range<Timestamp>,
+    folder: &Path,
+) -> anyhow::Result<usize> {
+    let counts = split(range, LENGTH).map(|range| {
+        write(
+            history
+                .plans(&range)
+                .into_iter()
+                .filter(&is_wanted)
+                .collect(),
+            &range,
+            folder,
+        )
+    });
     counts
         .sum::<anyhow::Result<_>>()
         .with_context(|| format!("write blocks into {}", folder.display()))

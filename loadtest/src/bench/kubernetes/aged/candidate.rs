@@ -42,10 +42,17 @@ impl<'s> Candidate<'s> {
         })
     }
 
+    /// Returns the data directory of the stopped server.
+    pub(super) fn data(&self) -> anyhow::Result<PathBuf> {
+        Ok(match self.server {
+            Server::Single(installed) => installed.prepare(&self.folder, NO_TARGETS)?.join("data"),
+            Server::Cluster(_) => self.folder.join("cluster/data"),
+        })
+    }
+
     /// Creates the data directory of Prometheus from hard links to `blocks`.
     pub(super) async fn link_blocks(&self, blocks: &Path) -> anyhow::Result<()> {
-        let (Server::Single(installed) | Server::Cluster(installed)) = self.server;
-        let data = installed.prepare(&self.folder, NO_TARGETS)?.join("data");
+        let data = self.data()?;
         run(command("cp").arg("-al").arg(blocks).arg(data))
             .await
             .map(drop)

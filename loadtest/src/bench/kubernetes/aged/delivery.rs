@@ -32,6 +32,8 @@ pub(super) enum Route {
     Imported,
     /// Remote write in the order of time, with ten minutes of each series in a request.
     Pushed,
+    /// Blocks for Prometheus, and the rows of scrapes in the disks of Pleiades. The recorded series are imported.
+    Scraped,
 }
 
 /// A history, and its way into the systems.
@@ -43,15 +45,21 @@ pub(super) struct Delivery<'d> {
 }
 
 impl Delivery<'_> {
-    /// Gives `system` the samples of `range`, which follow those that it has.
+    /// Gives `system` the samples of `range`, which follow those that it has. Scraped rows are left to [`super::scraped`].
     pub(super) async fn append(
         &self,
         range: Range<Timestamp>,
         system: &RunningSystem,
     ) -> anyhow::Result<()> {
-        if (system.kind, self.route) == (System::Pleiades, Route::Imported) {
+        if system.kind == System::Pleiades && self.route != Route::Pushed {
             let blocks = tempfile::tempdir_in(self.work)?;
-            if block::write_all(self.history, range, blocks.path())? > 0 {
+            if block::write_some(
+                self.history,
+                |plan| plan.is_recorded || self.route == Route::Imported,
+                range,
+                blocks.path(),
+            )? > 0
+            {
                 self.import(blocks.path(), &system.receiver).await?;
             }
             return Ok(());

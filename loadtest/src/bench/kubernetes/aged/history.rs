@@ -22,6 +22,7 @@ pub(super) struct History {
 pub(super) struct SeriesPlan {
     pub(super) labels: Labels,
     pub(super) signal: Signal,
+    pub(super) is_recorded: bool,
     pub(super) interval: Millis,
     /// The distance of the slots from the multiples of the interval.
     pub(super) offset: Millis,
@@ -51,6 +52,7 @@ impl History {
             signals.push((up, Signal::new(Curve::Constant(1.0))));
             signals.into_iter().map(move |(labels, signal)| SeriesPlan {
                 labels: labels.with_defaults(&target),
+                is_recorded: false,
                 signal,
                 interval,
                 offset,
@@ -61,20 +63,21 @@ impl History {
 }
 
 impl SeriesPlan {
+    /// Returns the first slot from `start` on.
+    pub(super) fn first_slot(&self, start: Timestamp) -> Timestamp {
+        (start - Millis::new(1) - self.offset).floor(self.interval) + self.offset + self.interval
+    }
+
     /// Returns the samples with timestamps in `range`. As in Prometheus, a series with explicit timestamps gets no staleness marker.
     pub(super) fn generate(&self, range: &Range<Timestamp>) -> Series {
         let Self {
-            signal,
-            interval,
-            offset,
-            ..
+            signal, interval, ..
         } = self;
         let life = signal
             .life
             .clone()
             .unwrap_or(Timestamp::MIN..Timestamp::MAX);
-        let before = range.start.max(life.start) - Millis::new(1);
-        let mut slot = (before - *offset).floor(*interval) + *offset + *interval;
+        let mut slot = self.first_slot(range.start.max(life.start));
         let mut samples = Vec::new();
         while slot < life.end.min(range.end + Housekeeping::MAX_LAG) {
             let at = signal.housekeeping.map_or(slot, |times| times.last(slot));

@@ -26,6 +26,7 @@ pub(super) async fn measure(
     delivery: &Delivery<'_>,
     systems: &[RunningSystem],
     end: Timestamp,
+    until: Timestamp,
 ) -> anyhow::Result<(Vec<Costs>, Timestamp)> {
     let (scrapers, others): (Vec<_>, Vec<_>) =
         systems.iter().partition(|system| system.has_ruler());
@@ -33,7 +34,7 @@ pub(super) async fn measure(
         let folder = tempfile::tempdir_in(delivery.work)?.keep();
         let rules = trial.workload.write_rules(&folder)?;
         let config = trial.exporters.config(trial.interval.into(), &rules);
-        catch_up(delivery, system, end).await?;
+        catch_up(delivery, system, end, until).await?;
         system.reload(&config.to_string()).await?;
         system.receiver.reset_peak()?;
     }
@@ -57,14 +58,15 @@ pub(super) async fn measure(
     Ok((costs, live_end))
 }
 
-/// Extends the history of `system` from `end` to the present.
+/// Extends the history of `system` from `end` to the present, or to `until` if that is earlier.
 async fn catch_up(
     delivery: &Delivery<'_>,
     system: &RunningSystem,
     mut end: Timestamp,
+    until: Timestamp,
 ) -> anyhow::Result<()> {
     for _ in 0..MAX_PASSES {
-        let present = now();
+        let present = now().min(until);
         if present - end <= MAX_LAG {
             break;
         }

@@ -9,23 +9,27 @@ use model::{Millis, Timestamp};
 
 use super::{
     block,
-    candidate::Candidate,
+    candidate::{Candidate, RunningSystem},
     delivery::{Delivery, Route, push},
+    scraped,
 };
 use crate::{
     bench::{
-        kubernetes::report::Costs,
+        kubernetes::{report::Costs, server::n_targets, trial::Trial},
         receiver::{Receiver, stored_bytes},
         system::System,
     },
     print_line,
 };
 
+/// The time that new targets take to reach their ingesters, and their rows to reach the replicas.
+const SHIPPING: Duration = Duration::from_secs(8);
+
 /// The part of the history that all systems load.
 pub(super) struct Loading<'l> {
     delivery: &'l Delivery<'l>,
     range: Range<Timestamp>,
-    /// The folder of the blocks and the number of their samples, if the history is imported.
+    /// The folder of the blocks and the number of their samples, unless the history is pushed.
     blocks: Option<(PathBuf, usize)>,
     settle: Duration,
 }
@@ -38,7 +42,7 @@ impl<'l> Loading<'l> {
         settle: Duration,
     ) -> anyhow::Result<Self> {
         let mut blocks = None;
-        if delivery.route == Route::Imported {
+        if delivery.route != Route::Pushed {
             let (folder, begun) = (delivery.work.join("blocks"), Instant::now());
             let n_samples = block::write_all(delivery.history, range.clone(), &folder)?;
             print_line(&format!(
@@ -56,7 +60,11 @@ impl<'l> Loading<'l> {
     }
 
     /// Loads the history, and leaves the system stopped. Each protocol has rows of its own, since the work differs.
-    pub(super) async fn measure(&self, candidate: &Candidate<'_>) -> anyhow::Result<Costs> {
+    pub(super) async fn measure(
+        &self,
+        candidate: &Candidate<'_>,
+        trial: &Trial<'_>,
+    ) -> anyhow::Result<Costs> {
         let kind = candidate.server.system();
         if let (System::Prometheus, Some((blocks, _))) = (kind, &self.blocks) {
             candidate.link_blocks(blocks).await?;
@@ -70,6 +78,13 @@ impl<'l> Loading<'l> {
         let (begun, mut n_repeated) = (Instant::now(), None);
         let (protocol, n_samples) = match (kind, &self.blocks) {
             (System::Prometheus, Some((_, n_samples))) => (None, *n_samples),
+            (System::Pleiades, Some((_, n_samples))) if self.delivery.route == Route::Scraped => {
+                tokio::try_join!(
+                    scrape_once(&system, trial),
+                    self.delivery.append(self.range.clone(), &system)
+                )?;
+                (None, *n_samples)
+            }
             (System::Pleiades, Some((blocks, n_samples))) => {
                 n_repeated = Some(self.delivery.import(blocks, &system.receiver).await?);
                 (Some("import"), *n_samples)
@@ -82,6 +97,7 @@ impl<'l> Loading<'l> {
         let (load_time, load_cpu) = (begun.elapsed(), system.receiver.cpu_seconds()? - start_cpu);
         let load_peak = system.peak_mebibytes()?;
         let mut total_cpu = system.stop().await? - start_cpu;
+        self.write_scraped(candidate, self.range.clone())?;
 
         let begun = Instant::now();
         let system = candidate.start().await?;
@@ -122,6 +138,23 @@ impl<'l> Loading<'l> {
         Ok(costs)
     }
 
+    /// Gives a stopped Pleiades the rows with `slots`, if the history is scraped.
+    pub(super) fn write_scraped(
+        &self,
+        candidate: &Candidate<'_>,
+        slots: Range<Timestamp>,
+    ) -> anyhow::Result<()> {
+        if (candidate.server.system(), self.delivery.route) == (System::Pleiades, Route::Scraped) {
+            scraped::write(
+                self.delivery.history,
+                self.range.start,
+                slots,
+                &candidate.data()?,
+            )?;
+        }
+        Ok(())
+    }
+
     /// Lets the system bring the history into its final form.
     async fn settle(&self, kind: System, receiver: &Receiver) -> anyhow::Result<()> {
         if kind == System::VictoriaMetrics {
@@ -146,4 +179,21 @@ impl<'l> Loading<'l> {
         let text = format!("sum(count_over_time(up[{window}ms]))");
         receiver.wait_for_value(&text, end, counts.sum()).await
     }
+}
+
+/// Lets `system` scrape each target, and waits until the replicas have these rows.
+async fn scrape_once(system: &RunningSystem, trial: &Trial<'_>) -> anyhow::Result<()> {
+    system
+        .reload(
+            &trial
+                .exporters
+                .config(trial.interval.into(), &[])
+                .to_string(),
+        )
+        .await?;
+    tokio::time::sleep(trial.interval + SHIPPING).await;
+    system
+        .receiver
+        .wait_for_value("sum(up)", crate::now(), n_targets(trial.cluster) as f64)
+        .await
 }

@@ -120,6 +120,7 @@ pub(super) async fn probe(
         plans.push(SeriesPlan {
             labels,
             signal: Signal::new(curve),
+            is_recorded: true,
             interval,
             offset: Millis::new(offset as i64),
         });
