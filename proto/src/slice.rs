@@ -19,6 +19,26 @@ impl From<&GroupSlice> for v1::GroupSlice {
     }
 }
 
+impl v1::GroupSlice {
+    /// Replaces the explicit timestamps of each series by a reference, if an earlier series has the same.
+    pub fn borrow_times(&mut self) {
+        let mut lenders = foldhash::HashMap::<Vec<u8>, u32>::default();
+        for (series, index) in self
+            .series
+            .iter_mut()
+            .zip(0..)
+            .filter(|(series, _)| !series.times.is_empty())
+        {
+            series.times_of = lenders.get(&series.times).copied();
+            if series.times_of.is_some() {
+                series.times = Vec::new();
+            } else {
+                lenders.insert(series.times.clone(), index);
+            }
+        }
+    }
+}
+
 /// Returns the message of `slice` with the series that `is_included` accepts, without their labels.
 pub(crate) fn without_labels(
     slice: &GroupSlice,
@@ -69,11 +89,12 @@ impl TryFrom<&v1::GroupSlice> for GroupSlice {
             let rows = present_rows(&series.presence, rows.len())
                 .ok_or_else(|| error("presence reaches past the rows"))?;
             let values = values(series, rows.len()).ok_or_else(|| error("values"))?;
-            let times = if series.times.is_empty() {
-                Vec::new()
-            } else {
-                decode_times(&series.times).ok_or_else(|| error("explicit times"))?
-            };
+            let lender = series
+                .times_of
+                .map_or(Some(series), |index| message.series.get(index as usize));
+            let times = lender
+                .and_then(|lender| decode_times(&lender.times))
+                .ok_or_else(|| error("explicit times"))?;
             if values.len() != rows.len() || !(times.is_empty() || times.len() == rows.len()) {
                 return Err(error("values and presence differ in length"));
             }
@@ -118,6 +139,7 @@ impl TryFrom<&v1::GroupSlice> for GroupSlice {
 fn series_message(series: &SeriesSlice, n_rows: usize) -> v1::SeriesSlice {
     v1::SeriesSlice {
         labels: None,
+        times_of: None,
         presence: presence_runs(&series.rows, n_rows),
         packs: series.values.runs().iter().map(run_message).collect(),
         values: encode_numbers(series.values.tail()),
@@ -313,6 +335,26 @@ mod tests {
             let sent = v1::GroupSlice::from(&slice);
             prop_assert_eq!(GroupSlice::try_from(&sent).unwrap(), slice);
         }
+    }
+
+    #[test]
+    fn equal_timestamps_travel_once() {
+        let mut slice = slice_of_values(vec![1.0].into());
+        slice.series = [5, 6, 5, 6]
+            .map(|at| SeriesSlice {
+                times: vec![Timestamp::from_millis(at)],
+                ..slice.series[0].clone()
+            })
+            .into();
+        let mut sent = v1::GroupSlice::from(&slice);
+        sent.borrow_times();
+        assert_eq!(
+            Vec::from_iter(sent.series.iter().map(|series| series.times.len())),
+            [8, 8, 0, 0]
+        );
+        assert_eq!(GroupSlice::try_from(&sent).unwrap(), slice);
+        sent.series[3].times_of = Some(4);
+        assert!(GroupSlice::try_from(&sent).is_err());
     }
 
     #[test]

@@ -106,6 +106,7 @@ async fn open(
         range: Some(range.into()),
         store_format: tsdb::FORMAT,
         accepts_parts: true,
+        accepts_borrowed_times: true,
         offers_inventory: true,
         inventory: Vec::new(),
     };

@@ -57,6 +57,7 @@ pub(super) async fn export(
         groups,
         chunks: VecDeque::new(),
         accepts_parts: request.accepts_parts,
+        accepts_borrowed_times: request.accepts_borrowed_times,
         coverage,
         sealed: (request.store_format == tsdb::FORMAT).then(VecDeque::new),
     };
@@ -73,6 +74,7 @@ struct Rest {
     /// The remaining [`chunks`] of a group.
     chunks: VecDeque<(GroupSlice, bool)>,
     accepts_parts: bool,
+    accepts_borrowed_times: bool,
     coverage: Coverage,
     /// The remaining parts of a sealed group; `None` if no more such groups follow.
     sealed: Option<VecDeque<v1::SealedPart>>,
@@ -97,12 +99,15 @@ impl Rest {
         }
         while n_bytes < BATCH_BYTES {
             if let Some((chunk, is_continued)) = self.chunks.pop_front() {
-                let group = v1::GroupSlice {
+                let mut group = v1::GroupSlice {
                     is_continued,
                     ..(&chunk).into()
                 };
                 // A sample counts as at least a byte, since the receiver works on each.
                 n_bytes += group.encoded_len().max(merge::n_samples(&chunk));
+                if self.accepts_borrowed_times {
+                    group.borrow_times();
+                }
                 message.groups.push(group);
                 continue;
             }
