@@ -1,6 +1,6 @@
 //! `pleiades size`: estimates the pods, CPU time, memory and volumes of a cluster.
 //!
-//! CPU time and memory lie above those of scraping recorded pages of exporters in `docs/reference/benchmarks.md`, which also has the size on disk.
+//! The costs of a sample and of a series lie above those of the sections "Scraping" and "Disk and memory over time" in `docs/reference/benchmarks.md`.
 use std::num::NonZeroUsize;
 
 use clap::{Args, value_parser};

@@ -1,4 +1,7 @@
-//! What the receiver of a transfer has already, so that the source can leave it out.
+//! Lets a transfer skip the rows that its receiver has already.
+//!
+//! The receiver sends an **inventory**: a digest for each group and range of time that it stores. The source computes its own digests for the
+//! same ranges, and sends only the ranges in which they differ.
 //!
 //! A digest covers the slots and stamps of scraped rows, and the series, times and values of pushed samples. It does not depend on how they
 //! are divided into blocks, but a pushed sample that is stored twice counts twice. Digests that differ only cost a transfer.

@@ -1,4 +1,7 @@
-//! The rows that an export is about.
+//! Decides which stored rows belong to an export.
+//!
+//! A repair asks for what arrived while an ingester was away. For scraped groups, these are the rows with slots in that time. Pushed samples
+//! can be much older than their arrival, so pushed groups get the wider ranges that the recorded arrivals name.
 use std::collections::BTreeSet;
 
 use model::{GroupKey, Millis, Shard, TimeRange};
@@ -11,7 +14,7 @@ use crate::{
     error::TsdbError,
 };
 
-/// Some slots of the groups in some shards.
+/// The shards and times of an export.
 #[derive(Debug)]
 pub(super) struct Scope {
     pub(super) shards: BTreeSet<Shard>,
