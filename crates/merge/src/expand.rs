@@ -73,7 +73,8 @@ impl<'s> Rows<'s> {
         let values = series.values.numbers(buffer);
         let has_deleted = !series.values.are_finite() && values.iter().any(|v| is_deleted_nan(*v));
         let is_plain = series.histograms.is_empty() && series.starts.is_empty();
-        if !series.omitted.is_empty() || !series.times.is_empty() {
+        let has_gaps = self.has_markers && !(self.is_ascending && series.rows.as_range().is_some());
+        if has_gaps || !series.omitted.is_empty() || !series.times.is_empty() {
             if has_deleted || !is_plain || !self.expand_runs(series, values, &mut expanded.samples)
             {
                 expanded.samples.clear();
@@ -119,7 +120,7 @@ impl<'s> Rows<'s> {
         }
     }
 
-    /// Expands floats that are thinned or have explicit timestamps, run by run of consecutive rows. Returns false if the times do not ascend; `samples` is
+    /// Expands floats that are thinned or have gaps or explicit timestamps, run by run of consecutive rows. Returns false if the times do not ascend; `samples` is
     /// then invalid.
     fn expand_runs(&self, series: &SeriesSlice, values: &[f64], samples: &mut Vec<Sample>) -> bool {
         let mut continued = series.omitted.iter().map(|(i, _)| i as usize).peekable();
@@ -135,20 +136,28 @@ impl<'s> Rows<'s> {
                 at: *at,
                 value: *value,
             }));
-            let Some(next) = self.times.get(after).filter(|_| self.has_markers) else {
+            let next = self
+                .has_markers
+                .then(|| points::row_after(self.headers, rows.end - 1))
+                .flatten();
+            let Some((_, next)) = next.filter(|(index, _)| series.rows.get(end) != Some(*index))
+            else {
                 continue;
             };
             while continued.next_if(|i| *i < end - 1).is_some() {}
             let row = &self.headers[after - 1];
             let can_end = row.stamp.timestamps.tracks_staleness || times.last() == Some(&row.at);
             if can_end && continued.peek() != Some(&(end - 1)) {
+                if next.at <= row.at {
+                    return false;
+                }
                 samples.push(Sample {
-                    at: *next,
+                    at: next.at,
                     value: STALE_NAN,
                 });
             }
         }
-        if !(self.is_ascending && samples.is_sorted_by(|a, b| a.at < b.at)) {
+        if !samples.is_sorted_by(|a, b| a.at < b.at) {
             return false;
         }
         samples.truncate(samples.partition_point(|s| s.at <= self.range.end()));

@@ -89,7 +89,7 @@ pub(super) fn expand<'s>(
 ///
 /// One replica may have ended the group while another one still scraped it. That one writes a later end, unless it was only finishing a
 /// move: its last row then has the time of the overtaken end, which takes effect at its slot.
-fn row_after(rows: &[RowHeader], index: u32) -> Option<(u32, &RowHeader)> {
+pub(super) fn row_after(rows: &[RowHeader], index: u32) -> Option<(u32, &RowHeader)> {
     let row = &rows[index as usize];
     let later = || (index + 1..).zip(&rows[index as usize + 1..]);
     let next = later().find(|(_, other)| !is_overtaken(other, row));

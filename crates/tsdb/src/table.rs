@@ -377,6 +377,9 @@ fn sort_rows(column: Column) -> Column {
     if column.rows.is_ascending() {
         return column;
     }
+    if let Some(sorted) = sort_runs(&column) {
+        return sorted;
+    }
     let mut order: Vec<(u32, usize)> = column.rows.iter().zip(0..).collect();
     order.sort_by_key(|(row, _)| *row);
     let mut sorted = Column::new(column.ordinal);
@@ -385,4 +388,42 @@ fn sort_rows(column: Column) -> Column {
         sorted.push_sample(row, &samples, i);
     }
     sorted
+}
+
+/// Sorts a column of floats by moving whole runs of rows, as after the repair of a hole. Returns `None` if a row has several samples.
+fn sort_runs(column: &Column) -> Option<Column> {
+    let (rows, mut runs, mut next) = (column.rows.to_list(), Vec::new(), 0);
+    for run in rows.chunk_by(|a, b| a + 1 == *b) {
+        runs.push(next..next + run.len());
+        next += run.len();
+    }
+    runs.sort_by_key(|run| rows[run.start]);
+    if !column.is_plain() || !runs.is_sorted_by(|a, b| rows[a.end - 1] < rows[b.start]) {
+        return None;
+    }
+    let (values, omitted) = (
+        column.values.to_numbers(),
+        Vec::from_iter(column.omitted.iter()),
+    );
+    let (mut sorted, mut numbers) = (
+        Column::new(column.ordinal),
+        Vec::with_capacity(values.len()),
+    );
+    for run in runs {
+        let n_before = |index: usize| omitted.partition_point(|(i, _)| (*i as usize) < index);
+        for (i, entry) in &omitted[n_before(run.start)..n_before(run.end)] {
+            sorted
+                .omitted
+                .push(i - run.start as u32 + numbers.len() as u32, **entry);
+        }
+        sorted.rows.push_run(rows[run.start]..rows[run.end - 1] + 1);
+        sorted
+            .times
+            .extend_from_slice(column.times.get(run.clone()).unwrap_or_default());
+        numbers.extend_from_slice(&values[run]);
+    }
+    Some(Column {
+        values: numbers.into(),
+        ..sorted
+    })
 }
