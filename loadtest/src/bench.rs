@@ -25,6 +25,7 @@ mod scraper;
 mod send;
 mod server;
 mod system;
+mod upkeep;
 
 use std::path::PathBuf;
 
@@ -60,6 +61,8 @@ pub enum Command {
     Otlp(otlp::Args),
     /// Measure the backtest of an alerting rule.
     Backtest(backtest::Args),
+    /// Measure the time and the memory of compacting, copying and sealing a day of one large target.
+    Upkeep(upkeep::Args),
 }
 
 /// The systems to measure.
@@ -145,6 +148,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Send(args) => send::run(args).await,
         Command::Backtest(args) => backtest::run(args).await,
         Command::Otlp(args) => otlp::run(args).await,
+        Command::Upkeep(args) => upkeep::run(args).await,
         Command::Restart(args) => restart::run(args).await,
     }
 }
