@@ -8,6 +8,7 @@
 //!
 //! VictoriaMetrics has no ruler. It gets generated samples for the time in which the others scrape.
 mod block;
+mod bystander;
 mod candidate;
 mod comparison;
 mod dashboards;

@@ -128,14 +128,14 @@ impl Trial<'_> {
         }
         let count = async |text| system.client.find_value(text, now().as_seconds()).await;
         let (n_up, n_targets) = (
-            count("sum(up)").await?.unwrap_or(0.0),
+            count(r#"sum(up{cluster!=""})"#).await?.unwrap_or(0.0),
             n_targets(self.cluster),
         );
         ensure!(
             n_up == n_targets as f64,
             "{n_up} of {n_targets} targets are up"
         );
-        let scraped = count("sum(scrape_samples_scraped)").await?;
+        let scraped = count(r#"sum(scrape_samples_scraped{cluster!=""})"#).await?;
         let recorded = count(r#"count({__name__=~".+:.+"})"#).await?;
         Ok(Vec::from(
             [
@@ -201,7 +201,10 @@ async fn rule_millis(client: &Api) -> anyhow::Result<f64> {
 /// Returns the longest time in seconds between two successful scrapes of any target.
 async fn longest_pause(client: &Api) -> anyhow::Result<f64> {
     let answer = client
-        .answer(&Query::instant("up[1d]", now().as_seconds()))
+        .answer(&Query::instant(
+            r#"up{cluster!=""}[1d]"#,
+            now().as_seconds(),
+        ))
         .await?;
     let mut longest = 0.0;
     for series in answer["data"]["result"].as_array().into_iter().flatten() {

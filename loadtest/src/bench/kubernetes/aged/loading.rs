@@ -9,6 +9,7 @@ use model::{Millis, Timestamp};
 
 use super::{
     block,
+    bystander::Bystander,
     candidate::{Candidate, RunningSystem},
     delivery::{Delivery, Route, push},
     scraped,
@@ -74,6 +75,10 @@ impl<'l> Loading<'l> {
         if system.receiver.processes.cluster().is_some() {
             system.receiver.wait_until_settled(self.settle).await?;
         }
+        let mut bystander = None;
+        if (kind, self.delivery.route) == (System::Pleiades, Route::Imported) {
+            bystander = Some(Bystander::start(&system).await?);
+        }
         let start_cpu = system.receiver.cpu_seconds()?;
         let (begun, mut n_repeated) = (Instant::now(), None);
         let (protocol, n_samples) = match (kind, &self.blocks) {
@@ -96,6 +101,10 @@ impl<'l> Loading<'l> {
         };
         let (load_time, load_cpu) = (begun.elapsed(), system.receiver.cpu_seconds()? - start_cpu);
         let load_peak = system.peak_mebibytes()?;
+        let mut n_missed = None;
+        if let Some(bystander) = bystander {
+            n_missed = Some(bystander.finish(&system).await?);
+        }
         let mut total_cpu = system.stop().await? - start_cpu;
         self.write_scraped(candidate, self.range.clone())?;
 
@@ -132,7 +141,8 @@ impl<'l> Loading<'l> {
             ];
             let rows = rows
                 .into_iter()
-                .chain(n_repeated.map(|n| ("repeated requests", n as f64)));
+                .chain(n_repeated.map(|n| ("repeated requests", n as f64)))
+                .chain(n_missed.map(|n| ("missed scrapes and evaluations", n as f64)));
             costs.extend(rows.map(|(name, cost)| (format!("{protocol}: {name}"), cost)));
         }
         Ok(costs)
