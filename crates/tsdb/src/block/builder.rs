@@ -74,6 +74,10 @@ impl BlockBuilder {
         }
     }
 
+    pub(crate) fn rows(&self) -> &[RowHeader] {
+        &self.rows
+    }
+
     /// Adds the hash of some samples to the digest of a sealed block.
     pub(crate) fn add_to_digest(&mut self, hash: u64) {
         if let Some(Sealing { head, .. }) = &mut self.sealing {

@@ -72,6 +72,29 @@ impl StoreReader<'_> {
         Ok(block)
     }
 
+    /// Returns the sum of the hashes of the samples in a `block` of a pushed group, if that is stored and intact.
+    pub(crate) fn digest(&self, block: &StoredBlock) -> Result<Option<u64>, TsdbError> {
+        if let Some(sealed) = &block.head.sealed {
+            return Ok(Some(sealed.digest));
+        }
+        let stored = unless_corrupt(self.get(&block.family, &block.id.digest_key()))?;
+        Ok(stored
+            .ok()
+            .flatten()
+            .as_deref()
+            .and_then(BlockId::decode_digest))
+    }
+
+    /// Returns true if all columns of `block` can be read.
+    pub(crate) fn has_intact_columns(&self, block: &StoredBlock) -> Result<bool, TsdbError> {
+        for batch in block.head.batches() {
+            if !self.decode(block, &batch)?.1.is_empty() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// Returns the ordinal and the rows of each intact column of `block`, and has the others repaired.
     pub(crate) fn presences(&self, block: &StoredBlock) -> Result<Vec<(u32, Presence)>, TsdbError> {
         let StoredBlock { family, id, head } = block;

@@ -103,6 +103,20 @@ impl StoreReader<'_> {
         Ok(labels)
     }
 
+    /// Returns true if the labels of all selected series of `group` can be read.
+    pub(crate) fn has_intact_labels(
+        &self,
+        group: GroupKey,
+        selection: &GroupSelection,
+        range: TimeRange,
+    ) -> Result<bool, TsdbError> {
+        let labels = self.series_labels(group, selection, range)?;
+        Ok(selection.iter().all(|(id, ordinals)| {
+            let has_labels = |ordinal| labels.get(*id, Ordinal(ordinal)).is_some();
+            ordinals.iter().all(has_labels)
+        }))
+    }
+
     /// Loads the labels of those selected series whose dictionary `labels` does not contain.
     pub(crate) fn load_missing_labels(
         &self,

@@ -75,6 +75,11 @@ impl Damage {
         self.state.lock().n_entries
     }
 
+    /// Returns true if damaged rows were found since the start, or recorded as lost before.
+    pub(crate) fn has_places(&self) -> bool {
+        !self.state.lock().places.0.is_empty()
+    }
+
     /// Returns the descriptions of the damage that was found since the last call.
     pub(crate) fn take_new(&self) -> Vec<String> {
         std::mem::take(&mut self.state.lock().new)

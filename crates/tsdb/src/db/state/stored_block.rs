@@ -8,6 +8,7 @@ use store::{Batch, Entry, StoreError};
 use super::damage::TRUNCATED;
 use crate::{
     block::{BlockBuilder, BlockHead, EncodedBlock},
+    codec::{open, seal},
     error::TsdbError,
     keys::{DATA, Key, KeyParts},
     row::DictionaryId,
@@ -19,6 +20,9 @@ pub(crate) const CHUNK: u8 = 1;
 const SUMMARY: u8 = 2;
 /// The part of a group in a volume that has its label sets.
 pub(crate) const LABELS: u8 = 3;
+/// The part with the digests of received blocks.
+const DIGEST: u8 = 4;
+const DIGEST_VERSION: u8 = 1;
 
 /// The identity of a block within its family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -58,6 +62,23 @@ impl BlockId {
     /// Returns the key of the summary of the chunk `number`.
     pub(crate) fn summary_key(self, number: u16) -> Vec<u8> {
         self.key(SUMMARY).u16(number).bytes()
+    }
+
+    /// Returns the key of the digest of a received block. Whatever changes the samples of the block must delete it.
+    pub(crate) fn digest_key(self) -> Vec<u8> {
+        self.key(DIGEST).bytes()
+    }
+
+    /// Returns the entry with the sum of the hashes of the block's samples.
+    pub(crate) fn digest_entry(self, digest: u64) -> Entry {
+        let body = [&[DIGEST_VERSION][..], &digest.to_le_bytes()].concat();
+        (self.digest_key(), seal(body))
+    }
+
+    /// Returns the digest in the value of a [`Self::digest_entry`], unless that is damaged.
+    pub(crate) fn decode_digest(value: &[u8]) -> Option<u64> {
+        let bytes = open(value, DIGEST_VERSION).ok()?.try_into().ok()?;
+        Some(u64::from_le_bytes(bytes))
     }
 
     /// Replaces the dictionary in the key of any entry of a volume.

@@ -5,6 +5,9 @@
 //!
 //! A digest covers the slots and stamps of scraped rows, and the series, times and values of pushed samples. It does not depend on how they
 //! are divided into blocks, but a pushed sample that is stored twice counts twice. Digests that differ only cost a transfer.
+//!
+//! Sealed and received blocks store their share of the digest, so that comparing an import decodes none of its samples.
+//! Only a receiver that may be repairing damage reads the columns of such blocks, to leave out the damaged ones.
 use std::{
     collections::{BTreeMap, BTreeSet},
     hash::BuildHasher as _,
@@ -24,6 +27,7 @@ use crate::{
             store_reader::{ReadPurpose, StoreReader},
         },
         state::{arrivals::Arrival, stored_block::StoredBlock, tombstones::TombstoneSet},
+        upkeep::seal::has_ended,
     },
     error::TsdbError,
     keys::FamilyKind,
@@ -45,18 +49,48 @@ pub struct InventoryEntry {
     pub digest: u64,
 }
 
+/// Whether a block counts without a look at its columns and labels.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Trust {
+    /// As in the coverage. Queries and scrubbing find damage.
+    Heads,
+    /// Only if all checksums are right.
+    Verified,
+}
+
 /// Computes the digests of some ranges of one group.
 struct Digester<'d> {
     db: &'d Tsdb,
     reader: &'d StoreReader<'d>,
     group: GroupKey,
+    trust: Trust,
     tombstones: TombstoneSet,
     /// Disjoint and ascending.
     ranges: &'d [TimeRange],
-    /// For each range, the sum of the hashes so far, or `None` if it has damaged data.
-    sums: Vec<Option<u64>>,
+    /// For each range, the hashes so far, or `None` if it has damaged data.
+    sums: Vec<Option<Sums>>,
+    /// The series of the blocks that were not decoded. Their labels are checked once, at the end.
+    unchecked: GroupSelection,
     /// The best stamp of each slot of a scraped group.
     stamps: BTreeMap<Timestamp, Stamp>,
+}
+
+/// The sums of the hashes of the rows in one range.
+#[derive(Clone, Copy, Default)]
+struct Sums {
+    sealed: u64,
+    unsealed: u64,
+}
+
+impl Sums {
+    /// The sources of a volume stay until their last reader has ended. They have the same samples, which count once.
+    fn digest(self) -> u64 {
+        if self.sealed == self.unsealed {
+            self.sealed
+        } else {
+            self.sealed.wrapping_add(self.unsealed)
+        }
+    }
 }
 
 /// Returns true if the scraped rows of `range` are worth comparing. Those of a shorter one are a part of one block.
@@ -78,13 +112,19 @@ impl Tsdb {
         let scope = Scope::of_arrivals(shards, range, arrivals);
         let days = scope.group_days(&self.reader(ReadPurpose::Maintenance))?;
         let groups: BTreeSet<GroupKey> = days.into_iter().map(|(group, _)| group).collect();
+        // A long range may be that of damage that an earlier process has found.
+        let trust = if is_long(range) || self.damage.has_places() {
+            Trust::Verified
+        } else {
+            Trust::Heads
+        };
         let mut entries = Vec::new();
         for group in groups
             .into_iter()
             .filter(|group| group.is_pushed() || is_long(range))
         {
-            entries
-                .extend(self.describe(group, &self.block_ranges(group, scope.ranges_of(group))?)?);
+            let ranges = self.block_ranges(group, scope.ranges_of(group))?;
+            entries.extend(self.describe(group, &ranges, trust)?);
             if entries.len() >= MAX_ENTRIES {
                 break;
             }
@@ -102,14 +142,16 @@ impl Tsdb {
             theirs.iter().map(|entry| entry.slots).collect(),
             Millis::ZERO,
         );
-        let own = self.describe(group, &ranges)?.into_iter();
+        // If the receiver has the rows, it does not matter whether they are still intact here.
+        let own = self.describe(group, &ranges, Trust::Heads)?.into_iter();
         Ok(own
             .filter(|entry| theirs.contains(entry))
             .map(|entry| entry.slots)
             .collect())
     }
 
-    /// Returns the periods of the blocks with rows in `wanted`, and the days of the sealed ones.
+    /// Returns the periods of the blocks with rows in `wanted`, and the days of those that are sealed, or may be so at the source. That
+    /// would have to decode a sealed block to compare its periods.
     fn block_ranges(
         &self,
         group: GroupKey,
@@ -123,7 +165,11 @@ impl Tsdb {
                 if let Part::Stored(StoredBlock { head, .. }) = part?
                     && head.slots().overlaps(*range)
                 {
-                    let kind = if head.sealed.is_some() {
+                    let day = FamilyKind::Blocks.span_at(head.slots().start());
+                    let is_due = group.is_pushed()
+                        && has_ended(day, self.times.now())
+                        && range.union(FamilyKind::Blocks.range(day)) == *range;
+                    let kind = if head.sealed.is_some() || is_due {
                         FamilyKind::Blocks
                     } else {
                         FamilyKind::Segments
@@ -136,11 +182,12 @@ impl Tsdb {
         Ok(merged(ranges, Millis::ZERO))
     }
 
-    /// Returns an entry for each of the disjoint and ascending `ranges` that has no damaged data.
+    /// Returns an entry for each of the disjoint and ascending `ranges` in which no damaged data was met.
     fn describe(
         &self,
         group: GroupKey,
         ranges: &[TimeRange],
+        trust: Trust,
     ) -> Result<Vec<InventoryEntry>, TsdbError> {
         let day = |range: &TimeRange| FamilyKind::Blocks.span_at(range.start());
         let mut entries = Vec::new();
@@ -150,9 +197,11 @@ impl Tsdb {
                 db: self,
                 reader: &reader,
                 group,
+                trust,
                 tombstones: self.tombstones.current(),
                 ranges,
-                sums: vec![Some(0); ranges.len()],
+                sums: vec![Some(Sums::default()); ranges.len()],
+                unchecked: GroupSelection::new(),
                 stamps: BTreeMap::new(),
             };
             let digests = ranges
@@ -198,9 +247,18 @@ impl Digester<'_> {
             self.add(
                 self.index_of(slot),
                 FixedState::default().hash_one((slot, stamp)),
+                false,
             );
         }
-        Ok(self.sums)
+        if !self
+            .reader
+            .has_intact_labels(self.group, &self.unchecked, all)?
+        {
+            self.give_up(all);
+        }
+        Ok(Vec::from_iter(
+            self.sums.iter().map(|sums| sums.map(Sums::digest)),
+        ))
     }
 
     fn add_block(&mut self, mut block: StoredBlock) -> Result<(), TsdbError> {
@@ -211,14 +269,20 @@ impl Digester<'_> {
                 .tombstones
                 .values()
                 .any(|tombstone| tombstone.range.overlaps(slots));
-        match block.head.sealed.as_ref().filter(|_| counts_whole) {
-            _ if !self.group.is_pushed() => self.add_rows(&block.head.rows),
-            Some(sealed) => self.add(index, sealed.digest),
-            None => return self.decode_block(&block),
+        if !self.group.is_pushed() {
+            self.add_rows(&block.head.rows);
+        } else if counts_whole && let Some(digest) = self.reader.digest(&block)? {
+            self.add(index, digest, block.head.sealed.is_some());
+        } else {
+            return self.decode_block(&block);
         }
+        if self.trust == Trust::Heads {
+            return Ok(());
+        }
+        *self.unchecked.entry(block.id.dictionary).or_default() |= block.ordinals();
         // Only the checksums are verified.
         block.head.narrow_to(0..0);
-        if !self.db.is_intact(&block)? {
+        if !self.reader.has_intact_columns(&block)? {
             self.give_up(slots);
         }
         Ok(())
@@ -258,7 +322,7 @@ impl Digester<'_> {
         for column in &table.columns {
             match labels.get(table.dictionary, column.ordinal) {
                 Some(labels) => digest::of_samples(labels, &table.rows, column)
-                    .for_each(|(row, hash)| self.add(indexes[row], hash)),
+                    .for_each(|(row, hash)| self.add(indexes[row], hash, table.is_sealed)),
                 None => self.give_up(TimeRange::ALL),
             }
         }
@@ -268,8 +332,13 @@ impl Digester<'_> {
         self.ranges.iter().position(|range| range.contains(slot))
     }
 
-    fn add(&mut self, index: Option<usize>, hash: u64) {
-        if let Some(sum) = index.and_then(|index| self.sums[index].as_mut()) {
+    fn add(&mut self, index: Option<usize>, hash: u64, is_sealed: bool) {
+        if let Some(sums) = index.and_then(|index| self.sums[index].as_mut()) {
+            let sum = if is_sealed {
+                &mut sums.sealed
+            } else {
+                &mut sums.unsealed
+            };
             *sum = sum.wrapping_add(hash);
         }
     }

@@ -11,7 +11,7 @@ use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, Stamp, TimeRan
 use roaring::RoaringBitmap;
 use store::Batch;
 
-use self::blocks::{ReceivedBlock, build_blocks};
+use self::blocks::{ReceivedBlock, ReceivedColumn, build_blocks};
 use crate::{
     block::{Compression, compacted_order},
     db::{
@@ -23,7 +23,7 @@ use crate::{
     error::{ErrorKind, TsdbError},
     index::PresentSeries,
     keys::FamilyKind,
-    row::{DictionaryId, Ordinal},
+    row::DictionaryId,
     table::{
         Column,
         timelines::{self, Timeline},
@@ -290,17 +290,22 @@ impl Tsdb {
         self.times.note_inactive_day(day);
         self.head
             .add_to_catalog(labels.iter().flat_map(Labels::iter));
-        let mut by_ordinal: Vec<Option<&Column>> = vec![None; dictionary.len()];
-        for ((_, column), found) in columns.into_iter().zip(dictionary.find_all(&labels)) {
-            if let Some(Ordinal(ordinal)) = found {
-                by_ordinal[ordinal as usize] = Some(column);
-            }
-        }
-        let in_order = compacted_order((0..).zip(dictionary.all_labels())).into_iter();
-        let columns = in_order.filter_map(|o| Some((Ordinal(o), by_ordinal[o as usize]?)));
-        let columns: Vec<(Ordinal, &Column)> = columns.collect();
+        let ordinals = Vec::from_iter(dictionary.find_all(&labels));
+        let in_order = compacted_order((0..).zip(labels)).into_iter();
+        let mut columns = Vec::from_iter(in_order.filter_map(|index| {
+            let (labels, column) = columns[index as usize];
+            Some(ReceivedColumn {
+                ordinal: ordinals[index as usize]?,
+                labels,
+                column,
+            })
+        }));
+        columns.dedup_by_key(|one| one.ordinal);
         let series = transfer.series.entry(day).or_default();
-        for (Ordinal(ordinal), column) in &columns {
+        for ReceivedColumn {
+            ordinal, column, ..
+        } in &columns
+        {
             let mut own = column.rows.iter().filter(|row| is_new(*row));
             let slot = |row: u32| TimeRange::at(rows[row as usize].slot);
             // The last row of the column may be stored already, or belong to a later day.
@@ -310,20 +315,20 @@ impl Tsdb {
                 .unwrap_or(0)
                 .min(new[new.len() - 1] as u32);
             let slots = slot(own.next().unwrap_or(last)).union(slot(last));
-            series.add((*group, dictionary.id), slots, [*ordinal]);
+            series.add((*group, dictionary.id), slots, [ordinal.0]);
         }
         let found = group
             .is_pushed()
-            .then(|| timelines::find(rows, columns.iter().map(|(_, column)| *column)));
-        let mut blocks = Vec::new();
+            .then(|| timelines::find(rows, columns.iter().map(|one| one.column)));
+        let (mut blocks, compression) = (Vec::new(), self.compression(day));
         match found.flatten() {
-            None => blocks = build_blocks(rows, new, &columns, self.compression(day)),
+            None => blocks = build_blocks(*group, rows, new, &columns, compression),
             Some(all) => {
                 for Timeline { series, slots } in all {
                     let mut own = timelines::rows_of(rows, &slots);
                     own.retain(|row| is_new(*row as u32));
                     let columns: Vec<_> = series.into_iter().map(|i| columns[i]).collect();
-                    blocks.extend(build_blocks(rows, &own, &columns, self.compression(day)));
+                    blocks.extend(build_blocks(*group, rows, &own, &columns, compression));
                 }
             }
         }
@@ -332,6 +337,7 @@ impl Tsdb {
             end,
             encoded,
             n_samples,
+            digest,
         } in blocks
         {
             let id = BlockId {
@@ -341,7 +347,8 @@ impl Tsdb {
                 position: transfer.next_position,
             };
             transfer.next_position += 1;
-            for (key, value) in id.entries(encoded) {
+            let digest = digest.map(|digest| id.digest_entry(digest));
+            for (key, value) in id.entries(encoded).chain(digest) {
                 transfer.batch.put(&family, key, value);
             }
             transfer.outcome.n_samples += n_samples;

@@ -12,7 +12,6 @@ use crate::{
     },
     error::TsdbError,
     keys::FamilyKind,
-    row::Ordinal,
     table::RowRange,
     volume::{IndexId, Volume},
 };
@@ -102,17 +101,11 @@ impl Tsdb {
     }
 
     /// Returns true if all columns of `block` and their labels can be read.
-    pub(crate) fn is_intact(&self, block: &StoredBlock) -> Result<bool, TsdbError> {
+    fn is_intact(&self, block: &StoredBlock) -> Result<bool, TsdbError> {
         let reader = self.reader(ReadPurpose::Maintenance);
         let StoredBlock { id, head, .. } = block;
-        for batch in head.batches() {
-            if !reader.decode(block, &batch)?.1.is_empty() {
-                return Ok(false);
-            }
-        }
         let selection = GroupSelection::from([(id.dictionary, block.ordinals())]);
-        let labels = reader.series_labels(id.group, &selection, head.bounds)?;
-        let has_labels = |ordinal: &u32| labels.get(id.dictionary, Ordinal(*ordinal)).is_some();
-        Ok(head.ordinals.iter().all(has_labels))
+        Ok(reader.has_intact_columns(block)?
+            && reader.has_intact_labels(id.group, &selection, head.bounds)?)
     }
 }

@@ -185,6 +185,7 @@ impl Tsdb {
                 } else if labels.hide_deleted(tombstones, group, &mut table) {
                     let (key, value) = id.replaced_columns(head, chunk, table.columns);
                     batch.put(family, key, value);
+                    batch.delete(family, id.digest_key());
                 }
             }
         }

@@ -1,10 +1,11 @@
 //! Encodes received rows as blocks. Only one column is decoded at a time.
-use model::{Presence, RowHeader, Timestamp};
+use model::{GroupKey, Labels, Presence, RowHeader, Timestamp};
 
 use crate::{
     block::{BlockBuilder, Compression, EncodedBlock},
     db::upkeep::compact::MAX_ROWS,
     keys::FamilyKind,
+    pushed::digest,
     row::Ordinal,
     table::{Column, Samples},
 };
@@ -14,13 +15,33 @@ pub(super) struct ReceivedBlock {
     pub(super) end: Timestamp,
     pub(super) encoded: EncodedBlock,
     pub(super) n_samples: u64,
+    /// The sum of the hashes of the samples, if the group is pushed.
+    pub(super) digest: Option<u64>,
+}
+
+/// A series that is received, with its place in the dictionary.
+#[derive(Clone, Copy)]
+pub(super) struct ReceivedColumn<'c> {
+    pub(super) ordinal: Ordinal,
+    pub(super) labels: &'c Labels,
+    pub(super) column: &'c Column,
+}
+
+/// A block that lacks some of its columns yet.
+struct PendingBlock<'n> {
+    /// The indexes of its rows among the received ones.
+    indexes: &'n [usize],
+    builder: BlockBuilder,
+    n_samples: u64,
+    digest: Option<u64>,
 }
 
 /// Returns the blocks of the `rows` with the indexes `new`. None of them spans two periods.
 pub(super) fn build_blocks(
+    group: GroupKey,
     rows: &[RowHeader],
     new: &[usize],
-    columns: &[(Ordinal, &Column)],
+    columns: &[ReceivedColumn<'_>],
     compression: Compression,
 ) -> Vec<ReceivedBlock> {
     let period = |row: &usize| FamilyKind::Segments.span_at(rows[*row].slot);
@@ -28,31 +49,40 @@ pub(super) fn build_blocks(
         .chunk_by(|a, b| period(a) == period(b))
         .flat_map(|run| run.chunks(MAX_ROWS));
     let headers = |part: &[usize]| part.iter().map(|row| rows[*row]).collect();
-    let mut builders: Vec<_> = parts
-        .map(|part| (part, BlockBuilder::new(headers(part), compression), 0))
-        .collect();
-    for (ordinal, column) in columns {
-        let samples = column.samples();
-        for (part, builder, n_samples) in &mut builders {
+    let mut blocks = Vec::from_iter(parts.map(|indexes| PendingBlock {
+        indexes,
+        builder: BlockBuilder::new(headers(indexes), compression),
+        n_samples: 0,
+        digest: group.is_pushed().then_some(0),
+    }));
+    for received in columns {
+        let samples = received.column.samples();
+        for block in &mut blocks {
             let picked = Column {
-                ordinal: *ordinal,
-                ..pick(column, &samples, part)
+                ordinal: received.ordinal,
+                ..pick(received.column, &samples, block.indexes)
             };
-            if !picked.rows.is_empty() {
-                *n_samples += picked.rows.len() as u64;
-                builder.push(picked);
+            if picked.rows.is_empty() {
+                continue;
             }
+            if let Some(sum) = &mut block.digest {
+                let own = digest::of_column(received.labels, block.builder.rows(), &picked);
+                *sum = sum.wrapping_add(own);
+            }
+            block.n_samples += picked.rows.len() as u64;
+            block.builder.push(picked);
         }
     }
-    let finish = |(_, builder, n_samples)| {
-        let (end, encoded) = BlockBuilder::finish(builder);
+    let finish = |block: PendingBlock<'_>| {
+        let (end, encoded) = block.builder.finish();
         ReceivedBlock {
             end,
             encoded,
-            n_samples,
+            n_samples: block.n_samples,
+            digest: block.digest,
         }
     };
-    builders.into_iter().map(finish).collect()
+    blocks.into_iter().map(finish).collect()
 }
 
 /// Returns the `samples` of `column` in the ascending `rows`, as a column of these rows.
