@@ -25,6 +25,9 @@ use crate::{
     tombstone::Tombstone,
 };
 
+/// The size at which rewritten chunks are stored.
+const BATCH_BYTES: usize = if cfg!(test) { 1 } else { 16 << 20 };
+
 impl Tsdb {
     /// Returns the number of the last deletion that was applied, or 0.
     pub fn last_deletion(&self) -> u64 {
@@ -171,7 +174,7 @@ impl Tsdb {
         labels: &SeriesLabels,
         tombstones: &TombstoneSet,
     ) -> Result<bool, TsdbError> {
-        let mut batch = Batch::new();
+        let (mut batch, mut n_bytes, mut has_changes) = (Batch::new(), 0, false);
         let reader = self.reader(ReadPurpose::Maintenance);
         for block in reader.blocks(family, group)? {
             let StoredBlock { id, head, .. } = &block;
@@ -184,13 +187,18 @@ impl Tsdb {
                     reader.skip(error);
                 } else if labels.hide_deleted(tombstones, group, &mut table) {
                     let (key, value) = id.replaced_columns(head, chunk, table.columns);
+                    (n_bytes, has_changes) = (n_bytes + value.len(), true);
                     batch.put(family, key, value);
                     batch.delete(family, id.digest_key());
                 }
+                // The tombstones stay until all chunks are written.
+                if n_bytes >= BATCH_BYTES {
+                    self.families.write(std::mem::take(&mut batch))?;
+                    n_bytes = 0;
+                }
             }
         }
-        let has_changes = !batch.is_empty();
-        if has_changes {
+        if !batch.is_empty() {
             self.families.write(batch)?;
         }
         Ok(has_changes)
