@@ -14,6 +14,7 @@ mod ordinal_set;
 mod rows;
 mod sealed;
 pub(crate) mod summary;
+mod weight;
 
 use std::{ops::Range, sync::Arc};
 
@@ -28,6 +29,7 @@ pub(crate) use self::{
     ordinal_set::OrdinalSet,
     rows::PackedRows,
     sealed::SealedHead,
+    weight::Weight,
 };
 use self::{builder::encode_chunk, chain::Chain, explicit_times::TimesReader};
 use crate::{

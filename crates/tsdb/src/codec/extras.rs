@@ -45,6 +45,11 @@ pub(crate) fn encode(
     }
 }
 
+/// Returns true if the `encoded` extras include histograms.
+pub(crate) fn have_histograms(encoded: &[u8]) -> bool {
+    encoded.first().is_some_and(|flags| flags & HISTOGRAMS != 0)
+}
+
 /// Decodes what [`encode`] wrote for `n` samples.
 pub(crate) fn decode(reader: &mut Reader<'_>, n: usize) -> Result<DecodedExtras, DecodeError> {
     let flags = reader.u8()?;

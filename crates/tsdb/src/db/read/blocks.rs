@@ -7,7 +7,7 @@ use store::KeyRange;
 
 use super::store_reader::StoreReader;
 use crate::{
-    block::{EncodedBlock, OrdinalSet},
+    block::{EncodedBlock, OrdinalSet, Weight},
     codec::DecodeError,
     db::state::{
         damage::{MISSING_CHUNK, unless_corrupt},
@@ -83,6 +83,16 @@ impl StoreReader<'_> {
             .flatten()
             .as_deref()
             .and_then(BlockId::decode_digest))
+    }
+
+    /// Returns the weight of the intact columns of `block`. Reading the others reports their damage.
+    pub(crate) fn weight(&self, block: &StoredBlock) -> Result<Weight, TsdbError> {
+        let mut weight = block.head.weight(None).unwrap_or_default();
+        for number in 0..block.head.n_chunks() {
+            let of_chunk = self.with_chunk(block, number, |chunk| block.head.weight(Some(chunk)));
+            weight += unless_corrupt(of_chunk)?.unwrap_or_default();
+        }
+        Ok(weight)
     }
 
     /// Returns true if all columns of `block` can be read.

@@ -2,13 +2,14 @@
 //!
 //! Rows move in this order, and the cursor lists each kind of part only when it gets there. So it finds a row that moves
 //! meanwhile at least once. A part has a bounded number of rows, and its columns are read only on demand.
+mod pieces;
 mod scan;
 mod selected;
 
-use std::{collections::BTreeMap, iter::once};
+use std::iter::once;
 
 use column::Values;
-use model::{GroupKey, Millis, RowHeader, TimeRange, Timestamp};
+use model::{GroupKey, RowHeader, TimeRange};
 
 pub(crate) use self::selected::{Unsealed, Wanted};
 use super::{
@@ -28,13 +29,6 @@ use crate::{
     keys::FamilyKind,
     table::{RowRange, Table},
 };
-
-/// The approximate number of samples in one of [`Cursor::pieces`].
-const SAMPLES_PER_PIECE: usize = if cfg!(test) { 1 << 12 } else { 4 << 20 };
-/// A piece of a very large group has more samples, since each piece repeats all labels.
-const MIN_ROWS_PER_PIECE: usize = 32;
-/// The header of a row takes the memory of this many samples while it is merged.
-const HEADER_SIZE: usize = 12;
 
 /// A place that has rows of a group.
 #[derive(Debug)]
@@ -193,36 +187,6 @@ impl<'r> Cursor<'r> {
         // A scraped row without some of its series would replace whole ones.
         let is_usable = self.group.is_pushed() || self.reader.n_skipped() == n_skipped;
         Ok(is_usable.then(|| block.own(table)))
-    }
-
-    /// Divides the slots into ascending ranges whose rows can be read at once, however many series the group has.
-    pub(crate) fn pieces(self, shelf: &Shelf) -> Result<Vec<TimeRange>, TsdbError> {
-        let mut rest = self.slots();
-        let mut samples_by_minute: BTreeMap<Timestamp, usize> = BTreeMap::new();
-        let mut limit = SAMPLES_PER_PIECE;
-        for part in self.parts(shelf) {
-            // The head is in memory anyway.
-            let Part::Stored(StoredBlock { head, .. }) = part? else {
-                continue;
-            };
-            let row_size = head.ordinals.len() + HEADER_SIZE;
-            limit = limit.max(MIN_ROWS_PER_PIECE * row_size);
-            for row in head.rows.iter().filter(|row| rest.contains(row.slot)) {
-                *samples_by_minute
-                    .entry(row.slot.floor(Millis::from_seconds(60)))
-                    .or_default() += row_size;
-            }
-        }
-        let (mut pieces, mut size) = (Vec::new(), 0);
-        for (minute, n_samples) in samples_by_minute {
-            if size >= limit {
-                pieces.push(TimeRange::between(rest.start(), minute - Millis::new(1)));
-                (rest, size) = (TimeRange::between(minute, rest.end()), 0);
-            }
-            size += n_samples;
-        }
-        pieces.push(rest);
-        Ok(pieces)
     }
 
     /// Returns the slots of the rows, by which families are found.

@@ -69,3 +69,29 @@ fn a_damaged_dictionary_gets_no_further_series() {
     copy.receive(pieces[2..3].to_vec(), &[], 0).unwrap();
     assert_eq!(store.get("series-0", &key).unwrap().unwrap(), b"garbage");
 }
+
+#[test]
+fn pieces_of_native_histograms_have_fewer_rows_than_those_of_floats() {
+    let longest_piece = |as_histograms: bool| {
+        let db = open_with(&MemoryStore::new(), None, DAY);
+        let times = (0..600).map(|row| at(row * 60_000));
+        let mut one = model::Series::from_samples(pod("a"), Vec::new());
+        if as_histograms {
+            let histogram = Arc::new(model::Histogram::default());
+            one.histograms
+                .extend(times.map(|at| model::HistogramSample {
+                    at,
+                    histogram: Arc::clone(&histogram),
+                }));
+        } else {
+            one.samples
+                .extend(times.map(|at| Sample { at, value: 1.0 }));
+        }
+        db.store_history(vec![one]).unwrap();
+        db.compact(at(2 * DAY)).unwrap();
+        let lengths = Vec::from_iter(export(&db).iter().map(|piece| piece.rows.len()));
+        assert_eq!(lengths.iter().sum::<usize>(), 600);
+        lengths.into_iter().max().unwrap()
+    };
+    assert!(5 * longest_piece(true) < longest_piece(false));
+}

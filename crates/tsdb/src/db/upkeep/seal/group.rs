@@ -30,6 +30,8 @@ use crate::{
 const MAX_HEAD_BYTES: usize = if cfg!(test) { 1 << 10 } else { 32 << 20 };
 /// The number of samples that are decoded at once.
 const SAMPLES_AT_ONCE: usize = 2 << 20;
+/// The same if some are native histograms, which take dozens of times the memory of a float.
+const HISTOGRAMS_AT_ONCE: usize = 64 << 10;
 /// Blocks of a group with many series have fewer rows, since a block is in memory until it is complete.
 const SAMPLES_PER_BLOCK: usize = 128 << 20;
 const MIN_ROWS: usize = 512;
@@ -42,6 +44,8 @@ pub(super) struct GroupSealer {
     since: Timestamp,
     /// The first day that is not written yet.
     next_day: i64,
+    /// Whether a source so far has native histograms.
+    has_histograms: bool,
     /// The dictionary so far.
     ordinals: HashMap<Labels, u32>,
 }
@@ -60,6 +64,7 @@ impl GroupSealer {
             group,
             since: since.unwrap_or(Timestamp::MIN),
             next_day: volume.first_day,
+            has_histograms: false,
             ordinals: HashMap::default(),
         }
     }
@@ -99,7 +104,7 @@ impl GroupSealer {
 
     /// Returns the blocks with rows of the next day, and the distinct slots of these rows.
     fn sources_of_day(
-        &self,
+        &mut self,
         db: &Tsdb,
         families: &[String],
         n_head_bytes: &mut usize,
@@ -118,6 +123,7 @@ impl GroupSealer {
             if block.head.slots().overlaps(day) {
                 let own = block.head.rows.iter().map(|row| row.slot);
                 slots.extend(own.filter(|slot| day.contains(*slot) && self.since <= *slot));
+                self.has_histograms = self.has_histograms || reader.weight(&block)?.has_histograms;
                 *n_head_bytes += block.head.n_bytes();
                 sources.push(Source::new(block, *n_head_bytes <= MAX_HEAD_BYTES));
             }
@@ -186,7 +192,12 @@ impl GroupSealer {
         let rows = sources.rows(block.slots, block.series)?;
         let mut builder =
             BlockBuilder::sealed(group, rows.clone(), block.series.len(), n_timelines);
-        for series in block.series.chunks(SAMPLES_AT_ONCE / rows.len()) {
+        let n_at_once = if self.has_histograms {
+            HISTOGRAMS_AT_ONCE
+        } else {
+            SAMPLES_AT_ONCE
+        };
+        for series in block.series.chunks(n_at_once / rows.len()) {
             for mut column in sources.columns(&rows, series)? {
                 let labels = &sources.series[column.ordinal.0 as usize].labels;
                 if is_removable(&sources.tombstones, labels, rows[0].at, &column) {
