@@ -2,6 +2,7 @@
 pub(crate) mod disk;
 mod maintenance;
 pub(crate) mod metadata;
+pub(crate) mod pieces;
 mod retention;
 mod snapshots;
 pub(crate) mod state;
@@ -28,6 +29,7 @@ use tsdb::{ErrorKind, Exemplars, Options, Tsdb, TsdbError};
 use self::{
     disk::DiskState,
     metadata::MetadataStore,
+    pieces::{PieceKind, Pieces},
     snapshots::Snapshots,
     state::{SavedState, StateStore},
 };
@@ -49,6 +51,7 @@ pub(crate) struct Storage {
     pub(crate) exemplars: Option<Exemplars>,
     pub(crate) snapshots: Snapshots,
     pub(crate) disk: DiskState,
+    pub(crate) pieces: Pieces,
     pub(crate) metrics: StorageMetrics,
     sync_interval: Duration,
     components: Components,
@@ -195,6 +198,7 @@ impl Storage {
                 subdir: settings.snapshot_subdir,
             },
             disk: DiskState::default(),
+            pieces: Pieces::new(Arc::clone(&components.memory)),
             metrics,
             sync_interval: settings.storage.sync_interval.to_std(),
             components,
@@ -229,6 +233,20 @@ impl Storage {
     ) -> T {
         let db = self.db.clone();
         self.components.offload.run(move || work(&db)).await
+    }
+
+    /// Like [`Self::with_db`], for a piece of background work, which waits while memory is short.
+    pub(crate) async fn in_background<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Tsdb) -> T + Send + 'static,
+    ) -> T {
+        let reservation = self.pieces.reserve(PieceKind::Local).await;
+        self.with_db(move |db| {
+            // Released when the work ends, even if the caller is gone.
+            let _reservation = reservation;
+            work(db)
+        })
+        .await
     }
 
     /// Saves a part of the state off the reactor. A failure is logged with `what` was to be saved.

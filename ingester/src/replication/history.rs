@@ -38,7 +38,9 @@ async fn copy_rest(
             .await?
             .last_deletion;
         deletions::wait_for(node, &storage.db, deletion).await?;
-        let mut stored = storage.with_db(move |db| db.tail(group, piece)).await?;
+        let mut stored = storage
+            .in_background(move |db| db.tail(group, piece))
+            .await?;
         while let Some(slice) = stored.as_mut().filter(|slice| !slice.series.is_empty()) {
             let series = slice
                 .series

@@ -212,7 +212,7 @@ pub(crate) async fn digests(
     range: TimeRange,
 ) -> Result<v1::DigestsResponse, Status> {
     let digests = storage
-        .with_db(move |db| db.digests(shards.iter(), range))
+        .in_background(move |db| db.digests(shards.iter(), range))
         .await;
     let digests = digests.map_err(|error| status(&error))?.into_iter();
     let by_shard = digests.map(|(shard, digest)| (u32::from(shard.0), digest));

@@ -134,7 +134,7 @@ async fn open(
         let shards = transfer.shards.clone();
         let entries = replica
             .storage
-            .with_db(move |db| db.inventory(shards.iter(), range, &arrivals))
+            .in_background(move |db| db.inventory(shards.iter(), range, &arrivals))
             .await;
         let message = |entry: tsdb::InventoryEntry| v1::InventoryEntry {
             group: entry.group.0,
@@ -163,7 +163,7 @@ async fn store(
         let n_sealed = db.receive_sealed(sealed, deletion)?.n_samples;
         Ok(n_sealed + db.receive(groups, &arrivals, deletion)?.n_samples)
     };
-    let copied = replica.storage.with_db(transfer).await;
+    let copied = replica.storage.in_background(transfer).await;
     let n_samples = copied.map_err(|error| status(&error))?;
     replica.metrics.copied_samples.inc_by(n_samples);
     Ok(n_samples)

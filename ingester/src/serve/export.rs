@@ -16,7 +16,11 @@ use super::{
     chunks::{CHUNK_BYTES, chunks},
     time_range,
 };
-use crate::{error::status, serve::Serving};
+use crate::{
+    error::status,
+    serve::Serving,
+    storage::pieces::{PieceKind, Reservation},
+};
 
 /// A stream of groups, which ends with the coverage.
 pub(super) type Messages = BoxStream<'static, Result<v1::ExportResponse, Status>>;
@@ -59,11 +63,19 @@ pub(super) async fn export(
         accepts_parts: request.accepts_parts,
         accepts_borrowed_times: request.accepts_borrowed_times,
         coverage,
+        reservation: None,
         sealed: (request.store_format == tsdb::FORMAT).then(VecDeque::new),
     };
-    let messages = stream::unfold(Some(rest), move |rest| async move {
-        let rest = rest?;
-        Some(offload.run(move || rest.next_message()).await)
+    let storage = Arc::clone(&serving.storage);
+    let messages = stream::unfold(Some(rest), move |rest| {
+        let storage = Arc::clone(&storage);
+        async move {
+            let mut rest = rest?;
+            if rest.reservation.is_none() {
+                rest.reservation = Some(storage.pieces.reserve(PieceKind::Sent).await);
+            }
+            Some(offload.run(move || rest.next_message()).await)
+        }
     });
     Ok(messages.boxed())
 }
@@ -76,6 +88,8 @@ struct Rest {
     accepts_parts: bool,
     accepts_borrowed_times: bool,
     coverage: Coverage,
+    /// Held while a group is read, and until it is sent.
+    reservation: Option<Reservation>,
     /// The remaining parts of a sealed group; `None` if no more such groups follow.
     sealed: Option<VecDeque<v1::SealedPart>>,
 }
@@ -123,6 +137,9 @@ impl Rest {
                     return (Ok(message), None);
                 }
             }
+        }
+        if self.chunks.is_empty() && self.sealed.as_ref().is_none_or(VecDeque::is_empty) {
+            self.reservation = None;
         }
         (Ok(message), Some(self))
     }

@@ -157,7 +157,7 @@ async fn write_history(
         Push::try_from(request)
             .map(|push| db.store_history(push.series.into_iter().map(series).collect()))
     };
-    let n_refused = check_disk(serving, serving.storage.with_db(store).await?)?.n_refused;
+    let n_refused = check_disk(serving, serving.storage.in_background(store).await?)?.n_refused;
     Ok(v1::WriteResponse {
         n_refused,
         ..v1::WriteResponse::default()

@@ -42,6 +42,11 @@ impl ProcessMemory {
         }
     }
 
+    /// Returns the limit in bytes, if there is one.
+    pub const fn limit(&self) -> Option<u64> {
+        self.limit
+    }
+
     /// Returns the limit, or else the memory of the machine or container.
     pub fn capacity(&self) -> u64 {
         self.limit.unwrap_or_else(available_memory)
@@ -53,7 +58,7 @@ impl ProcessMemory {
     }
 
     /// Returns true if `n_bytes` fit beside the resident memory, whatever other requests have reserved.
-    pub(super) fn has_room_for(&self, n_bytes: i64) -> bool {
+    pub fn has_room_for(&self, n_bytes: i64) -> bool {
         let limit = self.limit.and_then(|limit| i64::try_from(limit).ok());
         limit.is_none_or(|limit| {
             n_bytes <= limit - (self.resident_bytes)().unwrap_or(0) - limit / SMALL_PARTS
