@@ -29,6 +29,9 @@ use crate::{
 pub(crate) const LABELS_PER_CHUNK: u32 = 1024;
 /// A block is thinned only if it has this many rows for each edge of a window.
 const MIN_ROWS_PER_EDGE: usize = 5;
+/// The same for more than [`FEW_COLUMNS`]. These share the cost of the rows, and each life of a series is thinned by itself.
+const MIN_ROWS_PER_EDGE_OF_MANY: usize = 20;
+const FEW_COLUMNS: usize = 32;
 
 /// Returns the key of the dictionary chunk of a volume that begins at the ordinal `first`.
 pub(crate) fn labels_key(group: GroupKey, first: u32) -> Vec<u8> {
@@ -77,7 +80,8 @@ impl StoreReader<'_> {
                 .windows
                 .filter(|_| read.whole_until < bounds.start() && is_alone(group, rows, tables));
             if let Some(windows) = windows
-                && let Some(edges) = windows.edges(bounds, near.len() / MIN_ROWS_PER_EDGE)
+                && let Some(edges) =
+                    windows.edges(bounds, near.len() / min_rows_per_edge(&block, read.wanted))
                 && let Some(columns) = self.thinned(&block, rows, read.wanted, windows, edges)?
             {
                 tables.push(block.own(thin::table(group, rows, columns)));
@@ -217,6 +221,20 @@ impl StoreReader<'_> {
                 .next();
         }
         Ok(found)
+    }
+}
+
+/// Returns the number of rows for each edge of a window from which on thinning the `wanted` columns of `block` saves time.
+fn min_rows_per_edge(block: &StoredBlock, wanted: &RoaringBitmap) -> usize {
+    let mut selected = block
+        .head
+        .ordinals
+        .iter()
+        .filter(|ordinal| wanted.contains(**ordinal));
+    if wanted.len() > FEW_COLUMNS as u64 && selected.nth(FEW_COLUMNS).is_some() {
+        MIN_ROWS_PER_EDGE_OF_MANY
+    } else {
+        MIN_ROWS_PER_EDGE
     }
 }
 
