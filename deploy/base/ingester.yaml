@@ -148,7 +148,7 @@ spec:
           resources:
             requests:
               cpu: 100m
-              memory: 384Mi
+              memory: 512Mi
             limits:
               memory: 1536Mi
           securityContext:

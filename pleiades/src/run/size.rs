@@ -1,6 +1,6 @@
 //! `pleiades size`: estimates the pods, CPU time, memory and volumes of a cluster.
 //!
-//! The costs of a sample and of a series lie above those of the sections "Scraping" and "Disk and memory over time" in `docs/reference/benchmarks.md`.
+//! `docs/guides/scale.md` names the benchmark from which each constant follows.
 use std::num::NonZeroUsize;
 
 use clap::{Args, value_parser};
@@ -15,6 +15,12 @@ const GIB: f64 = 1024.0 * MIB;
 const CPU_PER_SAMPLE: f64 = 1.74e-6;
 /// Resident memory for an active series.
 const MEMORY_PER_SERIES: f64 = 781.0;
+/// Resident memory of an ingester without its series, once rules and dashboards over days have filled its caches.
+const MEMORY_PER_INGESTER: f64 = 192.0 * MIB;
+/// Further memory for each series of a target while that is compacted, sealed or copied.
+const UPKEEP_PER_SERIES: f64 = 2300.0;
+/// Number of series of the largest target, unless it is known.
+const LARGEST_TARGET: u64 = 300_000;
 /// Size of a sample in a sealed day with its summaries, if many values have full precision. Most data takes less.
 pub(crate) const DISK_PER_SAMPLE: f64 = 1.45;
 /// Memory of the leading discoverer for a target with its labels.
@@ -24,6 +30,8 @@ const SERIES_PER_TARGET: f64 = 400.0;
 
 /// Total CPU time, including rules, queries and repair, as a multiple of the CPU time for scrapes.
 const CPU_RESERVE: f64 = 2.0;
+/// The part of the memory limit that the upkeep of the largest target may fill. The rest is for queries and scrapes meanwhile.
+const UPKEEP_SHARE: f64 = 0.75;
 /// Total disk space as a multiple of the size of the samples. A volume that has partly expired and one that is being written take an eighth each.
 const DISK_RESERVE: f64 = 1.5;
 /// Maximum number of series of an ingester, so that a new one can import them within minutes.
@@ -35,6 +43,9 @@ pub(crate) struct Size {
     /// Number of active series without replicas. In Prometheus: sum(prometheus_tsdb_head_series).
     #[arg(long)]
     series: u64,
+    /// Number of series of the largest target, which one ingester stores as a whole. In Prometheus: max(scrape_samples_scraped).
+    #[arg(long, default_value_t = LARGEST_TARGET)]
+    largest_target: u64,
     /// Time between two scrapes of a target.
     #[arg(long, default_value = "15s", value_parser = interval)]
     interval: Millis,
@@ -83,7 +94,10 @@ impl Size {
         // While an ingester is down, the others store its series.
         let series = copies / (n_ingesters.max(2) - 1) as f64;
         let cpu = series / self.interval.as_seconds() * CPU_PER_SAMPLE * CPU_RESERVE;
-        let memory = 64.0 * MIB + series * MEMORY_PER_SERIES;
+        let largest = self.largest_target.min(self.series) as f64;
+        let memory = MEMORY_PER_INGESTER + series.max(largest) * MEMORY_PER_SERIES;
+        let for_queries = 512.0 * MIB + 2.0 * memory;
+        let for_upkeep = (memory + largest * UPKEEP_PER_SERIES) / UPKEEP_SHARE;
         let samples = copies / self.interval.as_seconds() * self.retention.as_seconds();
         let disk = samples / n_ingesters as f64 * DISK_PER_SAMPLE * DISK_RESERVE;
         let targets = self.series as f64 / SERIES_PER_TARGET * MEMORY_PER_TARGET;
@@ -101,7 +115,7 @@ impl Size {
                 pods: n_ingesters,
                 cpu_millis: round_up(cpu * 1000.0, 50),
                 memory_mib: round_up(memory / MIB, 128),
-                limit_mib: round_up((512.0 * MIB + 2.0 * memory) / MIB, 512),
+                limit_mib: round_up(for_queries.max(for_upkeep) / MIB, 512),
                 volume_gib: Some(round_up(disk / GIB, 10)),
             },
             // Queries may use half of the limit.
@@ -193,22 +207,38 @@ mod tests {
             expect![[r#"
             ROLE        PODS  CPU REQUEST  MEMORY REQUEST  MEMORY LIMIT  VOLUME
             discoverer     3          50m           128Mi         512Mi     1Gi
-            ingester       3         100m           384Mi        1536Mi    50Gi
+            ingester       3         100m           512Mi        1536Mi    50Gi
             querier        2         100m           128Mi        2560Mi       -
             ruler          2          50m            64Mi         512Mi       -
 
-            total: 0.8 CPUs, 1.9 GiB of memory, 153 GiB of volumes"#]],
+            total: 0.8 CPUs, 2.2 GiB of memory, 153 GiB of volumes"#]],
         );
         check(
             "--series 20000000 --interval 30s --retention 90d --replication-factor 3",
             expect![[r#"
                 ROLE        PODS  CPU REQUEST  MEMORY REQUEST  MEMORY LIMIT  VOLUME
                 discoverer     3          50m           896Mi        3584Mi     1Gi
-                ingester      12         650m          4224Mi        9216Mi  2630Gi
+                ingester      12         650m          4352Mi        9216Mi  2630Gi
                 querier        2         100m           128Mi        5120Mi       -
                 ruler          2          50m            64Mi         512Mi       -
 
-                total: 8.2 CPUs, 52.5 GiB of memory, 31563 GiB of volumes"#]],
+                total: 8.2 CPUs, 54.0 GiB of memory, 31563 GiB of volumes"#]],
         );
+    }
+
+    #[test]
+    fn the_largest_target_raises_the_limit_of_all_ingesters() {
+        let limit = |largest: &str| {
+            let flags = ["size", "--series=2000000", "--ingesters=10", largest];
+            let [_, ingester, ..] = Line::parse_from(flags).size.resources();
+            ingester.limit_mib
+        };
+        let limits = [
+            "--largest-target=1000",
+            "--largest-target=1000000",
+            "--largest-target=9000000",
+        ]
+        .map(limit);
+        assert_eq!(limits, [2048, 4608, 8192]);
     }
 }
