@@ -12,7 +12,7 @@
 //! 5. one of the other locks of the head, such as the index;
 //! 6. the replacement of an index, the written days of the [`Families`], their names, and then one of their caches.
 //!
-//! Damage, arrivals, changes and volumes have locks under which no other one is taken.
+//! Damage, arrivals, changes, volumes and grafted groups have locks under which no other one is taken.
 mod read;
 mod state;
 mod transfer;
@@ -20,11 +20,12 @@ mod upkeep;
 mod write;
 
 use std::{
+    collections::BTreeSet,
     ops::Deref,
     sync::{Arc, atomic::Ordering},
 };
 
-use model::{Millis, TimeRange, Timestamp};
+use model::{GroupKey, Millis, TimeRange, Timestamp};
 use parking_lot::{Mutex, ReentrantMutex};
 use store::{Batch, Store};
 
@@ -36,8 +37,8 @@ pub use self::{
     },
     state::{arrivals::Arrival, horizon::DelayedDeletion},
     transfer::{
-        export::Export, graft::SealedGroup, history::RejectedHistory, inventory::InventoryEntry,
-        receive::TransferOutcome, repair::DamagedRange,
+        export::Export, graft::Grafter, history::RejectedHistory, inventory::InventoryEntry,
+        receive::TransferOutcome, repair::DamagedRange, sealed_part::SealedPart,
     },
     upkeep::{
         days::StoredDay,
@@ -71,6 +72,7 @@ use self::{
 use crate::{
     error::TsdbError,
     keys::{FORMAT_KEY, FamilyKind, META},
+    volume::Volume,
 };
 
 /// The version of the storage format that this release writes.
@@ -160,6 +162,8 @@ pub struct Database {
     /// Locked by a transfer, and for the short parts of maintenance that it must not overlap: changing the index of a day, applying a
     /// deletion, beginning or ending a volume, and dropping days.
     transfers: ReentrantMutex<()>,
+    /// The groups that transfers are adding to volumes.
+    grafted: Mutex<BTreeSet<(Volume, GroupKey)>>,
 }
 
 impl Tsdb {
@@ -191,6 +195,7 @@ impl Tsdb {
             tombstones,
             arrivals,
             transfers: ReentrantMutex::default(),
+            grafted: Mutex::default(),
             maintenance: Mutex::new(Maintenance::new(horizon, options.retention_delay)),
         }));
         db.times.set_horizon(&horizon);

@@ -35,10 +35,10 @@ mod volume;
 
 pub use codec::DecodeError;
 pub use db::{
-    AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT,
+    AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT, Grafter,
     InventoryEntry, MAX_AHEAD, MaintenanceStats, Needs, OpenGroup, Options, OutgoingRow,
     PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries, RejectedHistory, RejectedSample,
-    RelayGroup, Retention, SealedGroup, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats,
+    RelayGroup, Retention, SealedPart, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats,
     StoredDay, Totals, TransferOutcome, Tsdb, VerifyReport, explicit_times,
 };
 pub use error::{ErrorKind, RejectReason, TsdbError};

@@ -1,15 +1,15 @@
 //! Copies rows and their coverage from another ingester, at a bounded rate.
 use std::time::Duration;
 
-use coverage::{Coverage, ShardTimes, Transfer};
+use coverage::{Coverage, ShardSet, ShardTimes, Transfer};
 use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
-use model::{GroupKey, GroupSlice, Millis, TimeRange};
+use model::{GroupKey, Millis, TimeRange, Timestamp};
 use prost::Message as _;
 use proto::{DELETION_KEY, SliceJoiner, WireError, v1};
 use tokio::time::Instant;
 use tonic::Status;
 use tracing::info;
-use tsdb::{SealedGroup, Tsdb, TsdbError};
+use tsdb::{Grafter, SealedPart, Tsdb, TsdbError};
 
 use super::{Replica, peers::rpc};
 use crate::error::status;
@@ -31,50 +31,52 @@ pub(crate) struct TransferResult {
     pub(crate) n_bytes: u64,
 }
 
+/// How the source sends the groups of its volumes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SealedGroups {
+    AsStored,
+    AsRows,
+}
+
+/// What one export has brought.
+struct Received {
+    /// The coverage of the source.
+    theirs: Coverage,
+    /// The shards of the sealed groups that the volumes here could not take.
+    refused: ShardSet,
+    /// Earlier rows may have been skipped, even if the retention has grown again meanwhile.
+    first_kept: Timestamp,
+    n_samples: u64,
+    n_bytes: u64,
+}
+
 /// Copies rows from the ingester at `address`.
 pub(crate) async fn run(
     replica: &Replica,
     transfer: &Transfer,
     address: &str,
 ) -> Result<TransferResult, Status> {
-    // Earlier rows may be skipped, even if the retention grows again before the transfer ends.
-    let mut first_kept = transfer.range.start.max(replica.storage.db.first_kept());
-    let (deletion, mut messages) = open(replica, transfer, address).await?;
-    let mut joiner = SliceJoiner::default();
-    let (mut groups, mut n_bytes) = (Vec::new(), 0);
-    let (mut n_stored_bytes, mut n_samples) = (0, 0);
-    let (mut sealed, mut entries) = (Vec::new(), Vec::new());
-    let (mut begun, mut theirs) = (Instant::now(), None);
-    while let Some(message) = messages.try_next().await? {
-        n_bytes += message.encoded_len();
-        groups.extend(joiner.plain(&message.groups)?);
-        for part in message.sealed {
-            entries.extend(part.keys.into_iter().zip(part.values));
-            sealed.extend(part.is_last.then(|| SealedGroup {
-                group: GroupKey(part.group),
-                days: part.first_day..part.end_day,
-                entries: std::mem::take(&mut entries),
-            }));
-        }
-        let is_last = message.coverage.is_some();
-        if n_bytes >= STORED_BYTES
-            || groups.iter().map(merge::n_samples).sum::<usize>() >= STORED_SAMPLES
-            || is_last
-        {
-            let arrivals = message.arrivals.into_iter().map(arrival);
-            let arrivals = arrivals.collect::<Result<Vec<_>, WireError>>()?;
-            let (groups, sealed) = (std::mem::take(&mut groups), std::mem::take(&mut sealed));
-            n_samples += store(replica, groups, sealed, arrivals, deletion).await?;
-            first_kept = first_kept.max(replica.storage.db.first_kept());
-            let least = Duration::from_secs_f64(n_bytes as f64 / MAX_RATE);
-            tokio::time::sleep_until(begun + least).await;
-            n_stored_bytes += n_bytes as u64;
-            (n_bytes, begun) = (0, Instant::now());
-        }
-        theirs = message.coverage;
+    let Received {
+        mut theirs,
+        refused,
+        mut first_kept,
+        mut n_samples,
+        mut n_bytes,
+    } = receive(replica, transfer, address, SealedGroups::AsStored).await?;
+    if !refused.is_empty() {
+        let rest = Transfer {
+            shards: refused.clone(),
+            ..transfer.clone()
+        };
+        let rows = receive(replica, &rest, address, SealedGroups::AsRows).await?;
+        // The source may have found damage meanwhile.
+        let lacking =
+            ShardTimes::of(refused, Timestamp::MIN..Timestamp::MAX).difference(&rows.theirs.rows);
+        theirs.rows = theirs.rows.difference(&lacking);
+        first_kept = first_kept.max(rows.first_kept);
+        n_samples += rows.n_samples;
+        n_bytes += rows.n_bytes;
     }
-    let theirs = theirs.ok_or_else(|| Status::data_loss("the export ended early"))?;
-    let theirs = Coverage::try_from(theirs).map_err(WireError::from)?;
     replica
         .storage
         .coverage()
@@ -84,10 +86,70 @@ pub(crate) async fn run(
             own.add_transfer(transfer.from, &theirs, &transfer.shards, first_kept..end);
         });
     let (n_shards, from) = (transfer.shards.len(), transfer.from.0);
-    info!(from, n_shards, start = %transfer.range.start, end = %transfer.range.end, n_samples, n_bytes = n_stored_bytes, "rows copied from a replica");
+    info!(from, n_shards, start = %transfer.range.start, end = %transfer.range.end, n_samples, n_bytes, "rows copied from a replica");
     let until = transfer.range.end.min(theirs.watermark + Millis::new(1));
     Ok(TransferResult {
         complete: theirs.rows.within(transfer.range.start..until),
+        n_samples,
+        n_bytes,
+    })
+}
+
+/// Stores all of one export durably.
+async fn receive(
+    replica: &Replica,
+    transfer: &Transfer,
+    address: &str,
+    sealed_groups: SealedGroups,
+) -> Result<Received, Status> {
+    let db = &replica.storage.db;
+    let mut first_kept = transfer.range.start.max(db.first_kept());
+    let (deletion, mut messages) = open(replica, transfer, address, sealed_groups).await?;
+    let (mut joiner, mut grafter) = (SliceJoiner::default(), Grafter::new(db, deletion));
+    let (mut groups, mut sealed, mut n_bytes) = (Vec::new(), Vec::new(), 0);
+    let (mut n_stored_bytes, mut n_samples) = (0, 0);
+    let (mut begun, mut theirs) = (Instant::now(), None);
+    while let Some(message) = messages.try_next().await? {
+        n_bytes += message.encoded_len();
+        groups.extend(joiner.plain(&message.groups)?);
+        sealed.extend(message.sealed.into_iter().map(sealed_part));
+        let is_last = message.coverage.is_some();
+        if n_bytes >= STORED_BYTES
+            || groups.iter().map(merge::n_samples).sum::<usize>() >= STORED_SAMPLES
+            || is_last
+        {
+            let arrivals = message.arrivals.into_iter().map(arrival);
+            let arrivals = arrivals.collect::<Result<Vec<_>, WireError>>()?;
+            let (groups, sealed) = (std::mem::take(&mut groups), std::mem::take(&mut sealed));
+            let store = move |db: &Tsdb| -> Result<(Grafter, u64), TsdbError> {
+                let n_sealed = grafter.receive(sealed)?.n_samples;
+                Ok((
+                    grafter,
+                    n_sealed + db.receive(groups, &arrivals, deletion)?.n_samples,
+                ))
+            };
+            let stored = replica.storage.in_background(store).await;
+            let n_new;
+            (grafter, n_new) = stored.map_err(|error| status(&error))?;
+            replica.metrics.copied_samples.inc_by(n_new);
+            n_samples += n_new;
+            first_kept = first_kept.max(db.first_kept());
+            let least = Duration::from_secs_f64(n_bytes as f64 / MAX_RATE);
+            tokio::time::sleep_until(begun + least).await;
+            n_stored_bytes += n_bytes as u64;
+            (n_bytes, begun) = (0, Instant::now());
+        }
+        theirs = message.coverage;
+    }
+    let theirs = theirs.ok_or_else(|| Status::data_loss("the export ended early"))?;
+    Ok(Received {
+        theirs: Coverage::try_from(theirs).map_err(WireError::from)?,
+        refused: grafter
+            .into_refused()
+            .into_iter()
+            .map(GroupKey::shard)
+            .collect(),
+        first_kept,
         n_samples,
         n_bytes: n_stored_bytes,
     })
@@ -98,13 +160,17 @@ async fn open(
     replica: &Replica,
     transfer: &Transfer,
     address: &str,
+    sealed_groups: SealedGroups,
 ) -> Result<(u64, BoxStream<'static, Result<v1::ExportResponse, Status>>), Status> {
     let range = TimeRange::new(transfer.range.start, transfer.range.end - Millis::new(1))
         .map_err(|_| Status::invalid_argument("the transfer has no time"))?;
     let mut request = v1::ExportRequest {
         shards: transfer.shards.encode(),
         range: Some(range.into()),
-        store_format: tsdb::FORMAT,
+        store_format: match sealed_groups {
+            SealedGroups::AsStored => tsdb::FORMAT,
+            SealedGroups::AsRows => 0,
+        },
         accepts_parts: true,
         accepts_borrowed_times: true,
         offers_inventory: true,
@@ -150,23 +216,13 @@ async fn open(
     }
 }
 
-/// Stores copied groups durably. `deletion` is the last one that was applied to them. Returns the number of samples that were
-/// new.
-async fn store(
-    replica: &Replica,
-    groups: Vec<GroupSlice>,
-    sealed: Vec<SealedGroup>,
-    arrivals: Vec<tsdb::Arrival>,
-    deletion: u64,
-) -> Result<u64, Status> {
-    let transfer = move |db: &Tsdb| -> Result<u64, TsdbError> {
-        let n_sealed = db.receive_sealed(sealed, deletion)?.n_samples;
-        Ok(n_sealed + db.receive(groups, &arrivals, deletion)?.n_samples)
-    };
-    let copied = replica.storage.in_background(transfer).await;
-    let n_samples = copied.map_err(|error| status(&error))?;
-    replica.metrics.copied_samples.inc_by(n_samples);
-    Ok(n_samples)
+fn sealed_part(message: v1::SealedPart) -> SealedPart {
+    SealedPart {
+        group: GroupKey(message.group),
+        days: message.first_day..message.end_day,
+        entries: message.keys.into_iter().zip(message.values).collect(),
+        is_last: message.is_last,
+    }
 }
 
 fn arrival(message: v1::Arrival) -> Result<tsdb::Arrival, WireError> {

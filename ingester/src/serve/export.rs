@@ -9,7 +9,7 @@ use proto::{WireError, v1};
 use runtime::Chain;
 use tonic::Status;
 use tracing::warn;
-use tsdb::{ErrorKind, Export, InventoryEntry, SealedGroup, TsdbError};
+use tsdb::{ErrorKind, Export, InventoryEntry, SealedPart, TsdbError};
 
 use super::{
     batches::BATCH_BYTES,
@@ -64,7 +64,7 @@ pub(super) async fn export(
         accepts_borrowed_times: request.accepts_borrowed_times,
         coverage,
         reservation: None,
-        sealed: (request.store_format == tsdb::FORMAT).then(VecDeque::new),
+        sends_sealed: request.store_format == tsdb::FORMAT,
     };
     let storage = Arc::clone(&serving.storage);
     let messages = stream::unfold(Some(rest), move |rest| {
@@ -90,24 +90,22 @@ struct Rest {
     coverage: Coverage,
     /// Held while a group is read, and until it is sent.
     reservation: Option<Reservation>,
-    /// The remaining parts of a sealed group; `None` if no more such groups follow.
-    sealed: Option<VecDeque<v1::SealedPart>>,
+    /// Whether sealed groups may follow.
+    sends_sealed: bool,
 }
 
 impl Rest {
     /// Reads the next message. The last one has the coverage.
     fn next_message(mut self) -> (Result<v1::ExportResponse, Status>, Option<Self>) {
         let (mut message, mut n_bytes) = (v1::ExportResponse::default(), 0);
-        while n_bytes < BATCH_BYTES
-            && let Some(parts) = &mut self.sealed
-        {
-            if let Some(part) = parts.pop_front() {
-                n_bytes += part.encoded_len();
-                message.sealed.push(part);
-                continue;
-            }
+        while n_bytes < BATCH_BYTES && self.sends_sealed {
             match self.groups.next_sealed() {
-                Ok(sealed) => self.sealed = sealed.map(parts_of),
+                Ok(Some(part)) => {
+                    let part = sealed_part(part);
+                    n_bytes += part.encoded_len();
+                    message.sealed.push(part);
+                }
+                Ok(None) => self.sends_sealed = false,
                 Err(error) => return (Err(status(&error)), None),
             }
         }
@@ -138,7 +136,7 @@ impl Rest {
                 }
             }
         }
-        if self.chunks.is_empty() && self.sealed.as_ref().is_none_or(VecDeque::is_empty) {
+        if self.chunks.is_empty() {
             self.reservation = None;
         }
         (Ok(message), Some(self))
@@ -155,26 +153,16 @@ impl Rest {
     }
 }
 
-/// Divides a sealed group into parts of a bounded size.
-fn parts_of(sealed: SealedGroup) -> VecDeque<v1::SealedPart> {
-    let (mut parts, mut entries) = (VecDeque::new(), sealed.entries.into_iter().peekable());
-    while entries.peek().is_some() {
-        let (mut keys, mut values, mut n_bytes) = (Vec::new(), Vec::new(), 0);
-        while let Some((key, value)) = entries.next_if(|_| n_bytes < CHUNK_BYTES) {
-            n_bytes += key.len() + value.len();
-            keys.push(key);
-            values.push(value);
-        }
-        parts.push_back(v1::SealedPart {
-            group: sealed.group.0,
-            first_day: sealed.days.start,
-            end_day: sealed.days.end,
-            keys,
-            values,
-            is_last: entries.peek().is_none(),
-        });
+fn sealed_part(part: SealedPart) -> v1::SealedPart {
+    let (keys, values) = part.entries.into_iter().unzip();
+    v1::SealedPart {
+        group: part.group.0,
+        first_day: part.days.start,
+        end_day: part.days.end,
+        keys,
+        values,
+        is_last: part.is_last,
     }
-    parts
 }
 
 fn inventory_entry(entry: v1::InventoryEntry) -> Result<InventoryEntry, Status> {

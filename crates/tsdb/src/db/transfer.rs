@@ -7,5 +7,6 @@ pub(super) mod inventory;
 pub(super) mod receive;
 pub(super) mod repair;
 mod scope;
+pub(super) mod sealed_part;
 pub(super) mod tail;
 pub(super) mod unreplicated;

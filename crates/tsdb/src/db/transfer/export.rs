@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque, btree_set};
 use model::{GroupKey, GroupSlice, Millis, Shard, TimeRange};
 
 use super::{
-    graft::SealedGroup,
     inventory::{self, InventoryEntry},
     scope::{Scope, without},
+    sealed_part::{PartReader, SealedPart},
 };
 use crate::{
     db::{
@@ -42,6 +42,8 @@ pub struct Export {
     /// The groups of volumes that [`Self::next_sealed`] may still return, and those that it has returned.
     sealed: BTreeSet<(Volume, GroupKey)>,
     copied: BTreeSet<(Volume, GroupKey)>,
+    /// The one whose next part it returns.
+    current: Option<PartReader>,
 }
 
 impl Export {
@@ -68,6 +70,7 @@ impl Export {
         Ok(Self {
             sealed: group_days.iter().filter_map(whole).collect(),
             copied: BTreeSet::new(),
+            current: None,
             db: db.clone(),
             pieces: VecDeque::new(),
             group_days: group_days.into_iter(),
@@ -93,21 +96,28 @@ impl Export {
         }
     }
 
-    /// Returns the next group that can be copied from a volume without decoding it. The iteration leaves out what this has returned before.
+    /// Returns the next part of the groups that can be copied from a volume without decoding them. The iteration leaves out what this has returned before.
     ///
     /// # Errors
     /// An error of the store.
-    pub fn next_sealed(&mut self) -> Result<Option<SealedGroup>, TsdbError> {
-        while let Some((volume, group)) = self.sealed.pop_first() {
+    pub fn next_sealed(&mut self) -> Result<Option<SealedPart>, TsdbError> {
+        while self.current.is_none()
+            && let Some((volume, group)) = self.sealed.pop_first()
+        {
             if !self.tombstones.values().any(|t| t.concerns(volume))
                 && self.lacking(group, volume.range())? == [volume.range()]
-                && let Some(sealed) = SealedGroup::read(&self.db, volume, group)?
+                && let Some(reader) = PartReader::open(&self.db, volume, group)?
             {
                 self.copied.insert((volume, group));
-                return Ok(Some(sealed));
+                self.current = Some(reader);
             }
         }
-        Ok(None)
+        let Some(mut reader) = self.current.take() else {
+            return Ok(None);
+        };
+        let part = reader.next_part(&self.db)?;
+        self.current = (!part.is_last).then_some(reader);
+        Ok(Some(part))
     }
 
     /// Returns when pushed samples arrived that are much older or newer than their arrival. [`Tsdb::receive`] needs it, so

@@ -1,183 +1,255 @@
-//! Moves a group from a volume of one database into the volume of the same days in another one, without decoding its samples.
-use std::{ops::Range, sync::Arc};
+//! Adds sealed groups from another database to the volumes of the same days, without decoding their samples.
+//!
+//! The chunks of a group are written as they arrive. Readers find chunks only through heads, so the group becomes visible at its end, when
+//! one batch adds its heads, its labels and its series in the index. Chunks that an interrupted transfer has left are replaced by the next one.
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+};
 
 use model::{GroupKey, Labels};
 use roaring::RoaringBitmap;
-use store::{Batch, Entry, KeyRange, MemoryStore};
+use store::{Batch, Entry, KeyRange};
 
-use super::receive::TransferOutcome;
+use super::{
+    receive::TransferOutcome,
+    sealed_part::{Content, Inspector, SealedPart, prefix, require},
+};
 use crate::{
     block::BlockHead,
-    codec::{DecodeError, open_any},
+    codec::DecodeError,
     db::{
-        EXPLICIT_BEFORE, Options, Tsdb,
+        EXPLICIT_BEFORE, Tsdb,
         state::{
-            damage::TRUNCATED,
-            stored_block::{BlockId, CHUNK, HEAD, LABELS},
+            damage::unless_corrupt,
+            stored_block::BlockId,
             volumes::{OpenVolume, groups_entry},
         },
         upkeep::indexer::add_block,
     },
-    dictionary,
     error::TsdbError,
     index::PresentSeries,
-    keys::{DATA, Key},
-    row::DictionaryId,
     volume::{IndexId, Volume, range_of_days},
 };
 
-/// All that a volume has of one group, as it is stored.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SealedGroup {
-    /// The group.
-    pub group: GroupKey,
-    /// The days of the volume, counted from the Unix epoch.
-    pub days: Range<i64>,
-    /// The entries in the order of their keys, which have the dictionary 0.
-    pub entries: Vec<Entry>,
+/// Stores what [`Export::next_sealed`](crate::Export::next_sealed) of one export returns.
+#[derive(Debug)]
+pub struct Grafter {
+    db: Tsdb,
+    deletion: u64,
+    /// The group whose next part is expected.
+    current: Option<Incoming>,
+    refused: BTreeSet<GroupKey>,
 }
 
-/// The heads of the blocks of a group, and its label sets by ordinal.
-type Contents = (Vec<(BlockId, BlockHead)>, Vec<Labels>);
+/// A group of which some parts have arrived.
+#[derive(Debug)]
+struct Incoming {
+    inspector: Inspector,
+    /// `None` if the group was refused.
+    claim: Option<Claim>,
+    /// The entries of the heads and the labels.
+    held_back: Vec<Entry>,
+    heads: Vec<(BlockId, BlockHead)>,
+    /// By ordinal.
+    labels: Vec<Labels>,
+}
 
-impl SealedGroup {
-    /// The size of the largest group. It is in memory as a whole on both sides.
-    pub const MAX_BYTES: usize = 96 << 20;
+/// The right to write a group into a volume. Two transfers at once would mix their chunks.
+#[derive(Debug)]
+struct Claim {
+    db: Tsdb,
+    volume: Volume,
+    group: GroupKey,
+}
 
-    /// Reads `group` from `volume`. Returns `None` if it is empty, too large or damaged.
-    pub(crate) fn read(
-        db: &Tsdb,
-        volume: Volume,
-        group: GroupKey,
-    ) -> Result<Option<Self>, TsdbError> {
-        let (mut entries, mut n_bytes, keys) = (Vec::new(), 0, Key::tag(DATA).group(group).bytes());
-        for entry in db
-            .store
-            .scan_once(&volume.family(), KeyRange::prefix(&keys))?
-        {
-            let Ok((mut key, value)) = entry else {
-                return Ok(None);
-            };
-            n_bytes += key.len() + value.len();
-            if n_bytes > Self::MAX_BYTES {
-                return Ok(None);
-            }
-            BlockId::set_dictionary(&mut key, DictionaryId(0));
-            entries.push((key, value));
+impl Claim {
+    /// Removes what an earlier transfer has left of `group`, unless that transfer still runs.
+    fn take(db: &Tsdb, volume: Volume, group: GroupKey) -> Result<Option<Self>, TsdbError> {
+        if !db.grafted.lock().insert((volume, group)) {
+            return Ok(None);
         }
-        let days = volume.days();
-        let sealed = Self {
+        let claim = Self {
+            db: db.clone(),
+            volume,
             group,
-            days,
-            entries,
         };
-        Ok(sealed.contents().is_ok().then_some(sealed))
-    }
-
-    /// Decodes all but the samples, and checks that all entries are there and intact.
-    fn contents(&self) -> Result<Contents, DecodeError> {
-        let error = |what| DecodeError { offset: 0, what };
-        let prefix = Key::tag(DATA).group(self.group).bytes();
-        let n_days = self.days.end.saturating_sub(self.days.start);
-        if !Volume::LENGTHS.contains(&n_days) || self.days.start % n_days != 0 {
-            return Err(error("no volume has these days"));
+        let (family, keys) = (volume.family(), KeyRange::prefix(&prefix(group)));
+        if !matches!(
+            unless_corrupt(db.store.last(&family, keys.clone()))?,
+            Ok(None)
+        ) {
+            let mut batch = Batch::new();
+            batch.delete_range(&family, keys);
+            db.store.write(batch)?;
         }
-        let (mut heads, mut labels, mut n_chunks) = (Vec::new(), Vec::new(), 0);
-        for (key, value) in &self.entries {
-            match key
-                .strip_prefix(&prefix[..])
-                .ok_or(error("a key of another group"))?
-            {
-                [LABELS, ..] => labels.extend(dictionary::decode(value)?),
-                [HEAD, ..] => heads.push((
-                    BlockId::from_key(key).ok_or(TRUNCATED)?,
-                    BlockHead::decode(value)?,
-                )),
-                rest => {
-                    n_chunks +=
-                        open_any(value).map(|_| usize::from(rest.first() == Some(&CHUNK)))?
+        Ok(Some(claim))
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        self.db.grafted.lock().remove(&(self.volume, self.group));
+    }
+}
+
+impl Incoming {
+    /// Puts the samples among `entries` into `batch`, and holds the rest back.
+    fn add(&mut self, entries: Vec<Entry>, batch: &mut Batch) -> Result<(), DecodeError> {
+        let Some(Claim { volume, .. }) = self.claim else {
+            return Ok(());
+        };
+        let family = volume.family();
+        for mut entry in entries {
+            BlockId::set_dictionary(&mut entry.0, volume.dictionary);
+            match self.inspector.inspect(&entry)? {
+                Content::Head(id, head) => self.heads.push((id, head)),
+                Content::Labels(labels) => self.labels.extend(labels),
+                Content::Samples => {
+                    batch.put(&family, entry.0, entry.1);
+                    continue;
                 }
             }
+            self.held_back.push(entry);
         }
-        let slots = range_of_days(&self.days);
-        let is_valid = |head: &BlockHead| {
-            head.sealed.is_some()
-                && slots.union(head.slots()) == slots
-                && head.ordinals.iter().all(|o| (*o as usize) < labels.len())
-        };
-        let n_expected: usize = heads.iter().map(|(_, h)| usize::from(h.n_chunks())).sum();
-        if heads.is_empty() || n_chunks != n_expected || !heads.iter().all(|(_, h)| is_valid(h)) {
-            return Err(error("entries are missing"));
-        }
-        Ok((heads, labels))
+        Ok(())
     }
 }
 
-/// Adds `groups`, which have the same days, to the volume of these days. Returns those that must be merged with what is stored.
-fn graft<'g>(
+impl Grafter {
+    /// `deletion` is the last one that the other database had applied before the export began.
+    pub fn new(db: &Tsdb, deletion: u64) -> Self {
+        Self {
+            db: db.clone(),
+            deletion,
+            current: None,
+            refused: BTreeSet::new(),
+        }
+    }
+
+    /// Stores the next parts. The groups that end in them are visible and durable on return.
+    ///
+    /// # Errors
+    /// An error of the store, or a damaged group. The export must then begin again, with a new grafter.
+    pub fn receive(&mut self, parts: Vec<SealedPart>) -> Result<TransferOutcome, TsdbError> {
+        let (mut outcome, mut parts) = (TransferOutcome::default(), parts.into_iter().peekable());
+        while let Some(days) = parts.peek().map(|part| part.days.clone()) {
+            let alike = std::iter::from_fn(|| parts.next_if(|part| part.days == days));
+            self.graft(&days, alike, &mut outcome)?;
+            self.db.store.sync()?;
+        }
+        Ok(outcome)
+    }
+
+    /// Returns the groups that must be exported again as rows: those that did not end, and those for which the volume here has other
+    /// days, other rows, or samples that wait for their deletion.
+    pub fn into_refused(mut self) -> BTreeSet<GroupKey> {
+        let unfinished = self.current.map(|incoming| incoming.inspector.group);
+        self.refused.extend(unfinished);
+        self.refused
+    }
+
+    /// Stores `parts`, which all have `days`.
+    fn graft(
+        &mut self,
+        days: &Range<i64>,
+        parts: impl Iterator<Item = SealedPart>,
+        outcome: &mut TransferOutcome,
+    ) -> Result<(), TsdbError> {
+        let db = self.db.clone();
+        let damaged = |source| TsdbError::corrupt("an export", "a sealed group", source);
+        Inspector::check_days(days).map_err(damaged)?;
+        let _maintenance = db.maintenance.lock();
+        if range_of_days(days).end() < db.times.first_kept() {
+            self.current = None;
+            parts.for_each(drop);
+            return Ok(());
+        }
+        let open = volume_for(&db, days, self.deletion)?;
+        let listed = open.as_ref().and_then(|open| open.groups(&*db.store));
+        let (mut batch, mut complete) = (Batch::new(), Vec::new());
+        for part in parts {
+            let group = part.group;
+            let is_new = listed.is_some_and(|listed| listed.binary_search(&group).is_err());
+            let volume = open.as_ref().filter(|_| is_new).map(|open| open.volume);
+            let mut incoming = match self.current.take() {
+                Some(incoming) => incoming,
+                None => Incoming {
+                    inspector: Inspector::new(group, days.clone()),
+                    claim: volume.map_or(Ok(None), |volume| Claim::take(&db, volume, group))?,
+                    held_back: Vec::new(),
+                    heads: Vec::new(),
+                    labels: Vec::new(),
+                },
+            };
+            let damaged = |source| damaged(source).for_group(group);
+            let is_same = (incoming.inspector.group, &incoming.inspector.days) == (group, days);
+            require(is_same, "the group before it did not end").map_err(damaged)?;
+            // Sealing may have replaced the volume since the last part.
+            incoming.claim.take_if(|claim| Some(claim.volume) != volume);
+            incoming.add(part.entries, &mut batch).map_err(damaged)?;
+            if !part.is_last {
+                self.current = Some(incoming);
+            } else if incoming.claim.is_some() {
+                incoming.inspector.finish().map_err(damaged)?;
+                complete.push(incoming);
+            } else {
+                self.refused.insert(group);
+            }
+        }
+        match open.as_ref().zip(listed) {
+            Some((open, listed)) if !complete.is_empty() => {
+                publish(&db, open.volume, listed, complete, batch, outcome)
+            }
+            _ if batch.is_empty() => Ok(()),
+            _ => db.families.write(batch),
+        }
+    }
+}
+
+/// Writes `batch` with all that makes `groups` visible in `volume`, which has the `listed` groups so far.
+fn publish(
     db: &Tsdb,
-    groups: &'g [SealedGroup],
-    deletion: u64,
+    volume: Volume,
+    listed: &[GroupKey],
+    mut groups: Vec<Incoming>,
+    mut batch: Batch,
     outcome: &mut TransferOutcome,
-) -> Result<Vec<&'g SealedGroup>, TsdbError> {
-    let corrupt = |sealed: &SealedGroup, e| {
-        TsdbError::corrupt("an export", "a sealed group", e).for_group(sealed.group)
-    };
-    let contents = groups
-        .iter()
-        .map(|sealed| sealed.contents().map_err(|e| corrupt(sealed, e)));
-    let contents = contents.collect::<Result<Vec<_>, _>>()?;
-    let _maintenance = db.maintenance.lock();
-    let open = volume_for(db, &groups[0].days, deletion)?;
-    // Readers that have begun keep this list, and so ignore the new blocks, whose series they have not selected.
-    let Some((volume, mut listed)) =
-        open.and_then(|open| Some((open.volume, open.groups(&*db.store)?.to_vec())))
-    else {
-        return Ok(groups.iter().collect());
-    };
+) -> Result<(), TsdbError> {
     let (family, index) = (volume.family(), IndexId::Volume(volume));
-    let (mut batch, mut series, mut others) = (Batch::new(), PresentSeries::default(), Vec::new());
-    for (sealed, (heads, labels)) in groups.iter().zip(&contents) {
-        let Err(position) = listed.binary_search(&sealed.group) else {
-            others.extend(
-                (SealedGroup::read(db, volume, sealed.group)?.as_ref() != Some(sealed))
-                    .then_some(sealed),
-            );
-            continue;
-        };
-        listed.insert(position, sealed.group);
-        for (mut key, value) in sealed.entries.iter().cloned() {
-            BlockId::set_dictionary(&mut key, volume.dictionary);
+    // Readers that have begun keep the old list, and so ignore the new blocks, whose series they have not selected.
+    let (mut listed, mut series) = (listed.to_vec(), PresentSeries::default());
+    let mut labels_by_group = BTreeMap::new();
+    for incoming in &mut groups {
+        let group = incoming.inspector.group;
+        listed.push(group);
+        for (key, value) in incoming.held_back.drain(..) {
             batch.put(&family, key, value);
         }
-        for (id, head) in heads {
-            let dictionary = volume.dictionary;
-            add_block(&mut series, BlockId { dictionary, ..*id }, head);
+        for (id, head) in incoming.heads.drain(..) {
+            add_block(&mut series, id, &head);
             db.times.extend(head.slots().start());
             db.times.extend(head.slots().end());
             outcome.n_rows += head.sealed.as_ref().map_or(0, |s| s.rows.len() as u64);
             outcome.n_samples += head.sealed.as_ref().map_or(0, |s| s.n_samples);
         }
-        db.head.add_to_catalog(labels.iter().flat_map(Labels::iter));
-        if sealed.group.is_pushed() {
-            db.head
-                .invalidate_digest(sealed.group, volume.range().end());
+        db.head
+            .add_to_catalog(incoming.labels.iter().flat_map(Labels::iter));
+        labels_by_group.insert(group, &incoming.labels);
+        if group.is_pushed() {
+            db.head.invalidate_digest(group, volume.range().end());
         }
     }
-    if batch.is_empty() {
-        return Ok(others);
-    }
     let mut labels = |group, _, ordinals: &RoaringBitmap| {
-        let (_, labels) = &contents[groups.partition_point(|sealed| sealed.group < group)];
-        Ok(ordinals
-            .iter()
-            .map(|o| (o, labels[o as usize].clone()))
-            .collect())
+        let with_labels = |ordinal| (ordinal, labels_by_group[&group][ordinal as usize].clone());
+        Ok(ordinals.iter().map(with_labels).collect())
     };
     let additions = db.families.index(index).additions(&series, &mut labels);
     for (key, value) in additions.inspect_err(|error| db.damage.mark_index_damaged(index, error))? {
         batch.put(&index.family(), key, value);
     }
+    listed.sort();
     let (key, value) = groups_entry(&listed);
     batch.put(&family, key, value);
     db.times.save_range(&*db.store)?;
@@ -188,7 +260,7 @@ fn graft<'g>(
     db.changes
         .lock()
         .record(volume.range().start() - EXPLICIT_BEFORE);
-    Ok(others)
+    Ok(())
 }
 
 /// Returns the volume of `days`, which is created if no other one has any of them. Returns `None` if it cannot take groups that were
@@ -238,44 +310,4 @@ fn volume_for(
                 .damaged_indexes()
                 .contains(&IndexId::Volume(open.volume))
     }))
-}
-
-impl Tsdb {
-    /// Like [`Tsdb::receive`], for what [`Export::next_sealed`](crate::Export::next_sealed) returned. Groups are decoded only if the volume
-    /// here has other days, other rows of them, or samples that wait for their deletion.
-    ///
-    /// # Errors
-    /// An error of the store, or a damaged group. The call can be repeated.
-    pub fn receive_sealed(
-        &self,
-        mut groups: Vec<SealedGroup>,
-        deletion: u64,
-    ) -> Result<TransferOutcome, TsdbError> {
-        let mut outcome = TransferOutcome::default();
-        groups.retain(|sealed| self.times.first_kept() <= range_of_days(&sealed.days).end());
-        groups.sort_by_key(|sealed| (sealed.days.start, sealed.days.end, sealed.group));
-        for alike in groups.chunk_by(|a, b| a.days == b.days) {
-            for sealed in graft(self, alike, deletion, &mut outcome)? {
-                // A database in memory decodes the rows, which then take the way of all others.
-                let options = Options {
-                    retention: None,
-                    ..Options::default()
-                };
-                let decoder = Tsdb::open(Arc::new(MemoryStore::new()), options, self.times.now())?;
-                graft(
-                    &decoder,
-                    std::slice::from_ref(sealed),
-                    0,
-                    &mut TransferOutcome::default(),
-                )?;
-                for slice in decoder.export([sealed.group.shard()], range_of_days(&sealed.days))? {
-                    let day = self.receive(vec![slice?], &[], deletion)?;
-                    outcome.n_rows += day.n_rows;
-                    outcome.n_samples += day.n_samples;
-                }
-            }
-            self.store.sync()?;
-        }
-        Ok(outcome)
-    }
 }

@@ -23,16 +23,8 @@ fn transfer(source: &Tsdb, receiver: &Tsdb) -> (usize, usize) {
             .inventory(Shard::all(), TimeRange::ALL, export.arrivals())
             .unwrap(),
     );
-    let sealed = Vec::from_iter(std::iter::from_fn(|| export.next_sealed().unwrap()));
-    let slices = Vec::from_iter(export.map(Result::unwrap));
-    let sent = (sealed.len(), samples(slices.clone()).len());
-    receiver
-        .receive_sealed(sealed, source.last_deletion())
-        .unwrap();
-    receiver
-        .receive(slices, &[], source.last_deletion())
-        .unwrap();
-    sent
+    let sent = graft::send(export, source, receiver, TimeRange::ALL);
+    (sent.n_sealed, sent.n_decoded)
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 fn row(pods: &[u8], value: f64) -> Vec<(Labels, f64)> {
-    let pods = std::collections::BTreeSet::from_iter(pods).into_iter();
+    let pods = BTreeSet::from_iter(pods).into_iter();
     pods.map(|pod| (series("a", &pod.to_string()), value))
         .collect()
 }

@@ -150,7 +150,12 @@ impl Job {
                     .pop()
                     .filter(|_| db.damage.note(None, FamilyKind::range_of(&family))),
             );
-            for group in groups.filter(|group| *group >= first) {
+            // A transfer may have left the chunks of a group that the volume does not list.
+            let volume = shelf
+                .with_slots_in(self.volume.range())
+                .find(|open| open.family == family);
+            let is_listed = |group| volume.is_none_or(|open| open.may_have(&*db.store, group));
+            for group in groups.filter(|group| *group >= first && is_listed(*group)) {
                 self.groups.entry(group).or_default().push(family.clone());
             }
         }

@@ -1,0 +1,199 @@
+//! A group of a volume on its way to another database: its entries as they are stored, in parts of a bounded size.
+use std::ops::Range;
+
+use model::{GroupKey, Labels};
+use store::{Entry, KeyRange};
+
+use crate::{
+    block::BlockHead,
+    codec::{DecodeError, open_any},
+    db::{
+        Tsdb,
+        read::volume::labels_key,
+        state::{
+            damage::TRUNCATED,
+            stored_block::{BlockId, CHUNK, HEAD, LABELS},
+            volumes::Shelf,
+        },
+    },
+    dictionary,
+    error::TsdbError,
+    keys::{DATA, Key},
+    row::DictionaryId,
+    volume::{Volume, range_of_days},
+};
+
+/// A part ends with the entry that reaches this size.
+const PART_BYTES: usize = if cfg!(test) { 64 } else { 1 << 20 };
+
+/// Some entries of one group in a volume. The parts of a group follow each other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SealedPart {
+    /// The group.
+    pub group: GroupKey,
+    /// The days of the volume, counted from the Unix epoch.
+    pub days: Range<i64>,
+    /// The entries in the order of their keys, which have the dictionary 0.
+    pub entries: Vec<Entry>,
+    /// Whether the group ends with this part.
+    pub is_last: bool,
+}
+
+/// What an entry contains. Samples are not decoded.
+pub(super) enum Content {
+    Head(BlockId, BlockHead),
+    Labels(Vec<Labels>),
+    Samples,
+}
+
+/// Checks that the entries of a group are intact and complete, one after the other.
+#[derive(Debug)]
+pub(super) struct Inspector {
+    pub(super) group: GroupKey,
+    pub(super) days: Range<i64>,
+    has_head: bool,
+    /// The number of chunks that the heads name, less those that have passed.
+    n_lacking_chunks: i64,
+    /// The number of label sets that the heads need.
+    n_ordinals: u64,
+    n_labels: u32,
+}
+
+impl Inspector {
+    /// Fails if no volume can have `days`.
+    pub(super) fn check_days(days: &Range<i64>) -> Result<(), DecodeError> {
+        let n_days = days.end.saturating_sub(days.start);
+        require(
+            Volume::LENGTHS.contains(&n_days) && days.start % n_days == 0,
+            "no volume has these days",
+        )
+    }
+
+    pub(super) fn new(group: GroupKey, days: Range<i64>) -> Self {
+        Self {
+            group,
+            days,
+            has_head: false,
+            n_lacking_chunks: 0,
+            n_ordinals: 0,
+            n_labels: 0,
+        }
+    }
+
+    pub(super) fn inspect(&mut self, (key, value): &Entry) -> Result<Content, DecodeError> {
+        let rest = key.strip_prefix(&prefix(self.group)[..]);
+        match rest.ok_or(invalid("a key of another group"))? {
+            [HEAD, ..] => {
+                let (head, slots) = (BlockHead::decode(value)?, range_of_days(&self.days));
+                require(
+                    head.sealed.is_some() && slots.union(head.slots()) == slots,
+                    "a block of another volume",
+                )?;
+                let ends = head.ordinals.iter().map(|ordinal| u64::from(*ordinal) + 1);
+                self.n_ordinals = ends.fold(self.n_ordinals, u64::max);
+                self.n_lacking_chunks += i64::from(head.n_chunks());
+                self.has_head = true;
+                Ok(Content::Head(
+                    BlockId::from_key(key).ok_or(TRUNCATED)?,
+                    head,
+                ))
+            }
+            [LABELS, ..] => {
+                require(
+                    *key == labels_key(self.group, self.n_labels),
+                    "labels are missing",
+                )?;
+                let labels = dictionary::decode(value)?;
+                self.n_labels += labels.len() as u32;
+                Ok(Content::Labels(labels))
+            }
+            rest => {
+                open_any(value)?;
+                self.n_lacking_chunks -= i64::from(rest.first() == Some(&CHUNK));
+                Ok(Content::Samples)
+            }
+        }
+    }
+
+    /// Fails unless all entries of the group have passed.
+    pub(super) fn finish(&self) -> Result<(), DecodeError> {
+        require(
+            self.has_head && self.n_lacking_chunks == 0 && self.n_ordinals <= self.n_labels.into(),
+            "entries are missing",
+        )
+    }
+}
+
+/// Reads the parts of one group.
+#[derive(Debug)]
+pub(super) struct PartReader {
+    volume: Volume,
+    group: GroupKey,
+    /// The keys that are not read yet.
+    rest: KeyRange,
+    /// Keeps the volume if another one replaces it meanwhile.
+    _shelf: Shelf,
+}
+
+impl PartReader {
+    /// Returns `None` if `volume` has no intact copy of `group`.
+    pub(super) fn open(
+        db: &Tsdb,
+        volume: Volume,
+        group: GroupKey,
+    ) -> Result<Option<Self>, TsdbError> {
+        let (shelf, keys) = (
+            db.families.volumes.shelf(),
+            KeyRange::prefix(&prefix(group)),
+        );
+        let mut entries = db.store.scan_once(&volume.family(), keys.clone())?;
+        let mut inspector = Inspector::new(group, volume.days());
+        let is_intact = entries
+            .all(|entry| entry.is_ok_and(|entry| inspector.inspect(&entry).is_ok()))
+            && inspector.finish().is_ok();
+        let is_current = shelf.of_day(volume.first_day) == Some(volume);
+        Ok((is_intact && is_current).then_some(Self {
+            volume,
+            group,
+            rest: keys,
+            _shelf: shelf,
+        }))
+    }
+
+    pub(super) fn next_part(&mut self, db: &Tsdb) -> Result<SealedPart, TsdbError> {
+        let mut part = SealedPart {
+            group: self.group,
+            days: self.volume.days(),
+            entries: Vec::new(),
+            is_last: true,
+        };
+        let mut n_bytes = 0;
+        for entry in db
+            .store
+            .scan_once(&self.volume.family(), self.rest.clone())?
+        {
+            let (mut key, value) = entry?;
+            if n_bytes >= PART_BYTES {
+                (self.rest.from, part.is_last) = (key, false);
+                break;
+            }
+            n_bytes += key.len() + value.len();
+            BlockId::set_dictionary(&mut key, DictionaryId(0));
+            part.entries.push((key, value));
+        }
+        Ok(part)
+    }
+}
+
+/// Returns the beginning of all keys of `group`.
+pub(super) fn prefix(group: GroupKey) -> Vec<u8> {
+    Key::tag(DATA).group(group).bytes()
+}
+
+fn invalid(what: &'static str) -> DecodeError {
+    DecodeError { offset: 0, what }
+}
+
+pub(super) fn require(holds: bool, what: &'static str) -> Result<(), DecodeError> {
+    holds.then_some(()).ok_or(invalid(what))
+}
