@@ -148,7 +148,7 @@ spec:
           resources:
             requests:
               cpu: 100m
-              memory: 512Mi
+              memory: 384Mi
             limits:
               memory: 1536Mi
           securityContext:

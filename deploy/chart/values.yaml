@@ -4,7 +4,7 @@ image: pleiades:0.2.0
 # Resources for 400,000 series. `pleiades size` prints those for other numbers.
 ingesters: 3
 cpu: 100m
-memory: 512Mi
+memory: 384Mi
 memoryLimit: 1536Mi
 storage: 50Gi
 retention: 15d

@@ -352,6 +352,8 @@ fn pods_are_restricted_and_images_pinned() {
 
 /// The number of series that the manifests are sized for.
 const SERIES: &str = "400000";
+/// The same for the memory request of ingesters. A higher one would be invalid in an overlay that only lowers the limit.
+const REQUESTED_SERIES: &str = "250000";
 
 #[test]
 fn requests_limits_and_volumes_are_those_of_pleiades_size() {
@@ -359,11 +361,14 @@ fn requests_limits_and_volumes_are_those_of_pleiades_size() {
         return;
     }
     let objects = render("default");
-    let line = ["pleiades", "size", "--series", SERIES];
-    let crate::Command::Size(size) = Cli::parse_from(line).command else {
-        panic!("another command");
+    let resources = |series| match Cli::parse_from(["pleiades", "size", "--series", series]).command
+    {
+        crate::Command::Size(size) => size.resources(),
+        _ => panic!("another command"),
     };
-    for expected in size.resources() {
+    let mut all_expected = resources(SERIES);
+    all_expected[1].memory_mib = resources(REQUESTED_SERIES)[1].memory_mib;
+    for expected in all_expected {
         let role = expected.role;
         let mut all = workloads(&objects);
         let workload = all.find(|w| w["metadata"]["name"] == role).unwrap();

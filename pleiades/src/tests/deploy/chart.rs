@@ -62,7 +62,7 @@ const OF_INGESTERS: [(&str, &str); 7] = [
     ),
     ("storage: 50Gi\n", "storage: {{ .Values.storage }}\n"),
     ("cpu: 100m\n", "cpu: {{ .Values.cpu }}\n"),
-    ("memory: 512Mi\n", "memory: {{ .Values.memory }}\n"),
+    ("memory: 384Mi\n", "memory: {{ .Values.memory }}\n"),
     ("memory: 1536Mi\n", "memory: {{ .Values.memoryLimit }}\n"),
 ];
 
@@ -205,7 +205,7 @@ fn values() -> String {
 # Resources for 400,000 series. `pleiades size` prints those for other numbers.
 ingesters: 3
 cpu: 100m
-memory: 512Mi
+memory: 384Mi
 memoryLimit: 1536Mi
 storage: 50Gi
 retention: 15d
