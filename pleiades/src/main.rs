@@ -174,10 +174,7 @@ async fn main() -> ExitCode {
         Command::Compare(args) => return compare::run(args).await,
         Command::Ring(args) => ring::run(args).await,
         Command::Scale(args) => scale::run(args).await,
-        Command::Size(args) => {
-            size::run(&args);
-            Ok(())
-        }
+        Command::Size(args) => size::run(&args),
         Command::Test(args) => return rule_tests::run(&args),
         Command::Backtest(args) => backtest::run(args).await,
         Command::Backfill(args) => backfill::run(args).await,

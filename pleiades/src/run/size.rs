@@ -44,8 +44,9 @@ pub(crate) struct Size {
     #[arg(long)]
     series: u64,
     /// Number of series of the largest target, which one ingester stores as a whole. In Prometheus: max(scrape_samples_scraped).
-    #[arg(long, default_value_t = LARGEST_TARGET)]
-    largest_target: u64,
+    /// By default 300000, or all series if these are fewer.
+    #[arg(long)]
+    largest_target: Option<u64>,
     /// Time between two scrapes of a target.
     #[arg(long, default_value = "15s", value_parser = interval)]
     interval: Millis,
@@ -94,7 +95,9 @@ impl Size {
         // While an ingester is down, the others store its series.
         let series = copies / (n_ingesters.max(2) - 1) as f64;
         let cpu = series / self.interval.as_seconds() * CPU_PER_SAMPLE * CPU_RESERVE;
-        let largest = self.largest_target.min(self.series) as f64;
+        let largest = self
+            .largest_target
+            .unwrap_or(LARGEST_TARGET.min(self.series)) as f64;
         let memory = MEMORY_PER_INGESTER + series.max(largest) * MEMORY_PER_SERIES;
         let for_queries = 512.0 * MIB + 2.0 * memory;
         let for_upkeep = (memory + largest * UPKEEP_PER_SERIES) / UPKEEP_SHARE;
@@ -145,8 +148,14 @@ fn round_up(value: f64, step: u64) -> u64 {
 }
 
 /// Prints the resources of a cluster.
-pub(crate) fn run(args: &Size) {
+pub(crate) fn run(args: &Size) -> anyhow::Result<()> {
+    let (largest, all) = (args.largest_target.unwrap_or(0), args.series);
+    anyhow::ensure!(
+        largest <= all,
+        "--largest-target={largest} exceeds --series={all}, which must count the series of all targets"
+    );
     crate::print(&as_table(&args.resources()));
+    Ok(())
 }
 
 fn as_table(all: &[Resources]) -> String {
@@ -236,9 +245,19 @@ mod tests {
         let limits = [
             "--largest-target=1000",
             "--largest-target=1000000",
-            "--largest-target=9000000",
+            "--largest-target=2000000",
         ]
         .map(limit);
         assert_eq!(limits, [2048, 4608, 8192]);
+    }
+
+    #[test]
+    fn a_target_with_more_than_all_series_is_refused() {
+        let line = Line::parse_from(["size", "--series=1000", "--largest-target=1001"]);
+        let error = run(&line.size).unwrap_err().to_string();
+        assert!(
+            error.starts_with("--largest-target=1001 exceeds --series=1000"),
+            "{error}"
+        );
     }
 }
