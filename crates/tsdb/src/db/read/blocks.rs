@@ -15,7 +15,7 @@ use crate::{
     },
     error::TsdbError,
     keys::{DATA, FamilyKind, Key, KeyParts},
-    table::{Column, RowRange, Table},
+    table::{Column, RowRange},
 };
 
 impl StoreReader<'_> {
@@ -136,22 +136,22 @@ impl StoreReader<'_> {
             .filter_map(move |entry| self.or_skip(StoredBlock::decode(&name, entry)).transpose()))
     }
 
-    /// Returns the rows of `block` with the intact columns of `wanted`, and has the others repaired.
+    /// Returns the intact columns of `wanted` in `block`, and has the others repaired.
     ///
     /// Returns `None` if the family was dropped meanwhile: the data of a segment is in a block then, which a cursor reaches later.
     pub(crate) fn read(
         &self,
         block: &StoredBlock,
         wanted: &RoaringBitmap,
-    ) -> Result<Option<Table>, TsdbError> {
-        let (table, errors) = self.decode(block, wanted)?;
+    ) -> Result<Option<Vec<Column>>, TsdbError> {
+        let (columns, errors) = self.decode(block, wanted)?;
         if !errors.is_empty() {
             if !self.db.families.contains(&block.family) {
                 return Ok(None);
             }
             self.skip_chunks(block, errors);
         }
-        Ok(Some(table))
+        Ok(Some(columns))
     }
 
     /// Has the rows of `block` repaired, some of whose chunks have `errors`.
@@ -172,7 +172,7 @@ impl StoreReader<'_> {
         &self,
         block: &StoredBlock,
         wanted: &RoaringBitmap,
-    ) -> Result<(Table, Vec<TsdbError>), TsdbError> {
+    ) -> Result<(Vec<Column>, Vec<TsdbError>), TsdbError> {
         let StoredBlock { family, id, head } = block;
         let mut columns = Vec::with_capacity(head.ordinals.len().min(wanted.len() as usize));
         let mut errors = Vec::new();
@@ -186,7 +186,7 @@ impl StoreReader<'_> {
         } else if let Err(source) = head.inline_columns(wanted, &mut columns) {
             errors.push(TsdbError::corrupt(family, id.description(), source));
         }
-        Ok((block.table(columns), errors))
+        Ok((columns, errors))
     }
 
     /// Appends the columns of `wanted` that the chunk `number` contains.

@@ -176,8 +176,7 @@ impl<'r> Cursor<'r> {
             let Some(read) = self.reader.read(&block, &batch)? else {
                 return Ok(None);
             };
-            let mut columns =
-                Table::cropped(table.rows.clone(), window.start as u32, read.columns).columns;
+            let mut columns = Table::cropped(table.rows.clone(), window.start as u32, read).columns;
             // Values that stay encoded keep the bytes of the rows before them.
             for column in columns.iter_mut().filter(|_| is_small_part) {
                 column.values = Values::packed(&column.values.to_numbers());

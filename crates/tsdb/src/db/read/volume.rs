@@ -88,9 +88,9 @@ impl StoreReader<'_> {
                 continue;
             }
             block.head.narrow_to(near.clone());
-            if let Some(table) = self.read(&block, read.wanted)? {
+            if let Some(columns) = self.read(&block, read.wanted)? {
                 let (first, rows) = (near.start as u32, rows.headers_in(near));
-                tables.push(block.own(Table::cropped(rows, first, table.columns)));
+                tables.push(block.own(Table::cropped(rows, first, columns)));
             }
         }
         Ok(())

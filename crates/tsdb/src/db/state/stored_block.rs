@@ -184,6 +184,16 @@ impl StoredBlock {
         })
     }
 
+    /// Like [`Self::table`], without copying the rows.
+    pub(crate) fn into_table(mut self, columns: Vec<Column>) -> Table {
+        let rows = std::mem::take(&mut self.head.rows);
+        self.own(Table {
+            rows,
+            columns,
+            ..Table::default()
+        })
+    }
+
     /// Marks `table` as a part of this block.
     pub(crate) fn own(&self, table: Table) -> Table {
         Table {

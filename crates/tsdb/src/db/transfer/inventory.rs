@@ -294,8 +294,8 @@ impl Digester<'_> {
             .reader
             .series_labels(self.group, &selection, block.head.bounds)?;
         for batch in block.head.batches() {
-            let (table, errors) = self.reader.decode(block, &batch)?;
-            self.add_samples(table, &labels);
+            let (columns, errors) = self.reader.decode(block, &batch)?;
+            self.add_samples(block.table(columns), &labels);
             if !errors.is_empty() {
                 self.give_up(block.head.slots());
             }

@@ -240,10 +240,11 @@ impl Tsdb {
     ) -> Result<(RoaringBitmap, Vec<BlockBuilder>), TsdbError> {
         let mut read = |wanted: &RoaringBitmap| {
             let tables = segments.iter().map(|segment| {
-                let (mut table, damaged) = self
+                let (columns, damaged) = self
                     .reader(ReadPurpose::Maintenance)
                     .decode(segment, wanted)?;
                 errors.extend(damaged);
+                let mut table = segment.table(columns);
                 deletions
                     .labels
                     .hide_deleted(deletions.tombstones, segment.id.group, &mut table);

@@ -133,9 +133,9 @@ impl Tsdb {
             let block = block?;
             let ordinals = block.ordinals();
             for batch in block.head.batches() {
-                let (table, errors) = reader.decode(&block, &batch)?;
+                let (columns, errors) = reader.decode(&block, &batch)?;
                 report.add_errors(&errors);
-                report.n_columns += table.columns.len() as u64;
+                report.n_columns += columns.len() as u64;
             }
             reader.check_summaries(&block)?;
             report.n_blocks += 1;

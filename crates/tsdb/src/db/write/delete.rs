@@ -182,7 +182,8 @@ impl Tsdb {
                 continue;
             };
             for (chunk, ordinals) in chunks_to_clean(head, selected) {
-                let (mut table, mut errors) = reader.decode(&block, &ordinals)?;
+                let (columns, mut errors) = reader.decode(&block, &ordinals)?;
+                let mut table = block.table(columns);
                 if let Some(error) = errors.pop() {
                     reader.skip(error);
                 } else if labels.hide_deleted(tombstones, group, &mut table) {

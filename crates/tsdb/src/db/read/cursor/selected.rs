@@ -157,8 +157,10 @@ impl Cursor<'_> {
             && block.head.bounds.overlaps(range)
         {
             block.head.narrow(|row| range.contains(row.at));
-            read.tables.extend(self.reader.read(&block, &columns)?);
             read.has_blocks |= FamilyKind::Blocks.includes(&block.family);
+            let columns = self.reader.read(&block, &columns)?;
+            read.tables
+                .extend(columns.map(|columns| block.into_table(columns)));
         }
         Ok(())
     }

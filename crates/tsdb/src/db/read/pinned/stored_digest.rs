@@ -143,9 +143,10 @@ impl PinnedSelection {
                     let (id, Some(block)) = (block.id.dictionary, cursor.load(block)?) else {
                         continue;
                     };
-                    let Some(mut table) = reader.read(&block, &series[&id])? else {
+                    let Some(columns) = reader.read(&block, &series[&id])? else {
                         continue;
                     };
+                    let mut table = block.into_table(columns);
                     reader.add_labels(key, id, &series[&id], self.range, &mut labels)?;
                     labels.hide_deleted(&self.view.tombstones, key, &mut table);
                     let slot = |row: Option<u32>| row.map(|row| table.rows[row as usize].slot);

@@ -244,13 +244,14 @@ impl<'d> Sources<'d> {
         for source in self.needed(slots, &selection) {
             let block = source.open(&self.reader)?;
             let dictionary = source.id.dictionary;
-            let Some(mut table) = self
+            let Some(columns) = self
                 .reader
                 .read(&block, selection.get(&dictionary).unwrap_or(&none))?
             else {
                 continue;
             };
             self.reader.require_intact()?;
+            let mut table = block.table(columns);
             self.labels
                 .hide_deleted(&self.tombstones, self.group, &mut table);
             for column in &mut table.columns {
