@@ -53,6 +53,17 @@ pub(crate) fn matching(
     postings: &impl Postings,
     matchers: &[Matcher],
 ) -> Result<RoaringBitmap, TsdbError> {
+    matching_by(postings, matchers, |matcher, among| {
+        unlike_empty(postings, matcher, among)
+    })
+}
+
+/// Like [`matching`], with a function that stands for [`unlike_empty`].
+pub(crate) fn matching_by<'p>(
+    postings: &impl Postings,
+    matchers: &[Matcher],
+    look_up: impl Fn(&Matcher, RangeInclusive<u32>) -> Result<Ids<'p>, TsdbError>,
+) -> Result<RoaringBitmap, TsdbError> {
     // A matcher that rejects the empty value selects series that have the label. One that accepts it can only exclude
     // series, by the values that it rejects.
     let (excluding, mut selecting): (Vec<_>, Vec<_>) =
@@ -75,14 +86,14 @@ pub(crate) fn matching(
             return Ok(RoaringBitmap::new());
         }
         let among = all.first().map_or(0..=u32::MAX, |ids| span(ids));
-        all.push(unlike_empty(postings, matcher, among)?);
+        all.push(look_up(matcher, among)?);
     }
     let mut found = intersection(all).map_or_else(|| postings.all(), Ok)?;
     for matcher in excluding {
         if found.is_empty() {
             break;
         }
-        found -= &*unlike_empty(postings, matcher, span(&found))?;
+        found -= &*look_up(matcher, span(&found))?;
     }
     Ok(found)
 }
@@ -104,8 +115,9 @@ fn intersection(mut all: Vec<Ids<'_>>) -> Option<RoaringBitmap> {
     }))
 }
 
-/// Returns the series that `matcher` selects if it rejects the empty value, and otherwise those that it rejects.
-fn unlike_empty<'p>(
+/// Returns the series that `matcher` selects if it rejects the empty value, and otherwise those that it rejects. Those outside of `among`
+/// may be missing.
+pub(crate) fn unlike_empty<'p>(
     postings: &'p impl Postings,
     matcher: &Matcher,
     among: RangeInclusive<u32>,

@@ -62,7 +62,9 @@ impl Tsdb {
                 }
                 None => {
                     matchers.iter().all(is_look_up)
-                        && matching(&self.families.index(index), matchers)
+                        && self
+                            .families
+                            .ids_in(index, matchers)
                             .is_ok_and(|ids| ids.len() <= MAX_SERIES)
                 }
             };

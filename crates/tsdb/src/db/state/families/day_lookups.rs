@@ -1,15 +1,16 @@
 //! Caches look-ups in the indexes of days and volumes, which rules and dashboards repeat much more often than these indexes change.
-use std::{collections::BTreeSet, fmt::Write as _, sync::Arc};
+use std::{cell::Cell, collections::BTreeSet, fmt::Write as _, sync::Arc};
 
 use foldhash::HashMap;
 use model::{GroupKey, InstanceHash, Labels, Matcher, TimeRange};
 use parking_lot::RwLock;
 use quick_cache::{Weighter, sync::Cache};
+use roaring::RoaringBitmap;
 
 use super::{Families, slots_around};
 use crate::{
     error::TsdbError,
-    index::{DayIndex, SeriesSet, matching},
+    index::{DayIndex, Ids, Postings as _, SeriesSet, matching_by, unlike_empty},
     keys::FamilyKind,
     row::DictionaryId,
     volume::IndexId,
@@ -21,6 +22,8 @@ const MAX_BYTES: u64 = 16 << 20;
 const N_EXPECTED: usize = 4 * 32;
 /// Enough for 160 selectors over 100 nodes.
 const MAX_DIGESTS: usize = 1 << 14;
+/// A look-up among less than one of this many parts of an index is neither widened to all nor cached.
+const NARROW_PARTS: u32 = 4;
 /// The approximate size of an entry or a bitmap without its contents.
 const OVERHEAD_BYTES: usize = 128;
 
@@ -38,6 +41,8 @@ pub(crate) struct DayLookups {
     versions: RwLock<HashMap<IndexId, u64>>,
     /// The series that a selector matches.
     series: Cache<Key, Arc<SeriesSet>, Bytes>,
+    /// The same for one matcher. The panels of a dashboard share most of theirs, and those of common labels take longest.
+    postings: Cache<Key, Arc<MatcherIds>, Bytes>,
     /// All values of a label.
     values: Cache<Key, Arc<Vec<String>>, Bytes>,
     /// The label sets of some stored series, which never change.
@@ -46,6 +51,13 @@ pub(crate) struct DayLookups {
     pub(crate) instances: Cache<Ordinals, Vec<InstanceHash>, Bytes>,
     /// The digests of some columns in unsealed blocks, by a hash of the blocks and ordinals.
     pub(crate) digests: Cache<u128, Option<u64>>,
+}
+
+/// The result of [`unlike_empty`] for the first `n_series` series of an index.
+#[derive(Debug)]
+struct MatcherIds {
+    ids: RoaringBitmap,
+    n_series: u32,
 }
 
 #[derive(Clone)]
@@ -57,6 +69,12 @@ impl Weighter<Key, Arc<SeriesSet>> for Bytes {
             .values()
             .map(|ordinals| OVERHEAD_BYTES + ordinals.serialized_size());
         (OVERHEAD_BYTES + text.len() + sizes.sum::<usize>()) as u64
+    }
+}
+
+impl Weighter<Key, Arc<MatcherIds>> for Bytes {
+    fn weight(&self, (.., text): &Key, cached: &Arc<MatcherIds>) -> u64 {
+        (OVERHEAD_BYTES + text.len() + cached.ids.serialized_size()) as u64
     }
 }
 
@@ -85,6 +103,7 @@ impl Default for DayLookups {
         Self {
             versions: RwLock::default(),
             instances: Cache::with_weighter(N_EXPECTED, MAX_BYTES / 2, Bytes),
+            postings: Cache::with_weighter(N_EXPECTED, MAX_BYTES / 4, Bytes),
             digests: Cache::new(MAX_DIGESTS),
             series: Cache::with_weighter(N_EXPECTED, MAX_BYTES, Bytes),
             values: Cache::with_weighter(N_EXPECTED, MAX_BYTES, Bytes),
@@ -152,10 +171,44 @@ impl Families {
     ) -> Result<Arc<SeriesSet>, TsdbError> {
         let key = self.day_lookups.key(index, periods, text_of(matchers));
         self.day_lookups.series.get_or_insert_with(&key, || {
-            let index = self.index(index);
-            let ids = index.within(Some(matching(&index, matchers)?), periods)?;
+            let (ids, index) = (self.ids_in(index, matchers)?, self.index(index));
+            let ids = index.within(Some(ids), periods)?;
             index.series(&ids.unwrap_or_default()).map(Arc::new)
         })
+    }
+
+    /// Returns the IDs of the series in `index` that match all of `matchers`.
+    pub(crate) fn ids_in(
+        &self,
+        index: IndexId,
+        matchers: &[Matcher],
+    ) -> Result<RoaringBitmap, TsdbError> {
+        let (stored, cache) = (self.index(index), &self.day_lookups.postings);
+        let n_known = Cell::new(u32::MAX);
+        let mut ids = matching_by(&stored, matchers, |matcher, among| {
+            let key = self
+                .day_lookups
+                .key(index, None, text_of(std::slice::from_ref(matcher)));
+            let cached = match cache.get(&key) {
+                Some(cached) => cached,
+                None => {
+                    let n_series = stored.all()?.len() as u32;
+                    // An import changes the index after each look-up, so it must read no more than it needs.
+                    if among.end() - among.start() < n_series / NARROW_PARTS {
+                        return unlike_empty(&stored, matcher, among);
+                    }
+                    let ids = unlike_empty(&stored, matcher, 0..=u32::MAX)?.into_owned();
+                    let cached = Arc::new(MatcherIds { ids, n_series });
+                    cache.insert(key, Arc::clone(&cached));
+                    cached
+                }
+            };
+            n_known.set(cached.n_series.min(n_known.get()));
+            Ok(Ids::Owned(cached.ids.clone()))
+        })?;
+        // A change that is not announced yet may have added series which a cached matcher would exclude.
+        ids.remove_range(n_known.get()..);
+        Ok(ids)
     }
 
     /// Returns the values of the label `name` in `index` and `periods`, sorted.
@@ -186,7 +239,48 @@ pub(crate) fn periods_of(index: IndexId, range: TimeRange) -> Periods {
 
 #[cfg(test)]
 mod tests {
+    use model::{MatchOp, Timestamp};
+    use store::MemoryStore;
+
     use super::*;
+    use crate::index::PresentSeries;
+
+    #[test]
+    fn a_cached_matcher_excludes_series_that_are_being_added() {
+        let families = Families::open(Arc::new(MemoryStore::new())).unwrap();
+        let index = IndexId::Day(0);
+        families.ensure(&index.family()).unwrap();
+        let add = |ordinal: u32, pod: &str| {
+            let (mut series, slots) = (
+                PresentSeries::default(),
+                TimeRange::at(Timestamp::from_millis(0)),
+            );
+            series.add((GroupKey(1), DictionaryId(1)), slots, [ordinal]);
+            let labels = Labels::from_pairs([("__name__", "m"), ("job", "j"), ("pod", pod)]);
+            let entries = families
+                .index(index)
+                .additions(&series, &mut |_, _, _| Ok(vec![(ordinal, labels.clone())]));
+            let mut entries = entries.unwrap().into_iter().map(Ok);
+            families
+                .store
+                .ingest(&index.family(), &mut entries)
+                .unwrap();
+        };
+        let find = |name, value| {
+            let matchers = [
+                Matcher::equal(name, value),
+                Matcher::new(MatchOp::NotEqual, "pod", "b").unwrap(),
+            ];
+            Vec::from_iter(families.ids_in(index, &matchers).unwrap())
+        };
+        add(0, "a");
+        assert_eq!(find("job", "j"), [0]);
+        add(1, "b");
+        add(2, "c");
+        assert_eq!(find("__name__", "m"), [0]);
+        families.day_lookups.invalidate(index);
+        assert_eq!(find("__name__", "m"), [0, 2]);
+    }
 
     #[test]
     fn a_change_hides_the_results_of_its_day_and_those_that_are_being_loaded() {
