@@ -5,14 +5,14 @@
 //! ```
 //!
 //! Locks are taken in this order:
-//! 1. maintenance, which a push that holds a group only tries, and then transfers;
+//! 1. maintenance, which a push that holds a group only tries, then the turn of a large group, and then transfers;
 //! 2. a map of groups in the [`Head`];
 //! 3. groups, by ascending key;
 //! 4. the tombstones;
 //! 5. one of the other locks of the head, such as the index;
 //! 6. the replacement of an index, the written days of the [`Families`], their names, and then one of their caches.
 //!
-//! Damage, arrivals, changes, volumes and grafted groups have locks under which no other one is taken.
+//! Damage, arrivals, changes, volumes, open transfers and grafted groups have locks under which no other one is taken.
 mod read;
 mod state;
 mod transfer;
@@ -35,7 +35,7 @@ pub use self::{
         pinned::{OpenGroup, PinnedSelection},
         select::Selection,
     },
-    state::{arrivals::Arrival, horizon::DelayedDeletion},
+    state::{arrivals::Arrival, horizon::DelayedDeletion, turns::OpenTransfer},
     transfer::{
         export::Export, graft::Grafter, history::RejectedHistory, inventory::InventoryEntry,
         receive::TransferOutcome, repair::DamagedRange, sealed_part::SealedPart,
@@ -64,6 +64,7 @@ use self::{
         horizon::Horizon,
         time_bounds::TimeBounds,
         tombstones::Tombstones,
+        turns::Turns,
     },
     transfer::unreplicated::load_unreplicated,
     upkeep::{maintain::Maintenance, retention::load_dropped},
@@ -162,6 +163,7 @@ pub struct Database {
     /// Locked by a transfer, and for the short parts of maintenance that it must not overlap: changing the index of a day, applying a
     /// deletion, beginning or ending a volume, and dropping days.
     transfers: ReentrantMutex<()>,
+    turns: Turns,
     /// The groups that transfers are adding to volumes.
     grafted: Mutex<BTreeSet<(Volume, GroupKey)>>,
 }
@@ -195,6 +197,7 @@ impl Tsdb {
             tombstones,
             arrivals,
             transfers: ReentrantMutex::default(),
+            turns: Turns::default(),
             grafted: Mutex::default(),
             maintenance: Mutex::new(Maintenance::new(horizon, options.retention_delay)),
         }));

@@ -105,6 +105,7 @@ async fn receive(
     let db = &replica.storage.db;
     let mut first_kept = transfer.range.start.max(db.first_kept());
     let (deletion, mut messages) = open(replica, transfer, address, sealed_groups).await?;
+    let _open = db.open_transfer();
     let (mut joiner, mut grafter) = (SliceJoiner::default(), Grafter::new(db, deletion));
     let (mut groups, mut sealed, mut n_bytes) = (Vec::new(), Vec::new(), 0);
     let (mut n_stored_bytes, mut n_samples) = (0, 0);

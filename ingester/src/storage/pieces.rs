@@ -18,7 +18,7 @@ const HEADROOM_PARTS: u64 = 4;
 /// What a piece waits for while it runs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum PieceKind {
-    /// Only the own disk.
+    /// Nothing but the disk of this ingester.
     Local,
     /// The ingester that receives it, where it becomes a local piece. With one queue for both kinds, two ingesters could wait for each other.
     Sent,

@@ -1,10 +1,10 @@
 //! Measures the time and the memory that one large target costs its ingesters in the background.
 //!
 //! ```text
-//! a day of scrapes ─> a second copy ─> sealing ─> a lost disk ─> a scale-in
+//! a day of scrapes ─> a second copy ─> sealing beside a lost disk ─> a lost disk after sealing ─> a scale-in
 //! ```
 //!
-//! The ingester that scraped the day loses its disk, and then leaves. So the last answers come from copies of copies.
+//! The ingester that scraped the day loses its disk twice, and then leaves. So the last answers come from copies of copies.
 mod target;
 
 use std::{
@@ -147,7 +147,6 @@ impl<'t> Trial<'t> {
     }
 
     async fn run(self) -> anyhow::Result<Vec<StepCosts>> {
-        let cluster = &self.cluster;
         self.place_target().await?;
         let scrapes = self.scrape_until(self.midnight + DAY + HOUR);
         let mut steps = vec![self.measure("25 hours of scrapes", scrapes).await?];
@@ -162,11 +161,14 @@ impl<'t> Trial<'t> {
             Box::pin(self.scale("--replication-factor=2")),
         )
         .await?;
-        step("sealing", Box::pin(self.seal())).await?;
-        cluster.local(&["kill", LAST]).await?;
-        fs::remove_dir_all(cluster.data(LAST))?;
-        cluster.local(&["start", LAST]).await?;
-        step("a lost disk", Box::pin(self.wait_for_repair())).await?;
+        self.replace_disk().await?;
+        step("sealing beside a lost disk", Box::pin(self.seal())).await?;
+        self.replace_disk().await?;
+        step(
+            "a lost disk after sealing",
+            Box::pin(self.wait_for_repair()),
+        )
+        .await?;
         step("a scale-in", Box::pin(self.scale("--ingesters=2"))).await?;
         Ok(steps)
     }
@@ -209,19 +211,30 @@ impl<'t> Trial<'t> {
         self.wait_for_repair().await
     }
 
-    /// Sets the clock to the time at which the day is due, and waits until all ingesters have sealed it.
+    async fn replace_disk(&self) -> anyhow::Result<()> {
+        self.cluster.local(&["kill", LAST]).await?;
+        fs::remove_dir_all(self.cluster.data(LAST))?;
+        self.cluster.local(&["start", LAST]).await.map(drop)
+    }
+
+    /// Sets the clock to the time at which the day is due, and waits until all ingesters have the day, and have sealed it.
     async fn seal(&self) -> anyhow::Result<()> {
         self.target
             .timeline
             .skip_to(self.midnight + DAY + HOUR + HOUR)?;
+        self.wait_for_repair().await?;
         for ingester in self.cluster.members_of("ingester")? {
             let api = ingester.api();
-            let has_sealed = async || {
-                let n_days = api.metric("pleiades_ingester_sealed_days_total").await?;
-                ensure!(n_days > 0, "{} has sealed no day", ingester.id);
+            // The number is up to two rounds of maintenance old.
+            let stays_sealed = async || {
+                for _ in 0..12 {
+                    let n_days = api.metric("pleiades_ingester_unsealed_days").await?;
+                    ensure!(n_days == 0, "{} has an unsealed day", ingester.id);
+                    sleep(Duration::from_secs(1)).await;
+                }
                 Ok(())
             };
-            PATIENCE.until("the day is sealed", has_sealed).await?;
+            PATIENCE.until("the day is sealed", stays_sealed).await?;
         }
         Ok(())
     }

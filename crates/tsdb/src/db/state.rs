@@ -9,4 +9,5 @@ pub(super) mod horizon;
 pub(super) mod stored_block;
 pub(super) mod time_bounds;
 pub(super) mod tombstones;
+pub(super) mod turns;
 pub(super) mod volumes;

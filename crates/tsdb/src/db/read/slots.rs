@@ -27,6 +27,7 @@ impl Tsdb {
         self.reader(ReadPurpose::Maintenance)
             .cursor(group, RowRange::Slots(slots))
             .pieces(&self.families.volumes.shelf())
+            .map(|pieces| pieces.slots)
     }
 
     /// Returns the intact rows of `group` with `slots`, with all their series, or `None` if there is no such row.

@@ -30,7 +30,7 @@ pub struct Export {
     /// The groups and days that are not read yet.
     group_days: btree_set::IntoIter<(GroupKey, i64)>,
     /// What is left of the current one.
-    pieces: VecDeque<(GroupKey, TimeRange)>,
+    pieces: VecDeque<Piece>,
     scope: Scope,
     /// The inventory of the receiver, until a group is compared.
     inventory: BTreeMap<GroupKey, Vec<InventoryEntry>>,
@@ -44,6 +44,14 @@ pub struct Export {
     copied: BTreeSet<(Volume, GroupKey)>,
     /// The one whose next part it returns.
     current: Option<PartReader>,
+}
+
+/// Some rows that are read at once.
+#[derive(Debug)]
+struct Piece {
+    group: GroupKey,
+    slots: TimeRange,
+    n_series: usize,
 }
 
 impl Export {
@@ -152,8 +160,13 @@ impl Export {
             let pieces = reader
                 .cursor(group, RowRange::Slots(slots))
                 .pieces(&uncopied)?;
+            let n_series = pieces.n_series;
             self.pieces
-                .extend(pieces.into_iter().map(|piece| (group, piece)));
+                .extend(pieces.slots.into_iter().map(|slots| Piece {
+                    group,
+                    slots,
+                    n_series,
+                }));
         }
         Ok(())
     }
@@ -167,13 +180,19 @@ impl Iterator for Export {
             if let Some(error) = self.errors.pop() {
                 return Some(Err(error));
             }
-            let Some((group, slots)) = self.pieces.pop_front() else {
+            let Some(Piece {
+                group,
+                slots,
+                n_series,
+            }) = self.pieces.pop_front()
+            else {
                 let (group, day) = self.group_days.next()?;
                 if let Err(error) = self.begin_day(group, day) {
                     return Some(Err(error.for_group(group)));
                 }
                 continue;
             };
+            let _turn = self.db.turns.for_group(n_series);
             let reader = self.db.reader(ReadPurpose::Maintenance);
             let shelf = self.db.families.volumes.shelf();
             let uncopied = shelf.filter(|volume| !self.copied.contains(&(volume, group)));

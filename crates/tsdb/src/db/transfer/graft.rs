@@ -241,6 +241,7 @@ fn publish(
             db.head.invalidate_digest(group, volume.range().end());
         }
     }
+    let _turn = db.turns.for_group(series.largest());
     let mut labels = |group, _, ordinals: &RoaringBitmap| {
         let with_labels = |ordinal| (ordinal, labels_by_group[&group][ordinal as usize].clone());
         Ok(ordinals.iter().map(with_labels).collect())

@@ -119,6 +119,8 @@ impl Tsdb {
         find_new: &FindNew<'_>,
     ) -> Result<TransferOutcome, TsdbError> {
         let outcome = {
+            let n_series = slices.iter().map(|slice| slice.series.len()).max();
+            let _turn = self.turns.for_group(n_series.unwrap_or(0));
             // Nothing else may add to an index, delete samples or drop days meanwhile.
             let _transfers = self.transfers.lock();
             let slots = slices.iter().filter_map(|slice| slice.rows.first());

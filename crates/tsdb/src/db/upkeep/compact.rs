@@ -158,6 +158,7 @@ impl Tsdb {
                 .iter()
                 .flat_map(|segment| &*segment.head.ordinals)
                 .collect();
+            let _turn = self.turns.for_group(ordinals.len() as usize);
             let order = self.column_order(
                 group,
                 dictionary,

@@ -69,6 +69,9 @@ impl Tsdb {
         let _transfers = matches!(index, IndexId::Day(_)).then(|| self.transfers.lock());
         let mut skipped: Vec<SkippedEntry> = Vec::new();
         let series = self.series_to_index(index, &mut skipped)?;
+        // A day holds the lock of transfers, under which no turn may be awaited.
+        let _turn =
+            matches!(index, IndexId::Volume(_)).then(|| self.turns.for_group(series.largest()));
         let (empty, family) = (MemoryStore::new(), index.family());
         let mut labels = |group, dictionary, ordinals: &RoaringBitmap| {
             self.find_labels(index, group, dictionary, ordinals, &mut skipped)

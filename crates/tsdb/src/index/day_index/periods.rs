@@ -34,6 +34,15 @@ impl PresentSeries {
         self.0.is_empty()
     }
 
+    /// Returns the largest number of series in one dictionary.
+    pub(crate) fn largest(&self) -> usize {
+        self.all()
+            .values()
+            .map(|ordinals| ordinals.len() as usize)
+            .max()
+            .unwrap_or(0)
+    }
+
     pub(super) fn all(&self) -> SeriesSet {
         let mut all = SeriesSet::new();
         for (dictionary, ordinals) in self.0.values().flatten() {

@@ -15,12 +15,19 @@ const HEADER_BYTES: usize = 96;
 /// Samples that stay encoded are decoded when they are stored or hashed. Even constant ones therefore count this much.
 const MIN_SAMPLE_BYTES: usize = 2;
 
+/// The division of the rows of a group.
+pub(crate) struct Pieces {
+    /// Ascending ranges of slots whose rows can be read at once.
+    pub(crate) slots: Vec<TimeRange>,
+    /// The largest number of series in a block.
+    pub(crate) n_series: usize,
+}
+
 impl Cursor<'_> {
-    /// Divides the slots into ascending ranges whose rows can be read at once.
-    pub(crate) fn pieces(self, shelf: &Shelf) -> Result<Vec<TimeRange>, TsdbError> {
+    pub(crate) fn pieces(self, shelf: &Shelf) -> Result<Pieces, TsdbError> {
         let mut rest = self.slots();
         let mut bytes_by_minute: BTreeMap<Timestamp, usize> = BTreeMap::new();
-        let mut limit = PIECE_BYTES;
+        let mut max_series = 0;
         for part in self.parts(shelf) {
             // The head is in memory anyway.
             let Part::Stored(block) = part? else {
@@ -32,13 +39,14 @@ impl Cursor<'_> {
             }
             let samples = self.reader.weight(&block)?.n_bytes / rows.len();
             let row_bytes = samples.max(n_series * MIN_SAMPLE_BYTES) + HEADER_BYTES;
-            limit = limit.max(n_series * SERIES_BYTES);
+            max_series = max_series.max(n_series);
             for row in rows.iter().filter(|row| rest.contains(row.slot)) {
                 *bytes_by_minute
                     .entry(row.slot.floor(Millis::from_seconds(60)))
                     .or_default() += row_bytes;
             }
         }
+        let limit = PIECE_BYTES.max(max_series * SERIES_BYTES);
         let (mut pieces, mut size) = (Vec::new(), 0);
         for (minute, n_bytes) in bytes_by_minute {
             if size >= limit {
@@ -48,6 +56,9 @@ impl Cursor<'_> {
             size += n_bytes;
         }
         pieces.push(rest);
-        Ok(pieces)
+        Ok(Pieces {
+            slots: pieces,
+            n_series: max_series,
+        })
     }
 }

@@ -95,3 +95,39 @@ fn pieces_of_native_histograms_have_fewer_rows_than_those_of_floats() {
     };
     assert!(5 * longest_piece(true) < longest_piece(false));
 }
+
+#[test]
+fn a_day_is_not_sealed_between_the_pieces_of_a_transfer() {
+    let (pieces, copy) = (
+        export(&churning()),
+        open_with(&MemoryStore::new(), None, 2 * DAY),
+    );
+    let transfer = copy.open_transfer();
+    copy.receive(pieces[..1].to_vec(), &[], 0).unwrap();
+    settle(&copy, 2 * DAY);
+    assert_eq!(volumes(&copy), []);
+    drop(transfer);
+    settle(&copy, 2 * DAY + 60_000);
+    assert_eq!(volumes(&copy), [(0, 1)]);
+}
+
+#[test]
+fn work_on_a_large_group_waits_for_its_turn_and_that_on_a_small_one_does_not() {
+    let (db, small) = (
+        churning(),
+        select(&churning(), &[Matcher::equal("pod", "1")], TimeRange::ALL),
+    );
+    let (pieces, copy) = (export(&db), open_with(&MemoryStore::new(), None, DAY));
+    let turns = [&db, &copy].map(|db| db.turns.for_group(usize::MAX));
+    copy.receive(small, &[], 0).unwrap();
+    let (done, n_done) = std::sync::mpsc::channel();
+    std::thread::scope(|scope| {
+        scope.spawn(|| done.send(!export(&db).is_empty()));
+        scope.spawn(|| done.send(db.compact(at(2 * DAY)).is_ok()));
+        scope.spawn(|| done.send(copy.receive(pieces, &[], 0).is_ok()));
+        let early = n_done.recv_timeout(std::time::Duration::from_secs(2));
+        drop(turns);
+        assert!(early.is_err());
+    });
+    assert_eq!(Vec::from_iter(n_done.try_iter()), [true; 3]);
+}

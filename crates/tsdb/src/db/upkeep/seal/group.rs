@@ -92,6 +92,8 @@ impl GroupSealer {
             slots.extend(of_day);
             self.next_day += 1;
         }
+        let n_series = Source::n_series(&blocks);
+        let _turn = db.turns.for_group(n_series);
         if !slots.is_empty() {
             self.write_blocks(&Sources::load(db, self.group, blocks)?, slots, output)?;
         }

@@ -10,7 +10,7 @@ use crate::{db::Tsdb, error::TsdbError, keys::FamilyKind, volume::Volume};
 const DELAY: Millis = Millis::from_seconds(2 * 3600);
 /// A volume of several days has at most one of this many parts of the retention, by time and by size, since it is dropped as a whole.
 const PARTS_OF_RETENTION: i64 = 8;
-/// Days count as complete when nothing was written to them for this long.
+/// Days count as complete when nothing was written to them for this long, nor since the beginning of an open transfer.
 pub(super) const SILENCE: Millis = Millis::from_seconds(10);
 /// Late rows that are at least one of this many parts of their volume are worth rewriting it at once.
 const PARTS_OF_VOLUME: u64 = 8;
@@ -53,7 +53,10 @@ impl Tsdb {
         }
         let unsealed = self.unsealed_days(state);
         let with_rows = self.days_with_rows();
-        let is_recent = |writes: &Writes| now < writes.last + SILENCE;
+        let receiving_since = self.turns.receiving_since();
+        let is_recent = |writes: &Writes| {
+            now < writes.last + SILENCE || receiving_since.is_some_and(|since| since <= writes.last)
+        };
         (state.writes).retain(|day, writes| with_rows.contains(day) || is_recent(writes));
         for day in &unsealed {
             state.writes.entry(*day).or_insert(Writes::at(now));

@@ -80,6 +80,22 @@ impl Source {
         self.ordinals.len() as usize
     }
 
+    /// Returns the number of series in `all`. A series counts once for each of its dictionaries.
+    pub(super) fn n_series(all: &[Self]) -> usize {
+        Self::selection(all)
+            .values()
+            .map(|ordinals| ordinals.len() as usize)
+            .sum()
+    }
+
+    fn selection(all: &[Self]) -> GroupSelection {
+        let mut selection = GroupSelection::new();
+        for source in all {
+            *selection.entry(source.id.dictionary).or_default() |= &source.ordinals;
+        }
+        selection
+    }
+
     fn open(&self, reader: &StoreReader<'_>) -> Result<Cow<'_, StoredBlock>, TsdbError> {
         match self.kept.as_deref() {
             Some(block) => Ok(Cow::Borrowed(block)),
@@ -100,10 +116,9 @@ impl<'d> Sources<'d> {
         });
         // A sealed block may have rows of several days.
         blocks.dedup_by(|a, b| a.id == b.id && a.family == b.family);
-        let mut selection = GroupSelection::new();
+        let selection = Source::selection(&blocks);
         let mut by_dictionary: HashMap<_, Vec<usize>> = HashMap::default();
         for (index, source) in blocks.iter().enumerate() {
-            *selection.entry(source.id.dictionary).or_default() |= &source.ordinals;
             by_dictionary
                 .entry(source.id.dictionary)
                 .or_default()
