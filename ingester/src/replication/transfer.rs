@@ -64,6 +64,10 @@ pub(crate) async fn run(
         mut n_bytes,
     } = receive(replica, transfer, address, SealedGroups::AsStored).await?;
     if !refused.is_empty() {
+        info!(
+            n_shards = refused.len(),
+            "sealed days differ from the own ones, and are copied as rows"
+        );
         let rest = Transfer {
             shards: refused.clone(),
             ..transfer.clone()
