@@ -219,10 +219,11 @@ impl<'t> Trial<'t> {
 
     /// Sets the clock to the time at which the day is due, and waits until all ingesters have the day, and have sealed it.
     async fn seal(&self) -> anyhow::Result<()> {
-        self.target
-            .timeline
-            .skip_to(self.midnight + DAY + HOUR + HOUR)?;
+        let timeline = &self.target.timeline;
+        timeline.skip_to(self.midnight + DAY + HOUR + HOUR)?;
         self.wait_for_repair().await?;
+        // A few rows beside a copied volume are sealed only after two hours.
+        timeline.skip_to(timeline.now() + HOUR + HOUR)?;
         for ingester in self.cluster.members_of("ingester")? {
             let api = ingester.api();
             // The number is up to two rounds of maintenance old.
