@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     body::Body,
-    cloud::CloudAuth,
+    cloud::{CloudAuth, with_clean_path},
     contact::Contact,
     credentials::{Credentials, is_sensitive},
     error::{DEADLINE, FetchError},
@@ -336,6 +336,9 @@ impl Client {
         is_trusted: bool,
         request: &http::Request<Bytes>,
     ) -> Result<http::Response<Incoming>, FetchError> {
+        let is_signed = is_trusted && matches!(self.cloud, Some(CloudAuth::Aws(_)));
+        let cleaned = is_signed.then(|| with_clean_path(uri));
+        let uri = cleaned.as_ref().unwrap_or(uri);
         let mut headers = request.headers().clone();
         for name in request
             .headers()

@@ -13,6 +13,7 @@ use runtime::Components;
 use tokio::sync::Mutex;
 use url::form_urlencoded;
 
+pub(crate) use self::aws::with_clean_path;
 use crate::{Client, oauth2::Token, secret::read_file};
 
 /// Returns the value of an environment variable that is not empty.

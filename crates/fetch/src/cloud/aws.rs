@@ -1,4 +1,5 @@
 //! Signature Version 4. `reqsign` finds the credentials as the SDKs of AWS do, with the network and the hashes of this process.
+mod canonical;
 mod chain;
 
 use std::{fmt, process::Stdio, sync::Arc, time::Duration};
@@ -19,6 +20,7 @@ use ring::{digest, hmac};
 use runtime::Chain;
 use tokio::sync::OnceCell;
 
+pub(crate) use self::canonical::with_clean_path;
 use self::chain::CredentialChain;
 use super::{CloudCredential, Issuers};
 use crate::{location::without_login, secret::read_file};
@@ -81,16 +83,20 @@ impl AwsSigner {
         let (_, signer) = self.resolved.get_or_try_init(|| self.resolve()).await?;
         let hash = digest::digest(&digest::SHA256, request.body());
         let hash = String::from_iter(hash.as_ref().iter().map(|byte| format!("{byte:02x}")));
+        headers.insert(
+            "x-amz-content-sha256",
+            hash.parse().expect("digits are a valid value"),
+        );
         let (mut parts, ()) = http::Request::new(()).into_parts();
         (parts.method, parts.uri, parts.headers) = (
             request.method().clone(),
             without_login(uri),
             headers.clone(),
         );
-        parts.headers.insert(
-            "x-amz-content-sha256",
-            hash.parse().expect("digits are a valid value"),
-        );
+        parts
+            .headers
+            .values_mut()
+            .for_each(canonical::collapse_spaces);
         // Proxies may change it.
         parts.headers.remove(header::USER_AGENT);
         signer
@@ -98,6 +104,10 @@ impl AwsSigner {
             .await
             .map_err(|error| format!("sigv4: {}", Chain(&error)))?;
         parts.headers.remove(header::HOST);
+        // The others are sent as they were written.
+        for name in headers.keys().filter(|name| *name != header::AUTHORIZATION) {
+            parts.headers.remove(name);
+        }
         headers.extend(parts.headers);
         Ok(())
     }
