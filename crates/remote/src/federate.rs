@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use model::{
-    Histogram, INSTANCE_LABEL, Labels, METRIC_NAME, NameValidation, Timestamp, Value,
+    Histogram, INSTANCE_LABEL, Labels, METRIC_NAME, NameValidation, ResetHint, Timestamp, Value,
     number::general,
 };
 
@@ -63,14 +63,15 @@ impl PageFormat {
 
     /// Returns the page of `all`. Text has no place for histograms with exponential buckets.
     pub fn page(self, mut all: Vec<Latest>, external: &Labels) -> Vec<u8> {
-        fn family((labels, _, value): &Latest) -> (&str, bool) {
-            (labels.metric_name(), matches!(value, Value::Histogram(_)))
+        fn family(is_protobuf: bool, (labels, _, value): &Latest) -> (&str, Kind) {
+            (labels.metric_name(), Kind::of(value, is_protobuf))
         }
         all.retain(|(_, _, value)| {
             self.is_protobuf
                 || !matches!(value, Value::Histogram(native) if !native.has_custom_buckets())
         });
-        all.sort_by(|a, b| (family(a), &a.0).cmp(&(family(b), &b.0)));
+        let is_protobuf = self.is_protobuf;
+        all.sort_by(|a, b| (family(is_protobuf, a), &a.0).cmp(&(family(is_protobuf, b), &b.0)));
         all.dedup_by(|a, b| a.0 == b.0);
         // With `honor_labels`, an empty label keeps the scraper from adding its own.
         let mut added = Vec::from_iter(
@@ -83,8 +84,8 @@ impl PageFormat {
         );
         added.sort_unstable();
         let mut page = Vec::new();
-        for members in all.chunk_by(|a, b| family(a) == family(b)) {
-            let (name, is_histogram) = family(&members[0]);
+        for members in all.chunk_by(|a, b| family(is_protobuf, a) == family(is_protobuf, b)) {
+            let (name, kind) = family(is_protobuf, &members[0]);
             let metrics = members.iter().map(|(own, at, value)| {
                 let pairs = own.iter().chain(
                     added
@@ -102,11 +103,9 @@ impl PageFormat {
                 )
             });
             if self.is_protobuf {
-                column::put_bytes(
-                    &mut page,
-                    &message(&self.escape(name, "_:"), is_histogram, metrics),
-                );
+                column::put_bytes(&mut page, &message(&self.escape(name, "_:"), kind, metrics));
             } else {
+                let is_histogram = kind != Kind::Untyped;
                 page.extend(lines(&self.escape(name, "_:"), is_histogram, metrics).bytes());
             }
         }
@@ -123,6 +122,27 @@ impl PageFormat {
         name.char_indices()
             .map(|at| if is_valid(at) { at.1 } else { '_' })
             .collect()
+    }
+}
+
+/// The type of a family, with its number in protobuf.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Untyped = 3,
+    Histogram = 4,
+    GaugeHistogram = 5,
+}
+
+impl Kind {
+    /// The text format has no type for gauge histograms.
+    fn of(value: &Value, is_protobuf: bool) -> Self {
+        match value {
+            Value::Float(_) => Self::Untyped,
+            Value::Histogram(native) if is_protobuf && native.reset_hint == ResetHint::Gauge => {
+                Self::GaugeHistogram
+            }
+            Value::Histogram(_) => Self::Histogram,
+        }
     }
 }
 
@@ -209,14 +229,10 @@ fn classic_buckets(histogram: &Histogram) -> impl Iterator<Item = (f64, f64)> {
 }
 
 /// Returns an `io.prometheus.client.MetricFamily`.
-fn message<'a>(
-    name: &str,
-    is_histogram: bool,
-    metrics: impl Iterator<Item = Metric<'a>>,
-) -> Vec<u8> {
+fn message<'a>(name: &str, kind: Kind, metrics: impl Iterator<Item = Metric<'a>>) -> Vec<u8> {
     let mut family = Vec::new();
     family.bytes(1, name.as_bytes());
-    family.varint(3, 3 + u64::from(is_histogram));
+    family.varint(3, kind as u64);
     for (labels, at, value) in metrics {
         family.nested(4, |metric| {
             labels
@@ -256,5 +272,42 @@ fn put_histogram(dst: &mut Vec<u8>, histogram: &Histogram) {
             .counts()
             .iter()
             .for_each(|count| dst.double(field + 2, *count));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use column::Reader;
+
+    use super::*;
+    use crate::request_v2::varint;
+
+    #[test]
+    fn gauge_histograms_are_a_family_of_their_own() {
+        let latest = |number: &str, reset_hint| {
+            let histogram = Histogram {
+                reset_hint,
+                ..Histogram::default()
+            };
+            (
+                Labels::from_pairs([(METRIC_NAME, "wait"), ("number", number)]),
+                Timestamp::from_millis(1),
+                Value::Histogram(histogram.into()),
+            )
+        };
+        let format = PageFormat {
+            is_protobuf: true,
+            allows_utf8: false,
+        };
+        let all = vec![
+            latest("1", ResetHint::Gauge),
+            latest("2", ResetHint::default()),
+        ];
+        let page = format.page(all, &Labels::empty());
+        let (mut families, mut kinds) = (Reader::new(&page), Vec::new());
+        while !families.rest().is_empty() {
+            kinds.push(varint(families.bytes().unwrap(), 3).unwrap());
+        }
+        assert_eq!(kinds, [4, 5]);
     }
 }
