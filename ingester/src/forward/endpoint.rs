@@ -13,7 +13,7 @@ use tracing::warn;
 
 use super::{
     Forwarding,
-    batch::Batch,
+    batch::{Batch, Counts},
     metrics::{QueueMetrics, count},
     queue::Queue,
     settings::QueueSettings,
@@ -125,7 +125,7 @@ impl Endpoint {
             };
             let (error, pause) = match response {
                 Ok(response) if !is_temporary(response.status) => {
-                    return Verdict::of(&response, remote.message);
+                    return Verdict::of(&response, remote.message, counts);
                 }
                 Ok(response) => (
                     response.error(),
@@ -160,13 +160,22 @@ impl Endpoint {
 }
 
 impl Verdict {
-    fn of(response: &fetch::Response, version: Version) -> Self {
+    fn of(response: &fetch::Response, version: Version, sent: Counts) -> Self {
         let written =
             WRITTEN_HEADERS.map(|name| response.header(name).and_then(|text| text.parse().ok()));
+        let confirmed = written.map(Option::unwrap_or_default);
         let refusal = if !response.status.is_success() {
             Some(response.error())
         } else if version == Version::V2 && written == [None; 3] {
             Some("the receiver does not confirm any sample, so it probably lacks remote write 2.0; remove protobuf_message".to_owned())
+        } else if version == Version::V2 && confirmed.iter().zip(sent).any(|(n, sent)| *n < sent) {
+            let share = |kind: usize| format!("{} of {}", confirmed[kind], sent[kind]);
+            Some(format!(
+                "the receiver reports success, but has written only {} samples, {} histograms and {} exemplars",
+                share(0),
+                share(1),
+                share(2)
+            ))
         } else {
             None
         };
@@ -175,7 +184,7 @@ impl Verdict {
             .any(|text| response.body.starts_with(text.as_bytes()));
         Self {
             refusal,
-            written: written.map(Option::unwrap_or_default),
+            written: confirmed,
             is_refused_for_one: is_for_one && version == Version::V1,
         }
     }
@@ -197,6 +206,27 @@ fn retry_after(text: &str, now: Timestamp) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_success_of_version_2_counts_only_for_what_it_confirms() {
+        let verdict = |version, written: [u64; 3]| {
+            let headers = WRITTEN_HEADERS.iter().zip(written);
+            let response = fetch::Response {
+                status: StatusCode::NO_CONTENT,
+                body: Vec::new(),
+                headers: headers
+                    .map(|(name, n)| (name.parse::<http::HeaderName>().unwrap(), n.into()))
+                    .collect(),
+            };
+            Verdict::of(&response, version, [5, 2, 0, 0]).refusal
+        };
+        assert_eq!(verdict(Version::V2, [5, 2, 0]), None);
+        assert_eq!(verdict(Version::V1, [0, 0, 0]), None);
+        for written in [[0, 0, 0], [4, 2, 0], [5, 0, 0]] {
+            let refusal = verdict(Version::V2, written).unwrap();
+            assert!(refusal.contains(&format!("{} of 5 samples", written[0])));
+        }
+    }
 
     #[test]
     fn a_pause_is_a_number_of_seconds_or_a_date() {
