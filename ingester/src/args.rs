@@ -21,6 +21,12 @@ pub struct Args {
     /// Join although the data directory belongs to another cluster. Its samples stay, and get no further copies.
     #[arg(long = "cluster.adopt-disk", env = "PLEIADES_CLUSTER_ADOPT_DISK")]
     pub adopt_disk: bool,
+    /// Send nothing by remote_write, while another system still does.
+    #[arg(long, env = "PLEIADES_SHADOW")]
+    pub shadow: bool,
+    /// Send by remote_write in spite of --shadow.
+    #[arg(long = "shadow.remote-write", env = "PLEIADES_SHADOW_REMOTE_WRITE")]
+    pub shadow_remote_write: bool,
     /// How long samples are kept, and when they are synced to disk.
     #[command(flatten)]
     pub storage: StorageSettings,
@@ -47,6 +53,7 @@ impl From<Args> for Settings {
             snapshot_subdir: "",
             is_only_ingester: false,
             adopt_disk: args.adopt_disk,
+            holds_remote_write: args.shadow && !args.shadow_remote_write,
         }
     }
 }

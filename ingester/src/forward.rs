@@ -30,7 +30,7 @@ use tokio::{
     time::Instant,
 };
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
-use tracing::{Instrument as _, info_span};
+use tracing::{Instrument as _, info_span, warn};
 
 pub(crate) use self::{exchange::Service, metrics::ForwardMetrics};
 use self::{late::OpenPushes, queue::Queue, sender::Sender, settings::QueueSettings};
@@ -49,6 +49,8 @@ pub(crate) struct Forwarding {
     storage: Arc<Storage>,
     targets: Targets,
     metrics: ForwardMetrics,
+    /// Whether no queue is opened. Saved positions stay as they are.
+    is_held: bool,
     settings: watch::Sender<BTreeMap<String, QueueSettings>>,
     queues: RwLock<BTreeMap<String, Arc<Queue>>>,
     /// The queues that reloads have removed, with the times of those.
@@ -71,12 +73,14 @@ impl Forwarding {
         storage: &Arc<Storage>,
         targets: &Targets,
         metrics: ForwardMetrics,
+        is_held: bool,
     ) -> Arc<Self> {
         Arc::new(Self {
             node: Arc::clone(node),
             storage: Arc::clone(storage),
             targets: targets.clone(),
             metrics,
+            is_held,
             settings: watch::Sender::default(),
             queues: RwLock::default(),
             removed: Mutex::default(),
@@ -88,6 +92,15 @@ impl Forwarding {
     /// Applies `config`. Queues that keep their names keep their positions. Reads and writes a few keys of the store.
     pub(crate) fn configure(&self, config: &config::Config) {
         let settings = QueueSettings::of(config);
+        if self.is_held {
+            for name in settings.keys() {
+                warn!(
+                    remote_name = name,
+                    "remote write is held back by --shadow; --shadow.remote-write lets it send"
+                );
+            }
+            return;
+        }
         let mut queues = self.queues.write();
         let mut removed = self.removed.lock();
         removed.retain(|_, (at, _)| at.elapsed() < KEPT_AFTER_REMOVAL);

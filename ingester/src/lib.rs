@@ -136,7 +136,13 @@ pub fn run(
             targets: targets.clone(),
             metrics: repair_metrics,
         };
-        let forwarding = Forwarding::new(&node, &storage, &targets, forward_metrics);
+        let forwarding = Forwarding::new(
+            &node,
+            &storage,
+            &targets,
+            forward_metrics,
+            settings.holds_remote_write,
+        );
         let serving = Arc::new(Serving {
             forwarding: Arc::clone(&forwarding),
             node: Arc::clone(&node),

@@ -17,6 +17,8 @@ pub struct Settings {
     pub is_only_ingester: bool,
     /// Whether a disk that belongs to another cluster joins this one. Otherwise the ingester ends with an error.
     pub adopt_disk: bool,
+    /// Whether the queues of `remote_write` send nothing, because another system still does.
+    pub holds_remote_write: bool,
     /// How long samples are kept, and when they are synced to disk.
     pub storage: StorageSettings,
     /// The limits for pages.

@@ -40,6 +40,9 @@ pub fn run(
 ) -> BoxFuture<'static, Result<(), Error>> {
     Box::pin(async move {
         let listeners = settings.member.listen(&components).await?;
+        if settings.queue.is_shadow {
+            tracing::warn!("alerts are held back by --shadow");
+        }
         let mut tasks = Tasks::new(shutdown.clone());
         let mut registry = Registry::default();
         let metrics = Metrics::new(&mut registry);

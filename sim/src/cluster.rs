@@ -439,6 +439,7 @@ fn ingester_settings(host: Host) -> ingester::Settings {
         snapshot_subdir: "",
         is_only_ingester: false,
         adopt_disk: false,
+        holds_remote_write: false,
     }
 }
 

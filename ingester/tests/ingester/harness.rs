@@ -202,6 +202,7 @@ impl Harness {
             snapshot_subdir: "",
             is_only_ingester: false,
             adopt_disk: false,
+            holds_remote_write: false,
         };
         let stop = CancellationToken::new();
         let run = ingester::run(

@@ -52,6 +52,9 @@ pub(crate) struct All {
     api: querier::ApiArgs,
     #[command(flatten)]
     alerts: ruler::AlertArgs,
+    /// Send by remote_write in spite of --shadow, which holds it back, too.
+    #[arg(long = "shadow.remote-write", env = "PLEIADES_SHADOW_REMOTE_WRITE")]
+    shadow_remote_write: bool,
     /// Limits on new series.
     #[command(flatten)]
     limits: ingester::Limits,
@@ -111,6 +114,7 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
         snapshot_subdir: Kind::Ingester.name(),
         is_only_ingester: true,
         adopt_disk: false,
+        holds_remote_write: args.alerts.queue().is_shadow && !args.shadow_remote_write,
     };
     let ingester = ingester::run(ingester, components.clone(), samples, stop.clone());
     tasks.spawn(async move { ingester.await.map_err(|error| data.explain(error)) });

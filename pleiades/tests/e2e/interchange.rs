@@ -226,3 +226,38 @@ async fn a_process_that_is_ready_accepts_the_first_push() {
         assert_eq!(api.write(request).await.unwrap(), 204);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shadow_sends_nothing_unless_it_is_told_to() {
+    let _turn = turn().await;
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
+    let start = async |name: &str, config: String, flags: &[&str]| {
+        let file = dir.path().join(name).with_extension("yml");
+        fs::write(&file, config).unwrap();
+        start_all(&file, &dir.path().join(name), flags).await
+    };
+    let flags = ["--web.enable-remote-write-receiver"];
+    let (_receiver, receiver) = start("receiver", String::new(), &flags).await;
+    let config = |name: &str| {
+        format!(
+            "{}remote_write: [{{url: '{}/api/v1/write', queue_config: {{batch_send_deadline: 1s}}, \
+             write_relabel_configs: [{{target_label: sender, replacement: {name}}}]}}]",
+            pages.config(1, "1s"),
+            receiver.url()
+        )
+    };
+    let _held = start("held", config("held"), &["--shadow"]).await;
+    let _told = start(
+        "told",
+        config("told"),
+        &["--shadow", "--shadow.remote-write"],
+    )
+    .await;
+    until("the later one has sent for a while", async || {
+        receiver
+            .value("count_over_time(up{sender='told'}[1m]) > 4")
+            .await
+    })
+    .await;
+    assert_eq!(receiver.value("count(up)").await.unwrap(), 1.0);
+}

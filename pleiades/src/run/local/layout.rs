@@ -98,6 +98,8 @@ pub(super) struct ClusterSettings {
     pub(super) ingester_args: Vec<String>,
     /// Additional flags of each querier.
     pub(super) querier_args: Vec<String>,
+    /// Additional flags of each ruler.
+    pub(super) ruler_args: Vec<String>,
 }
 
 /// Returns the arguments with which `member` is started.
@@ -143,7 +145,7 @@ pub(super) fn command_line(
         "discoverer" => args.extend(settings.discoverer_args.iter().cloned()),
         "ingester" => args.extend(settings.ingester_args.iter().cloned()),
         "querier" => args.extend(settings.querier_args.iter().cloned()),
-        _ => {}
+        _ => args.extend(settings.ruler_args.iter().cloned()),
     }
     args
 }
@@ -242,6 +244,7 @@ mod tests {
             discoverer_args: Vec::new(),
             ingester_args: vec!["--storage.sync-interval=0s".to_owned()],
             querier_args: Vec::new(),
+            ruler_args: Vec::new(),
         }
     }
 

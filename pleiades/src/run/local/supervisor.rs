@@ -55,6 +55,15 @@ pub(crate) struct Up {
     /// Additional flag of each querier. Can be specified multiple times.
     #[arg(long = "querier-arg", allow_hyphen_values = true)]
     querier_args: Vec<String>,
+    /// Additional flag of each ruler. Can be specified multiple times.
+    #[arg(long = "ruler-arg", allow_hyphen_values = true)]
+    ruler_args: Vec<String>,
+    /// Send no alerts and nothing by remote_write, while another system still does.
+    #[arg(long)]
+    shadow: bool,
+    /// Send by remote_write in spite of --shadow.
+    #[arg(long = "shadow.remote-write")]
+    shadow_remote_write: bool,
 }
 
 /// Runs the cluster until SIGTERM or Ctrl-C.
@@ -164,14 +173,19 @@ impl Cluster {
         tokio::spawn(certificates::keep_renewed(layout::certificates_dir(
             &data_dir,
         )));
+        let with_shadow = |args: &[String], is_shadow: bool| {
+            let shadow = is_shadow.then(|| "--shadow".to_owned());
+            args.iter().cloned().chain(shadow).collect()
+        };
         let settings = ClusterSettings {
             data_dir,
             config_file,
             replication_factor: up.replication_factor,
             telemetry: telemetry.clone(),
             discoverer_args: up.discoverer_args.clone(),
-            ingester_args: up.ingester_args.clone(),
+            ingester_args: with_shadow(&up.ingester_args, up.shadow && !up.shadow_remote_write),
             querier_args: up.querier_args.clone(),
+            ruler_args: with_shadow(&up.ruler_args, up.shadow),
         };
         Ok(Self {
             processes: Processes::new(settings, roster)?,
