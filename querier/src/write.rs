@@ -35,7 +35,7 @@ pub(crate) struct ValidatedRequest {
     pub(crate) reason: Option<String>,
     pub(crate) sender: Option<senders::HaSender>,
     /// The series whose samples must be added to their totals, which are then written.
-    pub(crate) deltas: Vec<PushedSeries>,
+    pub(crate) deltas: Vec<senders::Delta>,
 }
 
 /// Decodes and validates one request. After an error, nothing of it may be written.
@@ -84,7 +84,7 @@ impl<'a> Validator<'a> {
                     .filter(|sender| !sender.pair.is_empty() && !sender.replica.is_empty());
             }
             match ha.filter(|_| self.valid.sender.is_some()) {
-                None if version == Version::V1 => self.add(labels, series, false),
+                None if version == Version::V1 => self.add(labels, series, None),
                 ha => self.add_copy(labels, ha.map(|ha| ha.replica_label.as_str()), series),
             }
         };
@@ -141,9 +141,9 @@ impl<'a> Validator<'a> {
             &request,
             settings,
             budget,
-            &mut |labels, series, is_delta| {
-                if is_delta {
-                    self.add(labels, series, true)
+            &mut |labels, series, delta_nanos| {
+                if delta_nanos.is_some() {
+                    self.add(labels, series, delta_nanos)
                 } else {
                     self.add_copy(labels, None, series)
                 }
@@ -168,7 +168,7 @@ impl<'a> Validator<'a> {
             None => copied.extend_from_slice(labels),
         }
         series.labels = start..copied.len();
-        let added = self.add(&copied[start..], series, false);
+        let added = self.add(&copied[start..], series, None);
         self.copied = copied;
         added
     }
@@ -177,7 +177,7 @@ impl<'a> Validator<'a> {
         &mut self,
         encoded: &[u8],
         series: &mut TimeSeries,
-        is_delta: bool,
+        delta_nanos: Option<u32>,
     ) -> Result<(), FieldError> {
         let (valid, latest) = (&mut self.valid, self.now + MAX_AHEAD);
         let (key, n_samples) = (
@@ -185,7 +185,7 @@ impl<'a> Validator<'a> {
             series.samples.len() + series.histograms.len(),
         );
         series.starts.retain(|_| self.settings.stores_starts);
-        if !is_delta
+        if delta_nanos.is_none()
             && is_plain(series, latest)
             && let Some(id) = self.cache.get(key)
             && !self.with_labels.contains(&id.fingerprint)
@@ -198,9 +198,10 @@ impl<'a> Validator<'a> {
             return Ok(());
         }
         match remote::decode_labels(encoded) {
-            Ok(labels) if is_delta => {
-                let checked = valid.check(labels, series, latest);
-                valid.deltas.extend(checked);
+            Ok(labels) if delta_nanos.is_some() => {
+                let checked = valid.check(labels, series, latest).zip(delta_nanos);
+                let delta = checked.map(|(series, nanos)| senders::Delta { series, nanos });
+                valid.deltas.extend(delta);
             }
             Ok(labels) => {
                 let id = SeriesId::of(&labels);

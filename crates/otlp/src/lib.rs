@@ -47,8 +47,9 @@ pub enum Deltas {
     Accumulated,
 }
 
-/// Receives each series with its [encoded labels](remote::decode_labels), and whether its samples must be added up.
-pub type Sink<'s> = dyn FnMut(&[u8], &mut TimeSeries, bool) -> Result<(), FieldError> + 's;
+/// Receives each series with its [encoded labels](remote::decode_labels). If its sample is a delta that must be added up, it also gets
+/// the nanoseconds by which that is later than its millisecond.
+pub type Sink<'s> = dyn FnMut(&[u8], &mut TimeSeries, Option<u32>) -> Result<(), FieldError> + 's;
 
 /// What a request has besides its series.
 #[derive(Debug, Default)]

@@ -29,6 +29,8 @@ const MAX_EXEMPLAR_CHARS: usize = 128;
 struct Point<'f> {
     family: &'f Family,
     at: Timestamp,
+    /// The nanoseconds after `at`.
+    nanos: u32,
     start: Option<Timestamp>,
     is_stale: bool,
 }
@@ -78,6 +80,7 @@ impl<'a> Translator<'a, '_, '_> {
             .set_point(attributes)
             .inspect_err(|reason| self.reject(1, reason))
             .ok()?;
+        let nanos = (at % 1_000_000) as u32;
         let (at, start) = (time(at), (start != 0).then(|| time(start)));
         self.times = Some(
             self.times
@@ -87,6 +90,7 @@ impl<'a> Translator<'a, '_, '_> {
         Some(Point {
             family,
             at,
+            nanos,
             start,
             is_stale: flags & v1::DataPointFlags::NoRecordedValueMask as u32 != 0,
         })
@@ -214,7 +218,11 @@ impl<'a> Translator<'a, '_, '_> {
     fn emit(
         &mut self,
         Point {
-            family, at, start, ..
+            family,
+            at,
+            nanos,
+            start,
+            ..
         }: Point<'_>,
         name: &str,
         label: Option<(&str, &str)>,
@@ -236,7 +244,7 @@ impl<'a> Translator<'a, '_, '_> {
         (self.sink)(
             &self.encoded,
             &mut self.series,
-            family.deltas == Some(Deltas::Accumulated),
+            (family.deltas == Some(Deltas::Accumulated)).then_some(nanos),
         )?;
         self.series.clear();
         Ok(())

@@ -15,37 +15,32 @@ fn translated(settings: &Settings) -> String {
         Encoding::Protobuf.decode(&request.0, &mut budget).unwrap(),
         request
     );
-    let result = translate(
-        &request,
-        settings,
-        budget,
-        &mut |labels, series, is_delta| {
-            text += &remote::decode_labels(labels)
-                .unwrap()
-                .to_string()
-                .replace(r#", instance="1", job="shop/cart""#, " …");
-            text.extend(
-                series
-                    .samples
-                    .iter()
-                    .map(|sample| format!(" {}", sample.value)),
-            );
-            text.extend(
-                series
-                    .histograms
-                    .iter()
-                    .map(|(_, native)| format!(" {}", native.as_ref().unwrap())),
-            );
-            text.extend(
-                series
-                    .exemplars
-                    .iter()
-                    .map(|exemplar| format!(" # {}", exemplar.labels)),
-            );
-            text += if is_delta { " delta\n" } else { "\n" };
-            Ok(())
-        },
-    )
+    let result = translate(&request, settings, budget, &mut |labels, series, delta| {
+        text += &remote::decode_labels(labels)
+            .unwrap()
+            .to_string()
+            .replace(r#", instance="1", job="shop/cart""#, " …");
+        text.extend(
+            series
+                .samples
+                .iter()
+                .map(|sample| format!(" {}", sample.value)),
+        );
+        text.extend(
+            series
+                .histograms
+                .iter()
+                .map(|(_, native)| format!(" {}", native.as_ref().unwrap())),
+        );
+        text.extend(
+            series
+                .exemplars
+                .iter()
+                .map(|exemplar| format!(" # {}", exemplar.labels)),
+        );
+        text += if delta.is_some() { " delta\n" } else { "\n" };
+        Ok(())
+    })
     .unwrap();
     format!(
         "{text}{} rejected {}",

@@ -104,7 +104,7 @@ pub fn translate(
         series
             .samples
             .extend(times.into_iter().map(|at| Sample { at, value: 1.0 }));
-        sink(&labels, &mut series, false)?;
+        sink(&labels, &mut series, None)?;
     }
     Ok(Translated { metadata, ..result })
 }

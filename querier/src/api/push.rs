@@ -222,11 +222,12 @@ async fn store(
     write(api, &request, &mut stored).await?;
     if !request.deltas.is_empty() {
         let totals = senders::accumulate(cluster, components, &request.deltas).await?;
+        let n_expected = (request.deltas.len() as u64).saturating_sub(totals.n_joined);
         let mut totals = validate(api, memory, |validator, reserve| {
-            validator.remote_write(totals, Version::V1, None, reserve)
+            validator.remote_write(totals.request, Version::V1, None, reserve)
         })
         .await?;
-        totals.n_refused = (request.deltas.len() as u64).saturating_sub(totals.n_samples);
+        totals.n_refused = n_expected.saturating_sub(totals.n_samples);
         totals.reason = (totals.n_refused > 0).then(|| {
             "out of order sample: a later delta of the series was added already".to_owned()
         });

@@ -61,35 +61,46 @@ pub(crate) async fn elect(
     Ok(client.elect(request).await?.into_inner().replica)
 }
 
-/// Returns the totals after `deltas`, as a request of remote write 1.0.
+/// A sample that must be added to the total of its series.
+#[derive(Debug)]
+pub(crate) struct Delta {
+    pub(crate) series: PushedSeries,
+    /// The nanoseconds by which the sample is later than its millisecond.
+    pub(crate) nanos: u32,
+}
+
+/// Returns the totals after `deltas`.
 pub(crate) async fn accumulate(
     cluster: &Cluster,
     components: &Components,
-    deltas: &[PushedSeries],
-) -> Result<Vec<u8>, Status> {
-    let (mut by_keeper, mut totals) = (BTreeMap::<_, Vec<&PushedSeries>>::new(), Vec::new());
-    for series in deltas {
+    deltas: &[Delta],
+) -> Result<v1::EncodedSeries, Status> {
+    let mut by_keeper = BTreeMap::<_, Vec<&Delta>>::new();
+    for delta in deltas {
         by_keeper
-            .entry(keeper(cluster, &series.labels))
+            .entry(keeper(cluster, &delta.series.labels))
             .or_default()
-            .push(series);
+            .push(delta);
     }
+    let mut totals = v1::EncodedSeries::default();
     for (node, all) in by_keeper {
         let (mut client, mut rest) = (client(cluster, components, node)?, all.into_iter());
         while rest.len() > 0 {
-            let request = v1::EncodedSeries {
-                request: encode_some(&mut rest),
-            };
-            totals.extend(client.accumulate(request).await?.into_inner().request);
+            let some = client
+                .accumulate(encode_some(&mut rest))
+                .await?
+                .into_inner();
+            totals.request.extend(some.request);
+            totals.n_joined += some.n_joined;
         }
     }
     Ok(totals)
 }
 
-fn encode_some(all: &mut std::vec::IntoIter<&PushedSeries>) -> Vec<u8> {
-    let mut encoder = Encoder::new(Version::V1);
+fn encode_some(all: &mut std::vec::IntoIter<&Delta>) -> v1::EncodedSeries {
+    let (mut encoder, mut all_nanos) = (Encoder::new(Version::V1), Vec::new());
     while encoder.n_bytes() < MAX_CALL_BYTES
-        && let Some(series) = all.next()
+        && let Some(Delta { series, nanos }) = all.next()
     {
         let natives = series.histograms.iter().map(|one| {
             (
@@ -111,7 +122,12 @@ fn encode_some(all: &mut std::vec::IntoIter<&PushedSeries>) -> Vec<u8> {
                 exemplars: &series.exemplars,
                 ..Entry::new(&series.labels, sample)
             });
+            all_nanos.push(*nanos);
         }
     }
-    encoder.finish()
+    v1::EncodedSeries {
+        request: encoder.finish(),
+        nanos: all_nanos,
+        n_joined: 0,
+    }
 }
