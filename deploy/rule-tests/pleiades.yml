@@ -230,6 +230,34 @@ tests:
           - exp_labels: {alertmanager: "http://alertmanager:9093", job: pleiades, pod: ruler-0, severity: warning}
             exp_annotations: {summary: "ruler-0 fails to send alerts to http://alertmanager:9093"}
       - {alertname: PleiadesNotificationsFailing, eval_time: 35m}
+  - name: PleiadesHaPairSilent
+    input_series:
+      # The ingester forgets the pair after a restart, and another one holds the election later.
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="east", replica="a"}', values: 0+60x5 stale}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-1", pair="east", replica="b"}', values: _x30 1800+60x5}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="west", replica="a"}', values: 0x35}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="west", replica="b"}', values: 0+60x35}
+    alert_rule_test:
+      - {alertname: PleiadesHaPairSilent, eval_time: 14m}
+      - alertname: PleiadesHaPairSilent
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {pair: east, severity: warning}
+            exp_annotations: {summary: "No replica of the HA pair east has pushed for 20m 0s"}
+      - {alertname: PleiadesHaPairSilent, eval_time: 35m}
+  - name: PleiadesHaPairThirdReplica
+    input_series:
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="east", replica="a"}', values: 0+60x45}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="east", replica="b"}', values: 0+60x45}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="east", replica="c"}', values: 0+60x35 2100x9}
+    alert_rule_test:
+      - {alertname: PleiadesHaPairThirdReplica, eval_time: 29m}
+      - alertname: PleiadesHaPairThirdReplica
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {pair: east, severity: warning}
+            exp_annotations: {summary: "3 senders push as the HA pair east, and the samples of only one are stored"}
+      - {alertname: PleiadesHaPairThirdReplica, eval_time: 45m}
   - name: PleiadesRemoteWriteBehind
     input_series:
       - {series: 'prometheus_remote_storage_queue_highest_timestamp_seconds{job="pleiades", pod="ingester-0", remote_name="central", url="http://central/write"}', values: 1121x25 1120x9}

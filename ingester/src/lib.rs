@@ -54,7 +54,7 @@ use crate::{
         ship::{self, Shipping, ShippingMetrics},
     },
     scrape::ScrapeMetrics,
-    serve::{ServeMetrics, Serving, StatusPages},
+    serve::{Pairs, ServeMetrics, Serving, StatusPages},
     storage::{Storage, StorageMetrics},
     targets::Targets,
 };
@@ -81,6 +81,8 @@ pub fn run(
         let (shipping_metrics, repair_metrics) = (ShippingMetrics::new(r), RepairMetrics::new(r));
         let limiter = Arc::new(SeriesLimiter::new(settings.limits, r));
         let forward_metrics = ForwardMetrics::new(r);
+        let pairs = Pairs::new(components.clone());
+        registrar.0.register_collector(Box::new(pairs.clone()));
         let _exposed = components.exposed.add(registrar.0);
         let stop = CancellationToken::new();
         let mut tasks = Tasks::new(stop.clone());
@@ -153,6 +155,7 @@ pub fn run(
             resources: serve::QueryResources::new(&node),
             metrics: serve_metrics,
             declined: Default::default(),
+            pairs,
         });
         let (readiness, previous) = (
             pages.enable(&serving),

@@ -32,7 +32,7 @@ use runtime::{Listener, Tasks, serve_grpc};
 use tonic::{Request, Status, service::interceptor::InterceptedService};
 
 use self::{local::Local, service::Service, write::Declined};
-pub(crate) use self::{pinned::QueryResources, status::StatusPages};
+pub(crate) use self::{pinned::QueryResources, senders::Pairs, status::StatusPages};
 use crate::{
     forward::{self, Forwarding},
     limits::SeriesLimiter,
@@ -53,6 +53,7 @@ pub(crate) struct Serving {
     pub(crate) shipping: Arc<Shipping>,
     pub(crate) metrics: ServeMetrics,
     pub(crate) declined: Declined,
+    pub(crate) pairs: Pairs,
     pub(crate) resources: Arc<QueryResources>,
 }
 
@@ -133,6 +134,7 @@ pub(crate) fn start(
     .max_decoding_message_size(MAX_MESSAGE_BYTES);
     let senders = v1::senders_server::SendersServer::new(senders::Senders::new(
         serving.node.components.clone(),
+        serving.pairs.clone(),
     ))
     .max_decoding_message_size(MAX_MESSAGE_BYTES);
     let serving = Arc::clone(serving);

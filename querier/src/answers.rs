@@ -6,6 +6,7 @@
 )]
 mod cluster;
 mod history;
+mod senders;
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use model::{Labels, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-pub use self::{cluster::*, history::*};
+pub use self::{cluster::*, history::*, senders::*};
 
 // A whole number is written without a fraction, since clients may read it as an integer.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]

@@ -36,6 +36,7 @@ mod rulers;
 mod rules;
 mod search;
 mod self_metrics;
+mod senders;
 mod status;
 mod storage;
 mod targets;

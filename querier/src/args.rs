@@ -52,16 +52,20 @@ pub struct ApiArgs {
     /// The label that tells the replicas of an HA pair apart, such as __replica__. Only the samples of one replica are stored, without this label.
     #[arg(long = "ha.replica-label", env = "PLEIADES_HA_REPLICA_LABEL")]
     ha_replica_label: Option<String>,
-    /// The label whose value the senders of one HA pair share.
+    /// The labels whose values the senders of one HA pair share, such as cluster,prometheus.
     #[arg(
         long = "ha.cluster-label",
         env = "PLEIADES_HA_CLUSTER_LABEL",
-        default_value = "cluster"
+        default_value = "cluster",
+        value_delimiter = ','
     )]
-    ha_cluster_label: String,
+    ha_cluster_label: Vec<String>,
     /// Another sender of an HA pair takes over when the stored one has been silent for this long.
     #[arg(long = "ha.failover-timeout", env = "PLEIADES_HA_FAILOVER_TIMEOUT", default_value = "30s", value_parser = duration)]
     ha_failover_timeout: Millis,
+    /// The standby of an HA pair must repeat a request whose samples are more than this ahead of the stored ones, so that it still has them when it takes over.
+    #[arg(long = "ha.max-lead", env = "PLEIADES_HA_MAX_LEAD", default_value = "10s", value_parser = duration)]
+    ha_max_lead: Millis,
     /// Accept the metrics of OpenTelemetry at /api/v1/otlp/v1/metrics, and by gRPC on the same port.
     #[arg(
         long = "web.enable-otlp-receiver",
@@ -83,9 +87,10 @@ impl ApiArgs {
     pub fn settings(self, member: MemberSettings, query: QueryArgs) -> Settings {
         let features = &query.features;
         let ha = |replica_label| HaSettings {
-            cluster_label: self.ha_cluster_label,
+            cluster_labels: self.ha_cluster_label,
             replica_label,
             failover_timeout: self.ha_failover_timeout,
+            max_lead: self.ha_max_lead,
         };
         let push = PushSettings {
             versions: self.messages,

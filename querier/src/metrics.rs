@@ -49,6 +49,7 @@ pub(crate) struct WriteMetrics {
     pub(crate) requests: Family<ByCode, Counter>,
     pub(crate) samples: Counter,
     pub(crate) refused_samples: Counter,
+    pub(crate) standby_samples: Counter,
     pub(crate) invalid_labels: Counter,
 }
 
@@ -67,6 +68,10 @@ impl WriteMetrics {
             refused_samples: r.add(
                 "pleiades_querier_remote_write_refused_samples",
                 "Samples of remote write that were rejected",
+            ),
+            standby_samples: r.add(
+                "pleiades_querier_ha_standby_samples",
+                "Pushed samples that were dropped, because they come from the standby of an HA pair",
             ),
             invalid_labels: r.add(
                 "prometheus_api_remote_write_invalid_labels_samples",

@@ -64,12 +64,14 @@ impl Default for PushSettings {
 /// How one sender of each HA pair is chosen.
 #[derive(Clone, Debug)]
 pub struct HaSettings {
-    /// The label that names the pair.
-    pub cluster_label: String,
+    /// The labels that name the pair together.
+    pub cluster_labels: Vec<String>,
     /// The label that names the sender. It is not stored.
     pub replica_label: String,
     /// How long the chosen sender may be silent.
     pub failover_timeout: Millis,
+    /// How far the samples of a standby may be ahead of the stored ones.
+    pub max_lead: Millis,
 }
 
 /// How a query gets its data from ingesters. The result is the same; where a strategy cannot guarantee that, the

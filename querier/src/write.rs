@@ -1,6 +1,7 @@
 //! Validates pushed series, whatever their protocol.
 //!
 //! Source: Prometheus, `storage/remote/write_handler.go`.
+mod origins;
 pub(crate) mod senders;
 mod series_cache;
 
@@ -12,8 +13,9 @@ use model::{Fingerprint, HistogramSample, Labels, Metadata, Millis, SeriesId, Ti
 use proto::v1;
 use remote::{Budget, DecodeError, FieldError, LabelsError, Reserve, TimeSeries, Version};
 
-pub(crate) use self::series_cache::SeriesCache;
-use crate::{HaSettings, PushSettings};
+use self::origins::Origins;
+pub(crate) use self::{origins::HaSender, series_cache::SeriesCache};
+use crate::PushSettings;
 
 /// How far in the future a sample may be.
 ///
@@ -33,7 +35,8 @@ pub(crate) struct ValidatedRequest {
     pub(crate) n_refused: u64,
     /// The reason for the first rejected sample.
     pub(crate) reason: Option<String>,
-    pub(crate) sender: Option<senders::HaSender>,
+    /// Empty unless HA pairs are configured.
+    pub(crate) origins: Origins,
     /// The series whose samples must be added to their totals, which are then written.
     pub(crate) deltas: Vec<senders::Delta>,
 }
@@ -63,29 +66,19 @@ impl<'a> Validator<'a> {
         }
     }
 
-    /// Validates remote write. Its first series says whether the sender is one of an `ha` pair.
     pub(crate) fn remote_write(
         mut self,
         request: Vec<u8>,
         version: Version,
-        ha: Option<&HaSettings>,
         reserve: &mut Reserve<'_>,
     ) -> Result<ValidatedRequest, DecodeError> {
-        let (mut unchecked, has_metadata_labels) = (ha, self.settings.has_metadata_labels);
+        let has_metadata_labels = self.settings.has_metadata_labels;
+        let keeps_labels = version == Version::V1 && self.settings.ha.is_none();
         let mut add = |labels: &[u8], series: &mut TimeSeries| {
-            if let Some(ha) = unchecked.take()
-                && let Ok(labels) = remote::decode_labels(labels)
-            {
-                let sender = senders::HaSender {
-                    pair: labels.value(&ha.cluster_label).to_owned(),
-                    replica: labels.value(&ha.replica_label).to_owned(),
-                };
-                self.valid.sender = Some(sender)
-                    .filter(|sender| !sender.pair.is_empty() && !sender.replica.is_empty());
-            }
-            match ha.filter(|_| self.valid.sender.is_some()) {
-                None if version == Version::V1 => self.add(labels, series, None),
-                ha => self.add_copy(labels, ha.map(|ha| ha.replica_label.as_str()), series),
+            if keeps_labels {
+                self.add(labels, series, None)
+            } else {
+                self.add_copy(labels, series, None)
             }
         };
         let metadata = match version {
@@ -141,13 +134,7 @@ impl<'a> Validator<'a> {
             &request,
             settings,
             budget,
-            &mut |labels, series, delta_nanos| {
-                if delta_nanos.is_some() {
-                    self.add(labels, series, delta_nanos)
-                } else {
-                    self.add_copy(labels, None, series)
-                }
-            },
+            &mut |labels, series, delta_nanos| self.add_copy(labels, series, delta_nanos),
         )?;
         if let Some(reason) = translated.reason {
             self.valid.reject(translated.n_rejected as usize, || reason);
@@ -155,21 +142,32 @@ impl<'a> Validator<'a> {
         Ok(self.finish(translated.metadata))
     }
 
+    /// Adds a series with a copy of its labels, which lacks the label of a replica.
     fn add_copy(
         &mut self,
         labels: &[u8],
-        without: Option<&str>,
         series: &mut TimeSeries,
+        delta_nanos: Option<u32>,
     ) -> Result<(), FieldError> {
-        let mut copied = std::mem::take(&mut self.copied);
-        let start = copied.len();
-        match without {
-            Some(name) => remote::put_labels_without(&mut copied, labels, name)?,
-            None => copied.extend_from_slice(labels),
+        let (mut copied, ha) = (std::mem::take(&mut self.copied), self.settings.ha.as_ref());
+        let (start, mut sender) = (copied.len(), None);
+        if let Some(ha) = ha {
+            let pairs = remote::label_pairs(labels)?;
+            sender = self.valid.origins.count(ha, &pairs, series);
+            for (name, value) in pairs {
+                if sender.is_none() || name != ha.replica_label.as_bytes() {
+                    remote::put_label(&mut copied, name, value);
+                }
+            }
+        } else {
+            copied.extend_from_slice(labels);
         }
         series.labels = start..copied.len();
-        let added = self.add(&copied[start..], series, None);
+        let added = self.add(&copied[start..], series, delta_nanos);
         self.copied = copied;
+        if ha.is_some() {
+            self.valid.attribute(sender);
+        }
         added
     }
 

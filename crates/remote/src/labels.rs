@@ -27,7 +27,7 @@ pub enum LabelsError {
 /// # Errors
 /// [`LabelsError`]
 pub fn decode_labels(encoded: &[u8]) -> Result<Labels, LabelsError> {
-    validate(&mut pairs(encoded)?)
+    validate(&mut label_pairs(encoded)?)
 }
 
 /// Appends a label in the encoding of [`decode_labels`].
@@ -47,22 +47,14 @@ pub fn put_label(dst: &mut Vec<u8>, name: &[u8], value: &[u8]) {
     });
 }
 
-/// Appends the `encoded` labels without the one called `name`.
+/// A name and a value, which may not be valid UTF-8.
+pub type LabelPair<'a> = (&'a [u8], &'a [u8]);
+
+/// Returns the labels in the order of their encoding, without checking them.
 ///
 /// # Errors
 /// If they do not decode.
-pub fn put_labels_without(dst: &mut Vec<u8>, encoded: &[u8], name: &str) -> Result<(), FieldError> {
-    let others = pairs(encoded)?
-        .into_iter()
-        .filter(|(other, _)| *other != name.as_bytes());
-    others.for_each(|(name, value)| put_label(dst, name, value));
-    Ok(())
-}
-
-/// A name and a value, which may not be valid UTF-8.
-type Pair<'a> = (&'a [u8], &'a [u8]);
-
-pub(crate) fn pairs(encoded: &[u8]) -> Result<Vec<Pair<'_>>, FieldError> {
+pub fn label_pairs(encoded: &[u8]) -> Result<Vec<LabelPair<'_>>, FieldError> {
     let (mut fields, mut pairs) = (Fields::new(encoded), Vec::new());
     while let Some((number, value)) = fields.next().transpose()? {
         if number == 1 {
@@ -72,7 +64,7 @@ pub(crate) fn pairs(encoded: &[u8]) -> Result<Vec<Pair<'_>>, FieldError> {
     Ok(pairs)
 }
 
-pub(crate) fn label(message: &[u8]) -> Result<Pair<'_>, FieldError> {
+pub(crate) fn label(message: &[u8]) -> Result<LabelPair<'_>, FieldError> {
     let (mut name, mut text): (&[u8], &[u8]) = (&[], &[]);
     for field in Fields::new(message) {
         let (number, value) = field?;
@@ -85,7 +77,7 @@ pub(crate) fn label(message: &[u8]) -> Result<Pair<'_>, FieldError> {
     Ok((name, text))
 }
 
-fn validate(pairs: &mut [Pair<'_>]) -> Result<Labels, LabelsError> {
+fn validate(pairs: &mut [LabelPair<'_>]) -> Result<Labels, LabelsError> {
     if pairs.iter().map(|(n, v)| n.len() + v.len()).sum::<usize>() > MAX_BYTES {
         return Err(LabelsError::TooLarge);
     }

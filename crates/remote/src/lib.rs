@@ -20,7 +20,7 @@ mod wire;
 pub use column::protobuf::FieldError;
 pub use encoder::{Encoder, Entry, compress};
 pub use histogram::DecodedHistogram;
-pub use labels::{LabelsError, decode_labels, put_label, put_labels_without};
+pub use labels::{LabelPair, LabelsError, decode_labels, label_pairs, put_label};
 pub use request::{Budget, DecodeError, Reserve, TimeSeries, decompress, read};
 pub use request_v2::{read_history, read_v2};
 pub use version::{Version, WRITTEN_HEADERS};

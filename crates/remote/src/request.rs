@@ -380,7 +380,7 @@ mod tests {
                 ..Default::default()
             })]);
             for (series, sent) in read.iter_mut().zip(&request.timeseries) {
-                let pairs = crate::labels::pairs(&bytes[std::mem::take(&mut series.labels)]).unwrap();
+                let pairs = crate::label_pairs(&bytes[std::mem::take(&mut series.labels)]).unwrap();
                 prop_assert!(sent.labels.iter().map(|l| (l.name.as_bytes(), l.value.as_bytes())).eq(pairs));
             }
             let expected: Vec<TimeSeries> = request.timeseries.iter().map(|series| TimeSeries { starts: Vec::new(),

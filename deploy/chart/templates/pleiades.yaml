@@ -946,6 +946,18 @@ data:
             labels: {severity: warning}
             annotations:
               summary: "{{ "{{" }} $labels.pod }} fails to send alerts to {{ "{{" }} $labels.alertmanager }}"
+          - alert: PleiadesHaPairSilent
+            expr: time() - max by (pair) (max_over_time(pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades"}[1d])) > 300
+            for: 5m
+            labels: {severity: warning}
+            annotations:
+              summary: "No replica of the HA pair {{ "{{" }} $labels.pair }} has pushed for {{ "{{" }} $value | humanizeDuration }}"
+          - alert: PleiadesHaPairThirdReplica
+            expr: count by (pair) (time() - max by (pair, replica) (pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades"}) < 180) > 2
+            for: 30m
+            labels: {severity: warning}
+            annotations:
+              summary: "{{ "{{" }} $value }} senders push as the HA pair {{ "{{" }} $labels.pair }}, and the samples of only one are stored"
           - alert: PleiadesRemoteWriteBehind
             expr: |
               max by (remote_name, url) (

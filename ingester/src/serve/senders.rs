@@ -1,29 +1,30 @@
 //! The gRPC service `Senders`: elects one replica of each HA pair, and adds up deltas.
+mod pairs;
 mod table;
 mod totals;
 
 use std::sync::Arc;
 
-use model::{Fingerprint, Millis};
 use parking_lot::Mutex;
 use proto::v1::{self, Role, senders_server};
 use runtime::Components;
 use tonic::{Request, Response, Status};
 
+pub(crate) use self::pairs::Pairs;
 use self::{table::Table, totals::Total};
 
 /// Answers the calls of queriers.
 pub(super) struct Senders {
     components: Components,
-    elected: Mutex<Table<String>>,
+    pairs: Pairs,
     totals: Arc<Mutex<Table<Total>>>,
 }
 
 impl Senders {
-    pub(super) fn new(components: Components) -> Self {
+    pub(super) fn new(components: Components, pairs: Pairs) -> Self {
         Self {
             components,
-            elected: Mutex::default(),
+            pairs,
             totals: Arc::default(),
         }
     }
@@ -36,27 +37,7 @@ impl senders_server::Senders for Senders {
         request: Request<v1::ElectRequest>,
     ) -> Result<Response<v1::ElectResponse>, Status> {
         cluster::check_role(&request, Role::Querier)?;
-        let (request, now, mut elected) = (
-            request.into_inner(),
-            self.components.clock.now(),
-            self.elected.lock(),
-        );
-        let key = Fingerprint::of(request.cluster.as_bytes());
-        let replica = match elected.get(key, now) {
-            Some(replica) => replica.clone(),
-            None => elected
-                .make_room(&self.components, "the names of HA pairs")
-                .map(|()| request.replica.clone())?,
-        };
-        if replica == request.replica {
-            elected.set(
-                key,
-                request.replica,
-                now + Millis::new(request.timeout_millis),
-                replica.len(),
-            );
-        }
-        Ok(Response::new(v1::ElectResponse { replica }))
+        self.pairs.elect(request.into_inner()).map(Response::new)
     }
 
     async fn accumulate(

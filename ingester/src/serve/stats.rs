@@ -36,6 +36,7 @@ pub(super) async fn stats(
     Ok(v1::StatsResponse {
         days: days.into_iter().map(Into::into).collect(),
         queues: serving.forwarding.status(),
+        ha_pairs: serving.pairs.status(),
         n_series: stats.n_series,
         n_groups: stats.n_groups,
         n_targets: serving.targets.len() as u64,

@@ -1,7 +1,7 @@
 //! Clients that push may reach any querier: an HA pair, and OpenTelemetry with deltas.
 use std::fs;
 
-use harness::{equal, until, write_request};
+use harness::{Api, equal, until, write_request};
 use model::Labels;
 use opentelemetry_proto::tonic::collector::metrics::v1::{
     ExportMetricsServiceRequest, metrics_service_client::MetricsServiceClient,
@@ -9,7 +9,7 @@ use opentelemetry_proto::tonic::collector::metrics::v1::{
 use serde_json::json;
 use tonic::codec::CompressionEncoding;
 
-use crate::support::{pleiades, start_cluster, turn};
+use crate::support::{now, pleiades, start_all, start_cluster, turn};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas() {
@@ -132,4 +132,93 @@ async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas(
             .contains("- a_bucket{job=\"promtool\"} (classic): 1/1.500/2\n"),
         "{pushed:?} {report:?}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_keeps_its_backlog_and_each_series_of_a_relay_is_judged_by_itself() {
+    let _turn = turn().await;
+    let dir = tempfile::tempdir().unwrap();
+    let config = dir.path().join("prometheus.yml");
+    fs::write(&config, "").unwrap();
+    let flags = [
+        "--web.enable-remote-write-receiver",
+        "--web.enable-otlp-receiver",
+        "--ha.replica-label=replica",
+        "--ha.cluster-label=cluster,shard",
+        "--ha.failover-timeout=1h",
+    ];
+    let start = async || start_all(&config, &dir.path().join("data"), &flags).await;
+    let first = (now() as i64 - 900) * 1000;
+    // A sender is a shard, a replica and the number of its scrape.
+    let push = async |api: &Api, senders: &[(&str, &str, i64)]| {
+        let series = senders.iter().map(|&(shard, replica, scrape)| {
+            let labels = [
+                ("__name__", "sold"),
+                ("cluster", "east"),
+                ("shard", shard),
+                ("replica", replica),
+            ];
+            let sample = (first + 15_000 * scrape, scrape as f64);
+            (Labels::from_pairs(labels), [sample])
+        });
+        let answer = api.exchange(
+            http::Method::POST,
+            "/api/v1/write",
+            &[],
+            write_request(series),
+        );
+        answer.await.unwrap().0
+    };
+
+    let (process, api) = start().await;
+    assert_eq!(push(&api, &[("0", "a", 0), ("1", "b", 0)]).await, 204);
+    assert_eq!(push(&api, &[("0", "b", 0)]).await, 202);
+    assert_eq!(push(&api, &[("0", "b", 1)]).await, 503);
+    assert_eq!(push(&api, &[("0", "b", 30), ("1", "b", 1)]).await, 204);
+    assert_eq!(push(&api, &[("0", "b", 30), ("1", "a", 30)]).await, 202);
+    assert_eq!(push(&api, &[("0", "b", 30), ("2", "", 0)]).await, 204);
+    for (replica, value) in [("a", 1), ("b", 10)] {
+        let attributes = [("cluster", "west"), ("replica", replica)]
+            .map(|(key, value)| json!({"key": key, "value": {"stringValue": value}}));
+        let time = format!("{}000000", first + value);
+        let points = json!([{"timeUnixNano": time, "asInt": value, "attributes": attributes}]);
+        let metrics = json!([{"name": "stock", "gauge": {"dataPoints": points}}]);
+        let body = json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": metrics}]}]});
+        let answer = api.exchange(
+            http::Method::POST,
+            "/api/v1/otlp/v1/metrics",
+            &[("content-type", "application/json")],
+            body.to_string().into(),
+        );
+        assert_eq!(answer.await.unwrap().0, 200);
+    }
+    assert_eq!(api.value("sum_over_time(stock[1h])").await.unwrap(), 1.0);
+    let status = api.data("/api/v1/status/senders").await.unwrap();
+    let pair = &status["pairs"][0];
+    assert_eq!(
+        (
+            &pair["name"],
+            &pair["elected"],
+            &pair["replicas"][1]["name"]
+        ),
+        (
+            &json!(r#"{cluster="east", shard="0"}"#),
+            &json!("a"),
+            &json!("b")
+        )
+    );
+    assert!(pair["lagSeconds"].as_f64().unwrap() >= 900.0);
+    let elected = r#"pleiades_ingester_ha_elected{pair="{cluster=\"west\"}",replica="a"} 1"#;
+    let page = api.body("/metrics").await.unwrap();
+    assert!(String::from_utf8_lossy(&page).contains(elected));
+
+    // The election is forgotten, and the standby continues with the request that it had to keep.
+    process.kill().await.unwrap();
+    let (_process, api) = start().await;
+    assert_eq!(push(&api, &[("0", "b", 1)]).await, 204);
+    assert_eq!(push(&api, &[("0", "a", 2)]).await, 503);
+    for (shard, count) in [("0", 2.0), ("1", 2.0), ("2", 1.0)] {
+        let query = format!("count_over_time(sold{{shard='{shard}', replica=''}}[1h])");
+        assert_eq!(api.value(&query).await.unwrap(), count, "shard {shard}");
+    }
 }

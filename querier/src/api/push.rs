@@ -7,6 +7,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use cluster::{Cluster, WriteError};
+use model::quote::quote;
 use remote::{DecodeError, Reserve, Version};
 use runtime::RequestMemory;
 use tonic::Code;
@@ -59,9 +60,10 @@ impl Receiver {
 pub(super) enum WriteRejection {
     #[error("{0} write receiver needs to be enabled with --web.enable-{1}-receiver")]
     Disabled(&'static str, &'static str),
-    /// The sender, the elected replica, and the number of dropped samples.
-    #[error("replicas did not match, rejecting sample: replica={0}, elected={1}")]
-    NotElected(String, String, u64),
+    #[error(
+        "this standby of the HA pair {pair} is ahead of the elected replica {elected}, and must keep its samples until that has sent its own"
+    )]
+    Ahead { pair: String, elected: String },
     #[error("{}", .0.message())]
     Senders(#[from] tonic::Status),
     #[error("{0}")]
@@ -82,7 +84,6 @@ impl WriteRejection {
     pub(super) fn status(&self) -> StatusCode {
         match self {
             Self::Disabled(..) => StatusCode::NOT_FOUND,
-            Self::NotElected(..) => StatusCode::ACCEPTED,
             Self::MediaType(_) => StatusCode::UNSUPPORTED_MEDIA_TYPE,
             Self::Body(BodyError::TooLarge(_) | BodyError::TooMuchMemory) => {
                 StatusCode::PAYLOAD_TOO_LARGE
@@ -91,6 +92,7 @@ impl WriteRejection {
             Self::Body(BodyError::Busy | BodyError::Read(_)) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Decode(_) | Self::Samples(_) => StatusCode::BAD_REQUEST,
             Self::Cluster(_)
+            | Self::Ahead { .. }
             | Self::Senders(_)
             | Self::Write(WriteError::NoMap | WriteError::NoReplica { .. }) => {
                 StatusCode::SERVICE_UNAVAILABLE
@@ -106,15 +108,19 @@ impl WriteRejection {
     }
 }
 
+/// Responds like Go's `http.Error`.
+pub(super) fn plain(status: StatusCode, text: &str) -> Response {
+    let headers = [
+        (header::CONTENT_TYPE, "text/plain; charset=utf-8"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    (status, headers, format!("{text}\n")).into_response()
+}
+
 impl IntoResponse for WriteRejection {
-    /// Responds like Go's `http.Error`.
     fn into_response(self) -> Response {
         let status = self.status();
-        let headers = [
-            (header::CONTENT_TYPE, "text/plain; charset=utf-8"),
-            (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        ];
-        let mut response = (status, headers, format!("{self}\n")).into_response();
+        let mut response = plain(status, &self.to_string());
         if status == StatusCode::SERVICE_UNAVAILABLE {
             let after = header::HeaderValue::from_static(RETRY_AFTER);
             response.headers_mut().insert(header::RETRY_AFTER, after);
@@ -123,7 +129,7 @@ impl IntoResponse for WriteRejection {
     }
 }
 
-/// What became of a request.
+/// What became of a request. What a standby has sent counts as written, since a sender of version 2 would take less for a failure.
 #[derive(Default)]
 pub(super) struct Stored {
     pub(super) n_floats: u64,
@@ -132,6 +138,8 @@ pub(super) struct Stored {
     pub(super) n_refused: u64,
     /// Why the first sample was refused.
     pub(super) reason: Option<String>,
+    /// If all series come from standbys: the text that names the first of them, and the elected replica.
+    pub(super) standby: Option<String>,
 }
 
 /// Returns the value of a header, or an empty text.
@@ -208,23 +216,20 @@ async fn store(
     memory: &Arc<RequestMemory>,
 ) -> Result<Stored, WriteRejection> {
     let (components, mut stored) = (&api.engine.components, Stored::default());
-    if let (Some(sender), Some(ha)) = (request.sender.take(), &api.settings.push.ha) {
-        let elected =
-            senders::elect(cluster, components, sender.clone(), ha.failover_timeout).await?;
-        if elected != sender.replica {
-            return Err(WriteRejection::NotElected(
-                sender.replica,
-                elected,
-                request.n_samples,
-            ));
-        }
+    let ha = api.settings.push.ha.as_ref();
+    let is_elected = judge(api, cluster, &request, &mut stored).await?;
+    if stored.standby.is_some() {
+        return Ok(stored);
+    }
+    if is_elected.contains(&false) {
+        request.drop_standbys(&is_elected);
     }
     write(api, &request, &mut stored).await?;
     if !request.deltas.is_empty() {
         let totals = senders::accumulate(cluster, components, &request.deltas).await?;
         let n_expected = (request.deltas.len() as u64).saturating_sub(totals.n_joined);
         let mut totals = validate(api, memory, |validator, reserve| {
-            validator.remote_write(totals.request, Version::V1, None, reserve)
+            validator.remote_write(totals.request, Version::V1, reserve)
         })
         .await?;
         totals.n_refused = n_expected.saturating_sub(totals.n_samples);
@@ -233,7 +238,57 @@ async fn store(
         });
         write(api, &totals, &mut stored).await?;
     }
+    if let Some(ha) = ha {
+        let all = request.origins.senders.iter().zip(is_elected);
+        let elected: Vec<_> = all
+            .filter_map(|(sender, is)| is.then_some(sender))
+            .collect();
+        senders::confirm(cluster, components, ha, &elected).await;
+    }
     Ok(stored)
+}
+
+/// Returns whether each sender is elected, and counts the samples of the others in `stored`.
+async fn judge(
+    api: &Api,
+    cluster: &Cluster,
+    request: &ValidatedRequest,
+    stored: &mut Stored,
+) -> Result<Vec<bool>, WriteRejection> {
+    let Some(ha) = &api.settings.push.ha else {
+        return Ok(Vec::new());
+    };
+    let (all, has_unpaired) = (&request.origins.senders, request.origins.has_unpaired);
+    let answers = senders::elect(cluster, &api.engine.components, ha, all).await?;
+    // If a relay had to repeat a request of several senders, the elected ones would wait behind it.
+    if let ([sender], [answer], false) = (&all[..], &answers[..], has_unpaired)
+        && answer.is_ahead
+    {
+        return Err(WriteRejection::Ahead {
+            pair: quote(&sender.pair),
+            elected: quote(&answer.replica),
+        });
+    }
+    let mut is_elected = Vec::new();
+    for (sender, answer) in all.iter().zip(&answers) {
+        is_elected.push(sender.replica == answer.replica);
+        if sender.replica != answer.replica {
+            stored.n_floats += sender.n_floats;
+            stored.n_histograms += sender.n_histograms;
+            stored.n_exemplars += sender.n_exemplars;
+        }
+    }
+    let n_dropped = stored.n_floats + stored.n_histograms;
+    api.receiver.metrics.standby_samples.inc_by(n_dropped);
+    if !has_unpaired && !is_elected.contains(&true) {
+        stored.standby = all.first().zip(answers.first()).map(|(sender, answer)| {
+            format!(
+                "replicas did not match, rejecting sample: replica={}, elected={}",
+                sender.replica, answer.replica
+            )
+        });
+    }
+    Ok(is_elected)
 }
 
 async fn write(

@@ -12,7 +12,7 @@ use crate::{
     times::rfc3339,
 };
 
-async fn stats(api: &Api) -> Result<Answers<v1::StatsResponse>, ApiError> {
+pub(super) async fn stats(api: &Api) -> Result<Answers<v1::StatsResponse>, ApiError> {
     let ask = |ingester: IngesterClient| {
         let request = ingester.request(v1::StatsRequest::default());
         ingester.call(|mut rpc| async move { rpc.stats(request).await })

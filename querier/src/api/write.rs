@@ -22,23 +22,16 @@ const CONTENT_TYPE: &str = Version::V1.content_type();
 pub(super) async fn write(State(api): State<Arc<Api>>, headers: HeaderMap, body: Body) -> Response {
     let (error, stored) = match receive(&api, &headers, body).await {
         Ok(mut stored) => (stored.reason.take().map(WriteRejection::Samples), stored),
-        // A sender of version 2 would take zeros for a failure.
-        Err(error @ WriteRejection::NotElected(.., n_floats)) => (
-            Some(error),
-            Stored {
-                n_floats,
-                ..Stored::default()
-            },
-        ),
         Err(error) => (Some(error), Stored::default()),
     };
     let error = error.inspect(
         |error| tracing::debug!(status = %error.status(), %error, "remote write rejected"),
     );
-    let response = error.map_or_else(
-        || StatusCode::NO_CONTENT.into_response(),
-        |error| error.into_response(),
-    );
+    let response = match (error, &stored.standby) {
+        (Some(error), _) => error.into_response(),
+        (None, Some(text)) => push::plain(StatusCode::ACCEPTED, text),
+        (None, None) => StatusCode::NO_CONTENT.into_response(),
+    };
     api.receiver.metrics.count_response(response.status());
     let [floats, histograms, exemplars] = WRITTEN_HEADERS;
     let written = [
@@ -68,12 +61,10 @@ async fn receive(
         )));
     }
     check_encoding(header_text(headers, header::CONTENT_ENCODING))?;
-    let ha = settings.ha.clone();
     push::receive(api, body, move |validator, body, reserve| {
         validator.remote_write(
             remote::decompress(&body, MAX_DECODED_BYTES, reserve)?,
             version,
-            ha.as_ref(),
             reserve,
         )
     })

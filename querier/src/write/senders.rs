@@ -2,7 +2,8 @@
 use std::collections::BTreeMap;
 
 use cluster::{Cluster, PushedSeries};
-use model::{GroupKey, JOB_LABEL, Labels, Millis, NodeId, Sample};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use model::{GroupKey, JOB_LABEL, Labels, NodeId, Sample, Timestamp};
 use proto::{
     MAX_MESSAGE_BYTES,
     v1::{self, senders_client::SendersClient},
@@ -11,8 +12,13 @@ use remote::{Encoder, Entry, Version};
 use runtime::{Components, TracedChannel};
 use tonic::Status;
 
+use super::HaSender;
+use crate::HaSettings;
+
 /// A call with deltas ends at this size.
 const MAX_CALL_BYTES: usize = 4 << 20;
+/// The number of senders in a request about which the ingesters are asked at once.
+const MAX_ELECTIONS: usize = 16;
 
 fn keeper(cluster: &Cluster, labels: &Labels) -> Option<NodeId> {
     cluster.map()?;
@@ -34,31 +40,58 @@ fn client(
         .max_decoding_message_size(MAX_MESSAGE_BYTES))
 }
 
-/// A sender that is one of an HA pair, by the values of its two labels.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct HaSender {
-    pub(crate) pair: String,
-    pub(crate) replica: String,
-}
-
-/// Returns the replica of `pair` whose samples are stored. `replica` takes over if that has been silent for `timeout`.
+/// Returns for each of `senders` which replica of its pair is elected, and whether it has run ahead.
 pub(crate) async fn elect(
     cluster: &Cluster,
     components: &Components,
-    HaSender { pair, replica }: HaSender,
-    timeout: Millis,
-) -> Result<String, Status> {
-    let mut client = client(
-        cluster,
-        components,
-        keeper(cluster, &Labels::from_pairs([(JOB_LABEL, &pair)])),
-    )?;
-    let request = v1::ElectRequest {
-        cluster: pair,
-        replica,
-        timeout_millis: timeout.as_millis(),
-    };
-    Ok(client.elect(request).await?.into_inner().replica)
+    ha: &HaSettings,
+    senders: &[HaSender],
+) -> Result<Vec<v1::ElectResponse>, Status> {
+    let requests = senders.iter().map(|sender| request(ha, sender, false));
+    ask(cluster, components, requests.collect()).await
+}
+
+/// Reports that the samples of `senders` are stored, so that their standbys may drop theirs. If that fails, the standbys wait for the next report.
+pub(crate) async fn confirm(
+    cluster: &Cluster,
+    components: &Components,
+    ha: &HaSettings,
+    senders: &[&HaSender],
+) {
+    let requests = senders.iter().map(|sender| request(ha, sender, true));
+    if let Err(status) = ask(cluster, components, requests.collect()).await {
+        tracing::debug!(
+            error = status.message(),
+            "reporting the samples of an HA pair failed"
+        );
+    }
+}
+
+fn request(ha: &HaSettings, sender: &HaSender, is_stored: bool) -> v1::ElectRequest {
+    v1::ElectRequest {
+        cluster: sender.pair.clone(),
+        replica: sender.replica.clone(),
+        timeout_millis: ha.failover_timeout.as_millis(),
+        newest_millis: sender.newest.map(Timestamp::as_millis),
+        is_stored,
+        max_lead_millis: ha.max_lead.as_millis(),
+    }
+}
+
+async fn ask(
+    cluster: &Cluster,
+    components: &Components,
+    requests: Vec<v1::ElectRequest>,
+) -> Result<Vec<v1::ElectResponse>, Status> {
+    let calls = stream::iter(requests).map(|request| async move {
+        let node = keeper(
+            cluster,
+            &Labels::from_pairs([(JOB_LABEL, &request.cluster)]),
+        );
+        let response = client(cluster, components, node)?.elect(request).await?;
+        Ok::<_, Status>(response.into_inner())
+    });
+    calls.buffered(MAX_ELECTIONS).try_collect().await
 }
 
 /// A sample that must be added to the total of its series.

@@ -63,6 +63,13 @@ export const essentials = {
     await sees("For two, run pleiades scale");
   },
 
+  async "the senders of HA pairs are listed"({ page, open }) {
+    const replicas = [{ name: "a", silentSeconds: 2, lagSeconds: 5 }, { name: "<b>", silentSeconds: 600 }];
+    await page.route("**/status/senders", (route) => route.fulfill({ json: { status: "success", data: { pairs: [{ name: "east", elected: "a", lagSeconds: 5, replicas }] } } }));
+    await open("/cluster");
+    await page.getByRole("row", { name: /east a elected, .* behind <b> standby, silent for / }).waitFor();
+  },
+
   async "missing targets are explained"({ page, open, click }) {
     await open("/targets");
     const panel = page.getByRole("complementary", { name: "Why missing?" });

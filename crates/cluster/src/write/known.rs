@@ -1,5 +1,5 @@
 //! The series of a write that were pushed before.
-use std::ops::Range;
+use std::{mem::take, ops::Range};
 
 use model::{Labels, Sample, SamplesById, SeriesId};
 
@@ -36,7 +36,24 @@ impl KnownSeries {
         self.labels.push(KnownLabels::Decoded(labels));
     }
 
-    pub(super) fn n_series(&self) -> usize {
+    /// Keeps the series whose positions `is_kept` accepts.
+    pub fn retain(&mut self, is_kept: impl Fn(usize) -> bool) {
+        let (samples, labels) = (take(&mut self.samples), take(&mut self.labels));
+        for (index, ((id, samples), labels)) in samples.iter().zip(labels).enumerate() {
+            if is_kept(index) {
+                self.samples.push(id, samples.iter().copied());
+                self.labels.push(labels);
+            }
+        }
+    }
+
+    /// Returns the number of samples.
+    pub fn n_samples(&self) -> usize {
+        self.samples.iter().map(|(_, samples)| samples.len()).sum()
+    }
+
+    /// Returns the number of series.
+    pub fn n_series(&self) -> usize {
         self.labels.len()
     }
 

@@ -24,6 +24,11 @@ impl<T> Table<T> {
             .map(|(value, ..)| value)
     }
 
+    pub(super) fn values(&self, now: Timestamp) -> impl Iterator<Item = &T> {
+        let keys = self.entries.keys();
+        keys.filter_map(move |key| self.get(*key, now))
+    }
+
     pub(super) fn set(&mut self, key: Fingerprint, value: T, expiry: Timestamp, n_bytes: usize) {
         let n_bytes = n_bytes + 3 * size_of::<(Fingerprint, T, Timestamp, usize)>();
         self.n_bytes += n_bytes;

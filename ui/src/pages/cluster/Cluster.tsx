@@ -7,6 +7,7 @@ import { list, percent, short, whole } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { now } from "../../core/range";
 import { Answer, Note, Panel, Skeleton } from "../../parts/basics";
+import { HaPairs } from "./HaPairs";
 import { Ingesters } from "./Ingesters";
 import { Others } from "./Others";
 import { Process } from "./Process";
@@ -25,6 +26,7 @@ export function Cluster() {
       <div class="evidence">
         <Ingesters members={of("ingester")} copies={state.replicationFactor} figures={figures} hasUsage={hasUsage} />
         <RemoteWrite />
+        <HaPairs />
         <div class="roles">
           <Others title="Discoverers" about="agree on members and shards" members={of("discoverer")} hasUsage={hasUsage} columns={[["Role", (member) => (member.id === state.leader ? "leads" : "follows")]]} />
           <Others title="Queriers" about="answer queries" members={of("querier")} hasUsage={hasUsage} columns={[["Queries/s", (member) => figures("queries", member, short)]]} />

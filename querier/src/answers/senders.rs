@@ -1,0 +1,36 @@
+//! The clients that push.
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Number;
+
+/// The HA pairs that have pushed within the last hour.
+#[derive(Debug, Deserialize, JsonSchema, Serialize)]
+pub struct Senders {
+    pub pairs: Vec<HaPair>,
+}
+
+/// Senders of the same samples.
+#[derive(Debug, Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct HaPair {
+    pub name: String,
+    /// The replica whose samples are stored.
+    pub elected: String,
+    /// The age of the newest stored sample. Absent until one is stored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lag_seconds: Option<Number>,
+    pub replicas: Vec<HaReplica>,
+}
+
+/// One sender of a pair.
+#[derive(Debug, Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct HaReplica {
+    pub name: String,
+    /// The time since its last request.
+    pub silent_seconds: Number,
+    /// The age of the newest sample in its last request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lag_seconds: Option<Number>,
+}

@@ -1,0 +1,71 @@
+// Which sender of each HA pair is stored, and how far the senders are behind.
+import type { JSX } from "preact";
+import { get } from "../../core/api";
+import { elapsed } from "../../core/format";
+import { useLoad } from "../../core/load";
+import { now } from "../../core/range";
+import { Badge, Panel, Wide } from "../../parts/basics";
+
+interface Replica {
+  name: string;
+  silentSeconds: number;
+  lagSeconds?: number;
+}
+
+interface Pair {
+  name: string;
+  elected: string;
+  lagSeconds?: number;
+  replicas: Replica[];
+}
+
+/** A replica counts as silent after this time, as in PleiadesHaPairThirdReplica. */
+const MAX_SILENT_SECONDS = 180;
+
+export function HaPairs(): JSX.Element | null {
+  const { data } = useLoad(String(now.value), async (signal) => (await get<{ pairs: Pair[] }>("status/senders", {}, signal)).data.pairs);
+  if (!data || data.length === 0) return null;
+  return (
+    <Panel title="HA pairs" actions={<span class="push quiet">the samples of one sender are stored</span>}>
+      <Wide>
+        <table class="table">
+          <thead>
+            <tr>
+              <th>Pair</th>
+              <th>Senders</th>
+              <th class="num">Behind</th>
+            </tr>
+          </thead>
+          <tbody>
+            {data.map((pair) => (
+              <Row key={pair.name} pair={pair} />
+            ))}
+          </tbody>
+        </table>
+      </Wide>
+    </Panel>
+  );
+}
+
+function Row({ pair: { name, elected, lagSeconds, replicas } }: { pair: Pair }): JSX.Element {
+  const nSending = replicas.filter(({ silentSeconds }) => silentSeconds <= MAX_SILENT_SECONDS).length;
+  return (
+    <tr>
+      <td>{nSending === 0 || nSending > 2 ? <Badge level="now">{name}</Badge> : <b>{name}</b>}</td>
+      <td>
+        {replicas.map((replica) => (
+          <div key={replica.name}>
+            {replica.name} <span class="quiet">{describe(replica, replica.name === elected)}</span>
+          </div>
+        ))}
+      </td>
+      <td class="num">{lagSeconds === undefined ? "nothing stored" : elapsed(lagSeconds)}</td>
+    </tr>
+  );
+}
+
+function describe({ silentSeconds, lagSeconds }: Replica, isElected: boolean): string {
+  const role = isElected ? "elected" : "standby";
+  if (silentSeconds > MAX_SILENT_SECONDS) return `${role}, silent for ${elapsed(silentSeconds)}`;
+  return lagSeconds === undefined ? role : `${role}, ${elapsed(lagSeconds)} behind`;
+}
