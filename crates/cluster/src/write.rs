@@ -12,14 +12,15 @@ mod refused;
 mod routes;
 mod send;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{
     TryFutureExt as _,
     future::{BoxFuture, join_all},
 };
 use model::{
-    Exemplar, HistogramSample, Labels, Sample, Series, StartTimestamp, protocol::PUSH_ATTEMPT,
+    Exemplar, GroupKey, HistogramSample, Labels, LeftOut, Sample, Series, StartTimestamp,
+    protocol::PUSH_ATTEMPT,
 };
 use proto::{WriteKind, v1};
 use runtime::Components;
@@ -136,6 +137,8 @@ pub struct WriteOutcome {
     pub n_refused: u64,
     /// The first reason, or empty.
     pub reason: String,
+    /// For history: the samples that were not stored, each counted once.
+    pub left_out: LeftOut,
 }
 
 /// Writes `push` to every healthy replica. Its samples are synced to disk on return.
@@ -248,6 +251,14 @@ async fn write_by(
     writer.plan.check_replicas()?;
     if is_decided && let Some(worst) = answers.iter().max_by_key(|answer| answer.n_refused) {
         outcome.add(worst);
+    }
+    let mut by_group = BTreeMap::<GroupKey, LeftOut>::new();
+    for (group, counts) in answers.iter().flat_map(|answer| &answer.left_out) {
+        let worst = by_group.entry(*group).or_default();
+        *worst = (*worst).max(*counts);
+    }
+    for counts in by_group.into_values() {
+        outcome.left_out += counts;
     }
     Ok(outcome)
 }

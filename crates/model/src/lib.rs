@@ -11,6 +11,7 @@ mod exemplar;
 pub mod histogram;
 mod kahan;
 mod labels;
+mod left_out;
 mod matcher;
 mod metadata;
 mod name;
@@ -43,6 +44,7 @@ pub use labels::{
     BUCKET_LABEL, BufferedLabels, INSTANCE_LABEL, JOB_LABEL, Labels, LabelsBuffer, LabelsBuilder,
     METRIC_NAME, PairList, Pairs, QUANTILE_LABEL,
 };
+pub use left_out::LeftOut;
 pub use matcher::{MatchOp, Matcher, MatcherError};
 pub use metadata::{Metadata, MetricType};
 pub use name::NameValidation;

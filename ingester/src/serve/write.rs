@@ -135,6 +135,7 @@ pub(crate) async fn write(
             .into_iter()
             .find_map(|part| part.reason)
             .unwrap_or_default(),
+        left_out: Vec::new(),
     })
 }
 
@@ -157,9 +158,16 @@ async fn write_history(
         Push::try_from(request)
             .map(|push| db.store_history(push.series.into_iter().map(series).collect()))
     };
-    let n_refused = check_disk(serving, serving.storage.in_background(store).await?)?.n_refused;
+    let rejected = check_disk(serving, serving.storage.in_background(store).await?)?;
+    let left_out = rejected.by_group.iter().map(|(group, counts)| v1::LeftOut {
+        group: group.0,
+        n_expired: counts.n_expired,
+        n_conflicting: counts.n_conflicting,
+        n_too_large: counts.n_too_large,
+    });
     Ok(v1::WriteResponse {
-        n_refused,
+        n_refused: rejected.n_refused,
+        left_out: left_out.collect(),
         ..v1::WriteResponse::default()
     })
 }

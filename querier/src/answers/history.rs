@@ -114,6 +114,12 @@ pub struct BackfillRule {
 pub struct Import {
     #[serde(flatten)]
     pub stored: Stored,
+    /// Those of `samples` that were too old to be stored.
+    #[serde(default)]
+    pub expired: u64,
+    /// Those of `samples` for whose time an earlier import has stored another value.
+    #[serde(default)]
+    pub conflicting: u64,
     pub invalid: u64,
     /// Why the first invalid sample is invalid.
     pub reason: String,

@@ -79,14 +79,22 @@ pub(super) async fn import(State(api): State<Arc<Api>>, body: Body) -> Result<Re
     )
     .await
     .map_err(WriteRejection::from)?;
+    let left_out = written.left_out;
+    // An ingester of an earlier release gives only the sum of all reasons.
+    let n_unexplained = written.n_refused.saturating_sub(left_out.n_too_large);
+    let expired = left_out.n_expired.max(n_unexplained);
+    let too_large =
+        (left_out.n_too_large > 0).then(|| "a histogram has too many buckets".to_owned());
     Ok(Reply::typed(&Import {
         stored: Stored {
-            samples: n_kept,
+            samples: n_kept.saturating_sub(left_out.n_too_large),
             overlapping: n_valid - n_kept,
-            beyond_retention: written.n_refused > 0,
+            beyond_retention: expired > 0,
         },
-        invalid: request.n_refused,
-        reason: request.reason.unwrap_or_default(),
+        expired,
+        conflicting: left_out.n_conflicting,
+        invalid: request.n_refused + left_out.n_too_large,
+        reason: request.reason.or(too_large).unwrap_or_default(),
     }))
 }
 

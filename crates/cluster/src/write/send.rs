@@ -1,7 +1,7 @@
 //! Sends the messages of a push to one replica.
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use model::{GroupKey, NodeId, SamplesById};
+use model::{GroupKey, LeftOut, NodeId, SamplesById};
 use proto::{
     MAX_MESSAGE_BYTES, SKIP_KEY,
     v1::{self, ingester_client::IngesterClient},
@@ -22,6 +22,8 @@ pub(super) struct Delivery {
     pub(super) refused: Vec<SamplesById>,
     /// The groups about which another replica has to decide.
     pub(super) declined: BTreeSet<GroupKey>,
+    /// The samples of history that it has not stored.
+    pub(super) left_out: BTreeMap<GroupKey, LeftOut>,
     /// Set if its disk failed. It has recorded a hole.
     pub(super) disk_error: Option<WriteError>,
     /// The deadline of the last message.
@@ -46,6 +48,7 @@ pub(super) async fn send(
         reason: String::new(),
         refused: Vec::new(),
         declined: BTreeSet::new(),
+        left_out: BTreeMap::new(),
         disk_error: None,
         deadline,
     };
@@ -72,6 +75,13 @@ pub(super) async fn send(
                 delivery
                     .declined
                     .extend(answer.declined.into_iter().map(GroupKey));
+                for part in answer.left_out {
+                    *delivery.left_out.entry(GroupKey(part.group)).or_default() += LeftOut {
+                        n_expired: part.n_expired,
+                        n_conflicting: part.n_conflicting,
+                        n_too_large: part.n_too_large,
+                    };
+                }
             }
             // The hole is only for this message, so the others are sent, too.
             Err(status) if status.metadata().contains_key(SKIP_KEY) => {

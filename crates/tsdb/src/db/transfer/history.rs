@@ -8,8 +8,8 @@ use std::{
 
 use foldhash::HashMap;
 use model::{
-    GroupKey, GroupSlice, Labels, Matcher, Presence, RowHeader, Sample, Series, SeriesSlice, Shard,
-    SparseColumn, Stamp, TimeRange, Timestamp,
+    GroupKey, GroupSlice, Labels, LeftOut, Matcher, Presence, RowHeader, Sample, Series,
+    SeriesSlice, Shard, SparseColumn, Stamp, TimeRange, Timestamp,
 };
 use store::Batch;
 
@@ -33,6 +33,8 @@ pub struct RejectedHistory {
     pub n_conflicting: u64,
     /// The first of all these samples, after its reason.
     pub first: Option<String>,
+    /// The same samples by group, so that a writer can count those of several replicas once.
+    pub by_group: BTreeMap<GroupKey, LeftOut>,
 }
 
 impl RejectedHistory {
@@ -40,6 +42,15 @@ impl RejectedHistory {
         match reason {
             RejectReason::Duplicate => self.n_conflicting += 1,
             _ => self.n_refused += 1,
+        }
+        let of_group = self
+            .by_group
+            .entry(GroupKey::for_pushed(labels))
+            .or_default();
+        match reason {
+            RejectReason::Duplicate => of_group.n_conflicting += 1,
+            RejectReason::TooManyBuckets => of_group.n_too_large += 1,
+            _ => of_group.n_expired += 1,
         }
         self.first
             .get_or_insert_with(|| format!("{reason}: {labels} at {at}"));
