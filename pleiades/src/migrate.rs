@@ -1,3 +1,5 @@
 //! The commands with which users move in from Prometheus.
 pub(crate) mod compare;
 pub(crate) mod import;
+mod job;
+mod spelling;

@@ -62,22 +62,15 @@ pub fn fill(mut first: Series, mut second: Series) -> Series {
     first
 }
 
-/// Adds a staleness marker if the recording ran until `end`. It comes just before the next sample was due, which a later import may bring.
-pub fn mark_end(series: &mut Series, end: Timestamp) {
+/// Returns a staleness marker if the recording ran until `end`. It comes just before the next sample was due, which a later import may bring.
+pub fn end_marker(series: &Series, end: Timestamp) -> Option<Sample> {
     let values = series.values();
-    if let Some((last, interval)) = values
-        .last()
-        .copied()
-        .zip(interval(values.iter().map(|sample| sample.at)))
-        && !is_stale_nan(last.value)
-        && last.at + Millis::new(2 * interval) > end
-    {
-        let at = end.max(last.at + Millis::new(interval * 99 / 100)) + Millis::new(1);
-        series.samples.push(Sample {
-            at,
-            value: STALE_NAN,
-        });
-    }
+    let (last, interval) = (values.last()?, interval(values.iter().map(|one| one.at))?);
+    let has_lasted = !is_stale_nan(last.value) && last.at + Millis::new(2 * interval) > end;
+    has_lasted.then(|| Sample {
+        at: end.max(last.at + Millis::new(interval * 99 / 100)) + Millis::new(1),
+        value: STALE_NAN,
+    })
 }
 
 #[cfg(test)]
@@ -118,10 +111,9 @@ mod tests {
 
     #[test]
     fn only_a_recording_that_ran_until_the_end_gets_a_marker() {
-        for (seconds, n_samples) in [([80, 90], 3), ([80, -90], 2), ([10, 20], 2)] {
-            let mut marked = series(&seconds);
-            mark_end(&mut marked, Timestamp::from_millis(95_000));
-            assert_eq!(marked.n_samples(), n_samples, "{seconds:?}");
+        for (seconds, has_marker) in [([80, 90], true), ([80, -90], false), ([10, 20], false)] {
+            let marker = end_marker(&series(&seconds), Timestamp::from_millis(95_000));
+            assert_eq!(marker.is_some(), has_marker, "{seconds:?}");
         }
     }
 }

@@ -6,32 +6,39 @@
 //! ```
 //!
 //! It runs on one blocking thread. The querier cuts each series at the cluster's own samples.
+mod balance;
 mod block;
+mod bounds;
 mod bucket;
 mod catalog;
 mod days;
 mod location;
 mod preview;
 mod selection;
+mod stream;
 mod upload;
 
 use std::{
-    fs::File,
-    io::Read,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::Context as _;
 use merge::gaps::REACH;
-use model::{Millis, Series};
-use tokio::runtime::Handle;
+use model::{Millis, Series, TimeRange, Timestamp};
 
 pub(crate) use self::location::is_of_prometheus;
 use self::{
-    catalog::Catalog, location::Location, preview::Preview, selection::Selection, upload::Upload,
+    balance::Balance,
+    catalog::Catalog,
+    location::Location,
+    preview::Preview,
+    selection::{Naming, Selection},
+    stream::Stream,
+    upload::Upload,
 };
-use crate::{api::Api, client::ClientArgs, openmetrics, progress::Progress, time::date};
+use super::job::{self, wait};
+use crate::{api::Api, client::ClientArgs, progress::Progress, time::date};
 
 /// The arguments of `import`.
 #[derive(Debug, clap::Args)]
@@ -53,109 +60,120 @@ pub(crate) struct Import {
     client: ClientArgs,
 }
 
+/// What is imported.
+enum Source {
+    Blocks(Catalog),
+    Text,
+}
+
 pub(crate) async fn run(args: Import) -> anyhow::Result<()> {
-    let progress = Arc::new(Progress::default());
-    let (shared, stop) = (
-        Arc::clone(&progress),
-        tokio_util::sync::CancellationToken::new(),
-    );
-    tokio::spawn(crate::run::shutdown::on_signal(stop.clone()));
-    let work = tokio::task::spawn_blocking(move || args.run(&shared));
-    let Some(outcome) = stop.run_until_cancelled(work).await else {
-        crate::print_error(&format!("pleiades: interrupted; {}", progress.abandon()));
-        // The blocking thread would keep the runtime from ending.
-        std::process::exit(130);
-    };
-    outcome?.map_err(|error| anyhow!("{error:#}; {}", progress.abandon()))?;
-    ensure!(
-        progress.n_damaged() == 0,
-        "the source was not read completely: see the errors above"
-    );
-    Ok(())
+    job::run(move |progress| args.run(progress)).await
 }
 
 impl Import {
     fn run(&self, progress: &Progress) -> anyhow::Result<()> {
-        let (api, range) = (
-            Arc::new(Api::new(&self.client, &self.url)?),
-            self.selection.range()?,
-        );
-        let location = if self.source.contains("://") {
-            Some(Location::Bucket(bucket::Bucket::open(
-                &self.source,
-                self.scratch_dir.clone().unwrap_or_else(std::env::temp_dir),
-            )?))
-        } else {
-            Path::new(&self.source)
-                .is_dir()
-                .then(|| Location::Folder(self.source.clone().into()))
-        };
-        let catalog = location
-            .map(|location| Catalog::read(location, range, progress))
-            .transpose()
+        let api = Arc::new(Api::new(&self.client, &self.url)?);
+        let (naming, range) = (Naming::new(&self.selection, &api), self.selection.range()?);
+        let source = self
+            .open(range, progress)
             .with_context(|| format!("cannot read {}", fetch::without_password(&self.source)))?;
-        let report = if self.dry_run {
-            let mut preview = Preview::new(&api)?;
-            match &catalog {
-                Some(catalog) => preview.add_blocks(catalog, &self.selection, progress)?,
-                None => self.read_text(progress, |page, _| {
-                    page.iter().for_each(|series| preview.add_series(series));
-                    Ok(())
-                })?,
-            }
-            preview.report(&api)?
+        let mut lines = if self.dry_run {
+            vec![self.preview(&source, &api, &naming, progress)?]
         } else {
-            let mut upload = Upload::open(Arc::clone(&api), progress)?;
-            match &catalog {
-                Some(catalog) => {
-                    // Where nothing follows the source, its series fade out as they did there.
-                    let is_followed = range.contains(catalog.end) && !wait(api.label_sets("count(last_over_time(up[5m]))", catalog.end + REACH))?.is_empty();
-                    days::send(catalog, &self.selection, is_followed, &mut upload, progress)?;
-                }
-                None => self.read_text(progress, |page, line| {
-                    page.iter().try_for_each(|series| upload.add(series))?;
-                    upload.flush()?;
-                    progress.set_stored(format!("the samples up to line {line} are stored, and importing them again changes nothing"));
-                    Ok(())
-                })?,
-            }
-            upload.report()
+            self.upload(&source, &api, &naming, progress)?
         };
+        if let Source::Blocks(catalog) = &source {
+            lines.extend(catalog.report());
+        }
+        lines.extend(naming.bounds.report());
         progress.finish();
-        crate::print(&report);
+        crate::print(&lines.join("\n"));
         Ok(())
     }
 
-    fn read_text(
-        &self,
-        progress: &Progress,
-        mut each: impl FnMut(&[Series], usize) -> anyhow::Result<()>,
-    ) -> anyhow::Result<()> {
-        let (name, range) = (&self.source, self.selection.range()?);
-        let input: Box<dyn Read> = if name == "-" {
-            Box::new(std::io::stdin())
-        } else {
-            let file = File::open(name).with_context(|| format!("cannot open {name}"))?;
-            progress.begin(file.metadata()?.len());
-            Box::new(progress.counting(file))
+    fn open(&self, range: TimeRange, progress: &Progress) -> anyhow::Result<Source> {
+        let location = match self.source.split_once("://") {
+            Some(_) => {
+                let scratch = self.scratch_dir.clone().unwrap_or_else(std::env::temp_dir);
+                Location::Bucket(bucket::Bucket::open(&self.source, scratch)?)
+            }
+            None if Path::new(&self.source).is_dir() => {
+                Location::Folder(self.source.clone().into())
+            }
+            None => return Ok(Source::Text),
         };
-        let select = |mut series: Series| {
-            series.labels = self.selection.labels(&series.labels)?;
-            series.crop(range);
-            series.sort();
-            Some(series)
-        };
-        openmetrics::read(input, |page, line| {
-            progress.advance(0);
-            each(&Vec::from_iter(page.into_iter().filter_map(select)), line)
-        })
-        .with_context(|| format!("import {name}"))
+        Catalog::read(location, range, progress).map(Source::Blocks)
     }
-}
 
-/// Waits for `work` on the blocking thread of the import.
-fn wait<T>(work: impl Future<Output = T>) -> T {
-    Handle::current().block_on(work)
+    fn preview(
+        &self,
+        source: &Source,
+        api: &Api,
+        naming: &Naming<'_>,
+        progress: &Progress,
+    ) -> anyhow::Result<String> {
+        let (mut preview, range) = (Preview::new(api)?, self.selection.range()?);
+        let mut stream = Stream::new(naming, progress);
+        let mut add = |series: Series, range: TimeRange| {
+            let taken = stream.take(series, range, &mut Balance::default())?;
+            taken.inspect(|series| preview.add_series(series));
+            anyhow::Ok(())
+        };
+        match source {
+            Source::Blocks(catalog) => preview.add_blocks(catalog, naming, progress)?,
+            Source::Text => stream::read_text(&self.source, progress, |page, _| {
+                self.selected(page)
+                    .try_for_each(|series| add(series, range))
+            })?,
+        }
+        preview.report(api)
+    }
+
+    fn upload(
+        &self,
+        source: &Source,
+        api: &Arc<Api>,
+        naming: &Naming<'_>,
+        progress: &Progress,
+    ) -> anyhow::Result<Vec<String>> {
+        let (mut upload, range) = (
+            Upload::open(Arc::clone(api), progress)?,
+            self.selection.range()?,
+        );
+        // Where nothing follows the source, its series fade out as they did there.
+        let is_followed = |end: Timestamp| {
+            let scraped = api.label_sets("count(last_over_time(up[5m]))", end + REACH);
+            anyhow::Ok(range.contains(end) && !wait(scraped)?.is_empty())
+        };
+        let mut stream = Stream::new(naming, progress);
+        match source {
+            Source::Blocks(catalog) => {
+                days::send(
+                    catalog,
+                    naming,
+                    is_followed(catalog.end)?,
+                    &mut upload,
+                    progress,
+                )?;
+            }
+            Source::Text => stream::read_text(&self.source, progress, |page, line| {
+                for series in self.selected(page) {
+                    if let Some(series) = stream.take(series, range, &mut upload.balance)? {
+                        upload.add(&series)?;
+                    }
+                }
+                upload.flush()?;
+                progress.set_stored(format!("the samples up to line {line} are stored, and importing them again changes nothing"));
+                Ok(())
+            })?,
+        }
+        Ok(upload.report())
+    }
+
+    fn selected(&self, page: Vec<Series>) -> impl Iterator<Item = Series> {
+        let all = page.into_iter();
+        all.filter(|series| self.selection.is_selected(&series.labels))
+    }
 }
 
 /// Returns the shortest retention of the ingesters.

@@ -336,3 +336,147 @@ async fn what_retention_drops_is_said() {
         "older than the retention was not stored",
     );
 }
+
+/// Writes a block with ten samples of each series into `bucket`, and sets these fields of its `meta.json`.
+async fn add_block(bucket: &Path, series: &[&str], fields: Value) {
+    let (scratch, start) = (
+        tempfile::tempdir().unwrap(),
+        (now() as i64 / 86_400 - 1) * 86_400,
+    );
+    let lines = series
+        .iter()
+        .flat_map(|one| (0..10).map(move |i| format!("{one} {}\n", start + 60 * i)));
+    write_blocks(&(String::from_iter(lines) + "# EOF\n"), scratch.path()).await;
+    let mut entries = fs::read_dir(scratch.path()).unwrap().flatten();
+    let block = entries.find(|entry| entry.file_name().len() == 26).unwrap();
+    let path = block.path().join("meta.json");
+    let mut meta: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    for (name, value) in fields.as_object().unwrap() {
+        meta[name] = value.clone();
+    }
+    fs::write(path, meta.to_string()).unwrap();
+    fs::create_dir_all(bucket).unwrap();
+    fs::rename(block.path(), bucket.join(block.file_name())).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_dropped_or_merged_without_a_count_and_a_name() {
+    if !testdata::has_program("promtool") {
+        return;
+    }
+    let _turn = turn().await;
+    let dir = tempfile::tempdir().unwrap();
+    let ((_own, api), bucket) = (server(dir.path(), "").await, |name| dir.path().join(name));
+    let count = async |metric: &str| {
+        let query = format!("sum(count_over_time({metric}[3d]))");
+        api.value(&query).await.unwrap()
+    };
+
+    // The source of the partitions is still there, and so is a block that a later one replaces.
+    let compaction = json!({"level": 2, "sources": ["A", "B"]});
+    for (id, series) in [r#"parted{n="0"} 1"#, r#"parted{n="1"} 1"#]
+        .into_iter()
+        .enumerate()
+    {
+        let thanos = json!({"extensions": {"partition_info": {"partition_id": id}}});
+        let fields = json!({"compaction": compaction, "thanos": thanos});
+        add_block(&bucket("cortex"), &[series], fields).await;
+    }
+    for sources in [json!(["A"]), json!(["A", "C"])] {
+        let fields = json!({"compaction": {"sources": sources}});
+        add_block(&bucket("cortex"), &[r#"parted{n="0"} 1"#], fields).await;
+    }
+    let printed = import(&api, &bucket("cortex"), &[]).await;
+    for part in [
+        "Imported 20 samples",
+        "Read 30 samples.\nLeft out 10: the source has another sample",
+        "Skipped blocks: 1, such as block ",
+    ] {
+        assert_prints(printed.clone(), 0, part);
+    }
+    assert_eq!(count("parted").await, 20.0);
+
+    let own = [
+        r#"nodes{cluster="logs"} 3"#,
+        r#"nodes{cluster="shop"} 5"#,
+        "nodes 7",
+    ];
+    let of = |cluster: &str, replica: &str| json!({"thanos": {"labels": {"cluster": cluster, "replica": replica}}});
+    add_block(&bucket("thanos"), &own, of("prod", "a")).await;
+    add_block(&bucket("thanos"), &own, of("prod", "b")).await;
+    let printed = import(&api, &bucket("thanos"), &[]).await;
+    assert_prints(printed, 0, "Read 60 samples.\nLeft out 30: another replica");
+    assert_eq!(count("nodes{cluster=~'logs|shop|prod'}").await, 30.0);
+    let printed = import(&api, &bucket("thanos"), &["--label=cluster=one"]).await;
+    assert_prints(
+        printed,
+        1,
+        r#"both become {__name__="nodes", cluster="one"}"#,
+    );
+    add_block(&bucket("thanos"), &own[..1], of("dev", "a")).await;
+    let printed = import(&api, &bucket("thanos"), &[]).await;
+    assert_prints(printed, 1, "another series gets the same labels");
+
+    add_block(&bucket("other"), &[r#"parted{n="0"} 2"#], json!({})).await;
+    let printed = import(&api, &bucket("other"), &[]).await;
+    assert_prints(
+        printed,
+        0,
+        "Left out 10: an earlier import has stored other values",
+    );
+
+    fs::write(
+        bucket("text"),
+        text("listed", [now() as i64 - 60].into_iter()),
+    )
+    .unwrap();
+    let printed = import(&api, &bucket("text"), &["--drop-label=instance"]).await;
+    assert_prints(
+        printed,
+        1,
+        "Left out 19: another series gets the same labels",
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bounds_get_the_spelling_with_which_their_series_continue() {
+    let _turn = turn().await;
+    let dir = tempfile::tempdir().unwrap();
+    let ((_own, api), file) = (server(dir.path(), "").await, dir.path().join("text"));
+    let load = async |series: &[&str], age: i64, flags: &[&str]| {
+        let lines = series
+            .iter()
+            .map(|one| format!("{one} 1 {}\n", now() as i64 - age));
+        fs::write(&file, String::from_iter(lines) + "# EOF\n").unwrap();
+        import(&api, &file, flags).await
+    };
+    let current = [
+        r#"wait_bucket{job="pushed",le="1"}"#,
+        r#"wait_bucket{job="scraped",le="1.0"}"#,
+    ];
+    assert_prints(
+        load(&current, 60, &["--keep-bounds"]).await,
+        0,
+        "Imported 2 ",
+    );
+    let old = [
+        r#"wait_bucket{job="pushed",le="1"}"#,
+        r#"wait_bucket{job="scraped",le="1"}"#,
+        r#"gone_bucket{job="gone",le="1"}"#,
+        r#"latency{job="gauge",quantile="99"}"#,
+    ];
+    assert_prints(
+        load(&old, 7200, &[]).await,
+        0,
+        r#"Pleiades does not have 1 of them now, such as "gone_bucket""#,
+    );
+    for (selector, n_samples) in [
+        ("job='pushed', le='1'", 2.0),
+        ("job='scraped', le='1.0'", 2.0),
+        ("job='gone', le='1.0'", 1.0),
+        ("job='gauge', quantile='99'", 1.0),
+    ] {
+        let query = format!("count_over_time({{{selector}}}[1d])");
+        assert_eq!(api.value(&query).await.unwrap(), n_samples, "{selector}");
+    }
+}

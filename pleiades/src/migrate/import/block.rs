@@ -4,7 +4,8 @@ use blocks::{Chunks, Index, IndexedSeries, Tombstones};
 use model::{GroupKey, Labels, Series, TimeRange};
 
 use super::{
-    Location, Progress, Selection,
+    Location, Naming, Progress,
+    balance::{Balance, Reason, count},
     catalog::{Block, title},
 };
 
@@ -32,10 +33,33 @@ pub(super) struct SeriesEntry {
     pub(super) offset: u64,
 }
 
+/// Where samples come from. Those with one origin are one recording.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Origin {
+    /// The external labels of the block.
+    pub(super) external: Labels,
+    /// The labels in the index.
+    pub(super) own: Labels,
+}
+
+impl Origin {
+    /// Returns what is equal for the replicas of one series.
+    pub(super) fn identity(&self, naming: &Naming<'_>) -> (Labels, Labels) {
+        let external = without_replica(&self.external);
+        (naming.identity(&external), naming.identity(&self.own))
+    }
+}
+
+fn without_replica(external: &Labels) -> Labels {
+    external.filtered(|name| !REPLICA_LABELS.contains(&name))
+}
+
 /// The index of a block, with the labels that its series will have.
 pub(super) struct BlockIndex<'a> {
     block: &'a Block,
-    selection: &'a Selection,
+    naming: &'a Naming<'a>,
+    /// The external labels that its series get unless they have their own.
+    added: Labels,
     index: Index,
 }
 
@@ -43,13 +67,14 @@ impl<'a> BlockIndex<'a> {
     pub(super) fn open(
         location: &Location,
         block: &'a Block,
-        selection: &'a Selection,
+        naming: &'a Naming<'a>,
     ) -> anyhow::Result<Self> {
         let index =
             Index::open(Box::new(location.open(&block.folder, "index")?)).context("index")?;
         Ok(Self {
             block,
-            selection,
+            naming,
+            added: without_replica(&block.external),
             index,
         })
     }
@@ -65,26 +90,18 @@ impl<'a> BlockIndex<'a> {
             .series_from(offset)
             .with_context(|| format!("index, after byte {offset}"))?
         {
-            if self.selection.is_selected(&self.original(&entry)) {
-                each(self.renamed(&entry), &entry);
+            let original = entry.labels.with_defaults(&self.block.external);
+            if self.naming.selection.is_selected(&original) {
+                each(self.renamed(&entry)?, &entry);
             }
             offset = entry.place.end;
         }
         Ok(())
     }
 
-    fn original(&self, entry: &IndexedSeries) -> Labels {
-        entry.labels.edited(|_| true, self.block.external.iter())
-    }
-
-    fn renamed(&self, entry: &IndexedSeries) -> Labels {
-        let external = self
-            .block
-            .external
-            .iter()
-            .filter(|(name, _)| !REPLICA_LABELS.contains(name));
-        self.selection
-            .renamed(&entry.labels.edited(|_| true, external))
+    fn renamed(&self, entry: &IndexedSeries) -> anyhow::Result<Labels> {
+        self.naming
+            .renamed(&entry.labels.with_defaults(&self.added))
     }
 }
 
@@ -101,10 +118,10 @@ impl<'a> OpenBlock<'a> {
     pub(super) fn open(
         location: &Location,
         block: &'a Block,
-        selection: &'a Selection,
+        naming: &'a Naming<'a>,
     ) -> anyhow::Result<Self> {
         let mut open = Self {
-            index: BlockIndex::open(location, block, selection)?,
+            index: BlockIndex::open(location, block, naming)?,
             chunks: Vec::new(),
             tombstones: Tombstones::default(),
             series: Vec::new(),
@@ -144,13 +161,15 @@ impl<'a> OpenBlock<'a> {
         Ok(open)
     }
 
-    /// Returns the labels that the series at `offset` has in the source, and its samples in `range`. Damaged chunks are reported and skipped.
+    /// Returns the samples that the series at `offset` has in `range`. Those within `counted` enter the `balance`. Damaged chunks are reported and skipped.
     pub(super) fn read(
         &mut self,
         offset: u64,
         range: TimeRange,
+        counted: TimeRange,
+        balance: &mut Balance,
         progress: &Progress,
-    ) -> Option<(Labels, Series)> {
+    ) -> Option<(Origin, Series)> {
         let block = self.index.block;
         let report = |error: anyhow::Error| progress.damage(&title(&block.folder), &error);
         let entry = self
@@ -160,7 +179,8 @@ impl<'a> OpenBlock<'a> {
             .context("index")
             .map_err(report)
             .ok()?;
-        let mut series = Series::from_samples(self.index.renamed(&entry), Vec::new());
+        let labels = self.index.renamed(&entry).map_err(report).ok()?;
+        let mut series = Series::from_samples(labels, Vec::new());
         for chunk in entry
             .chunks
             .iter()
@@ -177,7 +197,16 @@ impl<'a> OpenBlock<'a> {
             read.unwrap_or_else(report);
         }
         series.crop(range);
+        let (n_read, n_all) = (count(&series, counted), series.n_samples());
+        balance.n_read += n_read;
         self.tombstones.apply(entry.id, &mut series);
-        Some((self.index.original(&entry), series))
+        if series.n_samples() < n_all {
+            balance.leave_out(Reason::Deleted, n_read - count(&series, counted));
+        }
+        let origin = Origin {
+            external: block.external.clone(),
+            own: entry.labels,
+        };
+        Some((origin, series))
     }
 }

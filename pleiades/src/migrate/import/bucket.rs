@@ -79,14 +79,17 @@ impl Bucket {
         })
     }
 
-    fn path(&self, name: &str) -> Path {
-        Path::from(format!("{}/{name}", self.prefix))
+    /// Returns the key of `name` as it is written. `Path::from` would encode characters such as `~`.
+    fn path(&self, name: &str) -> anyhow::Result<Path> {
+        let segments = self.prefix.split('/').chain(name.split('/'));
+        let segments: Vec<&str> = segments.filter(|segment| !segment.is_empty()).collect();
+        Ok(Path::parse(segments.join("/"))?)
     }
 
     pub(super) async fn list(&self, folder: &str) -> anyhow::Result<Vec<String>> {
         let found = self
             .store
-            .list_with_delimiter(Some(&self.path(folder)))
+            .list_with_delimiter(Some(&self.path(folder)?))
             .await
             .map_err(flat)?;
         let paths = found
@@ -105,7 +108,7 @@ impl Bucket {
         let mut file = tempfile::tempfile_in(&self.scratch)?;
         let mut parts = self
             .store
-            .get(&self.path(name))
+            .get(&self.path(name)?)
             .await
             .map_err(flat)?
             .into_stream();

@@ -11,6 +11,7 @@ use serde::Deserialize;
 use super::{Location, Progress, date, location::is_block};
 
 const META: &str = "meta.json";
+const DELETED: &str = "they are marked for deletion";
 const MAX_META_BYTES: u64 = 64 << 20;
 /// A block that claims a longer time counts as damaged, since each of its days is looked at.
 const MAX_SPAN: Millis = Millis::from_seconds(100 * 365 * 86_400);
@@ -22,6 +23,15 @@ pub(super) struct Catalog {
     pub(super) blocks: Vec<Block>,
     /// The last time of all blocks.
     pub(super) end: Timestamp,
+    /// The folders of the blocks that are not read, by the reason.
+    skipped: BTreeMap<&'static str, Vec<String>>,
+}
+
+/// What the files of a block say about it.
+enum Found {
+    Block(Box<Block>),
+    /// It is not read, for this reason.
+    Skipped(&'static str),
 }
 
 /// What is known of a block without its index.
@@ -30,7 +40,7 @@ pub(super) struct Block {
     /// Empty if the source is this block.
     pub(super) folder: String,
     pub(super) range: TimeRange,
-    /// The labels that all its series get.
+    /// The labels that its series get unless they have their own.
     pub(super) external: Labels,
     pub(super) stats: Stats,
     pub(super) has_tombstones: bool,
@@ -72,6 +82,8 @@ struct Compaction {
 struct Thanos {
     labels: Option<BTreeMap<String, String>>,
     downsample: Downsampling,
+    /// Cortex names here which part of the series of its sources a block has.
+    extensions: serde_json::Value,
 }
 
 #[derive(Clone, Default, PartialEq, Deserialize)]
@@ -110,19 +122,31 @@ impl Catalog {
             ensure!(!inner.is_empty(), "it has no blocks");
             bail!("its blocks are in folders: add one of {inner:?} to the path");
         }
-        let mut all = Vec::new();
+        let (mut all, mut skipped) = (Vec::new(), BTreeMap::<_, Vec<String>>::new());
+        let mut skip =
+            |reason, folder: &str| skipped.entry(reason).or_default().push(folder.to_owned());
         for folder in folders {
             match Block::read(&location, folder, progress) {
-                Ok(block) => all.extend(block),
+                Ok(Found::Block(block)) => all.push(*block),
+                Ok(Found::Skipped(reason)) => skip(reason, folder),
                 Err(error) => progress.damage(&title(folder), &error),
             }
         }
-        let current = all
-            .iter()
-            .filter(|block| !all.iter().any(|other| other.replaces(block)));
-        let (mut blocks, coarse): (Vec<Block>, Vec<Block>) = current
-            .cloned()
-            .partition(|block| block.thanos.downsample.resolution == 0);
+        let (mut blocks, mut coarse) = (Vec::new(), Vec::new());
+        for block in &all {
+            let reason = if all.iter().any(|other| other.replaces(block)) {
+                "a later block was made from them"
+            } else if block.thanos.downsample.resolution > 0 {
+                coarse.push(block);
+                "they are downsampled"
+            } else {
+                blocks.push(block.clone());
+                continue;
+            };
+            if block.range.overlaps(range) {
+                skip(reason, &block.folder);
+            }
+        }
         blocks.sort_by_key(|block| block.range.start());
         let lacking = coarse
             .iter()
@@ -141,6 +165,18 @@ impl Catalog {
             location,
             blocks,
             end,
+            skipped,
+        })
+    }
+
+    /// Describes the blocks that are not read.
+    pub(super) fn report(&self) -> impl Iterator<Item = String> {
+        self.skipped.iter().map(|(reason, folders)| {
+            format!(
+                "Skipped blocks: {}, such as {}: {reason}.",
+                folders.len(),
+                title(&folders[0])
+            )
         })
     }
 }
@@ -151,22 +187,17 @@ pub(super) fn title(folder: &str) -> String {
 }
 
 impl Block {
-    /// Returns `None` for a block that is being written or deleted.
-    fn read(
-        location: &Location,
-        folder: &str,
-        progress: &Progress,
-    ) -> anyhow::Result<Option<Self>> {
+    fn read(location: &Location, folder: &str, progress: &Progress) -> anyhow::Result<Found> {
         let (names, mut bytes) = (location.list(folder)?, Vec::new());
         let has = |name| names.iter().any(|other| other == name);
         if has("deletion-mark.json") {
-            return Ok(None);
+            return Ok(Found::Skipped(DELETED));
         }
         if !has(META) {
             progress.note(&format!(
                 "warning: {folder} has no {META}, and is skipped as an unfinished block"
             ));
-            return Ok(None);
+            return Ok(Found::Skipped("they are unfinished"));
         }
         location
             .open(folder, META)?
@@ -196,7 +227,10 @@ impl Block {
             .flatten()
             .filter(|(name, _)| !name.starts_with("__") || *name == "__replica__")
             .collect();
-        Ok((!meta.compaction.deletable).then(|| Self {
+        if meta.compaction.deletable {
+            return Ok(Found::Skipped(DELETED));
+        }
+        Ok(Found::Block(Box::new(Self {
             folder: folder.to_owned(),
             range,
             external,
@@ -204,7 +238,7 @@ impl Block {
             has_tombstones: has("tombstones"),
             sources: meta.compaction.sources,
             thanos: meta.thanos,
-        }))
+        })))
     }
 
     /// Returns true if this block was compacted or rewritten from all that `other` has.

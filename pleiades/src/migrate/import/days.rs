@@ -1,14 +1,15 @@
 //! Reads the blocks day by day, newest first, and each day group by group, as the ingesters store them.
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
-use merge::gaps::{REACH, fill, mark_end};
-use model::{GroupKey, Labels, Millis, Series, TimeRange, Timestamp};
+use anyhow::anyhow;
+use merge::gaps::{REACH, fill};
+use model::{GroupKey, Millis, Series, TimeRange, Timestamp};
 
 use super::{
-    Catalog, Progress, Selection, Upload,
-    block::{OpenBlock, SeriesEntry},
+    Catalog, Naming, Progress, Upload,
+    balance::{Balance, Reason, count},
+    block::{OpenBlock, Origin, SeriesEntry},
     catalog::title,
-    date,
 };
 
 const DAY: i64 = 86_400_000;
@@ -16,12 +17,12 @@ const DAY: i64 = 86_400_000;
 /// Sends all selected samples. With `is_followed`, the series that last until the end of the source get a staleness marker.
 pub(super) fn send(
     catalog: &Catalog,
-    selection: &Selection,
+    naming: &Naming<'_>,
     is_followed: bool,
     upload: &mut Upload<'_>,
     progress: &Progress,
 ) -> anyhow::Result<()> {
-    let wanted = selection.range()?;
+    let wanted = naming.selection.range()?;
     let days = samples_by_day(catalog, wanted);
     progress.begin(days.values().sum());
     let mut open = BTreeMap::new();
@@ -41,33 +42,23 @@ pub(super) fn send(
         {
             let report = |error| progress.damage(&title(&block.folder), &error);
             open.entry(number).or_insert_with(|| {
-                OpenBlock::open(&catalog.location, block, selection)
+                OpenBlock::open(&catalog.location, block, naming)
                     .map_err(report)
                     .ok()
             });
         }
         let mut blocks = Vec::from_iter(open.values_mut().flatten());
-        for_each_series(&mut blocks, around, n_samples, progress, |mut series| {
-            let is_last = is_followed && day.contains(catalog.end);
-            if is_last {
-                mark_end(&mut series, catalog.end);
-            }
-            series.crop(if is_last {
-                day.union(TimeRange::at(Timestamp::MAX))
-            } else {
-                day
-            });
-            upload.add(&series)
-        })?;
-        upload.flush()?;
-        if upload.is_beyond_retention() {
+        let end = Some(catalog.end).filter(|end| is_followed && day.contains(*end));
+        let reader = DayReader {
+            day,
+            around,
+            end,
+            naming,
+            progress,
+        };
+        reader.send(&mut blocks, n_samples, upload)?;
+        if !upload.finish_day(day)? {
             break;
-        }
-        if progress.n_damaged() == 0 {
-            progress.set_stored(format!(
-                "all since {0} is stored: repeat the command, or add --end={0} to skip that",
-                date(start)
-            ));
         }
     }
     Ok(())
@@ -89,53 +80,110 @@ fn samples_by_day(catalog: &Catalog, wanted: TimeRange) -> BTreeMap<Timestamp, u
     days
 }
 
-/// Passes what `blocks` have of each series in `range` to `each`, and advances `progress` by `work` in all.
-fn for_each_series(
-    blocks: &mut [&mut OpenBlock<'_>],
-    range: TimeRange,
-    work: u64,
-    progress: &Progress,
-    mut each: impl FnMut(Series) -> anyhow::Result<()>,
-) -> anyhow::Result<()> {
-    let all = blocks.iter().flat_map(|block| &block.series);
-    let work_per_entry = work as f64 / all.clone().count() as f64;
-    let mut groups = BTreeSet::new();
-    groups.extend(all.map(|entry| entry.key.0));
-    let mut unreported = 0.0;
-    for group in groups {
-        let entries = entries_of(blocks, group);
-        let mut by_series: Vec<_> = entries.chunk_by(|(_, a), (_, b)| a.key == b.key).collect();
-        // Series with the same timestamps travel together, since they share their blocks in the ingesters.
-        // Among them, the order of the index keeps labels together, so that the selectors with which the servers look for stored samples
-        // match few other series.
-        by_series.sort_by_key(|entries| {
-            let (block, first) = entries[0];
-            (first.phase, block, first.offset)
-        });
-        for entries in by_series {
-            let mut replicas = BTreeMap::<Labels, Series>::new();
-            for (original, series) in entries
-                .iter()
-                .filter_map(|(number, entry)| blocks[*number].read(entry.offset, range, progress))
-            {
-                match replicas.entry(original) {
-                    Entry::Occupied(earlier) => earlier.into_mut().append(series),
-                    Entry::Vacant(place) => {
-                        place.insert(series);
-                    }
+/// Reads one day.
+struct DayReader<'a> {
+    day: TimeRange,
+    /// The day with the samples before and after it that decide how replicas are joined.
+    around: TimeRange,
+    /// The end of the source, if the series that last until then get a staleness marker.
+    end: Option<Timestamp>,
+    naming: &'a Naming<'a>,
+    progress: &'a Progress,
+}
+
+impl DayReader<'_> {
+    /// Sends what `blocks` have of each series, and advances the progress by `work` in all.
+    fn send(
+        &self,
+        blocks: &mut [&mut OpenBlock<'_>],
+        work: u64,
+        upload: &mut Upload<'_>,
+    ) -> anyhow::Result<()> {
+        let all = blocks.iter().flat_map(|block| &block.series);
+        let work_per_entry = work as f64 / all.clone().count() as f64;
+        let mut groups = BTreeSet::new();
+        groups.extend(all.map(|entry| entry.key.0));
+        let mut unreported = 0.0;
+        for group in groups {
+            let entries = entries_of(blocks, group);
+            let mut by_series: Vec<_> = entries.chunk_by(|(_, a), (_, b)| a.key == b.key).collect();
+            // Series with the same timestamps travel together, since they share their blocks in the ingesters.
+            // Among them, the order of the index keeps labels together, so that the selectors with which the servers look for stored samples
+            // match few other series.
+            by_series.sort_by_key(|entries| {
+                let (block, first) = entries[0];
+                (first.phase, block, first.offset)
+            });
+            for entries in by_series {
+                let recordings = self.read(blocks, entries, &mut upload.balance);
+                if let Some(mut series) = self.join(recordings, &mut upload.balance) {
+                    let marker = self.end.and_then(|end| upload.marker(&series, end));
+                    series.crop(self.day);
+                    series.samples.extend(marker);
+                    upload.add(&series)?;
                 }
+                unreported += work_per_entry * entries.len() as f64;
+                self.progress.advance(unreported as u64);
+                unreported = f64::fract(unreported);
             }
-            replicas.values_mut().for_each(Series::sort);
-            replicas
-                .into_values()
-                .reduce(fill)
-                .map_or(Ok(()), &mut each)?;
-            unreported += work_per_entry * entries.len() as f64;
-            progress.advance(unreported as u64);
-            unreported = f64::fract(unreported);
         }
+        Ok(())
     }
-    Ok(())
+
+    /// Returns the recordings in `entries`, which all get the same labels.
+    fn read(
+        &self,
+        blocks: &mut [&mut OpenBlock<'_>],
+        entries: &[(usize, SeriesEntry)],
+        balance: &mut Balance,
+    ) -> BTreeMap<Origin, Series> {
+        let mut recordings = BTreeMap::<Origin, Series>::new();
+        let mut n_read = 0;
+        for (number, entry) in entries {
+            let read =
+                blocks[*number].read(entry.offset, self.around, self.day, balance, self.progress);
+            let Some((origin, series)) = read else {
+                continue;
+            };
+            n_read += count(&series, self.day);
+            match recordings.entry(origin) {
+                Entry::Occupied(earlier) => earlier.into_mut().append(series),
+                Entry::Vacant(place) => drop(place.insert(series)),
+            }
+        }
+        recordings.values_mut().for_each(Series::sort);
+        let n_distinct: u64 = recordings.values().map(|one| count(one, self.day)).sum();
+        balance.leave_out(Reason::Repeated, n_read - n_distinct);
+        recordings
+    }
+
+    /// Returns the first recording with the others in its gaps. Reports those that are no replicas of it, and have samples at the same time.
+    fn join(&self, recordings: BTreeMap<Origin, Series>, balance: &mut Balance) -> Option<Series> {
+        let mut recordings = recordings.into_iter();
+        let (first, mut joined) = recordings.next()?;
+        for (origin, series) in recordings {
+            let n_both = count(&joined, self.day) + count(&series, self.day);
+            let times = joined.range().zip(series.range());
+            let is_concurrent = times.is_some_and(|(a, b)| a.overlaps(b));
+            joined = fill(joined, series);
+            let mut reason = Reason::Replica;
+            if is_concurrent && origin.identity(self.naming) != first.identity(self.naming) {
+                reason = Reason::Merged;
+                let error = anyhow!(
+                    "{} with the external labels {} and {} with {} both become {}, and the second one only fills gaps; keep them apart with another --label for each",
+                    first.own,
+                    first.external,
+                    origin.own,
+                    origin.external,
+                    joined.labels
+                );
+                self.progress
+                    .damage("several series get the same labels", &error);
+            }
+            balance.leave_out(reason, n_both - count(&joined, self.day));
+        }
+        Some(joined)
+    }
 }
 
 /// Returns the entries of `group` with the numbers of their blocks, by key and then by block.

@@ -6,7 +6,7 @@ use merge::gaps::REACH;
 use model::{Labels, Millis, Series, TimeRange, Timestamp, format_duration};
 use runtime::{Clock as _, SystemClock};
 
-use super::{Catalog, Progress, Selection, block::BlockIndex, catalog::title, date, wait};
+use super::{Catalog, Naming, Progress, block::BlockIndex, catalog::title, date, wait};
 use crate::{
     api::{self, Api},
     migrate::compare::nearest::Nearest,
@@ -46,10 +46,10 @@ impl Preview {
     pub(super) fn add_blocks(
         &mut self,
         catalog: &Catalog,
-        selection: &Selection,
+        naming: &Naming<'_>,
         progress: &Progress,
     ) -> anyhow::Result<()> {
-        let wanted = selection.range()?;
+        let wanted = naming.selection.range()?;
         progress.begin(
             catalog
                 .blocks
@@ -67,7 +67,7 @@ impl Preview {
                 .ok()
             };
             let scanned =
-                BlockIndex::open(&catalog.location, block, selection).and_then(|mut index| {
+                BlockIndex::open(&catalog.location, block, naming).and_then(|mut index| {
                     index.scan(|labels, entry| {
                         self.add(
                             labels,

@@ -1,11 +1,14 @@
 //! Which samples are imported, and under which labels.
 use anyhow::Context as _;
-use model::{
-    BUCKET_LABEL, Labels, METRIC_NAME, Matcher, QUANTILE_LABEL, TimeRange, Timestamp,
-    number::open_metrics,
-};
+use model::{Labels, METRIC_NAME, Matcher, TimeRange, Timestamp};
 
-use crate::{client::pair, time::timestamp};
+use super::bounds::Bounds;
+use crate::{
+    api::Api,
+    client::pair,
+    migrate::spelling::{BOUND_LABELS, scraped_spelling},
+    time::timestamp,
+};
 
 /// The matchers of one argument.
 type Selector = Vec<Matcher>;
@@ -15,7 +18,7 @@ type Selector = Vec<Matcher>;
 pub(super) struct Selection {
     /// Import only the series of this selector, which also sees external labels. May be repeated.
     #[arg(long = "match", value_name = "SELECTOR", value_parser = promql::parse_selector)]
-    selectors: Vec<Selector>,
+    pub(super) selectors: Vec<Selector>,
     /// Skip the samples before this time: 2026-11-23, 2026-11-23T10:00:00Z, or seconds since 1970.
     #[arg(long, value_parser = timestamp)]
     start: Option<Timestamp>,
@@ -28,7 +31,7 @@ pub(super) struct Selection {
     /// Remove this label. Of the series in blocks that differ only in it, one is taken, and the others fill its gaps. May be repeated.
     #[arg(long = "drop-label", value_name = "NAME")]
     dropped: Vec<String>,
-    /// Leave le="1" and quantile="1" as they are. Scrapes store them as "1.0", as in Prometheus 3.
+    /// Leave le="1" and quantile="1" as they are. Otherwise they become "1.0" in the metrics for which Pleiades has that spelling, as scrapes of histograms and summaries do.
     #[arg(long)]
     keep_bounds: bool,
 }
@@ -43,11 +46,6 @@ impl Selection {
         .context("--end is before --start")
     }
 
-    /// Returns the labels under which a series is stored, if it is selected.
-    pub(super) fn labels(&self, original: &Labels) -> Option<Labels> {
-        self.is_selected(original).then(|| self.renamed(original))
-    }
-
     pub(super) fn is_selected(&self, labels: &Labels) -> bool {
         self.selectors.is_empty()
             || self
@@ -56,20 +54,53 @@ impl Selection {
                 .any(|selector| Matcher::all_match(selector, labels))
     }
 
-    pub(super) fn renamed(&self, original: &Labels) -> Labels {
-        let mut labels = original.filtered(|name| {
+    /// Returns true if flags change the labels.
+    pub(super) fn renames(&self) -> bool {
+        !self.added.is_empty() || !self.dropped.is_empty()
+    }
+
+    fn without_dropped(&self, labels: &Labels) -> Labels {
+        labels.filtered(|name| {
             name == METRIC_NAME || !self.dropped.iter().any(|dropped| dropped == name)
-        });
-        for name in [BUCKET_LABEL, QUANTILE_LABEL]
-            .into_iter()
-            .filter(|_| !self.keep_bounds)
-        {
-            if let Ok(bound) = labels.value(name).parse() {
-                labels = labels.with(name, &open_metrics(bound));
-            }
+        })
+    }
+}
+
+/// Gives series the labels under which they are stored.
+pub(super) struct Naming<'a> {
+    pub(super) selection: &'a Selection,
+    pub(super) bounds: Bounds<'a>,
+}
+
+impl<'a> Naming<'a> {
+    pub(super) fn new(selection: &'a Selection, api: &'a Api) -> Self {
+        Self {
+            selection,
+            bounds: Bounds::new(api),
         }
-        self.added
-            .iter()
-            .fold(labels, |labels, (name, value)| labels.with(name, value))
+    }
+
+    pub(super) fn renamed(&self, original: &Labels) -> anyhow::Result<Labels> {
+        let selection = self.selection;
+        let added = selection.added.iter();
+        let labels = added.fold(
+            selection.without_dropped(original),
+            |labels, (name, value)| labels.with(name, value),
+        );
+        if selection.keep_bounds {
+            return Ok(labels);
+        }
+        self.bounds.respell(labels)
+    }
+
+    /// Returns what is equal in series that the user takes for recordings of one: `labels` without the dropped ones, in one spelling.
+    pub(super) fn identity(&self, labels: &Labels) -> Labels {
+        let kept = self.selection.without_dropped(labels);
+        BOUND_LABELS.into_iter().fold(kept, |labels, name| {
+            match scraped_spelling(labels.value(name)) {
+                Some(scraped) => labels.with(name, &scraped),
+                None => labels,
+            }
+        })
     }
 }

@@ -5,7 +5,8 @@ use anyhow::{Context as _, anyhow, bail};
 use bytes::Bytes;
 use http::StatusCode;
 use indicatif::HumanCount;
-use model::{Series, TimeRange, Timestamp};
+use merge::gaps::end_marker;
+use model::{Sample, Series, TimeRange, Timestamp};
 use querier::answers::{Cluster, Import};
 use remote::{Encoder, Version};
 use runtime::{Clock as _, SystemClock};
@@ -15,7 +16,11 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{Progress, date, wait};
+use super::{
+    Progress,
+    balance::{Balance, Reason},
+    date, wait,
+};
 use crate::api::{self, Api};
 
 /// A request ends at this size before compression, or at this many series or samples.
@@ -37,7 +42,11 @@ pub(super) struct Upload<'p> {
     n_series: usize,
     n_samples: usize,
     running: VecDeque<JoinHandle<anyhow::Result<Import>>>,
-    total: Import,
+    pub(super) balance: Balance,
+    /// Whether the server has refused samples as too old.
+    is_beyond_retention: bool,
+    /// The time before which nothing was read for that reason.
+    unread_before: Option<Timestamp>,
     range: Option<TimeRange>,
     /// The start of the retention, by the clock.
     oldest: Option<Timestamp>,
@@ -64,7 +73,9 @@ impl<'p> Upload<'p> {
             n_series: 0,
             n_samples: 0,
             running: VecDeque::new(),
-            total: Import::default(),
+            balance: Balance::default(),
+            is_beyond_retention: false,
+            unread_before: None,
             range: None,
             begun: Instant::now(),
         })
@@ -95,8 +106,23 @@ impl<'p> Upload<'p> {
         self.wait_until(0)
     }
 
-    pub(super) const fn is_beyond_retention(&self) -> bool {
-        self.total.stored.beyond_retention
+    /// Returns the staleness marker of a series that lasts until the `end` of the source, and counts it. The caller adds it to the series.
+    pub(super) fn marker(&mut self, series: &Series, end: Timestamp) -> Option<Sample> {
+        end_marker(series, end).inspect(|_| self.balance.n_markers += 1)
+    }
+
+    /// Returns when all series of `day` are stored. Returns false if earlier days are beyond the retention.
+    pub(super) fn finish_day(&mut self, day: TimeRange) -> anyhow::Result<bool> {
+        self.flush()?;
+        if self.is_beyond_retention {
+            self.unread_before = Some(day.start());
+        } else if self.progress.n_damaged() == 0 {
+            self.progress.set_stored(format!(
+                "all since {0} is stored: repeat the command, or add --end={0} to skip that",
+                date(day.start())
+            ));
+        }
+        Ok(!self.is_beyond_retention)
     }
 
     fn start(&mut self) -> anyhow::Result<()> {
@@ -117,10 +143,17 @@ impl<'p> Upload<'p> {
             && let Some(oldest) = self.running.pop_front()
         {
             let outcome = wait(oldest)??;
-            self.total.stored.samples += outcome.stored.samples;
-            self.total.stored.overlapping += outcome.stored.overlapping;
-            self.total.invalid += outcome.invalid;
-            self.total.stored.beyond_retention |= outcome.stored.beyond_retention;
+            let n_refused = outcome.expired + outcome.conflicting;
+            self.balance.n_stored += outcome.stored.samples.saturating_sub(n_refused);
+            for (reason, n_samples) in [
+                (Reason::Overlapping, outcome.stored.overlapping),
+                (Reason::Conflicting, outcome.conflicting),
+                (Reason::Expired, outcome.expired),
+                (Reason::Invalid, outcome.invalid),
+            ] {
+                self.balance.leave_out(reason, n_samples);
+            }
+            self.is_beyond_retention |= outcome.stored.beyond_retention;
             if outcome.invalid > 0 {
                 self.progress
                     .damage("invalid samples", &anyhow!(outcome.reason));
@@ -129,41 +162,42 @@ impl<'p> Upload<'p> {
         Ok(())
     }
 
-    pub(super) fn report(&self) -> String {
-        let Some(range) = self.range else {
-            return "The source has no selected samples.".to_owned();
-        };
-        let (total, seconds) = (&self.total, self.begun.elapsed().as_secs_f64());
-        let verb = if total.stored.beyond_retention {
-            "Sent"
-        } else {
-            "Imported"
-        };
-        let mut report = format!(
-            "{verb} {} samples from {} to {} in {seconds:.1} s.",
-            HumanCount(total.stored.samples),
-            date(range.start()),
-            date(range.end())
-        );
-        for (n, why) in [
-            (
-                total.stored.overlapping,
-                "Pleiades has its own for these times",
-            ),
-            (total.invalid, "they are invalid"),
-        ] {
-            report.extend((n > 0).then(|| format!("\nLeft out {}: {why}.", HumanCount(n))));
+    /// Returns the balance. One that does not add up counts as damage.
+    pub(super) fn report(&self) -> Vec<String> {
+        if self.balance.n_read == 0 {
+            return vec!["The source has no selected samples.".to_owned()];
         }
-        if total.stored.beyond_retention {
-            report += "\nWhat is older than the retention was not stored. To keep it, raise --storage.tsdb.retention.time and import again.";
-        } else if let Some(oldest) = self.oldest.filter(|oldest| range.start() < *oldest) {
+        if let n @ 1.. = self.balance.n_unexplained() {
+            let error = anyhow!("the server has not accounted for {} samples", HumanCount(n));
+            self.progress.damage("the balance", &error);
+        }
+        let times = self
+            .range
+            .map(|range| format!(" from {} to {}", date(range.start()), date(range.end())));
+        let mut lines = vec![format!(
+            "Imported {} samples{} in {:.1} s.",
+            HumanCount(self.balance.n_stored),
+            times.unwrap_or_default(),
+            self.begun.elapsed().as_secs_f64()
+        )];
+        lines.extend(self.balance.lines());
+        let first = self.range.map_or(Timestamp::MAX, TimeRange::start);
+        if self.is_beyond_retention {
+            let unread = self
+                .unread_before
+                .map(|at| format!(", and nothing before {} was read", date(at)));
+            lines.push(format!(
+                "What is older than the retention was not stored{}. To keep it, raise --storage.tsdb.retention.time and import again.",
+                unread.unwrap_or_default()
+            ));
+        } else if let Some(oldest) = self.oldest.filter(|oldest| first < *oldest) {
             // Retention counts from the newest sample.
-            report += &format!(
-                "\nAll before {} is dropped as soon as there are current samples. To keep it, raise --storage.tsdb.retention.time first.",
+            lines.push(format!(
+                "All before {} is dropped as soon as there are current samples. To keep it, raise --storage.tsdb.retention.time first.",
                 date(oldest)
-            );
+            ));
         }
-        report
+        lines
     }
 }
 
