@@ -1,7 +1,7 @@
 //! Remote read: any request and any response is decoded or rejected, and can be encoded again.
 #![no_main]
 use libfuzzer_sys::fuzz_target;
-use remote::query::{ReadRequest, decode_response, frames};
+use remote::query::{ReadRequest, decode_frames, decode_response, frames};
 
 fuzz_target!(|input: &[u8]| {
     if let Ok(request) = ReadRequest::decode(input, &mut |_| true) {
@@ -17,4 +17,5 @@ fuzz_target!(|input: &[u8]| {
         assert!(series.samples.is_sorted_by(|a, b| a.at < b.at));
         assert!(!frames(&series.labels, &series, 0, 100).is_empty());
     }
+    let _ = decode_frames(input);
 });

@@ -1,10 +1,10 @@
-//! Reads the blocks of Prometheus' storage, which Thanos, Mimir and Cortex also write.
+//! Reads and writes the blocks of Prometheus' storage, which Thanos, Mimir and Cortex also write.
 //!
 //! ```text
 //! index: symbols and series -> references -> files of chunks -> samples, less those of the tombstones
 //! ```
 //!
-//! Only the symbols and the tombstones are kept in memory. Source: Prometheus, `tsdb/docs/format`, and the readers in `tsdb` where they differ.
+//! A reader keeps only the symbols and the tombstones in memory. Source: Prometheus, `tsdb/docs/format`, and the readers in `tsdb` where they differ.
 mod bits;
 mod chunk;
 mod file;
@@ -13,12 +13,14 @@ mod index;
 #[cfg(test)]
 mod tests;
 mod tombstones;
+mod writer;
 
 pub use self::{
     chunk::{Chunks, decode_chunk},
     file::Source,
     index::{ChunkRef, Index, IndexedSeries},
     tombstones::Tombstones,
+    writer::{BlockWriter, CreateFile},
 };
 
 /// Why a part of a block cannot be read.

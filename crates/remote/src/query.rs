@@ -3,8 +3,13 @@
 //! Source: Prometheus, `prompb/remote.proto` and `storage/remote/chunked.go`.
 use std::{collections::BTreeMap, sync::Arc};
 
-use column::protobuf::{Fields, Value};
-use model::{HistogramSample, Labels, MatchOp, Matcher, Series, TimeRange, Timestamp};
+use column::{
+    Reader,
+    protobuf::{Fields, Value},
+};
+use model::{
+    HistogramSample, Labels, MatchOp, Matcher, Series, TimeRange, Timestamp, quote::quote,
+};
 
 use crate::{
     Budget, DecodeError, Reserve, chunks, decode_labels, histogram,
@@ -185,6 +190,74 @@ pub fn frames(labels: &Labels, series: &Series, query: usize, max_bytes: usize) 
     frames
 }
 
+/// A series of a response with chunks.
+#[derive(Debug, PartialEq)]
+pub struct ChunkedSeries {
+    /// The labels.
+    pub labels: Labels,
+    /// The chunks, oldest first.
+    pub chunks: Vec<Chunk>,
+}
+
+/// Some samples in an encoding of Prometheus' storage.
+#[derive(Debug, PartialEq)]
+pub struct Chunk {
+    /// The times of the first and the last sample.
+    pub range: TimeRange,
+    /// The number of the encoding, and then the samples, as a block has them.
+    pub bytes: Vec<u8>,
+}
+
+impl Chunk {
+    fn decode(message: &[u8]) -> Result<Self, DecodeError> {
+        let [start, end] = [varint(message, 1)?, varint(message, 2)?]
+            .map(|millis| Timestamp::from_millis(millis as i64));
+        let encoding = u8::try_from(varint(message, 3)?).map_err(invalid)?;
+        let data = last(message, 4)?.map_or(Ok(&[][..]), |value| value.bytes("Data"))?;
+        Ok(Self {
+            range: TimeRange::new(start, end).map_err(invalid)?,
+            bytes: [&[encoding], data].concat(),
+        })
+    }
+}
+
+/// Returns the series in the [frames] of a response to one query. A series that spans several frames is returned once.
+///
+/// # Errors
+/// [`DecodeError`]. A server that fails after its first frame appends its message, which the error then has.
+pub fn decode_frames(response: &[u8]) -> Result<Vec<ChunkedSeries>, DecodeError> {
+    let (mut frames, mut all) = (Reader::new(response), Vec::<ChunkedSeries>::new());
+    while let rest @ [_, ..] = frames.rest() {
+        let frame = next_frame(&mut frames).ok_or_else(|| {
+            let text = String::from_utf8_lossy(&rest[..rest.len().min(200)]);
+            invalid(format!("the response breaks off with {}", quote(&text)))
+        })?;
+        for field in Fields::new(frame) {
+            let (1, Value::Bytes(series)) = field? else {
+                continue;
+            };
+            let (labels, mut chunks) = (decode_labels(series).map_err(invalid)?, Vec::new());
+            for field in Fields::new(series) {
+                if let (2, Value::Bytes(chunk)) = field? {
+                    chunks.push(Chunk::decode(chunk)?);
+                }
+            }
+            match all.last_mut().filter(|last| last.labels == labels) {
+                Some(last) => last.chunks.append(&mut chunks),
+                None => all.push(ChunkedSeries { labels, chunks }),
+            }
+        }
+    }
+    Ok(all)
+}
+
+/// Returns the next message if it is whole and has its checksum.
+fn next_frame<'a>(frames: &mut Reader<'a>) -> Option<&'a [u8]> {
+    let length = frames.uvarint().ok()?.try_into().ok()?;
+    let (checksum, frame) = (frames.array().ok()?, frames.take(length).ok()?);
+    (crc32c::crc32c(frame).to_be_bytes() == checksum).then_some(frame)
+}
+
 /// Returns the series in the response to one query, under the labels that `rename` gives them. Their samples ascend strictly.
 ///
 /// # Errors
@@ -239,4 +312,28 @@ pub fn decode_response(
             .filter(|series| !series.is_empty())
             .collect()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Sample;
+
+    use super::*;
+
+    #[test]
+    fn frames_of_one_series_are_joined_and_a_broken_response_is_an_error() {
+        let labels = Labels::from_pairs([("__name__", "a")]);
+        let samples = (0..300).map(|millis| Sample {
+            at: Timestamp::from_millis(millis),
+            value: 1.0,
+        });
+        let series = Series::from_samples(labels.clone(), samples.collect());
+        let response = frames(&labels, &series, 0, 1);
+        let all = decode_frames(&response).unwrap();
+        let ends = all[0].chunks.iter().map(|one| one.range.end().as_millis());
+        assert_eq!((all.len(), ends.collect()), (1, vec![119, 239, 299]));
+        assert!(decode_frames(&response[..response.len() - 1]).is_err());
+        let failed = decode_frames(&[&response[..], b"out of memory"].concat());
+        assert!(failed.unwrap_err().to_string().contains("out of memory"));
+    }
 }

@@ -1,22 +1,15 @@
 //! Writes a history as blocks of Prometheus. Only the index of one block and the samples of one series are in memory.
-//!
-//! Source: Prometheus, `tsdb/docs/format`.
-mod chunks;
-mod index;
-
 use std::{fs, ops::Range, path::Path};
 
 use anyhow::Context as _;
-use model::{Millis, Timestamp};
-use serde_json::json;
+use blocks::BlockWriter;
+use model::{Millis, TimeRange, Timestamp};
+use remote::query::{decode_frames, frames};
 
-use self::{chunks::ChunkWriter, index::IndexWriter};
 use super::history::{History, SeriesPlan, split};
 
 /// The longest blocks that Prometheus compacts with its default retention.
 pub(super) const LENGTH: Millis = Millis::from_seconds(18 * 3600);
-/// The magic number, the version and the checksum of an empty list. Snapshots fail without this file.
-const NO_TOMBSTONES: [u8; 9] = [0x01, 0x30, 0xBA, 0x30, 1, 0, 0, 0, 0];
 
 /// Writes the blocks of `range` into `folder`, and returns the number of samples.
 pub(super) fn write_all(
@@ -59,38 +52,22 @@ fn write(
     let ulid = format!("{:026}", range.start.as_millis());
     let folder = parent.join(&ulid);
     plans.sort_unstable_by(|a, b| a.labels.cmp(&b.labels));
-    let mut chunks = ChunkWriter::create(folder.join("chunks"))?;
-    let mut index = IndexWriter::new(plans.iter().map(|plan| &plan.labels));
-    let (mut n_series, mut n_chunks, mut n_samples) = (0, 0, 0);
+    fs::create_dir_all(folder.join("chunks"))?;
+    let mut block = BlockWriter::new(Box::new(move |name| {
+        Ok(Box::new(fs::File::create(folder.join(name))?))
+    }));
     for plan in &plans {
-        let series = plan.generate(range);
-        if !series.is_empty() {
-            let written = chunks.write(&series)?;
-            index.add(&plan.labels, &written);
-            n_series += 1;
-            n_chunks += written.len();
-            n_samples += series.n_samples();
+        // The frames of remote read have the chunks in the encoding of blocks.
+        for series in decode_frames(&frames(&plan.labels, &plan.generate(range), 0, usize::MAX))? {
+            let chunks = series.chunks.iter();
+            block.add(
+                &series.labels,
+                chunks.map(|one| (one.range, &one.bytes[..])),
+            )?;
         }
     }
-    chunks.flush()?;
-    fs::write(folder.join("index"), index.finish())?;
-    fs::write(folder.join("tombstones"), NO_TOMBSTONES)?;
-    let meta = json!({
-        "version": 1,
-        "ulid": ulid,
-        "minTime": range.start.as_millis(),
-        "maxTime": range.end.as_millis(),
-        "stats": {"numSeries": n_series, "numChunks": n_chunks, "numSamples": n_samples},
-        "compaction": {"level": 1, "sources": [ulid]},
-    });
-    fs::write(folder.join("meta.json"), meta.to_string())?;
-    Ok(n_samples)
-}
-
-/// Appends `data` and its checksum.
-fn put_checked(dst: &mut Vec<u8>, data: &[u8]) {
-    dst.extend(data);
-    dst.extend(crc32c::crc32c(data).to_be_bytes());
+    let times = TimeRange::new(range.start, range.end - Millis::new(1))?;
+    Ok(block.finish(&ulid, times)? as usize)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use column::{put_bytes, put_uvarint, put_varint};
 use model::Labels;
 
-use super::{chunks::ChunkMeta, put_checked};
+use super::{ChunkMeta, put_checked};
 
 /// The magic number and the version.
 const HEADER: [u8; 5] = [0xBA, 0xAA, 0xD7, 0x00, 2];
