@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use fetch::{Client, Request};
-use model::{Labels, Millis, Timestamp};
+use model::{Labels, Matcher, Millis, NameValidation, Timestamp, quote::quote};
 use serde_json::Value;
 use url::form_urlencoded::Serializer;
 
@@ -110,7 +110,20 @@ pub(crate) fn labels(object: &Value) -> Labels {
 
 /// Returns the selector of all series of a metric.
 pub(crate) fn selector(metric: &str) -> String {
-    format!("{{__name__={}}}", model::quote::quote(metric))
+    format!("{{__name__={}}}", quote(metric))
+}
+
+/// Returns the selector with `matchers`. It quotes only the names that need it, since Prometheus 2 has no quoted ones.
+pub(crate) fn selector_of(matchers: &[Matcher]) -> String {
+    let text = |matcher: &Matcher| {
+        if NameValidation::Legacy.is_label_name(matcher.name()) {
+            return matcher.to_string();
+        }
+        let (name, value) = (quote(matcher.name()), quote(matcher.value()));
+        format!("{name}{}{value}", matcher.op().as_str())
+    };
+    let all: Vec<String> = matchers.iter().map(text).collect();
+    format!("{{{}}}", all.join(", "))
 }
 
 /// Returns a number of seconds as a duration, and zero for anything else.

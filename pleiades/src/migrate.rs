@@ -2,4 +2,6 @@
 pub(crate) mod compare;
 pub(crate) mod import;
 mod job;
+mod pieces;
+mod server;
 mod spelling;

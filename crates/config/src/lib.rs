@@ -24,6 +24,7 @@ mod main_file;
 mod otlp;
 mod path;
 mod print;
+mod printed;
 mod protocol;
 mod relabel;
 mod remote;
@@ -68,6 +69,7 @@ pub use kubernetes::{
 };
 pub use main_file::{Config, NotSupported, UnsupportedDiscovery};
 pub use otlp::{Otlp, PromotedAttributes, TranslationStrategy};
+pub use printed::printed_external_labels;
 pub use resolve::{
     AlertmanagerUrls, DescribedTarget, DroppedTarget, ResolvedTargets, TargetError,
     alertmanager_urls, describe_targets, targets, targets_by_section,

@@ -68,18 +68,23 @@ impl Matcher {
                 values.insert(value);
             }
         }
-        let any_of = |(name, values): (&str, BTreeSet<&str>)| {
-            Self::new(
-                MatchOp::Regex,
-                name,
-                &Vec::from_iter(values.into_iter().map(regex_syntax::escape)).join("|"),
-            )
-            .ok()
-        };
+        let any_of = |(name, values): (&str, BTreeSet<&str>)| Self::any_of(name, values).ok();
         shapes
             .into_iter()
             .map(|(names, columns)| names.into_iter().zip(columns).filter_map(any_of).collect())
             .collect()
+    }
+
+    /// Creates a matcher whose regular expression lists `values`.
+    ///
+    /// # Errors
+    /// [`MatcherError`] if they are too many for one expression.
+    pub fn any_of<'v>(
+        name: &str,
+        values: impl IntoIterator<Item = &'v str>,
+    ) -> Result<Self, MatcherError> {
+        let escaped: Vec<String> = values.into_iter().map(regex_syntax::escape).collect();
+        Self::new(MatchOp::Regex, name, &escaped.join("|"))
     }
 
     /// Creates the matcher `name op value`.

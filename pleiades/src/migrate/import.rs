@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! location -> catalog: which blocks -> days: their series, merged ─┐
-//!                                      text: the series of a page ─┴─> selection -> upload, or preview
+//!       running: the pieces of a server, or text: pages -> stream ─┴─> selection -> upload, or preview
 //! ```
 //!
 //! It runs on one blocking thread. The querier cuts each series at the cluster's own samples.
@@ -14,6 +14,7 @@ mod catalog;
 mod days;
 mod location;
 mod preview;
+mod running;
 mod selection;
 mod stream;
 mod upload;
@@ -33,6 +34,7 @@ use self::{
     catalog::Catalog,
     location::Location,
     preview::Preview,
+    running::{Event, Running},
     selection::{Naming, Selection},
     stream::Stream,
     upload::Upload,
@@ -46,7 +48,7 @@ pub(crate) struct Import {
     /// A querier or `pleiades all`, with --web.enable-admin-api.
     #[arg(long)]
     url: String,
-    /// A data directory, snapshot or block; a bucket as s3://, gs:// or az://; an OpenMetrics file, also gzipped; or - for standard input.
+    /// The URL of a running Prometheus or Pleiades; a data directory, snapshot or block; a bucket as s3://, gs:// or az://; an OpenMetrics file, also gzipped; or - for standard input.
     source: String,
     #[command(flatten)]
     selection: Selection,
@@ -56,6 +58,9 @@ pub(crate) struct Import {
     /// Where the blocks of a bucket are kept while they are read. Defaults to the directory for temporary files.
     #[arg(long)]
     scratch_dir: Option<PathBuf>,
+    /// Like --http.config.file, for a source that is a server. That flag and --header apply only to --url.
+    #[arg(long = "source.http.config.file", value_name = "FILE")]
+    source_http: Option<PathBuf>,
     #[command(flatten)]
     client: ClientArgs,
 }
@@ -63,6 +68,7 @@ pub(crate) struct Import {
 /// What is imported.
 enum Source {
     Blocks(Catalog),
+    Server(Box<Running>),
     Text,
 }
 
@@ -93,6 +99,10 @@ impl Import {
 
     fn open(&self, range: TimeRange, progress: &Progress) -> anyhow::Result<Source> {
         let location = match self.source.split_once("://") {
+            Some(("http" | "https", _)) => {
+                let api = Api::new(&ClientArgs::of_file(self.source_http.clone()), &self.source)?;
+                return Ok(Source::Server(Box::new(Running::open(api, range)?)));
+            }
             Some(_) => {
                 let scratch = self.scratch_dir.clone().unwrap_or_else(std::env::temp_dir);
                 Location::Bucket(bucket::Bucket::open(&self.source, scratch)?)
@@ -121,6 +131,12 @@ impl Import {
         };
         match source {
             Source::Blocks(catalog) => preview.add_blocks(catalog, naming, progress)?,
+            Source::Server(server) => server.read(&self.selection, progress, |event| {
+                if let Event::Series(series, range) = event {
+                    add(series, range)?;
+                }
+                Ok(true)
+            })?,
             Source::Text => stream::read_text(&self.source, progress, |page, _| {
                 self.selected(page)
                     .try_for_each(|series| add(series, range))
@@ -155,6 +171,17 @@ impl Import {
                     &mut upload,
                     progress,
                 )?;
+            }
+            Source::Server(server) => {
+                server.read(&self.selection, progress, |event| match event {
+                    Event::Series(series, range) => {
+                        if let Some(series) = stream.take(series, range, &mut upload.balance)? {
+                            upload.add(&series)?;
+                        }
+                        Ok(true)
+                    }
+                    Event::Day(day) => upload.finish_day(day),
+                })?
             }
             Source::Text => stream::read_text(&self.source, progress, |page, line| {
                 for series in self.selected(page) {

@@ -67,7 +67,7 @@ impl Bucket {
                     .build()?,
             ),
             _ => bail!(
-                "{scheme}:// is no source: name a folder, a file, or a bucket as s3://, gs:// or az://"
+                "{scheme}:// is no source: name a server as http:// or https://, a folder, a file, or a bucket as s3://, gs:// or az://"
             ),
         };
         tempfile::tempfile_in(&scratch)

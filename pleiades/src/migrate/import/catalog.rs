@@ -110,7 +110,7 @@ impl Catalog {
                 .collect()
         };
         if has("wal") {
-            progress.note("warning: the samples of the last hours are in the write-ahead log, which is not read. A snapshot has them: POST /api/v1/admin/tsdb/snapshot");
+            progress.note("warning: the samples of the last hours are in the write-ahead log, which is not read. To get them, import the URL of the running Prometheus, or a snapshot");
         }
         if folders.is_empty() {
             let has_blocks = |name: &&String| {

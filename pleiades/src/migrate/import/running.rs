@@ -1,0 +1,92 @@
+//! Reads a running Prometheus or Pleiades by remote read, day by day, newest first.
+use anyhow::Context as _;
+use model::{GroupKey, Series, TimeRange};
+use remote::query::ChunkedSeries;
+use runtime::{Clock as _, SystemClock};
+
+use super::{Progress, Selection, wait};
+use crate::{
+    api::Api,
+    migrate::{
+        pieces::{Pieces, WORK},
+        server::{Server, days},
+    },
+};
+
+/// A server with the time range that is read of it.
+pub(super) struct Running {
+    api: Api,
+    /// `None` if it has no selected samples.
+    pub(super) range: Option<TimeRange>,
+}
+
+/// What [`Running::read`] passes on.
+pub(super) enum Event {
+    /// A series, of which the samples in this range count.
+    Series(Series, TimeRange),
+    /// All series of this day were passed.
+    Day(TimeRange),
+}
+
+impl Running {
+    pub(super) fn open(api: Api, wanted: TimeRange) -> anyhow::Result<Self> {
+        let (server, end) = (Server::new(&api), wanted.end().min(SystemClock.now()));
+        wait(server.check())?;
+        let start = if wanted.start() == TimeRange::ALL.start() {
+            wait(server.first_day(end))?
+        } else {
+            Some(wanted.start())
+        };
+        let range = start.and_then(|start| TimeRange::new(start, end).ok());
+        Ok(Self { api, range })
+    }
+
+    /// Passes the selected series to `each`, until that returns false for a day.
+    pub(super) fn read(
+        &self,
+        selection: &Selection,
+        progress: &Progress,
+        mut each: impl FnMut(Event) -> anyhow::Result<bool>,
+    ) -> anyhow::Result<()> {
+        let (server, all) = (
+            Server::new(&self.api),
+            self.range.map(days).unwrap_or_default(),
+        );
+        let mut pieces = Pieces::new(&server, &selection.selectors, progress);
+        progress.begin(WORK * all.len() as u64);
+        for day in all.into_iter().rev() {
+            pieces.read(day, &mut |mut piece, range| {
+                // Series with the same timestamps travel together, since they share their blocks in the ingesters.
+                piece.sort_by_cached_key(|series| {
+                    let first = series
+                        .chunks
+                        .first()
+                        .map(|one| one.range.start().as_millis());
+                    (
+                        GroupKey::for_pushed(&series.labels),
+                        first.map(|at| at % 1000),
+                    )
+                });
+                piece
+                    .into_iter()
+                    .try_for_each(|series| each(Event::Series(decode(series)?, range)).map(drop))
+            })?;
+            if !each(Event::Day(day))? {
+                break;
+            }
+        }
+        for warning in &*server.warnings.lock() {
+            progress.note(&format!("warning: the source says: {warning}"));
+        }
+        Ok(())
+    }
+}
+
+fn decode(ChunkedSeries { labels, chunks }: ChunkedSeries) -> anyhow::Result<Series> {
+    let mut series = Series::from_samples(labels, Vec::new());
+    for chunk in chunks {
+        blocks::decode_chunk(&chunk.bytes, &mut series)
+            .with_context(|| format!("cannot decode {}", series.labels))?;
+    }
+    Ok(series)
+}

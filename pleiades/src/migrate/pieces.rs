@@ -1,0 +1,225 @@
+//! Reads all selected series of a running server, in pieces of a few megabytes.
+//!
+//! A piece has the series of some instances, since both servers store those together. An instance that is too large for one is divided by
+//! metric, and a metric by time.
+use std::collections::HashSet;
+
+use anyhow::bail;
+use model::{INSTANCE_LABEL, Labels, METRIC_NAME, MatchOp, Matcher, Millis, TimeRange};
+use remote::query::ChunkedSeries;
+
+use super::{
+    job::wait,
+    server::{Answer, Server},
+};
+use crate::{api::selector_of, progress::Progress};
+
+/// The labels by whose values the series are divided, one after the other.
+const DIVIDERS: [&str; 2] = [INSTANCE_LABEL, METRIC_NAME];
+/// The size that a response should have. The server builds it in memory.
+const TARGET_BYTES: usize = 4 << 20;
+/// The most values in the matcher of one request.
+const MAX_VALUES: usize = 500;
+/// A shorter time is not divided.
+const MIN_SPAN: Millis = Millis::from_seconds(60);
+/// By how much [`Pieces::read`] advances the progress.
+pub(super) const WORK: u64 = 10_000;
+
+/// Receives the series of a piece under their stored labels, and its times. The pieces of one series come oldest first.
+pub(super) type Sink<'s> = dyn FnMut(Vec<ChunkedSeries>, TimeRange) -> anyhow::Result<()> + 's;
+
+/// The reader of a server. It learns from each response how much to ask for.
+pub(super) struct Pieces<'a> {
+    server: &'a Server<'a>,
+    /// A series is selected if it matches any. There is one at least.
+    selectors: Vec<Vec<Matcher>>,
+    progress: &'a Progress,
+    /// For each divider, the number of values to ask for at once.
+    n_values: [usize; DIVIDERS.len()],
+    /// The dividers with the values that were too large for a piece.
+    large: HashSet<(usize, String)>,
+}
+
+/// Series that lose the same labels when they arrive.
+#[derive(Clone)]
+struct Part {
+    matchers: Vec<Matcher>,
+    /// The labels that the server adds to them.
+    added: Labels,
+    /// The position of its selector. Series of the earlier ones were read already.
+    selector: usize,
+}
+
+impl Part {
+    fn with(&self, matcher: Matcher) -> Self {
+        let mut part = self.clone();
+        part.matchers.push(matcher);
+        part
+    }
+}
+
+impl<'a> Pieces<'a> {
+    pub(super) fn new(
+        server: &'a Server<'a>,
+        selectors: &[Vec<Matcher>],
+        progress: &'a Progress,
+    ) -> Self {
+        let mut selectors = selectors.to_vec();
+        selectors.resize(selectors.len().max(1), Vec::new());
+        Self {
+            server,
+            selectors,
+            progress,
+            n_values: [1; DIVIDERS.len()],
+            large: HashSet::new(),
+        }
+    }
+
+    /// Passes all selected samples in `range` to `sink`. Chunks may have samples outside of it. Blocks.
+    pub(super) fn read(&mut self, range: TimeRange, sink: &mut Sink<'_>) -> anyhow::Result<()> {
+        let parts = self.parts(range)?;
+        for part in &parts {
+            self.read_by(0, part, range, WORK / parts.len() as u64, sink)?;
+        }
+        Ok(())
+    }
+
+    /// Divides the selected series so that an external label can be told from an equal one that a series has itself.
+    fn parts(&self, range: TimeRange) -> anyhow::Result<Vec<Part>> {
+        let external = wait(self.server.external_labels())?;
+        let mut parts = Vec::new();
+        for (selector, matchers) in self.selectors.iter().enumerate() {
+            // Servers take an equality with an external label for the series that lack the label.
+            let literal = |matcher: &Matcher| match external.get(matcher.name()) {
+                Some(value) if *matcher == Matcher::equal(matcher.name(), value) => {
+                    Matcher::any_of(matcher.name(), [value])
+                }
+                _ => Ok(matcher.clone()),
+            };
+            parts.push(Part {
+                matchers: matchers.iter().map(literal).collect::<Result<_, _>>()?,
+                added: external.clone(),
+                selector,
+            });
+        }
+        for (name, value) in external.iter() {
+            if !wait(self.server.values(name, &[], range))?.contains(value) {
+                continue;
+            }
+            let (equal, other) = (
+                Matcher::any_of(name, [value])?,
+                Matcher::new(MatchOp::NotEqual, name, value)?,
+            );
+            let divide = |part: &Part| {
+                let own = Part {
+                    added: part.added.without(name),
+                    ..part.with(equal.clone())
+                };
+                [own, part.with(other.clone())]
+            };
+            parts = parts.iter().flat_map(divide).collect();
+        }
+        Ok(parts)
+    }
+
+    /// Reads `part`, divided by the divider at `depth`, and advances the progress by `work`.
+    fn read_by(
+        &mut self,
+        depth: usize,
+        part: &Part,
+        range: TimeRange,
+        work: u64,
+        sink: &mut Sink<'_>,
+    ) -> anyhow::Result<()> {
+        let Some(name) = DIVIDERS.get(depth) else {
+            return self.read_by_time(part, range, sink);
+        };
+        let listed = wait(self.server.values(name, &part.matchers, range))?;
+        // Every series has a name, but not an instance.
+        let absent = (*name != METRIC_NAME).then_some("");
+        let values: Vec<&str> = listed.iter().map(String::as_str).chain(absent).collect();
+        let work_until = |position: usize| work * position as u64 / values.len() as u64;
+        let mut position = 0;
+        while let rest @ [first, ..] = &values[position..] {
+            let is_large = |value: &str| self.large.contains(&(depth, value.to_owned()));
+            let joined = rest
+                .iter()
+                .take_while(|value| !value.is_empty() && !is_large(value));
+            let n_values = joined.take(self.n_values[depth]).count().max(1);
+            let piece = part.with(match *first {
+                "" => Matcher::equal(name, ""),
+                _ => Matcher::any_of(name, rest[..n_values].iter().copied())?,
+            });
+            if is_large(first) {
+                self.read_by(depth + 1, &piece, range, 0, sink)?;
+            } else {
+                let answer = wait(self.server.read(&piece.matchers, range))?;
+                self.learn(depth, &rest[..n_values], &answer);
+                let Answer::Series(all, _) = answer else {
+                    continue;
+                };
+                self.deliver(all, part, range, sink)?;
+            }
+            self.progress
+                .advance(work_until(position + n_values) - work_until(position));
+            position += n_values;
+        }
+        Ok(())
+    }
+
+    /// Adapts the next requests to the `answer` for `values`.
+    fn learn(&mut self, depth: usize, values: &[&str], answer: &Answer) {
+        let n_bytes = match answer {
+            Answer::Series(_, n_bytes) => *n_bytes,
+            Answer::TooLarge(_) => 8 * TARGET_BYTES,
+        };
+        if let [value] = values
+            && n_bytes >= 8 * TARGET_BYTES
+        {
+            self.large.insert((depth, (*value).to_owned()));
+        } else if n_bytes > TARGET_BYTES || values.len() == self.n_values[depth] {
+            let fitting = values.len() * TARGET_BYTES / n_bytes.max(1);
+            self.n_values[depth] = fitting.clamp(1, MAX_VALUES.min(2 * values.len()));
+        }
+    }
+
+    fn read_by_time(
+        &self,
+        part: &Part,
+        range: TimeRange,
+        sink: &mut Sink<'_>,
+    ) -> anyhow::Result<()> {
+        let span = range.end() - range.start();
+        match wait(self.server.read(&part.matchers, range))? {
+            Answer::Series(all, _) => self.deliver(all, part, range, sink),
+            Answer::TooLarge(why) if span < MIN_SPAN => {
+                bail!("cannot read {}: {why}", selector_of(&part.matchers))
+            }
+            Answer::TooLarge(_) => {
+                let middle = range.start() + Millis::new(span.as_millis() / 2);
+                let later = TimeRange::between(middle + Millis::new(1), range.end());
+                self.read_by_time(part, TimeRange::between(range.start(), middle), sink)?;
+                self.read_by_time(part, later, sink)
+            }
+        }
+    }
+
+    fn deliver(
+        &self,
+        mut all: Vec<ChunkedSeries>,
+        part: &Part,
+        range: TimeRange,
+        sink: &mut Sink<'_>,
+    ) -> anyhow::Result<()> {
+        for ChunkedSeries { labels, .. } in all.iter_mut().filter(|_| !part.added.is_empty()) {
+            *labels = labels.filtered(|name| part.added.get(name) != labels.get(name));
+        }
+        let earlier = &self.selectors[..part.selector];
+        all.retain(|series| {
+            !earlier
+                .iter()
+                .any(|one| Matcher::all_match(one, &series.labels))
+        });
+        sink(all, range)
+    }
+}

@@ -1,0 +1,218 @@
+//! The requests with which the history of a running Prometheus or Pleiades is read.
+use std::{collections::BTreeSet, time::Duration};
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use bytes::Bytes;
+use fetch::{BodyError, FetchError, Request, Response};
+use http::StatusCode;
+use model::{Labels, METRIC_NAME, MatchOp, Matcher, Millis, TimeRange, Timestamp};
+use parking_lot::Mutex;
+use remote::query::{ChunkedSeries, Query, ReadRequest, decode_frames};
+use tokio::time::{Instant, sleep};
+
+use crate::api::{self, Api, items, text};
+
+pub(super) const DAY: Millis = Millis::from_seconds(86_400);
+/// For how long a request is repeated while the server is unavailable.
+const PATIENCE: Duration = Duration::from_secs(180);
+/// A larger response of remote read is abandoned.
+const MAX_RESPONSE_BYTES: u64 = 64 << 20;
+
+/// A server with Prometheus' API and remote read.
+pub(super) struct Server<'a> {
+    api: &'a Api,
+    /// What it has said about samples that it has lost.
+    pub(super) warnings: Mutex<BTreeSet<String>>,
+}
+
+/// The answer to a remote read.
+pub(super) enum Answer {
+    /// The series, and the size of the response.
+    Series(Vec<ChunkedSeries>, usize),
+    /// Why a smaller selection may succeed where this one has failed.
+    TooLarge(String),
+}
+
+/// Returns `matchers` with one that excludes the empty set of labels, as selectors must.
+fn selective(matchers: &[Matcher]) -> anyhow::Result<Vec<Matcher>> {
+    let mut all = matchers.to_vec();
+    if all.iter().all(Matcher::matches_empty) {
+        all.push(Matcher::new(MatchOp::NotEqual, METRIC_NAME, "")?);
+    }
+    Ok(all)
+}
+
+impl<'a> Server<'a> {
+    pub(super) fn new(api: &'a Api) -> Self {
+        Self {
+            api,
+            warnings: Mutex::default(),
+        }
+    }
+
+    /// Sends a request until the server is available. A POST has the `body` of a remote read.
+    async fn exchange(
+        &self,
+        request: &Request,
+        body: Option<Bytes>,
+    ) -> Result<Response, FetchError> {
+        let (client, deadline) = (&self.api.client, Instant::now() + PATIENCE);
+        loop {
+            let content = body.clone().map(|body| ("application/x-protobuf", body));
+            let answer = client.exchange(request, content, None).await;
+            let error = match &answer {
+                Ok(response) if matches!(response.status.as_u16(), 429 | 502..=504) => {
+                    response.error()
+                }
+                Ok(_) | Err(FetchError::Body(_)) => return answer,
+                Err(error) => error.to_string(),
+            };
+            if Instant::now() >= deadline {
+                return answer;
+            }
+            tracing::warn!(error, "request failed and is repeated");
+            sleep(Duration::from_secs(2)).await;
+        }
+    }
+
+    /// Fails at once unless the server answers. Later requests wait for it.
+    pub(super) async fn check(&self) -> anyhow::Result<()> {
+        self.api.get("query?query=1").await.map(drop)
+    }
+
+    /// Returns the labels that remote read adds to the series. A server that shows no configuration has none.
+    pub(super) async fn external_labels(&self) -> anyhow::Result<Labels> {
+        let response = self
+            .exchange(&self.api.request("status/config"), None)
+            .await?;
+        if response.status == StatusCode::NOT_FOUND {
+            return Ok(Labels::empty());
+        }
+        let answer = api::success(&response.body).context("cannot get the configuration")?;
+        config::printed_external_labels(text(&answer["data"]["yaml"]))
+            .context("cannot find the external labels in the configuration")
+    }
+
+    /// Returns the texts at `path`. An answer with a warning is incomplete, so it is asked for again when all that is left of `range` is reachable.
+    async fn list(&self, path: &str, range: TimeRange) -> anyhow::Result<BTreeSet<String>> {
+        let (request, mut all) = (self.api.request(path), BTreeSet::new());
+        for is_last in [false, true] {
+            let answer = api::success(&self.exchange(&request, None).await?.body)
+                .with_context(|| format!("cannot get {}", fetch::without_password(&request.url)))?;
+            all.extend(
+                items(&answer["data"])
+                    .iter()
+                    .map(|one| text(one).to_owned()),
+            );
+            let warnings = items(&answer["warnings"])
+                .iter()
+                .map(|one| text(one).to_owned());
+            if is_last || warnings.len() == 0 {
+                self.warnings.lock().extend(warnings);
+                break;
+            }
+            // Remote read has no warnings, and is unavailable instead.
+            self.read(&[Matcher::equal(METRIC_NAME, "-")], range)
+                .await?;
+        }
+        Ok(all)
+    }
+
+    /// Returns the values of the label `name` in the selected series, and maybe others.
+    pub(super) async fn values(
+        &self,
+        name: &str,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> anyhow::Result<BTreeSet<String>> {
+        // An index may list a series by the time of its scrape, which can differ from that of its sample.
+        let margin = Millis::from_seconds(3600);
+        let range = TimeRange::between(range.start() - margin, range.end() + margin);
+        let mut form = vec![
+            ("start", range.start().as_seconds().to_string()),
+            ("end", range.end().as_seconds().to_string()),
+        ];
+        if !matchers.is_empty() {
+            form.push(("match[]", api::selector_of(&selective(matchers)?)));
+        }
+        let name: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
+        let path = format!("label/{name}/values?{}", api::form(&form));
+        self.list(&path, range).await
+    }
+
+    /// Returns a midnight before which the server has no samples, unless it has none until `end`.
+    pub(super) async fn first_day(&self, end: Timestamp) -> anyhow::Result<Option<Timestamp>> {
+        let midnight = |day: i64| Timestamp::from_millis(day * DAY.as_millis());
+        let has_samples_before = async |day: i64| {
+            let last = (midnight(day) - Millis::new(1)).min(end);
+            let path = format!("labels?end={}", last.as_seconds());
+            let names = self.list(&path, TimeRange::between(Timestamp::MIN, last));
+            anyhow::Ok(!names.await?.is_empty())
+        };
+        let (mut without, mut with) = (0, end.as_millis().div_euclid(DAY.as_millis()) + 1);
+        ensure!(
+            !has_samples_before(without).await?,
+            "it has samples from before 1970: set --start"
+        );
+        if !has_samples_before(with).await? {
+            return Ok(None);
+        }
+        while with - without > 1 {
+            let middle = without.midpoint(with);
+            if has_samples_before(middle).await? {
+                with = middle;
+            } else {
+                without = middle;
+            }
+        }
+        Ok(Some(midnight(without)))
+    }
+
+    /// Returns the selected series, with their external labels.
+    pub(super) async fn read(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> anyhow::Result<Answer> {
+        let matchers = selective(matchers)?;
+        let message = ReadRequest {
+            queries: vec![Query { matchers, range }],
+            wants_chunks: true,
+        };
+        let mut request = self.api.request("read").with_headers([
+            ("content-encoding", "snappy"),
+            ("x-prometheus-remote-read-version", "0.1.0"),
+        ]);
+        request.body_limit = MAX_RESPONSE_BYTES;
+        let body = remote::compress(&message.encode()).into();
+        let response = match self.exchange(&request, Some(body)).await {
+            Err(error @ FetchError::Body(BodyError::TooLarge)) => {
+                return Ok(Answer::TooLarge(error.to_string()));
+            }
+            response => response?,
+        };
+        match response.status.as_u16() {
+            200 => {}
+            400 | 413 | 422 => return Ok(Answer::TooLarge(response.error())),
+            _ => bail!("remote read failed: {}", response.error()),
+        }
+        let kind = response.header("content-type").unwrap_or_default();
+        ensure!(
+            kind.contains("streamed") || response.body.is_empty(),
+            "remote read has answered with {kind:?}, and not with streamed chunks"
+        );
+        let series =
+            decode_frames(&response.body).map_err(|error| anyhow!("remote read: {error}"))?;
+        Ok(Answer::Series(series, response.body.len()))
+    }
+}
+
+/// Returns the parts of `range` that lie in one UTC day each, oldest first.
+pub(super) fn days(range: TimeRange) -> Vec<TimeRange> {
+    let starts = std::iter::successors(Some(range.start()), |start| Some(start.floor(DAY) + DAY));
+    let part = |start: Timestamp| {
+        let last = start.floor(DAY) + DAY - Millis::new(1);
+        TimeRange::new(start, last.min(range.end())).ok()
+    };
+    starts.map_while(part).collect()
+}
