@@ -22,7 +22,7 @@ use runtime::{Chain, Telemetry, TelemetryArgs};
 use rustix::fs::Mode;
 
 use crate::{
-    migrate::{compare, import},
+    migrate::{compare, export, import},
     promtool::{
         backfill, backtest, check, debug, expression, promqltest, push, query, rule_tests, tsdb,
     },
@@ -65,6 +65,8 @@ enum Command {
     Local(local::Command),
     /// Copy the history of Prometheus, Thanos, Mimir or Cortex into a running Pleiades.
     Import(import::Import),
+    /// Write the samples of a running Pleiades as blocks of Prometheus.
+    Export(export::Export),
     /// Say whether Pleiades and a Prometheus that run side by side give the same results.
     Compare(compare::Compare),
     /// Show the members of a cluster and their shares of shards, targets and series.
@@ -171,6 +173,7 @@ async fn main() -> ExitCode {
         Command::Check(command) => return check::run(command).await,
         Command::Local(command) => local::run(command, &cli.telemetry).await,
         Command::Import(args) => import::run(args).await,
+        Command::Export(args) => export::run(args).await,
         Command::Compare(args) => return compare::run(args).await,
         Command::Ring(args) => ring::run(args).await,
         Command::Scale(args) => scale::run(args).await,

@@ -1,5 +1,6 @@
 //! The commands with which users move in from Prometheus.
 pub(crate) mod compare;
+pub(crate) mod export;
 pub(crate) mod import;
 mod job;
 mod pieces;

@@ -1,4 +1,4 @@
-//! What an import tells its user while it runs. Without a terminal, lines take the place of the bar.
+//! What an import or export tells its user while it runs. Without a terminal, lines take the place of the bar.
 use std::{collections::BTreeSet, io::Read, time::Duration};
 
 use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -6,11 +6,11 @@ use parking_lot::Mutex;
 
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The state of an import.
+/// The state of an import or export.
 pub(crate) struct Progress {
     bar: ProgressBar,
     last_line: Mutex<Duration>,
-    /// What is stored if the import ends now.
+    /// What is stored if the command ends now.
     stored: Mutex<Option<String>>,
     /// The parts of the source that had an error.
     damaged: Mutex<BTreeSet<String>>,

@@ -28,7 +28,7 @@ use anyhow::Context as _;
 use merge::gaps::REACH;
 use model::{Millis, Series, TimeRange, Timestamp};
 
-pub(crate) use self::location::is_of_prometheus;
+pub(crate) use self::location::{is_block, is_of_prometheus};
 use self::{
     balance::Balance,
     catalog::Catalog,

@@ -223,3 +223,98 @@ impl<'a> Pieces<'a> {
         sink(all, range)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use axum::{Router, body::Bytes, extract::Path, routing};
+    use http::{StatusCode, header::CONTENT_TYPE};
+    use model::{Sample, Series, Timestamp};
+    use remote::query::{ReadRequest, STREAMED, frames};
+    use serde_json::json;
+
+    use super::*;
+    use crate::{api::Api, client::ClientArgs};
+
+    /// Serves `all`, and refuses a read of more than 100 samples.
+    fn server(all: &Arc<Vec<Series>>) -> Router {
+        let (listed, stored) = (Arc::clone(all), Arc::clone(all));
+        let values = move |Path(name): Path<String>| async move {
+            let values = Vec::from_iter(listed.iter().filter_map(|one| one.labels.get(&name)));
+            json!({"status": "success", "data": values}).to_string()
+        };
+        let read = move |body: Bytes| async move {
+            let message = remote::decompress(&body, usize::MAX, &mut |_| true).unwrap();
+            let query = ReadRequest::decode(&message, &mut |_| true)
+                .unwrap()
+                .queries
+                .remove(0);
+            let (mut response, mut n_samples) = (Vec::new(), 0);
+            for series in stored
+                .iter()
+                .filter(|one| Matcher::all_match(&query.matchers, &one.labels))
+            {
+                let mut series = series.clone();
+                series.crop(query.range);
+                n_samples += series.n_samples();
+                response.extend(frames(&series.labels, &series, 0, usize::MAX));
+            }
+            if n_samples > 100 {
+                return Err(StatusCode::UNPROCESSABLE_ENTITY);
+            }
+            Ok(([(CONTENT_TYPE, STREAMED)], response))
+        };
+        Router::new()
+            .route("/api/v1/label/{name}/values", routing::get(values))
+            .route("/api/v1/read", routing::post(read))
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn what_is_too_large_is_divided_and_each_sample_arrives_once_in_order() {
+        let at = |minute: i64| Timestamp::from_millis(60_000 * minute);
+        let series = |name: &str, instance: &str, n_samples: i64| {
+            let samples = (0..n_samples).map(|minute| Sample {
+                at: at(minute),
+                value: 1.0,
+            });
+            let labels = Labels::from_pairs([(METRIC_NAME, name), (INSTANCE_LABEL, instance)]);
+            Series::from_samples(labels, samples.collect())
+        };
+        let mut all = Vec::from_iter((0..20).map(|i| series("small", &format!("i{i}"), 30)));
+        all.extend([
+            series("a", "i7", 60),
+            series("b", "i7", 500),
+            series("b", "", 300),
+        ]);
+        all.sort_by(|a, b| a.labels.cmp(&b.labels));
+        let all = Arc::new(all);
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(axum::serve(listener, server(&all)).into_future());
+
+        let read = tokio::task::spawn_blocking(move || {
+            let (api, progress) = (
+                Api::new(&ClientArgs::default(), &url).unwrap(),
+                Progress::default(),
+            );
+            let (server, mut found) = (Server::new(&api), std::collections::BTreeMap::new());
+            let mut sink = |piece: Vec<ChunkedSeries>, _| {
+                for ChunkedSeries { labels, chunks } in piece {
+                    let empty = Series::from_samples(labels.clone(), Vec::new());
+                    let series = found.entry(labels).or_insert(empty);
+                    for chunk in chunks {
+                        blocks::decode_chunk(&chunk.bytes, series)?;
+                    }
+                }
+                anyhow::Ok(())
+            };
+            let range = TimeRange::between(at(0), at(1000));
+            Pieces::new(&server, &[], &progress)
+                .read(range, &mut sink)
+                .unwrap();
+            Vec::from_iter(found.into_values())
+        });
+        assert_eq!(read.await.unwrap(), *all);
+    }
+}

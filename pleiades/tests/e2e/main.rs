@@ -8,6 +8,7 @@ mod compare;
 mod config;
 mod crash;
 mod deletions;
+mod export;
 mod flags;
 mod full;
 mod generated_rules;

@@ -46,7 +46,7 @@ impl Location {
 }
 
 /// Returns true if `name` is a ULID, as that of a block.
-pub(super) fn is_block(name: &str) -> bool {
+pub(crate) fn is_block(name: &str) -> bool {
     name.len() == 26
         && name
             .bytes()
