@@ -1,4 +1,4 @@
-//! What an import or export tells its user while it runs. Without a terminal, lines take the place of the bar.
+//! What a long command tells its user while it runs. Without a terminal, lines take the place of the bar.
 use std::{collections::BTreeSet, io::Read, time::Duration};
 
 use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The state of an import or export.
+/// The state of an import, export or comparison.
 pub(crate) struct Progress {
     bar: ProgressBar,
     last_line: Mutex<Duration>,

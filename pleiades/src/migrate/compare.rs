@@ -1,31 +1,37 @@
 //! `pleiades compare`: says whether it is safe to switch from a Prometheus that runs beside Pleiades.
 //!
-//! Targets come first, then the definitions of rules, series, and queries. A difference gets the cause of an earlier one from which it follows.
+//! Targets come first, then the definitions of rules, series, queries, and the history. A difference gets the cause of an earlier one from which it follows.
+mod bounds;
 mod comparison;
 mod dashboards;
+mod history;
 pub(crate) mod nearest;
 mod noise;
 mod report;
 mod rules;
 mod servers;
 mod sides;
+mod variables;
 
 use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
 
 use anyhow::ensure;
-use model::{Matcher, Millis, parse_duration};
+use model::{Matcher, Millis, TimeRange, Timestamp, format_duration, parse_duration};
 use runtime::{Clock as _, SystemClock};
 
 use self::{
     comparison::Comparison,
-    noise::N_STEPS,
+    noise::{N_LASTING, N_STEPS},
     report::{Area, Report},
     servers::Servers,
     sides::Both,
 };
+use super::{import, server::Server};
 use crate::{
     api::{Api, items, text},
-    client::ClientArgs,
+    client::{ClientArgs, with_scheme},
+    progress::Progress,
+    time::{date, timestamp},
 };
 
 /// The matchers of one argument.
@@ -52,6 +58,9 @@ pub(crate) struct Compare {
     /// By how many percent values may differ, beyond their own changes between two scrapes.
     #[arg(long, default_value_t = 5.0)]
     tolerance: f64,
+    /// Compare the history only from this time on: 2026-11-23, 2026-11-23T10:00:00Z, or seconds since 1970. Defaults to all that Prometheus has.
+    #[arg(long, value_parser = timestamp)]
+    start: Option<Timestamp>,
     /// Print the report as JSON.
     #[arg(long)]
     json: bool,
@@ -59,7 +68,7 @@ pub(crate) struct Compare {
     client: ClientArgs,
 }
 
-/// Exits as `diff` does: with 1 for differences, and with 2 for errors.
+/// Exits as `diff` does: with 1 for differences, and with 2 for errors or an incomplete comparison.
 pub(crate) async fn run(args: Compare) -> ExitCode {
     match args.report().await {
         Ok(report) => {
@@ -68,7 +77,7 @@ pub(crate) async fn run(args: Compare) -> ExitCode {
             } else {
                 report.text()
             });
-            u8::from(!report.is_equal()).into()
+            report.exit_code().into()
         }
         Err(error) => {
             crate::print_error(&format!("pleiades: {error:#}"));
@@ -148,7 +157,7 @@ impl Compare {
         }
         for rule in &shared_rules {
             if let Some(cause) = comparison
-                .query(Area::Rules, &rule.name, &rule.query)
+                .query(Area::Rules, &rule.name, &rule.query, None)
                 .await?
             {
                 comparison.blame(rule.output.clone(), cause);
@@ -159,14 +168,83 @@ impl Compare {
         }
         comparison.metric(Area::Alerts, "ALERTS").await?;
         for dashboard in dashboards.iter().flatten() {
-            for (place, query) in dashboard
+            for query in dashboard
                 .queries(&servers.apis.prometheus, servers.end, step)
                 .await
             {
                 comparison.report.count(Area::Panels, 1);
-                comparison.query(Area::Panels, &place, &query).await?;
+                comparison
+                    .query(
+                        Area::Panels,
+                        &query.place,
+                        &query.text,
+                        query.unknown.as_deref(),
+                    )
+                    .await?;
             }
+            comparison
+                .report
+                .uncompared
+                .extend(dashboard.missing_panels().iter().map(|place| {
+                format!(
+                    "{place}: the file lacks this library panel; export the dashboard for sharing"
+                )
+            }));
         }
-        Ok(comparison.report)
+        self.history(&mut comparison).await?;
+        Ok(comparison.finish())
+    }
+
+    /// Compares the numbers of samples of all metrics that Prometheus has.
+    async fn history(&self, comparison: &mut Comparison<'_>) -> anyhow::Result<()> {
+        let servers = comparison.servers;
+        let prometheus = Server::new(&servers.apis.prometheus);
+        let end = servers
+            .before(N_LASTING as i64)
+            .floor(Millis::from_seconds(1));
+        let first_day = prometheus.first_day(end).await?;
+        let start = first_day.map(|first| self.start.map_or(first, |start| start.max(first)));
+        let Some(range) = start.and_then(|start| TimeRange::new(start, end).ok()) else {
+            return Ok(());
+        };
+        comparison.report.history = Some(range);
+        let mut names = prometheus.values(model::METRIC_NAME, &[], range).await?;
+        // Its series follow those of `ALERTS`.
+        names.remove("ALERTS_FOR_STATE");
+        let progress = Progress::default();
+        progress.begin(names.len() as u64);
+        for name in &names {
+            comparison.history(name, range).await?;
+            progress.advance(1);
+        }
+        progress.finish();
+        let all = comparison.report.lacking().into_iter();
+        if let Some(lacking) = all.map(|(range, _)| range).reduce(TimeRange::union) {
+            comparison.report.remedies = self.remedies(servers, lacking).await;
+        }
+        Ok(())
+    }
+
+    /// Says how to get the samples in `lacking`.
+    async fn remedies(&self, servers: &Servers, lacking: TimeRange) -> Vec<String> {
+        let cluster = servers.apis.pleiades.get("status/cluster").await.ok();
+        let cluster = cluster.and_then(|cluster| serde_json::from_value(cluster).ok());
+        let retention = cluster.and_then(|cluster| import::retention(&cluster));
+        let too_short = retention.filter(|retention| lacking.start() < servers.end - *retention);
+        let advice = too_short.map(|retention| {
+            format!(
+                "raise the retention of Pleiades above {}, or compare with --start={} to do without the older samples",
+                format_duration(retention),
+                date(servers.end - retention)
+            )
+        });
+        let [url, source] =
+            [&self.url, &self.against].map(|url| fetch::without_password(&with_scheme(url)));
+        let command = format!(
+            "pleiades import --url {url} --start={} --end={} {source}",
+            date(lacking.start()),
+            date(lacking.end())
+        );
+        advice.into_iter().chain([command]).collect()
     }
 }

@@ -204,7 +204,7 @@ impl Import {
 }
 
 /// Returns the shortest retention of the ingesters.
-fn retention(cluster: &querier::answers::Cluster) -> Option<Millis> {
+pub(super) fn retention(cluster: &querier::answers::Cluster) -> Option<Millis> {
     cluster
         .members
         .iter()

@@ -1,10 +1,11 @@
 //! `pleiades compare` and the shadow mode, beside Debian's Prometheus.
-use std::fs;
+use std::{fs, ops::Range};
 
-use harness::{Api, equal, until};
+use harness::{Api, equal, until, write_request};
+use model::Labels;
 use serde_json::{Value, json};
 
-use crate::support::{Pages, printed, prometheus, start_all, turn};
+use crate::support::{Pages, assert_prints, now, printed, prometheus, start_all, turn};
 
 const RULES: &str = "groups: [{name: g, rules: [{record: 'job:level', expr: sum by (job) (level)}, {alert: High, expr: 'level{job=\"same\"} > 2'}]}]";
 
@@ -57,6 +58,7 @@ async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_ca
         &[],
     )
     .await;
+    let start = format!("--start={}", now());
     for api in [&peer, &shadow, &other] {
         until("all have run for a while", async || {
             equal(
@@ -70,6 +72,7 @@ async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_ca
         let (code, output) = printed(&[
             "compare",
             "--json",
+            &start,
             "--url",
             api.url(),
             "--against",
@@ -81,12 +84,13 @@ async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_ca
         (code, serde_json::from_str::<Value>(&output).expect(&output))
     };
 
-    let compared = json!({"targets": 5, "series": 40, "rules": 2, "alerts": 1, "panels": 3});
+    let compared =
+        json!({"targets": 5, "series": 40, "rules": 2, "alerts": 1, "panels": 3, "histories": 9});
     assert_eq!(
         compare(&shadow).await,
         (
             0,
-            json!({"equal": true, "compared": compared, "empty": 0, "skipped": [], "differences": []})
+            json!({"equal": true, "compared": compared, "empty": 0, "skipped": [], "uncompared": [], "notes": [], "differences": [], "lacking": [], "remedies": []})
         )
     );
     assert_eq!(pages.alerts(), [] as [Value; 0]);
@@ -116,4 +120,92 @@ async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_ca
         "the rule `High` has another expression",
     ];
     assert_eq!((code, causes), (1, wanted.into()), "{report:#}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_missing_or_not_compared_is_named_until_prometheus_can_be_switched_off() {
+    if !testdata::has_program("prometheus") {
+        return;
+    }
+    let _turn = turn().await;
+    let dir = tempfile::tempdir().unwrap();
+    let (config, dashboard) = (dir.path().join("empty.yml"), dir.path().join("d.json"));
+    fs::write(&config, "").unwrap();
+    let (_peer, peer) = prometheus(&dir.path().join("peer"), "").await;
+    let flags = [
+        "--web.enable-admin-api",
+        "--web.enable-remote-write-receiver",
+    ];
+    let (_own, api) = start_all(&config, &dir.path().join("own"), &flags).await;
+    // Pushes a sample for each minute of these ages.
+    let end = now() as i64 * 1000;
+    let push = async |api: &Api, name: &str, le: &str, ages: Range<i64>| {
+        let labels = Labels::from_pairs([("__name__", name), ("job", "shop"), ("le", le)]);
+        let samples = ages.rev().map(|age| (end - 60_000 * age, 1.0));
+        assert_eq!(
+            api.write(write_request([(labels, samples)])).await.unwrap(),
+            204
+        );
+    };
+    push(&peer, "yearly", "", 2900..2901).await;
+    push(&peer, "wait_bucket", "1", 0..600).await;
+    push(&api, "wait_bucket", "1.0", 300..600).await;
+    push(&api, "wait_bucket", "1.0", 0..280).await;
+    let compare = async |more: &[&str]| {
+        printed(
+            &[
+                &["compare", "--url", api.url(), "--against", peer.url()],
+                more,
+            ]
+            .concat(),
+        )
+        .await
+    };
+
+    let ignored = compare(&["--ignore={le=~'1.*'}", "--json"]).await.1;
+    let ignored: Value = serde_json::from_str(&ignored).unwrap();
+    assert_eq!(ignored["lacking"][0]["samples"], 1, "{ignored:#}");
+    assert!(ignored["lacking"][1].is_null(), "{ignored:#}");
+    let (code, report) = compare(&[]).await;
+    assert_prints(
+        (code, report.clone()),
+        1,
+        "Pleiades lacks samples that Prometheus has (the history of 2 metrics)",
+    );
+    let remedy = report
+        .lines()
+        .find_map(|line| line.strip_prefix("    pleiades "));
+    let remedy = Vec::from_iter(remedy.unwrap().split(' '));
+    assert_prints(printed(&remedy).await, 0, "Imported 21 samples");
+    let (code, report) = compare(&[]).await;
+    assert!(
+        code == 0 && report.contains("like Prometheus 2") && report.ends_with("Nothing differs.\n"),
+        "{report}"
+    );
+
+    for (expr, code, wanted) in [
+        (
+            "sum(wait_bucket{le='1'})",
+            1,
+            "queries select a bound as Prometheus 2 writes it",
+        ),
+        (
+            "wait_bucket{job='$team'}",
+            2,
+            "d, p: the variable $team has no value",
+        ),
+        ("sum by (le) (wait_bucket)", 0, "Nothing differs."),
+    ] {
+        let panels = json!([{"title": "p", "targets": [{"expr": expr}]}]);
+        fs::write(
+            &dashboard,
+            json!({"title": "d", "panels": panels}).to_string(),
+        )
+        .unwrap();
+        assert_prints(
+            compare(&["--dashboards", dashboard.to_str().unwrap()]).await,
+            code,
+            wanted,
+        );
+    }
 }

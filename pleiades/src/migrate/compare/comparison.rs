@@ -2,12 +2,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
-use model::{INSTANCE_LABEL, JOB_LABEL, Labels, METRIC_NAME, Matcher, Millis, Steps};
+use model::{INSTANCE_LABEL, JOB_LABEL, Labels, METRIC_NAME, Matcher, Millis, Steps, TimeRange};
 use promql::ast::{AggregateOp, Expr, Node};
 use serde_json::Value;
 
 use super::{
     Area, Report,
+    bounds::{self, Respelled},
+    history,
     nearest::Nearest,
     noise::{N_LASTING, Track},
     servers::{Servers, Tracks},
@@ -34,6 +36,7 @@ pub(super) struct Comparison<'s> {
     targets: BTreeMap<Labels, String>,
     /// The labels that differing series have at least, with their causes, by metric.
     blamed: BTreeMap<String, Vec<(Labels, String)>>,
+    respelled: Respelled,
 }
 
 /// A series that only one side has.
@@ -112,7 +115,42 @@ impl<'s> Comparison<'s> {
             ages: servers.ages().await?,
             targets: BTreeMap::new(),
             blamed: BTreeMap::new(),
+            respelled: Respelled::default(),
         })
+    }
+
+    pub(super) fn finish(mut self) -> Report {
+        let note = (!self.respelled.is_empty()).then(|| bounds::NOTE.to_owned());
+        self.report.notes.extend(note);
+        self.report
+    }
+
+    /// Compares the numbers of samples of a metric in `range`. It leaves out the jobs whose series differ now, since that has a cause already.
+    pub(super) async fn history(&mut self, name: &str, range: TimeRange) -> anyhow::Result<()> {
+        let mut lacks = match history::lacks(self.servers, name, range).await {
+            Err(error) if !error.is::<fetch::FetchError>() => {
+                let reason = format!("the history of {name}: {error:#}");
+                self.report.uncompared.push(reason);
+                return Ok(());
+            }
+            lacks => lacks?,
+        };
+        self.report.count(Area::Histories, 1);
+        let blamed = self.blamed.get(name).map_or(&[][..], Vec::as_slice);
+        lacks.retain(|lack| {
+            let is_of_job =
+                |labels: &Labels| labels.get(JOB_LABEL).is_none_or(|job| job == lack.job);
+            !blamed.iter().any(|(labels, _)| is_of_job(labels))
+        });
+        for lack in &lacks {
+            self.report.add_lacking(lack.range, lack.n_samples);
+        }
+        if let Some(first) = lacks.first() {
+            let example = Labels::from_pairs([(METRIC_NAME, name), (JOB_LABEL, &first.job)]);
+            let cause = "Pleiades lacks samples that Prometheus has";
+            self.report.add(Area::Histories, cause, example.to_string());
+        }
+        Ok(())
     }
 
     /// Remembers that series with at least `labels` differ.
@@ -127,13 +165,14 @@ impl<'s> Comparison<'s> {
     }
 
     async fn series(&mut self, area: Area, metric: &str) -> anyhow::Result<Both<Tracks>> {
-        let both = self
-            .servers
-            .tracks(&api::selector(metric))
-            .await
-            .try_map(|side, tracks| {
-                tracks.with_context(|| format!("cannot get {metric} from {side}"))
-            })?;
+        let mut both =
+            self.servers
+                .tracks(&api::selector(metric))
+                .await
+                .try_map(|side, tracks| {
+                    tracks.with_context(|| format!("cannot get {metric} from {side}"))
+                })?;
+        self.respelled.align(&mut both);
         self.report
             .count(area, both.prometheus.len().max(both.pleiades.len()));
         Ok(both)
@@ -247,12 +286,13 @@ impl<'s> Comparison<'s> {
         Ok(())
     }
 
-    /// Compares the results of a query, and returns the cause if they differ.
+    /// Compares the results of a query, and returns the cause if they differ. `unknown` is a variable in it that has no value.
     pub(super) async fn query(
         &mut self,
         area: Area,
         place: &str,
         query: &str,
+        unknown: Option<&str>,
     ) -> anyhow::Result<Option<String>> {
         let expr = promql::parse_with(query, promql::Options::ALL).ok();
         // Near ties choose other series, but hardly change the sum.
@@ -265,12 +305,24 @@ impl<'s> Comparison<'s> {
                 query.to_owned()
             })
             .await;
+        let shows_nothing = |answer: &anyhow::Result<Tracks>| answer.iter().all(Tracks::is_empty);
+        if let Some(name) = unknown.filter(|_| answers.iter().all(shows_nothing)) {
+            let reason =
+                format!("{place}: the variable ${name} has no value; save the dashboard with one");
+            self.report.uncompared.push(reason);
+            return Ok(None);
+        }
         let difference = match (answers.prometheus, answers.pleiades) {
             (Err(error), _) | (_, Err(error)) if error.is::<fetch::FetchError>() => {
                 return Err(error);
             }
             (Err(error), Err(_)) => {
-                self.report.skipped.push(format!("{place}: {error:#}"));
+                // A query that does not parse shows nothing in Grafana, either.
+                let list = match expr {
+                    Some(_) if area == Area::Panels => &mut self.report.uncompared,
+                    _ => &mut self.report.skipped,
+                };
+                list.push(format!("{place}: {error:#}"));
                 None
             }
             (Err(error), _) => Some((
@@ -282,14 +334,12 @@ impl<'s> Comparison<'s> {
                 format!("{error:#}"),
             )),
             (Ok(prometheus), Ok(pleiades)) => {
-                self.results(
-                    expr.as_ref(),
-                    &Both {
-                        prometheus,
-                        pleiades,
-                    },
-                )
-                .await?
+                let mut both = Both {
+                    prometheus,
+                    pleiades,
+                };
+                self.respelled.align(&mut both);
+                self.results(expr.as_ref(), &both).await?
             }
         };
         Ok(difference.map(|(cause, example)| {
@@ -359,7 +409,10 @@ impl<'s> Comparison<'s> {
                 })
             })
         });
+        let mut matchers = selections.iter().flat_map(|selection| &selection.matchers);
+        let selects_spelling = matchers.any(|matcher| self.respelled.is_told_apart_by(matcher));
         let cause = match (inherited, self.ages.prometheus.zip(self.ages.pleiades)) {
+            _ if selects_spelling => bounds::CAUSE.to_owned(),
             (Some((_, cause)), _) => cause.clone(),
             // Servers that were started together still differ by their first scrapes.
             (_, Some((a, b)))

@@ -1,11 +1,15 @@
 //! The differences, grouped by their causes.
 use std::collections::BTreeMap;
 
+use indicatif::HumanCount;
+use model::{TimeRange, Timestamp};
 use serde::Serialize;
 use serde_json::json;
 
+use crate::time::date;
+
 const MAX_EXAMPLES: usize = 3;
-/// The text has so many causes, and JSON all.
+/// The text has so many causes, or items of a list, and JSON all.
 const MAX_CAUSES: usize = 20;
 
 /// What is compared.
@@ -17,6 +21,8 @@ pub(super) enum Area {
     Rules,
     Alerts,
     Panels,
+    /// The metrics whose samples are counted over the whole time.
+    Histories,
 }
 
 /// The differences with one cause.
@@ -34,23 +40,47 @@ pub(super) struct Report {
     findings: BTreeMap<String, Finding>,
     /// The number of rules and panels without a result on both sides, which prove nothing.
     pub(super) n_empty: usize,
-    /// The queries that could not be compared, with the reasons.
+    /// The queries that fail in both servers, or need a time that neither has, with the reasons.
     pub(super) skipped: Vec<String>,
+    /// What may differ but could not be compared, with the reasons.
+    pub(super) uncompared: Vec<String>,
+    /// What the user should know, although it is no difference.
+    pub(super) notes: Vec<String>,
+    /// The times whose samples were counted.
+    pub(super) history: Option<TimeRange>,
+    /// The end of each hour of which Pleiades lacks samples, and their number, by its start.
+    lacking: BTreeMap<Timestamp, (Timestamp, u64)>,
+    /// What to do about these samples.
+    pub(super) remedies: Vec<String>,
 }
 
 fn counts(all: &BTreeMap<Area, usize>) -> String {
     let describe = |(area, n): (&Area, &usize)| {
         let name = format!("{area:?}").to_lowercase();
-        format!(
-            "{n} {}",
-            if *n == 1 && *area != Area::Series {
-                name.trim_end_matches('s')
-            } else {
-                &name
-            }
-        )
+        match area {
+            Area::Histories if *n == 1 => "the history of 1 metric".to_owned(),
+            Area::Histories => format!("the history of {n} metrics"),
+            _ if *n == 1 && *area != Area::Series => format!("1 {}", name.trim_end_matches('s')),
+            _ => format!("{n} {name}"),
+        }
     };
     Vec::from_iter(all.iter().map(describe)).join(", ")
+}
+
+/// Appends a paragraph with the first `items`, unless there are none.
+fn add_list(lines: &mut Vec<String>, title: &str, items: &[String]) {
+    if !items.is_empty() {
+        lines.extend([String::new(), title.to_owned()]);
+    }
+    lines.extend(
+        items
+            .iter()
+            .take(MAX_CAUSES)
+            .map(|item| format!("    {item}")),
+    );
+    if let n @ 1.. = items.len().saturating_sub(MAX_CAUSES) {
+        lines.push(format!("    and {n} more, which --json lists"));
+    }
 }
 
 impl Report {
@@ -73,8 +103,31 @@ impl Report {
         }
     }
 
-    pub(super) fn is_equal(&self) -> bool {
-        self.findings.is_empty()
+    pub(super) fn add_lacking(&mut self, range: TimeRange, n_samples: u64) {
+        let hour = self.lacking.entry(range.start());
+        hour.or_insert((range.end(), 0)).1 += n_samples;
+    }
+
+    /// Returns the times of which Pleiades lacks samples, with their numbers. Consecutive hours are joined.
+    pub(super) fn lacking(&self) -> Vec<(TimeRange, u64)> {
+        let mut all: Vec<(TimeRange, u64)> = Vec::new();
+        for (start, (end, n_samples)) in &self.lacking {
+            let hour = TimeRange::between(*start, *end);
+            match all.last_mut().filter(|(range, _)| range.end() == *start) {
+                Some((range, n)) => (*range, *n) = (range.union(hour), *n + n_samples),
+                None => all.push((hour, *n_samples)),
+            }
+        }
+        all
+    }
+
+    /// Returns 1 for differences, 2 if there are none but something could not be compared, and otherwise 0.
+    pub(super) fn exit_code(&self) -> u8 {
+        match (self.findings.is_empty(), self.uncompared.is_empty()) {
+            (false, _) => 1,
+            (true, false) => 2,
+            (true, true) => 0,
+        }
     }
 
     fn largest_first(&self) -> Vec<&Finding> {
@@ -84,11 +137,30 @@ impl Report {
     }
 
     pub(super) fn json(&self) -> String {
-        json!({"equal": self.is_equal(), "compared": self.compared, "empty": self.n_empty, "skipped": self.skipped, "differences": self.largest_first()}).to_string()
+        let lack = |(range, n_samples): (TimeRange, u64)| json!({"start": date(range.start()), "end": date(range.end()), "samples": n_samples});
+        let report = json!({
+            "equal": self.exit_code() == 0,
+            "compared": self.compared,
+            "empty": self.n_empty,
+            "skipped": self.skipped,
+            "uncompared": self.uncompared,
+            "notes": self.notes,
+            "differences": self.largest_first(),
+            "lacking": Vec::from_iter(self.lacking().into_iter().map(lack)),
+            "remedies": self.remedies,
+        });
+        report.to_string()
     }
 
     pub(super) fn text(&self) -> String {
         let mut lines = vec![format!("Compared {}.", counts(&self.compared))];
+        lines.extend(self.history.map(|range| {
+            format!(
+                "The history reaches from {} to {}.",
+                date(range.start()),
+                date(range.end())
+            )
+        }));
         lines.extend(
             (self.n_empty > 0)
                 .then(|| format!("Queries without a result on both sides: {}.", self.n_empty)),
@@ -99,6 +171,7 @@ impl Report {
                 self.skipped.len()
             )
         }));
+        lines.extend(self.notes.iter().cloned());
         for finding in self.largest_first().into_iter().take(MAX_CAUSES) {
             lines.extend([
                 String::new(),
@@ -111,9 +184,27 @@ impl Report {
                     .map(|example| format!("    {example}")),
             );
         }
+        let lacking = self.lacking().into_iter().map(|(range, n_samples)| {
+            format!(
+                "{} to {}: {} samples",
+                date(range.start()),
+                date(range.end()),
+                HumanCount(n_samples)
+            )
+        });
+        add_list(
+            &mut lines,
+            "Pleiades lacks samples of these times:",
+            &Vec::from_iter(lacking),
+        );
+        add_list(&mut lines, "To fill them:", &self.remedies);
+        add_list(&mut lines, "Could not be compared:", &self.uncompared);
         lines.extend([
             String::new(),
             match self.findings.len() {
+                0 if !self.uncompared.is_empty() => {
+                    "No difference was found, but not everything was compared.".to_owned()
+                }
                 0 => "Nothing differs.".to_owned(),
                 1 => "The differences have one cause.".to_owned(),
                 n @ ..=MAX_CAUSES => format!("The differences have {n} causes."),
