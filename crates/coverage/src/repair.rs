@@ -7,6 +7,8 @@ use crate::{Coverage, ShardSet, ShardTimes, TransferSizes, transfer_size};
 
 /// More holes than this are copied together, with the rows between them.
 const FEW_PIECES: usize = 8;
+/// Holes within this time of each other are copied together. After an import, each transfer compares all imported groups, however short it is.
+const NEAR: Millis = Millis::from_seconds(30);
 
 /// Another ingester.
 #[derive(Clone, Debug)]
@@ -104,6 +106,16 @@ impl Repair<'_> {
                 }
                 (range.start, shards) = (earlier.start, all);
             }
+        }
+        let near = self
+            .offer(peer, &wanted)
+            .within(range.start - NEAR..range.end + NEAR);
+        let all = shards.union(&near.shards());
+        let times = near.pieces().fold(range.clone(), |times, (piece, _)| {
+            times.start.min(piece.start)..times.end.max(piece.end)
+        });
+        if sizes.fits(peer.node, &all, &times) {
+            (shards, range) = (all, times);
         }
         Some(sizes.cut(peer, &shards, range))
     }
@@ -351,6 +363,28 @@ mod tests {
                 }
             }
         }
+
+    #[test]
+    fn the_ragged_hole_of_a_restart_takes_one_transfer_from_each_peer() {
+        // All have stopped and returned at slightly different times.
+        let restarted = |(node, hole): (u32, Range<i64>)| {
+            let mut rows = ShardTimes::of(shards_of(NodeId(node)), Timestamp::MIN..Timestamp::MAX);
+            rows.remove(&ShardSet::ALL, at(hole.start)..at(hole.end));
+            let coverage = Coverage {
+                rows,
+                watermark: at(NOW),
+                ..Coverage::default()
+            };
+            (NodeId(node), coverage)
+        };
+        let holes = [
+            (1, 70_047..88_000),
+            (2, 70_048..87_000),
+            (3, 70_100..87_240),
+        ];
+        let mut cluster = BTreeMap::from(holes.map(restarted));
+        assert_eq!(repair(&mut cluster, NodeId(1), None), 2);
+    }
 
     #[test]
     fn a_new_ingester_copies_the_newest_rows_first_and_history_that_others_hold_twice_stays() {
