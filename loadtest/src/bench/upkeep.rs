@@ -226,7 +226,7 @@ impl<'t> Trial<'t> {
         timeline.skip_to(timeline.now() + HOUR + HOUR)?;
         for ingester in self.cluster.members_of("ingester")? {
             let api = ingester.api();
-            // The number is up to two rounds of maintenance old.
+            // The gauge can lag behind by two rounds of maintenance.
             let stays_sealed = async || {
                 for _ in 0..12 {
                     let n_days = api.metric("pleiades_ingester_unsealed_days").await?;

@@ -52,7 +52,7 @@ pub(super) struct Inspector {
     pub(super) group: GroupKey,
     pub(super) days: Range<i64>,
     has_head: bool,
-    /// The number of chunks that the heads name, less those that have passed.
+    /// The number of chunks that the heads name, less those that were inspected.
     n_lacking_chunks: i64,
     /// The number of label sets that the heads need.
     n_ordinals: u64,
@@ -115,7 +115,7 @@ impl Inspector {
         }
     }
 
-    /// Fails unless all entries of the group have passed.
+    /// Fails unless all entries of the group were inspected.
     pub(super) fn finish(&self) -> Result<(), DecodeError> {
         require(
             self.has_head && self.n_lacking_chunks == 0 && self.n_ordinals <= self.n_labels.into(),
