@@ -9,6 +9,8 @@ use crate::{Coverage, ShardSet, ShardTimes, TransferSizes, transfer_size};
 const FEW_PIECES: usize = 8;
 /// Holes within this time of each other are copied together. After an import, each transfer compares all imported groups, however short it is.
 const NEAR: Millis = Millis::from_seconds(30);
+/// A longer hole is not extended to those near it. Its transfers must keep to the edges of volumes, which are then copied as they are.
+const MAX_JOINED: Millis = Millis::from_seconds(900);
 
 /// Another ingester.
 #[derive(Clone, Debug)]
@@ -114,7 +116,7 @@ impl Repair<'_> {
         let times = near.pieces().fold(range.clone(), |times, (piece, _)| {
             times.start.min(piece.start)..times.end.max(piece.end)
         });
-        if sizes.fits(peer.node, &all, &times) {
+        if range.end <= range.start + MAX_JOINED && sizes.fits(peer.node, &all, &times) {
             (shards, range) = (all, times);
         }
         Some(sizes.cut(peer, &shards, range))
