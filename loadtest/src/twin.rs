@@ -13,6 +13,7 @@ mod mocks;
 mod observe;
 mod requests;
 mod script;
+mod sending;
 mod stalls;
 mod station;
 mod system;
@@ -66,6 +67,9 @@ pub struct Args {
     /// Do not search for the shortest script that shows a difference.
     #[arg(long)]
     pub no_shrinking: bool,
+    /// Test remote write: compare what each system has stored with what its receiver has. A seed takes about a minute.
+    #[arg(long, conflicts_with = "steps")]
+    pub sending: bool,
 }
 
 /// How Pleiades runs.
@@ -77,6 +81,15 @@ pub enum Deployment {
     Cluster,
     /// A cluster for odd seeds.
     Both,
+}
+
+impl Deployment {
+    fn is_cluster(self, seed: u64) -> bool {
+        match self {
+            Self::Both => seed % 2 == 1,
+            other => other == Self::Cluster,
+        }
+    }
 }
 
 /// Returns `n` intervals as a duration of Prometheus' files.
@@ -100,17 +113,16 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
         prometheus: args.prometheus.clone(),
         pleiades: pleiades_binary(args.pleiades.as_deref())?,
     };
+    if args.sending {
+        return Ok(sending::run(&args, binaries).await);
+    }
     let jobs = args.jobs.max(1);
     // After an error, the trials that run may end, so that they stop their processes.
     let failure = OnceLock::new();
     let seeds =
         (args.first_seed..args.first_seed + args.seeds).take_while(|_| failure.get().is_none());
     let trials = seeds.map(|seed| async move {
-        let is_cluster = match args.deployment {
-            Deployment::Both => seed % 2 == 1,
-            other => other == Deployment::Cluster,
-        };
-        let script = Script::draw(seed, args.steps, is_cluster);
+        let script = Script::draw(seed, args.steps, args.deployment.is_cluster(seed));
         let verdict = trial::run(binaries, &script).await;
         (seed, script, verdict)
     });

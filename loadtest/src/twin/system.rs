@@ -2,12 +2,13 @@
 use std::{
     fs,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use anyhow::{Context as _, ensure};
-use harness::{Api, Cluster, Member, ServerCommand, Wait};
+use harness::{Api, Cluster, Member, Series, ServerCommand, TIMEOUT, Wait};
 use serde_json::Value;
-use tokio::process::Command;
+use tokio::{process::Command, time::sleep};
 
 use crate::processes::Processes;
 
@@ -16,12 +17,36 @@ use crate::processes::Processes;
 pub(super) enum Kind {
     Prometheus,
     All,
+    /// It has a spare member of each role.
     Cluster,
+    /// It has three ingesters, and one member of each other role.
+    SmallCluster,
+}
+
+impl Kind {
+    /// Returns the flags for the numbers of members, if it is a cluster.
+    const fn cluster_flags(self) -> Option<&'static [&'static str]> {
+        match self {
+            Self::Prometheus | Self::All => None,
+            Self::Cluster => Some(&["--discoverers=3", "--queriers=2", "--rulers=2"]),
+            Self::SmallCluster => Some(&["--discoverers=1", "--queriers=1", "--rulers=1"]),
+        }
+    }
+}
+
+/// How a process is restarted.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Restart {
+    /// Whether it gets SIGTERM, or else SIGKILL.
+    pub(super) is_graceful: bool,
+    /// The time between its end and its start.
+    pub(super) downtime: Duration,
 }
 
 /// A running system.
 pub(super) struct System {
     kind: Kind,
+    binary: PathBuf,
     dir: PathBuf,
     processes: Processes,
     /// The clients of its API, of which any one may be down.
@@ -37,18 +62,18 @@ impl System {
         configuration: &str,
         rules: &str,
     ) -> anyhow::Result<Self> {
-        let (config, data) = (dir.join("prometheus.yml"), dir.join("data"));
         fs::create_dir(&dir)?;
-        fs::write(&config, configuration)?;
+        fs::write(dir.join("prometheus.yml"), configuration)?;
         fs::write(dir.join("rules.yml"), rules)?;
-        let command = Command::new(binary);
-        let (processes, clients) = if kind == Kind::Cluster {
-            let flags = [
-                "--discoverers=3",
-                "--queriers=2",
-                "--rulers=2",
-                "--querier-arg=--web.enable-lifecycle",
-            ];
+        Self::launch(kind, binary.to_owned(), dir).await
+    }
+
+    /// Starts the processes with the files and data in `dir`.
+    async fn launch(kind: Kind, binary: PathBuf, dir: PathBuf) -> anyhow::Result<Self> {
+        let (config, data) = (dir.join("prometheus.yml"), dir.join("data"));
+        let command = Command::new(&binary);
+        let (processes, clients) = if let Some(sizes) = kind.cluster_flags() {
+            let flags = [sizes, &["--querier-arg=--web.enable-lifecycle"]].concat();
             let cluster = Cluster::start(command, &dir, &flags).await?;
             let queriers = cluster.members_of("querier")?;
             let clients = queriers.iter().map(Member::api).collect();
@@ -64,10 +89,49 @@ impl System {
         };
         Ok(Self {
             kind,
+            binary,
             dir,
             processes,
             clients,
         })
+    }
+
+    /// Restarts the only process, or the `member` of a cluster, and returns when that is ready.
+    pub(super) async fn restart(
+        mut self,
+        member: Option<&str>,
+        how: Restart,
+    ) -> anyhow::Result<Self> {
+        match self.processes {
+            Processes::Cluster(cluster) => {
+                let member = member.context("no member is named")?;
+                let command = if how.is_graceful { "stop" } else { "kill" };
+                cluster.local(&[command, member]).await?;
+                sleep(how.downtime).await;
+                cluster.start_member(member, TIMEOUT).await?;
+                self.processes = Processes::Cluster(cluster);
+                Ok(self)
+            }
+            Processes::Single(process) => {
+                let log = process.log().to_owned();
+                if how.is_graceful {
+                    process.stop().await?;
+                } else {
+                    process.kill().await?;
+                }
+                // The next process begins its log anew.
+                let ended = crate::now().as_millis();
+                fs::rename(&log, log.with_extension(format!("{ended}.log")))?;
+                sleep(how.downtime).await;
+                Self::launch(self.kind, self.binary, self.dir).await
+            }
+        }
+    }
+
+    /// Returns the result of `expr` at the Unix time `time`, from the first API that has one without warnings.
+    pub(super) async fn query(&self, expr: &str, time: f64) -> anyhow::Result<Vec<Series>> {
+        self.first_success(async |api| api.query(expr, Some(time)).await)
+            .await
     }
 
     /// Returns the successful answer at `path` of the first API that has one without warnings.

@@ -17,6 +17,7 @@ async fn one_process_and_a_cluster_equal_prometheus_for_a_few_seeds() {
         steps: 4,
         jobs: 2,
         no_shrinking: true,
+        sending: false,
     };
     assert!(twin::run(args).await.unwrap());
 }
