@@ -9,6 +9,7 @@ use tracing::{debug, warn};
 
 use crate::{
     error::Error,
+    forward::Forwarding,
     node::Node,
     storage::{Storage, disk::PATIENCE, ticks},
     targets::Targets,
@@ -35,6 +36,7 @@ pub(crate) enum Ending {
 pub(crate) async fn wait(
     node: &Node,
     storage: &Storage,
+    forwarding: &Forwarding,
     targets: &Targets,
     membership: &Membership,
     shutdown: &CancellationToken,
@@ -45,6 +47,8 @@ pub(crate) async fn wait(
         () = membership.refused() => return Ending::ForeignDisk,
         () = until_stuck(node, storage) => return Ending::StuckStore,
     }
+    // Whoever continues must know what was sent before this ingester has no lease.
+    forwarding.stop().await;
     let n_ingesters = node.cluster.borrow().members_of(Role::Ingester).count();
     if n_ingesters > 1
         && membership.is_leased()

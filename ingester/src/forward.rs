@@ -1,26 +1,44 @@
 //! Sends all samples to the receivers of `remote_write`. The storage is the queue, so scrapes never wait for a receiver.
 //!
 //! ```text
-//! exchange: positions and coverage -> sender: whose turn -> lanes: groups -> rows: entries -> batches -> endpoint
+//! sender: whose turn -> round: groups -> reader: chunks -> packer: requests by series -> lanes -> endpoint
+//!    └ exchange, takeover                 └ scraped, pushed, journal, relatives           └ marks
 //! ```
 //!
-//! [`coverage::Forward`] decides who sends what. `docs/guides/remote-write.md` has what users can rely on.
+//! `docs/internals/replication/sending.md` has the protocol, and `docs/guides/remote-write.md` what users can rely on.
+mod arrivals;
 mod batch;
+mod chunk;
 mod endpoint;
 mod exchange;
 mod idle;
-mod lane;
-mod late;
+mod journal;
+mod keys;
+mod lanes;
+mod listing;
+mod marks;
 mod metadata;
 mod metrics;
+mod packer;
+mod peers;
+mod plan;
 mod position;
+mod pushed;
 mod queue;
-mod rows;
+mod reader;
+mod relatives;
+mod round;
+mod scraped;
 mod sender;
+mod service;
 mod settings;
+mod shared_series;
+mod takeover;
+mod unread;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use futures::future::join_all;
 use model::Millis;
 use parking_lot::{Mutex, RwLock};
 use proto::v1;
@@ -32,12 +50,12 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use tracing::{Instrument as _, info_span, warn};
 
-pub(crate) use self::{exchange::Service, metrics::ForwardMetrics};
-use self::{late::OpenPushes, queue::Queue, sender::Sender, settings::QueueSettings};
+use self::{arrivals::OpenPushes, queue::Queue, sender::Sender, settings::QueueSettings};
+pub(crate) use self::{metrics::ForwardMetrics, service::Service};
 use crate::{node::Node, storage::Storage, targets::Targets};
 
-/// How long a sender that is stopped may take to finish its round, so that nothing is repeated.
-const GRACE: Duration = Duration::from_secs(3);
+/// How long a sender that is stopped may take to finish its requests, so that nothing is repeated.
+const GRACE: Duration = Duration::from_secs(6);
 /// For how long the failure of a request is reported.
 const ERROR_LIFETIME: Millis = Millis::from_seconds(60);
 /// A queue that returns within this time continues where it was removed.
@@ -58,6 +76,8 @@ pub(crate) struct Forwarding {
     open_pushes: OpenPushes,
     /// Keeps reading and encoding to one core, however far the queues are behind.
     core: Semaphore,
+    stopping: CancellationToken,
+    stopped: CancellationToken,
 }
 
 /// The task of a [`Sender`].
@@ -86,6 +106,8 @@ impl Forwarding {
             removed: Mutex::default(),
             open_pushes: OpenPushes::default(),
             core: Semaphore::new(1),
+            stopping: CancellationToken::new(),
+            stopped: CancellationToken::new(),
         })
     }
 
@@ -108,12 +130,14 @@ impl Forwarding {
             queue.delete();
             removed.insert(name, (Instant::now(), queue));
         }
-        for name in settings.keys() {
+        for (name, own) in &settings {
             if let Some((_, queue)) = removed.remove(name) {
-                queue.undelete(&self.storage.state);
+                queue.undelete();
+                queues.insert(name.clone(), queue);
             }
-            let open = || Arc::new(Queue::open(name, &self.storage.state, self.node.now()));
-            queues.entry(name.clone()).or_insert_with(open);
+            let open = || Arc::new(Queue::open(name, &self.storage, self.node.now()));
+            let queue = queues.entry(name.clone()).or_insert_with(open);
+            queue.set_sends_exemplars(own.remote.send_exemplars);
         }
         self.settings.send_replace(settings);
     }
@@ -136,23 +160,16 @@ impl Forwarding {
         self.queues.read().values().filter_map(status).collect()
     }
 
-    /// Runs a sender for each queue until `stop`.
+    /// Runs a sender for each queue until `stop`, or until [`Self::stop`].
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) -> Result<(), TaskError> {
-        let (mut changes, mut running) = (
-            self.settings.subscribe(),
-            BTreeMap::<String, Running>::new(),
-        );
+        let stopped = self.stopped.clone().drop_guard();
+        let mut changes = self.settings.subscribe();
+        let mut running = BTreeMap::<String, Running>::new();
         loop {
-            let is_last = stop.is_cancelled();
-            let mut wanted = changes.borrow_and_update().clone();
-            wanted.retain(|_, _| !is_last);
+            let wanted = changes.borrow_and_update().clone();
             let outdated =
                 running.extract_if(.., |name, one| wanted.get(name) != Some(&one.settings));
-            let outdated = Vec::from_iter(outdated.map(|(_, one)| one.finish()));
-            futures::future::join_all(outdated).await;
-            if is_last {
-                return Ok(());
-            }
+            join_all(Vec::from_iter(outdated.map(|(_, one)| one.finish()))).await;
             for (name, settings) in wanted {
                 let queue = self.queues.read().get(&name).cloned();
                 if let Some(queue) = queue {
@@ -161,8 +178,32 @@ impl Forwarding {
                         .or_insert_with(|| self.start(queue, settings));
                 }
             }
-            stop.run_until_cancelled(changes.changed()).await;
+            tokio::select! {
+                biased;
+                () = stop.cancelled() => break,
+                () = self.stopping.cancelled() => break,
+                _ = changes.changed() => {}
+            }
         }
+        join_all(running.into_values().map(Running::finish)).await;
+        join_all(self.all_queues().iter().map(|queue| self.hand_over(queue))).await;
+        drop(stopped);
+        stop.cancelled().await;
+        Ok(())
+    }
+
+    /// Returns when the senders have ended, and the other ingesters know what they have sent.
+    pub(crate) async fn stop(&self) {
+        self.stopping.cancel();
+        self.stopped.cancelled().await;
+    }
+
+    fn coverage_version(&self) -> u64 {
+        self.storage.coverage().current(self.node.now()).0
+    }
+
+    fn all_queues(&self) -> Vec<Arc<Queue>> {
+        self.queues.read().values().cloned().collect()
     }
 
     fn start(self: &Arc<Self>, queue: Arc<Queue>, settings: QueueSettings) -> Running {
@@ -170,7 +211,7 @@ impl Forwarding {
             CancellationToken::new(),
             info_span!("remote write", remote_name = queue.name),
         );
-        let sender = Sender::new(self, queue, settings.clone()).run(stop.clone());
+        let sender = Sender::new(self, queue, settings.clone(), stop.clone()).run();
         let task = AbortOnDropHandle::new(tokio::spawn(sender.instrument(span)));
         Running {
             settings,

@@ -123,7 +123,15 @@ pub fn run(
             saved.checkpoint.watermark,
         ));
 
+        let forwarding = Forwarding::new(
+            &node,
+            &storage,
+            &targets,
+            forward_metrics,
+            settings.holds_remote_write,
+        );
         let shipping = Arc::new(Shipping {
+            forwarding: Arc::clone(&forwarding),
             node: Arc::clone(&node),
             storage: Arc::clone(&storage),
             targets: targets.clone(),
@@ -138,13 +146,6 @@ pub fn run(
             targets: targets.clone(),
             metrics: repair_metrics,
         };
-        let forwarding = Forwarding::new(
-            &node,
-            &storage,
-            &targets,
-            forward_metrics,
-            settings.holds_remote_write,
-        );
         let serving = Arc::new(Serving {
             forwarding: Arc::clone(&forwarding),
             node: Arc::clone(&node),
@@ -169,7 +170,6 @@ pub fn run(
         scrape::start(
             &mut tasks,
             &shipping,
-            &forwarding,
             scrape_metrics,
             &settings,
             &membership,
@@ -198,6 +198,7 @@ pub fn run(
             let ending = ending::wait(
                 &serving.node,
                 &serving.storage,
+                &serving.forwarding,
                 &targets,
                 &membership,
                 &shutdown,

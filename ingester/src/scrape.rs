@@ -62,6 +62,7 @@ pub(crate) struct Scraping {
     targets: Targets,
     limiter: Arc<SeriesLimiter>,
     shipping: Arc<Shipping>,
+    forwarding: Arc<Forwarding>,
     metrics: ScrapeMetrics,
     overflow: OverflowQueue,
     buffers: PageBuffers,
@@ -79,7 +80,6 @@ pub(crate) struct Scraping {
 pub(crate) fn start(
     tasks: &mut Tasks,
     shipping: &Arc<Shipping>,
-    forwarding: &Arc<Forwarding>,
     metrics: ScrapeMetrics,
     settings: &Settings,
     membership: &Membership,
@@ -94,6 +94,7 @@ pub(crate) fn start(
         targets: shipping.targets.clone(),
         limiter: Arc::clone(&shipping.limiter),
         shipping: Arc::clone(shipping),
+        forwarding: Arc::clone(&shipping.forwarding),
         metrics,
         overflow: OverflowQueue::default(),
         buffers: PageBuffers::default(),
@@ -103,12 +104,7 @@ pub(crate) fn start(
         is_only_ingester: settings.is_only_ingester,
     });
     let (changes_to, changes) = mpsc::channel(MAX_PENDING_CHANGES);
-    let configuration = ConfigFollower::new(
-        Arc::clone(&scraping),
-        Arc::clone(forwarding),
-        settings,
-        saved.config.as_ref(),
-    );
+    let configuration = ConfigFollower::new(Arc::clone(&scraping), settings, saved.config.as_ref());
     let pool = Pool::new(Arc::clone(&scraping), configuration.jobs(), saved.ends);
     let assignment =
         AssignmentFollower::new(Arc::clone(&scraping), membership, saved.targets, changes_to);

@@ -314,13 +314,18 @@ impl Storage {
         self.metrics.delayed_seconds.get() > 0.0
     }
 
-    /// Stores exemplars if exemplar storage is enabled. Failures are only counted: samples matter more.
-    pub(crate) fn store_exemplars(&self, new: impl IntoIterator<Item = (Labels, Exemplar)>) {
+    /// Stores exemplars if exemplar storage is enabled, and returns those that were not rejected. Failures are only counted: samples matter more.
+    pub(crate) fn store_exemplars(
+        &self,
+        new: impl IntoIterator<Item = (Labels, Exemplar)>,
+    ) -> Vec<(Labels, Exemplar)> {
+        let mut stored = Vec::new();
         let Some(exemplars) = &self.exemplars else {
-            return;
+            return stored;
         };
         let metrics = &self.metrics;
-        match exemplars.add(self.components.clock.now(), new) {
+        let keep = |series: &Labels, one: &Exemplar| stored.push((series.clone(), one.clone()));
+        match exemplars.add_observed(self.components.clock.now(), new, keep) {
             Ok(added) => {
                 metrics.exemplars.inc_by(added.n_stored);
                 metrics.out_of_order_exemplars.inc_by(added.n_out_of_order);
@@ -330,6 +335,7 @@ impl Storage {
                 debug!(error = %Chain(&error), "storing exemplars failed");
             }
         }
+        stored
     }
 
     /// Records the hole of a row that was not stored. Logs when the store begins to fail, and when it recovers.

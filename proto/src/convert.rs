@@ -64,6 +64,13 @@ impl From<&v1::Labels> for Labels {
     }
 }
 
+/// Returns each exemplar of `series` with the labels of the series.
+pub fn exemplars_of(series: &v1::SeriesExemplars) -> impl Iterator<Item = (Labels, Exemplar)> {
+    let labels: Labels = series.labels.as_ref().map(Into::into).unwrap_or_default();
+    let exemplars = series.exemplars.iter();
+    exemplars.map(move |exemplar| (labels.clone(), exemplar.into()))
+}
+
 impl From<&Exemplar> for v1::Exemplar {
     fn from(exemplar: &Exemplar) -> Self {
         Self {

@@ -67,6 +67,9 @@ pub struct Push {
     pub metadata: Vec<v1::MetricMetadata>,
     /// How the replicas treat the samples: checked, in any order, or as history.
     pub kind: WriteKind,
+    /// The group of `series`, in place of those that follow from their labels. Only for [`WriteKind::AnyOrder`].
+    /// A replica of an earlier release makes the write fail with [`Code::Unimplemented`].
+    pub group: Option<GroupKey>,
 }
 
 impl From<PushedSeries> for Series {

@@ -1,10 +1,10 @@
-//! Which ingester sends which rows to a receiver of remote write.
+//! Which ingester sends which shards to a receiver of remote write.
 //!
-//! The pairs that were sent are a set that only grows, so ingesters can merge what they know of it in any order. Of those that have a
-//! pair, the first by rank sends it, after all earlier pairs of its shard.
+//! The pairs that were sent are a set that only grows, so ingesters can merge what they know of it in any order.
+//! `docs/internals/replication/sending.md` has the rules.
 use std::ops::Range;
 
-use model::{Millis, NodeId, Timestamp};
+use model::{NodeId, Timestamp};
 
 use crate::{Coverage, Lifetime, ShardSet, ShardTimes, missing};
 
@@ -23,51 +23,141 @@ pub struct Forward<'a> {
     pub ranks: &'a [(NodeId, ShardSet)],
     /// When each ingester was a member.
     pub lifetimes: &'a [Lifetime],
+    /// The shards that stay with `me` whatever its rank, as long as it has their next rows.
+    pub kept: &'a ShardSet,
     /// Whether later rows go ahead of those that only unreachable ingesters may have.
     pub skips_silent: bool,
 }
 
-impl Forward<'_> {
-    /// How far any shard may be ahead of the slowest one. Prometheus refuses samples that are an hour older than its newest.
-    pub const MAX_LEAD: Millis = Millis::from_seconds(30 * 60);
+/// What one ingester has to send.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Turn {
+    /// No shard is in two of them.
+    pub backlogs: Vec<Backlog>,
+    /// The earliest time that anybody has left to send.
+    pub first: Timestamp,
+}
 
-    /// Returns the pairs that `me` may send now, in the order of their pieces, and the earliest time that anybody has left to send.
-    /// Rows that are more than [`Self::MAX_LEAD`] after that time must wait.
-    pub fn turn(&self) -> (ShardTimes, Timestamp) {
+/// The first unsent time of some shards.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Backlog {
+    /// The shards.
+    pub shards: ShardSet,
+    /// It ends at the present, or where later rows have gone ahead.
+    pub time: Range<Timestamp>,
+    /// The ingester has all rows from the start of `time` to before this time.
+    pub covered_until: Timestamp,
+}
+
+impl Forward<'_> {
+    /// Returns what `me` has to send.
+    pub fn turn(&self) -> Turn {
         let lacking = |answers: &[_]| missing(self.wanted.clone(), answers, self.lifetimes).silent;
         let mut pending = ShardTimes::of(ShardSet::ALL, self.wanted.clone()).difference(self.sent);
         if self.skips_silent {
             pending = pending.difference(&lacking(self.answers));
         }
-        let held = Vec::from_iter(
-            self.answers
-                .iter()
-                .map(|answer| (answer.0, pending.difference(&lacking(&[*answer])))),
-        );
-        // Former replicas keep their rows, which the new ones need not copy.
-        let anybody = self.answers.iter().map(|(node, _)| (*node, ShardSet::ALL));
-        let (mut free, mut own) = (pending.clone(), ShardTimes::new());
-        for (node, shards) in self.ranks.iter().cloned().chain(anybody) {
-            let Some((_, held)) = held.iter().find(|(other, _)| *other == node) else {
-                continue;
-            };
-            let taken = free
-                .intersection(held)
-                .intersection(&ShardTimes::of(shards, self.wanted.clone()));
-            free = free.difference(&taken);
-            if node == self.me {
-                own = own.union(&taken);
+        let starts = first_times(&pending, pending.shards());
+        let candidates: Vec<_> = (self.answers.iter())
+            .map(|answer| Candidate::new(answer.0, &pending, &lacking(&[*answer]), &starts))
+            .collect();
+        let own = self.own_shards(&candidates, pending.shards());
+        let mut backlogs = Vec::new();
+        for me in candidates.iter().filter(|one| one.node == self.me) {
+            for (start, shards) in &starts {
+                for (end, shards) in ends(&pending, *start, shards.intersection(&own)) {
+                    let covered = ends(&me.has, *start, shards).into_iter();
+                    backlogs.extend(covered.map(|(covered_until, shards)| Backlog {
+                        shards,
+                        time: *start..end,
+                        covered_until,
+                    }));
+                }
             }
         }
-        for (range, shards) in pending.difference(&own).pieces() {
-            own.remove(shards, range.start..Timestamp::MAX);
-        }
-        let first = pending
-            .pieces()
-            .next()
-            .map_or(self.wanted.end, |(range, _)| range.start);
-        (own, first)
+        let first = starts.first().map_or(self.wanted.end, |(start, _)| *start);
+        Turn { backlogs, first }
     }
+
+    /// Divides the shards `free` among the `candidates`, and returns those of `me`.
+    fn own_shards(&self, candidates: &[Candidate], mut free: ShardSet) -> ShardSet {
+        let mut own = ShardSet::EMPTY;
+        let mut offer = |node, shards: &ShardSet, can: fn(&Candidate) -> &ShardSet| {
+            if let Some(candidate) = candidates.iter().find(|one| one.node == node) {
+                let taken = free.intersection(shards).intersection(can(candidate));
+                free = free.difference(&taken);
+                if node == self.me {
+                    own = own.union(&taken);
+                }
+            }
+        };
+        offer(self.me, self.kept, |one| &one.has_start);
+        let abilities: [fn(&Candidate) -> &ShardSet; 2] =
+            [|one| &one.has_all, |one| &one.has_start];
+        for can in abilities {
+            for (node, shards) in self.ranks {
+                offer(*node, shards, can);
+            }
+            // Former replicas keep their rows, which the new ones need not copy.
+            for one in candidates {
+                offer(one.node, &ShardSet::ALL, can);
+            }
+        }
+        for (node, shards) in self.ranks {
+            offer(*node, shards, |_| &ShardSet::ALL);
+        }
+        own
+    }
+}
+
+/// What one ingester could send.
+struct Candidate {
+    node: NodeId,
+    /// The unsent pairs that it has.
+    has: ShardTimes,
+    /// The shards of which it has all unsent time.
+    has_all: ShardSet,
+    /// The shards of which it has the first unsent time.
+    has_start: ShardSet,
+}
+
+impl Candidate {
+    fn new(
+        node: NodeId,
+        pending: &ShardTimes,
+        lacking: &ShardTimes,
+        starts: &[(Timestamp, ShardSet)],
+    ) -> Self {
+        let has = pending.difference(lacking);
+        let at_start = starts
+            .iter()
+            .map(|(start, shards)| has.at(*start).intersection(shards));
+        Self {
+            node,
+            has_all: (pending.shards()).difference(&pending.intersection(lacking).shards()),
+            has_start: at_start.fold(ShardSet::EMPTY, |all, some| all.union(&some)),
+            has,
+        }
+    }
+}
+
+/// Divides `shards` by their first time in `pairs`, earliest first.
+fn first_times(pairs: &ShardTimes, mut shards: ShardSet) -> Vec<(Timestamp, ShardSet)> {
+    let mut times = Vec::new();
+    for (time, present) in pairs.pieces() {
+        let found = shards.intersection(present);
+        if !found.is_empty() {
+            shards = shards.difference(&found);
+            times.push((time.start, found));
+        }
+    }
+    times
+}
+
+/// Divides `shards` by the first time from `start` on that `pairs` lacks.
+fn ends(pairs: &ShardTimes, start: Timestamp, shards: ShardSet) -> Vec<(Timestamp, ShardSet)> {
+    let lacking = ShardTimes::of(shards.clone(), start..Timestamp::MAX).difference(pairs);
+    first_times(&lacking, shards)
 }
 
 #[cfg(test)]
@@ -78,22 +168,22 @@ mod tests {
     use super::*;
     use crate::shard_times::tests::{at, shard_times};
 
-    /// Returns the turn of each of three members that has `rows`. The others are unreachable.
+    /// Returns the backlogs of each of three members that has `rows`. The others are unreachable. Member 0 keeps `kept`.
     fn turns(
         rows: &[ShardTimes],
         sent: &ShardTimes,
-        end: i64,
+        kept: &ShardSet,
         skips_silent: bool,
-    ) -> Vec<ShardTimes> {
+    ) -> Vec<Vec<Backlog>> {
         let coverages = Vec::from_iter(rows.iter().map(|rows| Coverage {
             rows: rows.clone(),
             ..Coverage::default()
         }));
         let answers = Vec::from_iter((0..).map(NodeId).zip(&coverages));
         let turn = |(me, _): &(NodeId, _)| {
-            let (own, first) = Forward {
+            let forward = Forward {
                 me: *me,
-                wanted: &(at(0)..at(end)),
+                wanted: &(at(0)..at(8)),
                 sent,
                 answers: &answers,
                 ranks: &[(NodeId(1), (0..4).map(Shard).collect())],
@@ -103,49 +193,74 @@ mod tests {
                     ended: None,
                     is_lost: false,
                 }),
+                kept: if me.0 == 0 { kept } else { &ShardSet::EMPTY },
                 skips_silent,
-            }
-            .turn();
-            own.within(first..first + Forward::MAX_LEAD)
+            };
+            forward.turn().backlogs
         };
         answers.iter().map(turn).collect()
+    }
+
+    fn covered(backlogs: &[Backlog]) -> ShardTimes {
+        let pairs =
+            |one: &Backlog| ShardTimes::of(one.shards.clone(), one.time.start..one.covered_until);
+        backlogs
+            .iter()
+            .fold(ShardTimes::new(), |all, one| all.union(&pairs(one)))
+    }
+
+    fn all(range: Range<i64>) -> ShardTimes {
+        ShardTimes::of(ShardSet::ALL, at(range.start)..at(range.end))
     }
 
     proptest! {
         #[test]
         fn each_pair_is_sent_once_in_order_by_one_that_has_it(a in shard_times(), b in shard_times()) {
-            let all = ShardTimes::of(ShardSet::ALL, at(0)..at(8));
-            let (rows, mut sent) = ([all.difference(&a), a, b], ShardTimes::new());
+            let (rows, mut sent) = ([all(0..8).difference(&a), a, b], ShardTimes::new());
             for _ in 0..8 {
-                for (turn, rows) in turns(&rows, &sent, 8, false).iter().zip(&rows) {
+                let mut taken = ShardSet::EMPTY;
+                for (backlogs, rows) in turns(&rows, &sent, &ShardSet::EMPTY, false).iter().zip(&rows) {
+                    for backlog in backlogs {
+                        prop_assert!(taken.intersection(&backlog.shards).is_empty());
+                        taken = taken.union(&backlog.shards);
+                    }
+                    let turn = covered(backlogs);
                     prop_assert!(turn.difference(rows).is_empty() && turn.intersection(&sent).is_empty());
-                    sent = sent.union(turn);
+                    sent = sent.union(&turn);
                     prop_assert!((1..8).all(|time| sent.at(at(time)).is_subset(&sent.at(at(time - 1)))));
                 }
             }
-            prop_assert_eq!(sent, all);
+            prop_assert_eq!(sent, all(0..8));
         }
     }
 
     #[test]
     fn rows_of_an_unreachable_member_are_awaited_or_sent_when_it_is_back() {
-        let [early, late] =
-            [at(0)..at(2), at(2)..at(8)].map(|range| ShardTimes::of(ShardSet::ALL, range));
-        let (none, own) = (ShardTimes::new(), [late.clone()]);
-        assert!(turns(&own, &none, 8, false)[0].is_empty());
-        assert_eq!(turns(&own, &none, 8, true), own);
+        let turns = |rows: &[ShardTimes], sent: &ShardTimes, skips_silent| {
+            let all = turns(rows, sent, &ShardSet::EMPTY, skips_silent);
+            Vec::from_iter(all.iter().map(|backlogs| covered(backlogs)))
+        };
+        let (none, own) = (ShardTimes::new(), [all(2..8)]);
+        assert!(turns(&own, &none, false)[0].is_empty());
+        assert_eq!(turns(&own, &none, true), own);
         assert_eq!(
-            turns(&[late.clone(), early.clone()], &late, 8, true),
-            [none, early]
+            turns(&[all(2..8), all(0..2)], &all(2..8), true),
+            [none, all(0..2)]
         );
     }
 
     #[test]
-    fn nobody_runs_far_ahead() {
-        let all = ShardTimes::of(ShardSet::ALL, at(0)..Timestamp::MAX);
-        let rows = [all.clone(), all];
-        let first = turns(&rows, &ShardTimes::new(), 86_400_000, false).remove(1);
-        assert_eq!(format!("{first:?}"), r#"{"0..1800000": {0, 1, 2, 3}}"#);
-        assert!(turns(&rows, &first, 86_400_000, false)[1].is_empty());
+    fn a_shard_goes_to_the_first_replica_without_a_hole_unless_it_is_kept() {
+        let n_shards = |rows: [ShardTimes; 2], kept: &ShardSet| {
+            let all = turns(&rows, &ShardTimes::new(), kept, false);
+            let n = |backlogs: &Vec<Backlog>| backlogs.iter().map(|one| one.shards.len()).sum();
+            Vec::<usize>::from_iter(all.iter().map(n))
+        };
+        let none = &ShardSet::EMPTY;
+        assert_eq!(n_shards([all(0..8), all(0..8)], none), [65_532, 4]);
+        assert_eq!(n_shards([all(0..8), all(0..7)], none), [65_536, 0]);
+        assert_eq!(n_shards([all(0..8), all(0..8)], &ShardSet::ALL)[0], 65_536);
+        // Nobody has the start.
+        assert_eq!(n_shards([all(1..8), all(1..8)], &ShardSet::ALL), [0, 4]);
     }
 }

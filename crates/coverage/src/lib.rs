@@ -26,7 +26,7 @@ mod transfer_size;
 
 pub use catch_up::{CatchUp, Check, Holdings, Peers};
 pub use codec::DecodeError;
-pub use forward::Forward;
+pub use forward::{Backlog, Forward, Turn};
 pub use handover::{Handovers, STALLED_AFTER};
 pub use held::{Beginning, Coverage, Lifetime};
 pub use leave::Leave;

@@ -56,6 +56,12 @@ impl GroupKey {
         Self(xxh3_64(&identity) | PUSHED)
     }
 
+    /// Returns the pushed group, in the same shard, for the samples of this target that do not fit into its rows.
+    #[must_use]
+    pub const fn overflow(self) -> Self {
+        Self(self.0 | PUSHED)
+    }
+
     /// Returns true for a group of pushed series. Its rows are partial, so absence from a row does not imply staleness.
     pub const fn is_pushed(self) -> bool {
         self.0 & PUSHED != 0

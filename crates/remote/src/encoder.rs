@@ -135,6 +135,16 @@ impl Encoder {
 
     /// Appends a series with one sample.
     pub fn add(&mut self, entry: &Entry<'_>) {
+        self.put_entry(entry, true);
+    }
+
+    /// Appends a series with the exemplars of `entry`, and without its sample.
+    pub fn add_exemplars(&mut self, entry: &Entry<'_>) {
+        self.put_entry(entry, false);
+    }
+
+    #[inline]
+    fn put_entry(&mut self, entry: &Entry<'_>, has_sample: bool) {
         let (symbols, is_v1) = (&mut self.symbols, self.version == Version::V1);
         let [series, histograms, exemplars] = if is_v1 { [1, 4, 3] } else { [5, 3, 4] };
         let start = entry.start.filter(|_| !is_v1);
@@ -149,7 +159,9 @@ impl Encoder {
                 }
             };
             put_labels(dst, entry.labels, &self.defaults);
-            put_value(dst, histograms, entry.sample, entry.histogram, start);
+            if has_sample {
+                put_value(dst, histograms, entry.sample, entry.histogram, start);
+            }
             for exemplar in entry.exemplars {
                 dst.nested(exemplars, |dst| {
                     put_labels(dst, &exemplar.labels, &[]);

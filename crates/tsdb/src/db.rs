@@ -48,7 +48,7 @@ pub use self::{
     },
     write::{
         append::{AppendOutcome, SeriesOrdinals},
-        pushed::{PushOutcome, PushedSamples, RejectedSample, SeriesName},
+        pushed::{PushOutcome, PushedSamples, RejectedSample, SampleIndex, SeriesName},
         relay::RelayGroup,
         ship::{EncodedRow, OutgoingRow, ReceivedSeries, SentSeries},
     },

@@ -127,6 +127,19 @@ impl Exemplars {
         now: Timestamp,
         exemplars: impl IntoIterator<Item = (Labels, Exemplar)>,
     ) -> Result<ExemplarOutcome, TsdbError> {
+        self.add_observed(now, exemplars, |_, _| {})
+    }
+
+    /// Like [`Self::add`], and passes the exemplars that are not rejected to `on_stored`.
+    ///
+    /// # Errors
+    /// As [`Self::add`].
+    pub fn add_observed(
+        &self,
+        now: Timestamp,
+        exemplars: impl IntoIterator<Item = (Labels, Exemplar)>,
+        mut on_stored: impl FnMut(&Labels, &Exemplar),
+    ) -> Result<ExemplarOutcome, TsdbError> {
         let mut ring = self.ring.lock();
         let (mut outcome, mut batch) = (ExemplarOutcome::default(), Batch::new());
         for (series, exemplar) in exemplars {
@@ -149,6 +162,7 @@ impl Exemplars {
                 _ => {
                     let number = ring.first + ring.entries.len() as u64;
                     batch.put(FAMILY, number.to_be_bytes(), encode(&series, &exemplar));
+                    on_stored(&series, &exemplar);
                     ring.push(series, exemplar);
                     outcome.n_stored += 1;
                     ring.shrink(&mut batch);

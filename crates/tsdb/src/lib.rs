@@ -38,8 +38,9 @@ pub use db::{
     AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT, Grafter,
     InventoryEntry, MAX_AHEAD, MaintenanceStats, Needs, OpenGroup, OpenTransfer, Options,
     OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries, RejectedHistory,
-    RejectedSample, RelayGroup, Retention, SealedPart, Selection, SentSeries, SeriesName,
-    SeriesOrdinals, Stats, StoredDay, Totals, TransferOutcome, Tsdb, VerifyReport, explicit_times,
+    RejectedSample, RelayGroup, Retention, SampleIndex, SealedPart, Selection, SentSeries,
+    SeriesName, SeriesOrdinals, Stats, StoredDay, Totals, TransferOutcome, Tsdb, VerifyReport,
+    explicit_times,
 };
 pub use error::{ErrorKind, RejectReason, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

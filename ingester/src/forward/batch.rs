@@ -14,85 +14,133 @@ pub(super) type Counts = [u64; 4];
 /// A request under construction.
 pub(super) struct BatchBuilder {
     encoder: Encoder,
-    n_entries: usize,
-    pub(super) batch: Batch,
+    batch: Batch,
+    last_row: u64,
 }
 
 /// A request.
 #[derive(Default)]
 pub(super) struct Batch {
     pub(super) body: Bytes,
-    /// Where each row of a group is in the decompressed body, and what it has.
-    pub(super) rows: Vec<(Range<usize>, Counts)>,
+    pub(super) counts: Counts,
     /// The time of the newest sample.
     pub(super) newest: Option<Timestamp>,
-    /// Whether an earlier request of the lane has earlier samples of the same series.
-    pub(super) is_dependent: bool,
+    /// Whether the receiver may have whole rows of it already, as after a crash.
+    pub(super) may_repeat: bool,
+    entries: Vec<Span>,
+}
+
+/// An entry of a request.
+struct Span {
+    /// Where it ends in the decompressed body.
+    end: u32,
+    n_exemplars: u32,
+    /// The index of its sample in [`Counts`], if it has one.
+    kind: Option<u8>,
+    begins_row: bool,
+}
+
+/// A request of version 1, of which any consecutive entries are a request, too.
+pub(super) struct Divided<'a> {
+    batch: &'a Batch,
+    message: Vec<u8>,
 }
 
 impl BatchBuilder {
     pub(super) fn new(encoder: Encoder) -> Self {
         Self {
             encoder,
-            n_entries: 0,
             batch: Batch::default(),
+            last_row: 0,
         }
     }
 
-    pub(super) fn add(&mut self, entry: &Entry<'_>, begins_row: bool) {
-        let (rows, start) = (&mut self.batch.rows, self.encoder.n_bytes());
-        if begins_row || rows.is_empty() {
-            rows.push((start..start, Counts::default()));
+    /// Appends `entry`, with its sample if it `has_sample`. Entries with the same number `row` have different series.
+    pub(super) fn add(&mut self, entry: &Entry<'_>, has_sample: bool, row: u64) {
+        if has_sample {
+            self.encoder.add(entry);
+        } else {
+            self.encoder.add_exemplars(entry);
         }
-        self.encoder.add(entry);
-        if let Some((bytes, counts)) = rows.last_mut() {
-            bytes.end = self.encoder.n_bytes();
-            counts[usize::from(entry.histogram.is_some())] += 1;
-            counts[2] += entry.exemplars.len() as u64;
-        }
+        let span = Span {
+            end: self.encoder.n_bytes() as u32,
+            n_exemplars: entry.exemplars.len() as u32,
+            kind: has_sample.then_some(u8::from(entry.histogram.is_some())),
+            begins_row: std::mem::replace(&mut self.last_row, row) != row,
+        };
+        span.count(&mut self.batch.counts);
+        self.batch.entries.push(span);
         self.batch.newest = self.batch.newest.max(Some(entry.sample.at));
-        self.n_entries += 1;
     }
 
     pub(super) fn is_full(&self, max_entries: usize) -> bool {
-        self.n_entries >= max_entries || self.encoder.n_bytes() >= MAX_BYTES
+        self.batch.entries.len() >= max_entries || self.encoder.n_bytes() >= MAX_BYTES
     }
 
     /// Returns the request unless it is empty, and begins the next one.
     pub(super) fn take(&mut self) -> Option<Batch> {
-        (std::mem::take(&mut self.n_entries) > 0).then(|| Batch {
+        (!self.batch.entries.is_empty()).then(|| Batch {
             body: self.encoder.take().into(),
             ..std::mem::take(&mut self.batch)
         })
     }
 }
 
+impl Span {
+    fn count(&self, counts: &mut Counts) {
+        if let Some(kind) = self.kind {
+            counts[usize::from(kind)] += 1;
+        }
+        counts[2] += u64::from(self.n_exemplars);
+    }
+}
+
 impl Batch {
-    /// Returns a request of one row, which has `n_bytes` before compression.
-    pub(super) fn of(n_bytes: usize, body: Vec<u8>, counts: Counts) -> Self {
+    /// Returns a request that is not divided if it is refused.
+    pub(super) fn of(body: Vec<u8>, counts: Counts) -> Self {
         Self {
             body: body.into(),
-            rows: vec![(0..n_bytes, counts)],
+            counts,
             ..Self::default()
         }
     }
 
-    pub(super) fn counts(&self) -> Counts {
-        std::array::from_fn(|kind| self.rows.iter().map(|(_, counts)| counts[kind]).sum())
+    pub(super) const fn is_divisible(&self) -> bool {
+        self.entries.len() > 1
     }
 
-    /// Returns a request for each row of one in version 1.
-    pub(super) fn split(&self) -> Vec<Self> {
-        let message = remote::decompress(&self.body, usize::MAX, &mut |_| true)
-            .expect("it was compressed here");
-        let row = |(bytes, counts): &(Range<usize>, Counts)| Self {
-            newest: self.newest,
-            ..Self::of(
-                bytes.len(),
-                remote::compress(&message[bytes.clone()]),
-                *counts,
-            )
+    pub(super) fn divide(&self) -> Divided<'_> {
+        let message = remote::decompress(&self.body, usize::MAX, &mut |_| true);
+        Divided {
+            batch: self,
+            message: message.expect("it was compressed here"),
+        }
+    }
+}
+
+impl Divided<'_> {
+    /// Returns the entries of each row.
+    pub(super) fn rows(&self) -> Vec<Range<usize>> {
+        let mut start = 0;
+        let rows = self.batch.entries.chunk_by(|_, next| !next.begins_row);
+        let range = |row: &[Span]| {
+            start += row.len();
+            start - row.len()..start
         };
-        self.rows.iter().map(row).collect()
+        rows.map(range).collect()
+    }
+
+    pub(super) fn request(&self, entries: Range<usize>) -> Batch {
+        let spans = &self.batch.entries;
+        let offset = |index: usize| spans[..index].last().map_or(0, |span| span.end as usize);
+        let message = &self.message[offset(entries.start)..offset(entries.end)];
+        let mut counts = Counts::default();
+        spans[entries]
+            .iter()
+            .for_each(|span| span.count(&mut counts));
+        Batch {
+            newest: self.batch.newest,
+            ..Batch::of(remote::compress(message), counts)
+        }
     }
 }

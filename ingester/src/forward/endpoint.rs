@@ -1,14 +1,15 @@
 //! Sends requests to a receiver until it has accepted or refused them.
 //!
 //! Source: Prometheus, `storage/remote/client.go` and `sendWriteRequestWithBackoff` in `queue_manager.go`.
-use std::{sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use fetch::{Client, Request};
 use http::StatusCode;
 use model::{Millis, Timestamp};
 use remote::{Version, WRITTEN_HEADERS};
 use runtime::Clock;
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
 use super::{
@@ -26,6 +27,8 @@ const REFUSALS_OF_ALL: [&str; 4] = [
     "out of bounds",
     "too old sample",
 ];
+/// How many requests may search the rows of a refused request for the samples that the receiver does not take.
+const MAX_PROBES: usize = 128;
 /// The longest pause that a receiver can ask for.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
 /// A queue logs one failure in this time.
@@ -38,8 +41,8 @@ pub(super) struct Endpoint {
     pub(super) settings: Arc<QueueSettings>,
     pub(super) metrics: Arc<QueueMetrics>,
     client: Arc<Client>,
-    /// One for each request that may be under way.
-    places: Arc<Semaphore>,
+    /// Once it is cancelled, requests are no longer repeated.
+    pub(super) stop: CancellationToken,
     clock: Arc<dyn Clock>,
 }
 
@@ -54,7 +57,12 @@ struct Verdict {
 }
 
 impl Endpoint {
-    pub(super) fn new(forwarding: &Forwarding, queue: Arc<Queue>, settings: QueueSettings) -> Self {
+    pub(super) fn new(
+        forwarding: &Forwarding,
+        queue: Arc<Queue>,
+        settings: QueueSettings,
+        stop: CancellationToken,
+    ) -> Self {
         let (remote, mut components) = (&settings.remote, forwarding.node.components.clone());
         if remote.round_robin_dns {
             components.network = Arc::new(fetch::RoundRobin::new(components.network));
@@ -62,37 +70,55 @@ impl Endpoint {
         Self {
             metrics: Arc::new(forwarding.metrics.of(&queue.name, remote)),
             client: Arc::new(Client::new(remote.http.clone(), &components)),
-            places: Arc::new(Semaphore::new(
-                (remote.queue.max_shards as usize).min(Semaphore::MAX_PERMITS),
-            )),
+            stop,
             clock: components.clock,
             settings: Arc::new(settings),
             queue,
         }
     }
 
-    /// Waits until another request may be under way, and returns the future that sends `batch`.
-    pub(super) async fn admit(&self, batch: Batch) -> impl Future<Output = ()> + use<> {
-        self.metrics.add_pending(batch.counts(), 1);
-        let (place, this) = (Arc::clone(&self.places).acquire_owned().await, self.clone());
-        async move {
-            let verdict = this.deliver(&batch).await;
-            if verdict.is_refused_for_one && batch.rows.len() > 1 {
-                // After a failover, it has some of the rows already.
-                for row in batch.split() {
-                    this.record(&row, this.deliver(&row).await);
-                }
-            } else {
-                this.record(&batch, verdict);
+    pub(super) fn now(&self) -> Timestamp {
+        self.clock.now()
+    }
+
+    /// Returns true when the receiver has accepted or refused all of `batch`, and false if the sender was stopped before.
+    pub(super) async fn send(&self, batch: &Batch) -> bool {
+        match self.deliver(batch).await {
+            Some(verdict) if verdict.is_refused_for_one && batch.is_divisible() => {
+                self.send_in_parts(batch).await.is_some()
             }
-            this.metrics.add_pending(batch.counts(), -1);
-            drop(place);
+            Some(verdict) => {
+                self.record(batch, verdict);
+                true
+            }
+            None => false,
         }
+    }
+
+    /// Saves the other samples of a request that was refused because of a few: sends it row by row, and halves the rows that are refused.
+    async fn send_in_parts(&self, batch: &Batch) -> Option<()> {
+        let whole = batch.divide();
+        let mut n_probes = if batch.may_repeat { 0 } else { MAX_PROBES };
+        for row in whole.rows() {
+            let mut parts = VecDeque::from([row]);
+            while let Some(entries) = parts.pop_front() {
+                let part = whole.request(entries.clone());
+                let verdict = self.deliver(&part).await?;
+                if verdict.is_refused_for_one && entries.len() > 1 && n_probes > 0 {
+                    let middle = entries.start.midpoint(entries.end);
+                    parts.extend([entries.start..middle, middle..entries.end]);
+                    n_probes = n_probes.saturating_sub(2);
+                } else {
+                    self.record(&part, verdict);
+                }
+            }
+        }
+        Some(())
     }
 
     fn record(&self, batch: &Batch, verdict: Verdict) {
         if let Some(refusal) = verdict.refusal {
-            let mut failed = batch.counts();
+            let mut failed = batch.counts;
             failed
                 .iter_mut()
                 .zip(verdict.written)
@@ -102,9 +128,9 @@ impl Endpoint {
         }
     }
 
-    /// Repeats a request while it may still succeed.
-    async fn deliver(&self, batch: &Batch) -> Verdict {
-        let (remote, metrics, counts) = (&self.settings.remote, &self.metrics, batch.counts());
+    /// Repeats a request while it may still succeed. Returns `None` if the sender was stopped meanwhile.
+    async fn deliver(&self, batch: &Batch) -> Option<Verdict> {
+        let (remote, metrics, counts) = (&self.settings.remote, &self.metrics, batch.counts);
         let mut request = Request::new(remote.url.clone(), remote.timeout.to_std())
             .with_headers(remote.message.headers())
             .with_headers(&remote.headers);
@@ -125,7 +151,7 @@ impl Endpoint {
             };
             let (error, pause) = match response {
                 Ok(response) if !is_temporary(response.status) => {
-                    return Verdict::of(&response, remote.message, counts);
+                    return Some(Verdict::of(&response, remote.message, counts));
                 }
                 Ok(response) => (
                     response.error(),
@@ -137,7 +163,8 @@ impl Endpoint {
             };
             self.report(error, true);
             count(&metrics.retried, counts);
-            tokio::time::sleep(pause.unwrap_or(backoff.to_std())).await;
+            let pause = sleep(pause.unwrap_or(backoff.to_std()));
+            self.stop.run_until_cancelled(pause).await?;
             (backoff, n_attempts) = (
                 (backoff + backoff)
                     .min(remote.queue.max_backoff)
@@ -147,7 +174,7 @@ impl Endpoint {
             request = request.with_headers([("retry-attempt", n_attempts.to_string())]);
         }
         count(&metrics.too_old, counts);
-        Verdict::default()
+        Some(Verdict::default())
     }
 
     fn report(&self, error: String, is_retried: bool) {

@@ -53,7 +53,7 @@ pub(super) async fn send_periodically(forwarding: &Arc<Forwarding>, endpoint: &E
             remote.metadata.max_samples_per_send.max(1) as usize,
         );
         for batch in forwarding.compute(move || batches(&own, size)).await {
-            endpoint.admit(batch).await.await;
+            endpoint.send(&batch).await;
         }
     }
 }
@@ -77,11 +77,7 @@ fn batches(Forwarding { node, targets, .. }: &Forwarding, size: usize) -> Vec<Ba
         let mut encoder = Encoder::new(Version::V1);
         some.iter()
             .for_each(|one| encoder.add_metadata(&one.0, &one.1));
-        Batch::of(
-            encoder.n_bytes(),
-            encoder.take(),
-            [0, 0, 0, some.len() as u64],
-        )
+        Batch::of(encoder.take(), [0, 0, 0, some.len() as u64])
     };
     all.chunks(size).map(batch).collect()
 }

@@ -130,7 +130,7 @@ impl ForwardMetrics {
             ]
             .map(|metric| add(r, metric)),
             lanes: [
-                ("shards", "Groups that a queue sends side by side"),
+                ("shards", "Requests that a queue may have under way at once"),
                 (
                     "shards_desired",
                     "The same as prometheus_remote_storage_shards",
@@ -243,9 +243,9 @@ impl QueueMetrics {
         }
     }
 
-    pub(super) fn set_lanes(&self, n_lanes: i64) {
+    pub(super) fn set_lanes(&self, n_lanes: usize) {
         for gauge in &self.lanes {
-            gauge.set(n_lanes);
+            gauge.set(n_lanes as i64);
         }
     }
 

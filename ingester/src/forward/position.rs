@@ -47,6 +47,7 @@ impl Position {
             .map_or(self.since, |(range, _)| range.start)
     }
 
+    /// Records that everything of `pairs` was sent.
     pub(super) fn add_sent(&mut self, pairs: &ShardTimes) {
         self.sent = self.sent.union(pairs);
         self.late.retain(|group, records| {

@@ -1,85 +1,159 @@
 //! The state of a queue that outlasts edits of its settings.
-use std::collections::BTreeMap;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering::Relaxed},
+};
 
-use model::{GroupKey, TimeRange, Timestamp};
+use coverage::ShardSet;
+use model::{GroupKey, Timestamp};
 use parking_lot::Mutex;
+use prost::Message as _;
+use proto::v1;
 use runtime::Chain;
-use store::StoreError;
+use store::{Batch, Store, StoreError};
 use tracing::warn;
 
-use super::position::{HEAD_START, Position};
-use crate::storage::state::StateStore;
-
-/// The time range of some samples of each group.
-pub(super) type GroupTimes = BTreeMap<GroupKey, TimeRange>;
-
-/// Extends the range of `group` by `range`.
-pub(super) fn extend(times: &mut GroupTimes, group: GroupKey, range: TimeRange) {
-    let known = times.entry(group).or_insert(range);
-    *known = known.union(range);
-}
+use super::{
+    journal::Journal,
+    keys::{FAMILY, Keys},
+    marks::{Marks, next_page},
+    position::{HEAD_START, Position},
+    shared_series::SharedSeries,
+    unread::Unread,
+};
+use crate::storage::{Storage, state::StateStore};
 
 /// What the sender of a queue shares with pushes and with calls of other members.
 pub(super) struct Queue {
     pub(super) name: String,
     pub(super) position: Mutex<Position>,
-    /// The samples that were pushed since the sender has last read their groups.
-    pub(super) pushed: Mutex<GroupTimes>,
+    pub(super) marks: Mutex<Marks>,
+    /// The shards that this ingester sends, or is about to send.
+    pub(super) held: Mutex<ShardSet>,
+    pub(super) unread: Mutex<Unread>,
+    pub(super) journal: Journal,
+    pub(super) shared: Mutex<SharedSeries>,
     /// The earliest time that reachable ingesters have left to send.
     pub(super) sent_until: Mutex<Timestamp>,
     /// When and why a request has last failed.
     pub(super) last_error: Mutex<Option<(Timestamp, String)>>,
-    /// Locked while the position is saved. `None` once the queue was deleted.
-    store: Mutex<Option<StateStore>>,
+    sends_exemplars: AtomicBool,
+    /// Locked while the queue is saved.
+    is_deleted: Mutex<bool>,
+    state: StateStore,
+    store: Arc<dyn Store>,
+    keys: Keys,
 }
 
 impl Queue {
     /// Continues at the saved position, or begins `now`.
-    pub(super) fn open(name: &str, store: &StateStore, now: Timestamp) -> Self {
-        let saved = logged(store.queue_position(name)).flatten();
+    pub(super) fn open(name: &str, storage: &Storage, now: Timestamp) -> Self {
+        let saved = logged(storage.state.queue_position(name)).flatten();
         let mut position = saved
             .as_ref()
             .and_then(Position::of_message)
             .unwrap_or_else(|| Position::new(now - HEAD_START));
         position.follow_clock(now);
+        let (store, keys) = (Arc::clone(&storage.snapshots.store), Keys::of(name));
         let queue = Self {
             name: name.to_owned(),
             sent_until: Mutex::new(position.first_unsent()),
             position: Mutex::new(position),
-            pushed: Mutex::default(),
+            marks: Mutex::default(),
+            held: Mutex::default(),
+            unread: Mutex::default(),
+            journal: Journal::new(Arc::clone(&store), keys),
+            shared: Mutex::default(),
             last_error: Mutex::default(),
-            store: Mutex::new(Some(store.clone())),
+            sends_exemplars: AtomicBool::new(false),
+            is_deleted: Mutex::new(false),
+            state: storage.state.clone(),
+            store,
+            keys,
         };
+        logged(queue.load(now));
         queue.save();
         queue
     }
 
+    fn load(&self, now: Timestamp) -> Result<(), StoreError> {
+        self.store.create_family(FAMILY)?;
+        for entry in self.store.scan(FAMILY, self.keys.marks())? {
+            let mark = v1::Mark::decode(&*entry?.1);
+            self.marks.lock().add_messages(mark, now);
+        }
+        self.journal.load()
+    }
+
+    pub(super) fn sends_exemplars(&self) -> bool {
+        self.sends_exemplars.load(Relaxed)
+    }
+
+    pub(super) fn set_sends_exemplars(&self, sends: bool) {
+        self.sends_exemplars.store(sends, Relaxed);
+    }
+
     /// Writes the position, which the next sync makes durable. Blocks.
     pub(super) fn save(&self) {
-        if let Some(store) = &*self.store.lock() {
-            let message = self.position.lock().message(&self.name);
-            logged(store.save_queue_position(&self.name, Some(&message)));
+        let is_deleted = self.is_deleted.lock();
+        let message = (!*is_deleted).then(|| self.position.lock().message(&self.name));
+        logged(self.state.save_queue_position(&self.name, message.as_ref()));
+    }
+
+    /// Replaces the saved marks. Blocks.
+    pub(super) fn save_marks(&self) {
+        let is_deleted = self.is_deleted.lock();
+        let mut batch = Batch::new();
+        batch.delete_range(FAMILY, self.keys.marks());
+        let mut next = (!*is_deleted).then_some(GroupKey(0));
+        while let Some(first) = next {
+            let page = self.marks.lock().page(&ShardSet::ALL, first);
+            for mark in &page {
+                batch.put(
+                    FAMILY,
+                    self.keys.mark(GroupKey(mark.group)),
+                    mark.encode_to_vec(),
+                );
+            }
+            next = next_page(&page);
         }
+        logged(self.store.write(batch));
     }
 
-    /// Saves the position of a deleted queue again, so that the next queue of its name continues there.
-    pub(super) fn undelete(&self, store: &StateStore) {
-        let message = self.position.lock().message(&self.name);
-        logged(store.save_queue_position(&self.name, Some(&message)));
-    }
-
-    /// Removes the position from the store.
+    /// Removes the queue from the store.
     pub(super) fn delete(&self) {
-        if let Some(store) = self.store.lock().take() {
-            logged(store.save_queue_position(&self.name, None));
+        *self.is_deleted.lock() = true;
+        self.save();
+        self.save_marks();
+        logged(self.journal.clear());
+    }
+
+    /// Lets a deleted queue continue where it was.
+    pub(super) fn undelete(&self) {
+        *self.is_deleted.lock() = false;
+        self.save();
+    }
+
+    /// Returns to `now` if the clock was set back. Must be called every second. Returns true if the position has changed.
+    pub(super) fn follow_clock(&self, now: Timestamp) -> bool {
+        self.marks.lock().follow_clock(now);
+        self.position.lock().follow_clock(now)
+    }
+
+    /// Forgets what is no longer needed if everything before `sent_until` was sent. Blocks.
+    pub(super) fn expire(&self, sent_until: Timestamp) {
+        // Without its marks, a record that is still there would be sent again.
+        if logged(self.journal.trim(sent_until)).is_some() {
+            self.marks.lock().expire(sent_until);
         }
+        self.shared.lock().expire(sent_until);
     }
 }
 
-fn logged<T>(result: Result<T, StoreError>) -> Option<T> {
+pub(super) fn logged<T>(result: Result<T, StoreError>) -> Option<T> {
     result
         .inspect_err(
-            |error| warn!(error = %Chain(error), "access to the position of remote write failed"),
+            |error| warn!(error = %Chain(error), "access to the state of remote write failed"),
         )
         .ok()
 }

@@ -1,14 +1,13 @@
-//! The loop of one queue: finds the shards and times that are this ingester's turn, and sends them in a round.
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+//! The loop of one queue: finds the shards that are this ingester's turn, and sends them in a round.
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use cluster::Cluster;
-use coverage::{Forward, ShardSet, ShardTimes};
-use futures::future::join_all;
+use coverage::{Forward, ShardSet, Turn};
+use futures::future::join3;
 use hashring::Replicas;
-use model::{Millis, NodeId, Shard, TimeRange, Timestamp};
-use parking_lot::Mutex;
+use model::{GroupKey, NodeId, Shard, Timestamp};
 use runtime::Chain;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 use tsdb::TsdbError;
@@ -17,42 +16,63 @@ use super::{
     Forwarding,
     endpoint::Endpoint,
     exchange::Reports,
-    idle,
-    lane::{self, Round},
-    late::LOOKBACK,
+    lanes::Effort,
+    marks::MARK_LIFETIME,
     metadata,
-    queue::{GroupTimes, Queue, extend},
-    rows::Marks,
+    packer::Packer,
+    plan::{Plan, Planning},
+    queue::Queue,
+    reader::Reader,
+    relatives::Relations,
+    round::{Finished, Round},
     settings::QueueSettings,
 };
 
 /// How long the shards of a member that has a lease but does not answer stay with it.
 const TAKEOVER_DELAY: Duration = Duration::from_secs(15);
+/// How soon a shard is asked for again that another ingester still holds.
+const TAKEOVER_RETRY: Duration = Duration::from_secs(1);
 /// How long later rows wait for those that only an unreachable member may have.
 const MAX_WAIT: Duration = Duration::from_secs(120);
-/// The longest time range of a round.
-const MAX_STEP: Millis = Millis::from_seconds(15 * 60);
-/// Rounds grow while they have fewer samples of any one group, which are in memory together.
-const MAX_GROUP_SAMPLES: usize = 1 << 17;
-/// A lane is worth its last, partly filled request if it has this many.
-const REQUESTS_PER_LANE: usize = 8;
+/// Each lane has a request in memory.
+const MAX_LANES: i64 = 256;
 
 /// Sends the rows of one queue.
 pub(super) struct Sender {
     forwarding: Arc<Forwarding>,
     endpoint: Endpoint,
-    /// The shards whose latest round was this sender's, at the end of that round.
-    continued: ShardTimes,
-    marks: Arc<Marks>,
+    relations: Arc<Relations>,
     ranks: (Arc<Replicas>, Vec<(NodeId, ShardSet)>),
     /// Since when any member has not answered.
     any_silent_since: Option<Instant>,
     /// Since when a member with a lease has not answered.
     healthy_silent_since: Option<Instant>,
-    /// The time on the clock at which it has last looked for a round.
-    looked_at: Timestamp,
-    step: Millis,
-    n_requests: usize,
+    /// The shards whose unsent pushed samples are all among the unread ones of the queue …
+    searched: ShardSet,
+    /// … as long as the coverage has this version.
+    searched_version: u64,
+    /// Whether shards were taken over since the last round.
+    has_gained: bool,
+    /// When the last round began, if it has reached the present.
+    current_since: Option<Instant>,
+    effort: Effort,
+}
+
+/// Which shards of its turn a sender holds.
+enum Held {
+    All,
+    /// Another ingester may still be sending some.
+    NotAll,
+    /// It has just taken some over.
+    More,
+}
+
+/// When the next round begins.
+enum Pause {
+    None,
+    Until(Instant),
+    /// Earlier if one of these targets may send its row of the given time.
+    ForRelatives(Instant, Vec<(GroupKey, Timestamp)>),
 }
 
 impl Sender {
@@ -60,219 +80,281 @@ impl Sender {
         forwarding: &Arc<Forwarding>,
         queue: Arc<Queue>,
         settings: QueueSettings,
+        stop: CancellationToken,
     ) -> Self {
         Self {
-            step: settings.period(),
-            endpoint: Endpoint::new(forwarding, queue, settings),
+            relations: Arc::new(Relations::new(forwarding, &queue)),
+            endpoint: Endpoint::new(forwarding, queue, settings, stop),
             forwarding: Arc::clone(forwarding),
-            continued: ShardTimes::new(),
-            marks: Arc::default(),
             ranks: Default::default(),
             any_silent_since: None,
             healthy_silent_since: None,
-            looked_at: Timestamp::MIN,
-            n_requests: 0,
+            searched: ShardSet::EMPTY,
+            searched_version: 0,
+            has_gained: false,
+            current_since: None,
+            effort: Effort::default(),
         }
     }
 
-    /// Sends until `stop`, and finishes the current round.
-    pub(super) async fn run(self, stop: CancellationToken) {
+    /// Sends until it is stopped, and waits for the requests that are under way.
+    pub(super) async fn run(self) {
         let (forwarding, endpoint) = (Arc::clone(&self.forwarding), self.endpoint.clone());
+        let relations = Arc::clone(&self.relations);
         let _exposed = forwarding.metrics.removal_of(&endpoint.metrics);
         let follow_clock = async {
             loop {
-                if endpoint
-                    .queue
-                    .position
-                    .lock()
-                    .follow_clock(forwarding.node.now())
-                {
-                    let queue = Arc::clone(&endpoint.queue);
+                let (queue, now) = (Arc::clone(&endpoint.queue), forwarding.node.now());
+                endpoint.metrics.set_times(now, *queue.sent_until.lock());
+                if queue.follow_clock(now) {
                     forwarding.node.offload().run(move || queue.save()).await;
                 }
-                endpoint
-                    .metrics
-                    .set_times(forwarding.node.now(), *endpoint.queue.sent_until.lock());
                 sleep(Duration::from_secs(1)).await;
             }
         };
+        let metadata = metadata::send_periodically(&forwarding, &endpoint);
         tokio::select! {
-            () = self.send_rounds(stop) => {}
-            _ = futures::future::join(follow_clock, metadata::send_periodically(&forwarding, &endpoint)) => {}
+            () = self.send_rounds() => {}
+            _ = join3(follow_clock, metadata, relations.learn_continuously()) => {}
         }
     }
 
-    async fn send_rounds(mut self, stop: CancellationToken) {
-        loop {
-            let (cluster, queue) = (
-                Arc::clone(&self.forwarding.node.cluster.borrow()),
-                Arc::clone(&self.endpoint.queue),
-            );
-            let reports = self.forwarding.exchange(&queue, &cluster).await;
+    async fn send_rounds(mut self) {
+        let (stop, mut is_turn) = (self.endpoint.stop.clone(), false);
+        while !stop.is_cancelled() {
+            let began = Instant::now();
+            let pause = self.send_next(began).await;
+            if std::mem::take(&mut is_turn) {
+                self.relations.record_turn(began.elapsed());
+            }
+            let queue = Arc::clone(&self.endpoint.queue);
             self.forwarding
                 .node
                 .offload()
                 .run(move || queue.save())
                 .await;
-            if stop.is_cancelled() {
-                return;
-            }
-            if let Some((range, shards)) = self.next_round(&cluster, &reports).await {
-                match self.send_round(range, &shards, &reports).await {
-                    Ok(()) => continue,
-                    Err(error) => {
-                        warn!(error = %Chain(&error), "listing groups for remote write failed")
+            let wait = async {
+                match pause {
+                    Pause::None => {}
+                    Pause::Until(end) => sleep_until(end).await,
+                    Pause::ForRelatives(end, waiting) => {
+                        is_turn = timeout_at(end, self.relations.wait(&waiting)).await.is_ok();
                     }
                 }
-            }
-            stop.run_until_cancelled(sleep(self.endpoint.settings.period().to_std()))
-                .await;
+            };
+            stop.run_until_cancelled(wait).await;
         }
     }
 
-    /// Returns what this ingester should send next.
-    async fn next_round(
-        &mut self,
-        cluster: &Cluster,
-        reports: &Reports,
-    ) -> Option<(Range<Timestamp>, ShardSet)> {
-        let Forwarding { node, storage, .. } = &*self.forwarding;
-        let Endpoint {
-            queue, settings, ..
-        } = &self.endpoint;
-        let silence = |since: &mut Option<Instant>, lasts: bool| {
-            *since = lasts.then(|| since.unwrap_or_else(Instant::now));
-            since.map(|since| since.elapsed())
+    /// Sends one round, which `began` now.
+    async fn send_next(&mut self, began: Instant) -> Pause {
+        let (forwarding, queue) = (
+            Arc::clone(&self.forwarding),
+            Arc::clone(&self.endpoint.queue),
+        );
+        let cluster = Arc::clone(&forwarding.node.cluster.borrow());
+        let period = self.endpoint.settings.period();
+        let retry = began + TAKEOVER_RETRY;
+        let version = forwarding.coverage_version();
+        let reports = forwarding.exchange(&queue, &cluster).await;
+        self.relations
+            .set_peers(reports.peers.clone(), !reports.lacks_any);
+        if cluster.member(forwarding.node.id()).is_none() {
+            *queue.held.lock() = ShardSet::EMPTY;
+            return Pause::Until(retry);
+        }
+        let mut turn = self.turn(&cluster, &reports);
+        *queue.sent_until.lock() = turn.first;
+        let (expiring, first) = (Arc::clone(&queue), turn.first);
+        forwarding.compute(move || expiring.expire(first)).await;
+        let next = match self.hold(&mut turn, &reports).await {
+            Held::All => began + period.to_std(),
+            Held::NotAll => retry,
+            // Their last sender may have advanced the position since the exchange.
+            Held::More => return Pause::None,
         };
-        let of_any = silence(&mut self.any_silent_since, reports.lacks_any);
-        let of_healthy = silence(&mut self.healthy_silent_since, reports.lacks_healthy);
-        if cluster.member(node.id()).is_none()
-            || of_healthy.is_some_and(|silence| silence < TAKEOVER_DELAY)
-        {
-            return None;
+        self.relations.learn(self.has_gained).await;
+        let planning = Planning {
+            period,
+            reports: &reports,
+            ranks: &self.ranks.1,
+            is_idle: self.effort.n_requests == 0,
+        };
+        let plan = Arc::new(forwarding.plan(turn, &planning).await);
+        let Finished { effort, left } = match self.send_round(&plan, &reports, version).await {
+            Ok(Some(finished)) => finished,
+            Ok(None) => return Pause::None,
+            Err(error) => {
+                warn!(error = %Chain(&error), "reading samples for remote write failed");
+                self.searched = ShardSet::EMPTY;
+                return Pause::Until(next);
+            }
+        };
+        (self.effort, self.current_since) = (effort, plan.is_current.then_some(began));
+        let settled = plan.settled(left.since, forwarding.node.now());
+        queue.position.lock().add_sent(&settled);
+        if !left.behind_relatives.is_empty() {
+            Pause::ForRelatives(next, left.behind_relatives)
+        } else if plan.is_current || settled.is_empty() {
+            Pause::Until(next)
+        } else {
+            Pause::None
+        }
+    }
+
+    /// Returns true if the last round has reached the present, and has not waited long for the receiver.
+    fn is_punctual(&self) -> bool {
+        let limit = 2 * self.endpoint.settings.period().to_std() + Duration::from_secs(2);
+        self.current_since
+            .is_some_and(|began| began.elapsed() < limit)
+    }
+
+    fn turn(&mut self, cluster: &Cluster, reports: &Reports) -> Turn {
+        for (since, lasts) in [
+            (&mut self.any_silent_since, reports.lacks_any),
+            (&mut self.healthy_silent_since, reports.lacks_healthy),
+        ] {
+            *since = lasts.then(|| since.unwrap_or_else(Instant::now));
         }
         if !Arc::ptr_eq(&self.ranks.0, &cluster.replicas) {
             self.ranks = (Arc::clone(&cluster.replicas), ranks(&cluster.replicas));
         }
-        let own = reports.all.iter().find(|report| report.node == node.id())?;
-        if std::mem::replace(&mut self.looked_at, node.now()).is_ahead_of(node.now()) {
-            self.continued = ShardTimes::new();
-            self.marks.set_back(node.now());
-        }
-        self.continued = self.continued.difference(&own.position.sent);
-        let continued = self.continued.shards();
-        queue
-            .pushed
-            .lock()
-            .retain(|group, _| continued.contains(group.shard()));
-        // Rounds that end at the same times keep the set of sent pairs small.
-        let on_grid = |at: Timestamp| {
-            at - Millis::new(at.as_millis().rem_euclid(settings.period().as_millis()))
-        };
-        let expired = storage.db.first_kept();
-        let forward = Forward {
-            me: node.id(),
-            wanted: &(own.position.first_unsent().max(expired)..on_grid(own.coverage.watermark)),
-            sent: &own.position.sent,
-            answers: &Vec::from_iter(
-                reports
-                    .all
-                    .iter()
-                    .map(|report| (report.node, &report.coverage)),
-            ),
-            ranks: &self.ranks.1,
-            lifetimes: &cluster.lifetimes,
-            skips_silent: of_any.is_some_and(|silence| silence > MAX_WAIT),
-        };
-        let (turn, first) = forward.turn();
-        *queue.sent_until.lock() = first.max(forward.wanted.start);
-        let (range, shards) = turn.pieces().next()?;
-        let mut end = on_grid(range.start + self.step).min(first + Forward::MAX_LEAD);
-        if self.n_requests == 0 && range.end - range.start > MAX_STEP {
-            let (db, shards, time) = (storage.db.clone(), shards.clone(), range.clone());
-            let idle_until = self
-                .forwarding
-                .compute(move || idle::first_slot(&db, &shards, time, MAX_STEP));
-            // The round reports a store that fails.
-            end = idle_until.await.map_or(end, |slot| end.max(on_grid(slot)));
-        }
-        (end > range.start).then(|| (range.start..range.end.min(end), shards.clone()))
-    }
-
-    async fn send_round(
-        &mut self,
-        range: Range<Timestamp>,
-        shards: &ShardSet,
-        reports: &Reports,
-    ) -> Result<(), TsdbError> {
-        let slots = TimeRange::at(range.start).union(TimeRange::at(range.end - Millis::new(1)));
-        let gained = shards.difference(&self.continued.at(range.start));
-        let mut late = GroupTimes::new();
-        let own = self.endpoint.queue.position.lock().clone();
-        let recorded = reports
+        let (Forwarding { node, storage, .. }, queue) = (&*self.forwarding, &self.endpoint.queue);
+        let position = queue.position.lock().clone();
+        let answers = reports
             .all
             .iter()
-            .map(|report| &report.position)
-            .chain([&own])
-            .flat_map(|position| position.late());
-        recorded
-            .filter(|(group, _)| gained.contains(group.shard()))
-            .for_each(|(group, times)| extend(&mut late, group, times));
-        let (forwarding, endpoint, marks, all) = (
-            Arc::clone(&self.forwarding),
-            self.endpoint.clone(),
-            Arc::clone(&self.marks),
-            shards.clone(),
-        );
-        let prepare = move || {
-            let lookback = slots.union(TimeRange::at(slots.start() - LOOKBACK));
-            let mut groups = forwarding.storage.db.groups(all.iter(), lookback)?;
-            let taken_over = groups
-                .iter()
-                .filter(|group| group.is_pushed() && gained.contains(group.shard()));
-            let mut pushed = endpoint.queue.pushed.lock();
-            taken_over
-                .map(|group| (*group, lookback))
-                .chain(late)
-                .for_each(|(group, times)| extend(&mut pushed, group, times));
-            groups.extend(pushed.keys().filter(|group| all.contains(group.shard())));
-            drop(pushed);
-            marks.expire(slots.start());
-            Ok::<_, TsdbError>(Round::new(
-                forwarding,
-                endpoint,
-                slots,
-                marks,
-                Mutex::new(groups),
-            ))
+            .map(|report| (report.node, &report.coverage));
+        let kept = if self.is_punctual() {
+            ShardSet::EMPTY
+        } else {
+            queue.held.lock().clone()
         };
-        let round = Arc::new(self.forwarding.compute(prepare).await?);
-        let (settings, n_desired) = (&self.endpoint.settings, self.n_requests / REQUESTS_PER_LANE);
-        let n_lanes = (n_desired as i64).clamp(
+        let forward = Forward {
+            me: node.id(),
+            wanted: &(position.first_unsent().max(storage.db.first_kept())..node.now()),
+            sent: &position.sent,
+            answers: &answers.collect::<Vec<_>>(),
+            ranks: &self.ranks.1,
+            lifetimes: &cluster.lifetimes,
+            kept: &kept,
+            skips_silent: self
+                .any_silent_since
+                .is_some_and(|since| since.elapsed() > MAX_WAIT),
+        };
+        forward.turn()
+    }
+
+    /// Lets go of the shards that are not in `turn`, and takes the new ones. Removes those from `turn` that were not held before.
+    async fn hold(&mut self, turn: &mut Turn, reports: &Reports) -> Held {
+        let queue = &self.endpoint.queue;
+        let wanted =
+            (turn.backlogs.iter()).fold(ShardSet::EMPTY, |all, one| all.union(&one.shards));
+        let kept = queue.held.lock().intersection(&wanted);
+        queue.held.lock().clone_from(&kept);
+        queue.shared.lock().keep(&kept);
+        self.searched = self.searched.intersection(&kept);
+        for backlog in &mut turn.backlogs {
+            backlog.shards = backlog.shards.intersection(&kept);
+        }
+        turn.backlogs.retain(|backlog| !backlog.shards.is_empty());
+        let new = wanted.difference(&kept);
+        if new.is_empty() {
+            return Held::All;
+        }
+        let must_wait = self
+            .healthy_silent_since
+            .is_some_and(|since| since.elapsed() < TAKEOVER_DELAY);
+        if must_wait
+            || self
+                .forwarding
+                .take_over(queue, &new, &reports.peers)
+                .await
+                .is_empty()
+        {
+            return Held::NotAll;
+        }
+        self.has_gained = true;
+        Held::More
+    }
+
+    /// Returns enough lanes for the requests of the last round to take half a period, and all of them for a backlog.
+    fn n_lanes(&self, is_current: bool) -> usize {
+        let settings = &self.endpoint.settings;
+        let (min, max) = (
             settings.remote.queue.min_shards,
             settings.remote.queue.max_shards,
         );
+        let needed = (2.0
+            * self
+                .effort
+                .busy
+                .div_duration_f64(settings.period().to_std()))
+        .ceil();
+        let is_behind = !is_current || self.effort.n_requests > 0 && !self.is_punctual();
+        let n_lanes = if is_behind {
+            max
+        } else {
+            (needed as i64).clamp(min, max)
+        };
+        let n_lanes = n_lanes.clamp(1, MAX_LANES) as usize;
         self.endpoint.metrics.set_lanes(n_lanes);
-        let lanes = join_all((0..n_lanes).map(|_| lane::run(&round))).await;
-        self.n_requests = lanes.iter().map(|lane| lane.n_requests).sum();
-        let is_small = lanes
-            .iter()
-            .all(|lane| lane.largest_group < MAX_GROUP_SAMPLES);
-        let length = (range.end - range.start).as_millis();
-        self.step = Millis::new(if is_small { length * 2 } else { length / 2 })
-            .clamp(settings.period(), MAX_STEP);
-        if range.end.is_ahead_of(self.forwarding.node.now()) {
-            // The clock was set back during the round, whose time will have other rows.
-            return Ok(());
+        n_lanes
+    }
+
+    /// Sends the windows of `plan`. The coverage had the `version` before the `reports` were asked for.
+    async fn send_round(
+        &mut self,
+        plan: &Arc<Plan>,
+        reports: &Reports,
+        version: u64,
+    ) -> Result<Option<Finished>, TsdbError> {
+        let (forwarding, endpoint) = (Arc::clone(&self.forwarding), self.endpoint.clone());
+        let held = endpoint.queue.held.lock().clone();
+        let mut searched = std::mem::replace(&mut self.searched, held.clone());
+        if std::mem::replace(&mut self.searched_version, version) != forwarding.coverage_version() {
+            // Repair may have brought samples.
+            searched = ShardSet::EMPTY;
         }
-        self.continued
-            .insert(shards, range.end..range.end + Millis::new(1));
-        self.endpoint
-            .queue
-            .position
-            .lock()
-            .add_sent(&ShardTimes::of(shards.clone(), range));
-        Ok(())
+        let unsearched = held.difference(&searched);
+        let late = reports.all.iter().flat_map(|report| report.position.late());
+        let late: Vec<_> = late
+            .filter(|(group, _)| unsearched.contains(group.shard()))
+            .collect();
+        let starts = plan
+            .windows
+            .iter()
+            .map(|(_, window)| window.start - MARK_LIFETIME);
+        // Earlier releases have no journal, and note all old samples in their positions.
+        let oldest_marked = starts
+            .chain(late.iter().map(|(_, time)| time.start()))
+            .min();
+        let (n_lanes, may_repeat) = (
+            self.n_lanes(plan.is_current),
+            std::mem::take(&mut self.has_gained),
+        );
+        let (plan, has_peers) = (Arc::clone(plan), !reports.peers.is_empty());
+        let prepare = move || {
+            let queue = Arc::clone(&endpoint.queue);
+            queue.unread.lock().keep(&held);
+            forwarding.find_unread(&queue, &plan.windows, &unsearched, late)?;
+            let groups = forwarding.groups(&queue, &plan.windows)?;
+            let oldest_marked = oldest_marked.unwrap_or(Timestamp::MIN);
+            Ok::<_, TsdbError>(Round {
+                reader: Reader::new(
+                    Arc::clone(&forwarding),
+                    queue,
+                    groups,
+                    oldest_marked,
+                    has_peers,
+                ),
+                packer: Packer::new(forwarding, endpoint, n_lanes, may_repeat),
+            })
+        };
+        let round = self.forwarding.compute(prepare).await?;
+        round
+            .run(&self.forwarding, &self.endpoint, &self.relations, n_lanes)
+            .await
     }
 }
 

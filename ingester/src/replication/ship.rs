@@ -23,7 +23,8 @@ pub(crate) use self::{
     receive::receive,
 };
 use crate::{
-    limits::SeriesLimiter, metrics::Registrar, node::Node, storage::Storage, targets::Targets,
+    forward::Forwarding, limits::SeriesLimiter, metrics::Registrar, node::Node, storage::Storage,
+    targets::Targets,
 };
 
 /// The time between two batches.
@@ -43,6 +44,7 @@ pub(crate) struct Shipping {
     pub(crate) storage: Arc<Storage>,
     pub(crate) targets: Targets,
     pub(crate) limiter: Arc<SeriesLimiter>,
+    pub(crate) forwarding: Arc<Forwarding>,
     pub(crate) metrics: ShippingMetrics,
     pub(crate) inbox: Inbox,
     pub(crate) outbox: Outbox,

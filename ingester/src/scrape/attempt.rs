@@ -56,6 +56,12 @@ pub(super) struct Observed {
     rejected: Option<String>,
 }
 
+impl Observed {
+    pub(super) const fn has_overflow(&self) -> bool {
+        !self.observation.overflow.is_empty()
+    }
+}
+
 /// The result of [`Attempt::commit`] if other replicas need the row.
 pub(super) struct Outgoing {
     peers: Vec<NodeId>,
@@ -131,6 +137,15 @@ impl Attempt {
         }
     }
 
+    /// Writes the samples that do not fit into the row. They come first, since they are older, and remote write sends what it finds.
+    pub(super) async fn write_overflow(&mut self, observed: &mut Observed) {
+        if let Ok(page) = &mut self.page {
+            let series = std::mem::take(&mut observed.observation.overflow);
+            let memory = std::mem::replace(&mut page.memory, self.scraping.memory.new_request());
+            overflow::write(&self.scraping, &self.state, series, memory).await;
+        }
+    }
+
     /// Stores the row of `cycle` and the new exemplars. The page is not needed afterwards.
     pub(super) fn commit(
         &mut self,
@@ -148,6 +163,15 @@ impl Attempt {
             },
         };
         let peers = self.receivers(observation);
+        let exemplars = std::mem::take(&mut observation.exemplars).into_iter();
+        let exemplars: Vec<_> = exemplars.map(|e| e.into_stored(self.row_time)).collect();
+        if self.relay.is_none() {
+            scraping.forwarding.store_scraped_exemplars(
+                self.state.key,
+                self.slot,
+                exemplars.clone(),
+            );
+        }
         let mut appended = self.append(header, cycle.row(), &peers);
         if matches!(appended, Err(TsdbError::ReplacedDictionary { .. })) {
             // The group was evicted from memory since the last scrape, and has new ordinals now.
@@ -159,11 +183,6 @@ impl Attempt {
             scraping.buffers.put(std::mem::take(&mut page.bytes));
         }
         let row = appended?;
-        let exemplars = std::mem::take(&mut observation.exemplars).into_iter();
-        let exemplars: Vec<_> = exemplars.map(|e| e.into_stored(self.row_time)).collect();
-        if !exemplars.is_empty() && self.relay.is_none() {
-            scraping.storage.store_exemplars(exemplars.iter().cloned());
-        }
         if scraping.storage.syncs_each_row() {
             scraping.storage.db.sync()?;
         }
@@ -260,10 +279,6 @@ impl Attempt {
             .set_target_series(state.key, job, n_samples);
 
         let error = match self.page {
-            Ok(page) if !observation.overflow.is_empty() => {
-                overflow::queue(scraping, observation.overflow, page.memory);
-                None
-            }
             Ok(_) => observation.error.map(ScrapeError::Page),
             Err(error) => Some(error),
         };

@@ -12,7 +12,6 @@ use tsdb::Retention;
 
 use super::{Scraping, job::Job, pool::Jobs};
 use crate::{
-    forward::Forwarding,
     settings::{ScrapeFeatures, Settings},
     storage::configure_retention,
 };
@@ -20,7 +19,6 @@ use crate::{
 /// Follows the configurations that the cluster commits.
 pub(crate) struct ConfigFollower {
     scraping: Arc<Scraping>,
-    forwarding: Arc<Forwarding>,
     /// Holds where a configuration sets no retention.
     retention_flags: Retention,
     max_body_size: u64,
@@ -32,13 +30,11 @@ impl ConfigFollower {
     /// Applies the configuration that the previous process saved, if there is one.
     pub(crate) fn new(
         scraping: Arc<Scraping>,
-        forwarding: Arc<Forwarding>,
         settings: &Settings,
         saved: Option<&v1::ConfigBundle>,
     ) -> Self {
         let this = Self {
             scraping,
-            forwarding,
             retention_flags: settings.storage.retention(),
             max_body_size: settings.scrape.max_body_size,
             features: settings.features,
@@ -82,7 +78,7 @@ impl ConfigFollower {
     }
 
     fn apply(&self, config: Config) {
-        self.forwarding.configure(&config);
+        self.scraping.forwarding.configure(&config);
         configure_retention(
             &self.scraping.storage,
             self.retention_flags,

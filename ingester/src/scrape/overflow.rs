@@ -1,25 +1,33 @@
-//! Writes the samples of pages that do not fit into their rows. They are stored like pushed samples, on all their replicas.
-use std::{sync::Arc, time::Duration};
+//! Writes the samples of pages that do not fit into their rows. They are stored like pushed samples, on all replicas of their target.
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use cluster::{Push, PushedSeries};
+use cluster::{Push, PushedSeries, WriteError};
+use futures::future::join_all;
+use model::GroupKey;
 use runtime::RequestMemory;
 use tokio::{
-    sync::{Mutex, mpsc},
-    time::{Instant, sleep},
+    sync::{Mutex, mpsc, oneshot},
+    time::{Instant, sleep, timeout},
 };
+use tonic::Code;
 use tracing::warn;
 
-use crate::scrape::Scraping;
+use crate::{scrape::Scraping, targets::TargetState};
 
 /// The number of pages that may wait.
 const MAX_PAGES: usize = 4096;
 /// How long a write is repeated. Writers skip a failed replica when its lease has expired.
 const MAX_WAIT: Duration = Duration::from_secs(300);
 const RETRY: Duration = Duration::from_secs(1);
+/// How long a row waits for its overflow, at most a quarter of its interval.
+const MAX_ROW_DELAY: Duration = Duration::from_secs(1);
 
 /// The overflow of one page.
 struct Overflow {
+    target: GroupKey,
     series: Vec<PushedSeries>,
+    /// Dropped when the write has ended.
+    _done: oneshot::Sender<()>,
     /// Keeps the samples counted towards the memory of scrapes.
     _memory: RequestMemory,
 }
@@ -38,42 +46,66 @@ impl Default for OverflowQueue {
     }
 }
 
-/// Queues the overflow of a page that has reserved `memory`.
-pub(super) fn queue(scraping: &Scraping, series: Vec<PushedSeries>, memory: RequestMemory) {
+/// Queues the overflow of a page that has reserved `memory`. Returns when it is written, or goes on without the scrape.
+pub(super) async fn write(
+    scraping: &Scraping,
+    state: &TargetState,
+    series: Vec<PushedSeries>,
+    memory: RequestMemory,
+) {
     let n_samples = n_samples(&series);
+    let (done_to, done) = oneshot::channel();
     let overflow = Overflow {
+        target: state.key,
         series,
+        _done: done_to,
         _memory: memory,
     };
     if scraping.overflow.sender.try_send(overflow).is_err() {
         record_loss(scraping, n_samples, "too many pages wait");
     }
+    let delay = MAX_ROW_DELAY.min(state.target.settings.interval.to_std() / 4);
+    let _ = timeout(delay, done).await;
 }
 
-/// Writes what is queued, in order.
+/// Writes what is queued, in the order of each target.
 pub(crate) async fn write_overflow(scraping: Arc<Scraping>) {
     let (mut receiver, mut pages) = (scraping.overflow.receiver.lock().await, Vec::new());
     while receiver.recv_many(&mut pages, MAX_PAGES).await > 0 {
-        let series = pages.iter_mut().flat_map(|page| page.series.drain(..));
-        let push = Push {
-            series: series.collect(),
-            kind: proto::WriteKind::AnyOrder,
-            ..Push::default()
-        };
-        let deadline = Instant::now() + MAX_WAIT;
-        loop {
-            match cluster::write(&push, &scraping.node.cluster, &scraping.node.components).await {
-                Ok(outcome) if outcome.n_refused == 0 => {}
-                Ok(outcome) => record_loss(&scraping, outcome.n_refused, &outcome.reason),
-                Err(_) if Instant::now() < deadline => {
-                    sleep(RETRY).await;
-                    continue;
-                }
-                Err(error) => record_loss(&scraping, n_samples(&push.series), &error.to_string()),
-            }
-            break;
+        let mut by_target: BTreeMap<GroupKey, Vec<PushedSeries>> = BTreeMap::new();
+        for page in &mut pages {
+            by_target
+                .entry(page.target)
+                .or_default()
+                .append(&mut page.series);
         }
+        let writes = by_target.into_iter();
+        join_all(writes.map(|(target, series)| push(&scraping, target, series))).await;
         pages.clear();
+    }
+}
+
+async fn push(scraping: &Scraping, target: GroupKey, series: Vec<PushedSeries>) {
+    let mut push = Push {
+        series,
+        kind: proto::WriteKind::AnyOrder,
+        group: Some(target.overflow()),
+        ..Push::default()
+    };
+    let deadline = Instant::now() + MAX_WAIT;
+    loop {
+        match cluster::write(&push, &scraping.node.cluster, &scraping.node.components).await {
+            Ok(outcome) if outcome.n_refused == 0 => return,
+            Ok(outcome) => return record_loss(scraping, outcome.n_refused, &outcome.reason),
+            Err(WriteError::Replica {
+                code: Code::Unimplemented,
+                ..
+            }) if push.group.is_some() => push.group = None,
+            Err(_) if Instant::now() < deadline => sleep(RETRY).await,
+            Err(error) => {
+                return record_loss(scraping, n_samples(&push.series), &error.to_string());
+            }
+        }
     }
 }
 

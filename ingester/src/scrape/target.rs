@@ -146,11 +146,22 @@ impl Scraper {
         let offload = scraping.node.offload().unless(attempt.is_small());
         let work = move || {
             let mut observed = attempt.observe(&mut cycle);
-            let committed = attempt.commit(&mut cycle, &mut observed);
+            let committed =
+                (!observed.has_overflow()).then(|| attempt.commit(&mut cycle, &mut observed));
             (attempt, cycle, observed, committed)
         };
-        let (attempt, cycle, observed, committed) = offload.run(work).await;
+        let (mut attempt, mut cycle, mut observed, committed) = offload.run(work).await;
         drop(permit);
+        let (attempt, cycle, observed, committed) = if let Some(committed) = committed {
+            (attempt, cycle, observed, committed)
+        } else {
+            attempt.write_overflow(&mut observed).await;
+            let commit = move || {
+                let committed = attempt.commit(&mut cycle, &mut observed);
+                (attempt, cycle, observed, committed)
+            };
+            offload.run(commit).await
+        };
 
         attempt.report(&cycle, observed, committed).await;
         self.cycle = Some(cycle);

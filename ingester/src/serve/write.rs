@@ -8,12 +8,12 @@ use std::{
 };
 
 use model::{
-    Exemplar, HistogramSample, Labels, Outcome, Sample, SamplesById, Series, SeriesId,
+    Exemplar, GroupKey, HistogramSample, Labels, Outcome, Sample, SamplesById, Series,
     StartTimestamp, Timestamp,
 };
 use proto::{SKIP_KEY, WriteKind, v1};
 use tonic::Status;
-use tsdb::{PushedSamples, RejectReason, RejectedSample, Tsdb, TsdbError};
+use tsdb::{PushedSamples, RejectReason, RejectedSample, SeriesName, Tsdb, TsdbError};
 
 pub(crate) use self::turn::Declined;
 use super::exemplars;
@@ -34,6 +34,8 @@ struct Push {
     exemplars: Vec<(Labels, Exemplar)>,
     metadata: Vec<MetricMetadata>,
     kind: WriteKind,
+    /// The group of `series`, unless their labels decide it.
+    group: Option<GroupKey>,
 }
 
 /// A pushed series.
@@ -136,6 +138,7 @@ pub(crate) async fn write(
             .find_map(|part| part.reason)
             .unwrap_or_default(),
         left_out: Vec::new(),
+        knows_group: true,
     })
 }
 
@@ -199,15 +202,14 @@ fn reject_new_series(serving: &Serving, push: &mut Push) -> Rejected {
     }
     let now = serving.node.now();
     push.series.retain(|series| {
-        let labels = &series.labels;
-        if serving.storage.db.has_pushed_series(SeriesId::of(labels)) {
+        let (labels, samples) = (&series.labels, series.samples_in(push.group));
+        let id = samples.series.id();
+        if serving.storage.db.has_pushed_series(id) {
             return true;
         }
         let admitted = serving.limiter.admit(None, labels, now);
         if let Err(error) = admitted {
-            rejected
-                .samples
-                .push(SeriesId::of(labels), PushedSamples::from(series).values());
+            rejected.samples.push(id, samples.values());
             let reason = || format!("{labels} was rejected: {error}");
             rejected.reason.get_or_insert_with(reason);
         }
@@ -233,7 +235,7 @@ impl Push {
     fn samples(&self) -> impl Iterator<Item = PushedSamples<'_>> {
         let by_id = self.by_id.iter();
         let by_id = by_id.map(|(id, samples)| PushedSamples::floats(id, samples));
-        by_id.chain(self.series.iter().map(Into::into))
+        by_id.chain(self.series.iter().map(|one| one.samples_in(self.group)))
     }
 
     /// Stores everything and returns the samples that the database rejected.
@@ -251,9 +253,9 @@ impl Push {
         } else {
             serving.storage.db.append_pushed(&series, &stamp)?
         };
-        serving.storage.store_exemplars(exemplars);
+        let exemplars = serving.storage.store_exemplars(exemplars);
         if let Some(open) = open {
-            open.finish(&outcome.rejected);
+            open.finish(&outcome, exemplars);
         }
         let has_metadata = !metadata.is_empty();
         serving.targets.metadata_store().push(metadata)?;
@@ -323,6 +325,7 @@ impl TryFrom<v1::WriteRequest> for Push {
         let series = request.series.iter().map(TryInto::try_into);
         Ok(Self {
             kind: request.kind(),
+            group: request.group.map(|group| GroupKey(group).overflow()),
             by_id: request.by_id.unwrap_or_default().try_into()?,
             series: series.collect::<Result<_, _>>()?,
             exemplars: exemplars::pushed(&request.series),
@@ -331,13 +334,17 @@ impl TryFrom<v1::WriteRequest> for Push {
     }
 }
 
-impl<'a> From<&'a PushedSeries> for PushedSamples<'a> {
-    fn from(series: &'a PushedSeries) -> Self {
-        Self {
-            series: (&series.labels).into(),
-            samples: &series.samples,
-            histograms: &series.histograms,
-            starts: &series.starts,
+impl PushedSeries {
+    /// Returns its samples for `group`, or else for the group that follows from its labels.
+    fn samples_in(&self, group: Option<GroupKey>) -> PushedSamples<'_> {
+        PushedSamples {
+            series: match group {
+                Some(group) => SeriesName::InGroup(group, &self.labels),
+                None => SeriesName::Labels(&self.labels),
+            },
+            samples: &self.samples,
+            histograms: &self.histograms,
+            starts: &self.starts,
         }
     }
 }

@@ -144,6 +144,7 @@ impl Iterator for Messages<'_> {
         Some(v1::WriteRequest {
             by_id,
             series,
+            group: push.group.map(|group| group.0),
             metadata: self
                 .metadata
                 .by_ref()

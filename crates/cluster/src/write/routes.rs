@@ -77,7 +77,8 @@ impl<'a> Plan<'a> {
             add(List::Known, i, id.group);
         }
         for (i, series) in push.series.iter().enumerate() {
-            add(List::Series, i, GroupKey::for_pushed(&series.labels));
+            let by_labels = || GroupKey::for_pushed(&series.labels);
+            add(List::Series, i, push.group.unwrap_or_else(by_labels));
         }
         for i in 0..push.metadata.len() {
             add(

@@ -1,7 +1,7 @@
 //! Stores the rows that another ingester has scraped.
 use std::sync::Arc;
 
-use model::{GroupKey, Labels, NodeId, Timestamp};
+use model::{GroupKey, NodeId, Timestamp};
 use prost::Message as _;
 use proto::{MAX_MESSAGE_BYTES, v1};
 use runtime::Chain;
@@ -99,6 +99,10 @@ fn store(
     if !state.slots().accepts(slot) {
         return Ok(());
     }
+    let exemplars = row.exemplars.iter().flat_map(proto::exemplars_of).collect();
+    shipping
+        .forwarding
+        .store_scraped_exemplars(state.key, slot, exemplars);
     let encoded = EncodedRow {
         slot,
         record: row.record,
@@ -111,17 +115,6 @@ fn store(
         .storage
         .db
         .append_shipped(state.key, &encoded, series)? as u64;
-    if !row.exemplars.is_empty() {
-        shipping
-            .storage
-            .store_exemplars(row.exemplars.iter().flat_map(|series| {
-                let labels: Labels = series.labels.as_ref().map(Into::into).unwrap_or_default();
-                series
-                    .exemplars
-                    .iter()
-                    .map(move |exemplar| (labels.clone(), exemplar.into()))
-            }));
-    }
     state.set_last_scrape(LastScrape {
         health: if row.is_down {
             Health::Down

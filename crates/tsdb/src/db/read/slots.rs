@@ -18,12 +18,11 @@ use crate::{
 };
 
 impl Tsdb {
-    /// Divides `slots` into ranges for [`Self::read_slots`] that have a bounded number of samples.
-    pub(crate) fn pieces(
-        &self,
-        group: GroupKey,
-        slots: TimeRange,
-    ) -> Result<Vec<TimeRange>, TsdbError> {
+    /// Divides `slots` into ranges that have a bounded number of samples of `group`.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn pieces(&self, group: GroupKey, slots: TimeRange) -> Result<Vec<TimeRange>, TsdbError> {
         self.reader(ReadPurpose::Maintenance)
             .cursor(group, RowRange::Slots(slots))
             .pieces(&self.families.volumes.shelf())

@@ -76,14 +76,14 @@ fn series_of_one_source_share_a_group_with_partial_rows() {
             (a.clone(), 15, 5.0),
         ],
     );
-    assert_eq!((written.n_stored, written.n_identical), (3, 1));
+    assert_eq!((written.n_stored, written.identical.len()), (3, 1));
     assert_eq!(
         reasons(&written),
         [(4, RejectReason::Duplicate), (5, RejectReason::OutOfOrder)]
     );
     // Pushes another batch with the same time, and one sample a second time.
     let written = push(&db, &[(b, 20, 6.0), (c, 10, 7.0), (a, 10, 1.0)]);
-    assert_eq!((written.n_stored, written.n_identical), (2, 1));
+    assert_eq!((written.n_stored, written.identical.len()), (2, 1));
     for db in [db.clone(), open(&store, 0)] {
         assert_eq!(
             text(&select(&db, &[], TimeRange::ALL)),
@@ -414,7 +414,7 @@ fn run(steps: Vec<Step>) {
                     }
                 }
                 assert_eq!(
-                    written.n_stored + written.n_identical,
+                    written.n_stored + written.identical.len() as u64,
                     n_stored + n_identical
                 );
                 assert!(written.n_stored >= n_stored);
@@ -541,7 +541,7 @@ fn flushed_and_received_samples_decide_like_those_in_memory() {
             reasons(&outcome),
             [(1, RejectReason::Duplicate), (2, RejectReason::OutOfOrder)]
         );
-        assert_eq!((outcome.n_identical, outcome.n_stored), (2, 1));
+        assert_eq!((outcome.identical.len(), outcome.n_stored), (2, 1));
     };
     let store = MemoryStore::new();
     let db = open(&store, 0);

@@ -385,7 +385,7 @@ fn a_repeated_push_counts_as_arrived_again() {
     // Maintenance would compact the sample, and the second push could not be compared with it.
     db.times.clock.store(second, Ordering::Relaxed);
     assert_eq!(n_exported(&db, second, second), 0);
-    assert_eq!(push().n_identical, 1);
+    assert_eq!(push().identical.len(), 1);
     db.sync().unwrap();
     store.crash();
     for db in [&db, &open(&store, second)] {

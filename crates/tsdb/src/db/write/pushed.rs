@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use model::{
     GroupKey, Histogram, HistogramSample, Labels, ResetHint, Sample, SeriesId, Stamp,
-    StartTimestamp,
+    StartTimestamp, Timestamp,
 };
 
 use crate::{
@@ -40,6 +40,8 @@ pub enum SeriesName<'a> {
     Labels(&'a Labels),
     /// By its ID, which works only while the series is in memory.
     Id(SeriesId),
+    /// By its labels, in another group than the one that follows from them.
+    InGroup(GroupKey, &'a Labels),
 }
 
 impl<'a> From<&'a Labels> for SeriesName<'a> {
@@ -73,10 +75,21 @@ pub struct PushedSamples<'a> {
 pub struct PushOutcome {
     /// The number of stored samples.
     pub n_stored: u64,
-    /// The number of samples that were already stored with the same value.
-    pub n_identical: u64,
+    /// The samples that were already stored with the same value.
+    pub identical: Vec<SampleIndex>,
+    /// The stored samples whose series may have a newer one.
+    pub out_of_order: Vec<SampleIndex>,
     /// The rejected samples, series by series within their groups.
     pub rejected: Vec<RejectedSample>,
+}
+
+/// Names a sample of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct SampleIndex {
+    /// The index of the series in the request.
+    pub series: usize,
+    /// The time of the sample.
+    pub at: Timestamp,
 }
 
 /// A sample that was not stored.
@@ -96,6 +109,10 @@ impl SeriesName<'_> {
         match self {
             Self::Labels(labels) => SeriesId::of(labels),
             Self::Id(id) => id,
+            Self::InGroup(group, labels) => SeriesId {
+                group,
+                fingerprint: labels.fingerprint(),
+            },
         }
     }
 }
@@ -177,7 +194,7 @@ impl Tsdb {
     /// Returns the labels of a pushed series, unless its ID is unknown.
     pub fn pushed_labels(&self, series: SeriesName<'_>) -> Option<Labels> {
         match series {
-            SeriesName::Labels(labels) => Some(labels.clone()),
+            SeriesName::Labels(labels) | SeriesName::InGroup(_, labels) => Some(labels.clone()),
             SeriesName::Id(id) => self
                 .head
                 .pushed_group(id.group)?

@@ -10,7 +10,7 @@ use parking_lot::MutexGuard;
 use store::Batch;
 
 use super::{
-    PushOutcome, PushedSamples, RejectedSample, SeriesName,
+    PushOutcome, PushedSamples, RejectedSample, SampleIndex, SeriesName,
     check::{Bounds, SampleStatus, Stored, with_reset_hint},
     recall::Recalled,
 };
@@ -44,6 +44,8 @@ struct GroupBatch<'g> {
     pages: BTreeMap<usize, PageBatch>,
     /// Whether a sample cannot be checked without reading the store.
     is_unsure: bool,
+    /// Samples up to this time may be stored without being in memory.
+    hidden_until: Timestamp,
 }
 
 impl Tsdb {
@@ -59,15 +61,15 @@ impl Tsdb {
         let mut outcome = PushOutcome::default();
         let mut by_group: Vec<(GroupKey, usize)> = Vec::with_capacity(series.len());
         for (i, pushed) in series.iter().enumerate() {
+            let is_acceptable = || pushed.values().any(|sample| bounds.contain(sample.at));
             match pushed.series {
                 SeriesName::Id(id) => by_group.push((id.group, i)),
-                SeriesName::Labels(labels)
-                    if pushed.values().any(|sample| bounds.contain(sample.at)) =>
-                {
+                SeriesName::Labels(labels) if is_acceptable() => {
                     by_group.push((GroupKey::for_pushed(labels), i));
                 }
+                SeriesName::InGroup(group, _) if is_acceptable() => by_group.push((group, i)),
                 // A series without any acceptable sample gets no ordinal.
-                SeriesName::Labels(_) => {
+                SeriesName::Labels(_) | SeriesName::InGroup(..) => {
                     outcome
                         .rejected
                         .extend(pushed.values().map(|sample| RejectedSample {
@@ -81,7 +83,9 @@ impl Tsdb {
         by_group.sort_by_key(|(group, _)| *group);
         let parts: Vec<_> = by_group.chunk_by(|a, b| a.0 == b.0).collect();
         let group_of = |(group, i): (GroupKey, usize)| match series[i].series {
-            SeriesName::Labels(_) => Ok(self.head.pushed_group_or_new(group)),
+            SeriesName::Labels(_) | SeriesName::InGroup(..) => {
+                Ok(self.head.pushed_group_or_new(group))
+            }
             SeriesName::Id(_) => self
                 .head
                 .pushed_group(group)
@@ -121,6 +125,7 @@ impl Tsdb {
                     group,
                     pages: BTreeMap::new(),
                     is_unsure: false,
+                    hidden_until: own.unwrap_or(hidden).until,
                 };
                 for ((_, i), location) in part.iter().zip(&mut locations) {
                     let stored = match recalled {
@@ -128,7 +133,7 @@ impl Tsdb {
                         Some(recalled) => {
                             Stored::Recalled(recalled.of(location.fingerprint(&batch.group.pages)))
                         }
-                        None => Stored::HiddenUntil(own.unwrap_or(hidden).until),
+                        None => Stored::HiddenUntil(batch.hidden_until),
                     };
                     batch.stage_series(location, *i, &series[*i], &bounds, stored, &mut outcome);
                 }
@@ -139,7 +144,9 @@ impl Tsdb {
                 // Reading locks the groups, too.
                 batches.into_iter().for_each(|mut batch| batch.undo());
                 outcome.rejected.truncate(n_out_of_bounds);
-                (outcome.n_stored, outcome.n_identical) = (0, 0);
+                outcome.n_stored = 0;
+                outcome.identical.clear();
+                outcome.out_of_order.clear();
                 for part in unsure {
                     let times = part
                         .iter()
@@ -166,7 +173,9 @@ impl Tsdb {
         series: SeriesName<'_>,
     ) -> Result<SeriesLocation, TsdbError> {
         let (fingerprint, labels) = match series {
-            SeriesName::Labels(labels) => (labels.fingerprint(), Some(labels)),
+            SeriesName::Labels(labels) | SeriesName::InGroup(_, labels) => {
+                (labels.fingerprint(), Some(labels))
+            }
             SeriesName::Id(id) => (id.fingerprint, None),
         };
         if let Some(location) = group.find(fingerprint) {
@@ -284,7 +293,7 @@ impl Tsdb {
         counters.samples.fetch_add(outcome.n_stored, Relaxed);
         counters
             .identical_samples
-            .fetch_add(outcome.n_identical, Relaxed);
+            .fetch_add(outcome.identical.len() as u64, Relaxed);
         for rejected in &outcome.rejected {
             counters
                 .rejected_samples(rejected.reason)
@@ -342,12 +351,22 @@ impl GroupBatch<'_> {
         let mut stage = |point: Point| match bounds.check(page, staged, &point, stored) {
             SampleStatus::Unsure => self.is_unsure = true,
             SampleStatus::New => {
+                let newest = page.newest(ordinal).map(|newest| newest.at);
+                if newest.max(Some(self.hidden_until)) >= Some(point.at) {
+                    outcome.out_of_order.push(SampleIndex {
+                        series: i,
+                        at: point.at,
+                    });
+                }
                 staged.push(page, point);
                 outcome.n_stored += 1;
             }
             SampleStatus::Identical => {
                 staged.extend_times(point.at);
-                outcome.n_identical += 1;
+                outcome.identical.push(SampleIndex {
+                    series: i,
+                    at: point.at,
+                });
             }
             SampleStatus::Rejected(reason) => outcome.rejected.push(RejectedSample {
                 series: i,

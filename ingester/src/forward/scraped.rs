@@ -1,0 +1,273 @@
+//! Reads the unsent rows of a target, and turns them into the samples that Prometheus would have logged.
+use std::{collections::VecDeque, ops::Range};
+
+use column::DecodeBuffer;
+use model::{
+    GroupKey, GroupSlice, Labels, Millis, Outcome, RowHeader, STALE_NAN, Sample, Timestamp,
+    is_deleted_nan,
+};
+use tsdb::TsdbError;
+
+use super::{
+    Forwarding,
+    chunk::{Part, Point, closed, pieces},
+    marks::Mark,
+    plan::Window,
+    queue::Queue,
+    relatives::Relatives,
+};
+
+/// The rows of one target in one round.
+pub(super) struct ScrapedRows {
+    pub(super) group: GroupKey,
+    window: Window,
+    /// The slots that are left.
+    pieces: VecDeque<Range<Timestamp>>,
+    /// Where this round continues the mark. Pieces before the mark are recorded by the position.
+    marked_from: Timestamp,
+    /// The slot of the last row that was sent.
+    previous: Option<Timestamp>,
+    /// The first row that has to wait for a later round.
+    pub(super) waiting: Option<Waiting>,
+}
+
+/// A row that has to wait.
+#[derive(Clone, Copy)]
+pub(super) struct Waiting {
+    pub(super) row: RowHeader,
+    /// Whether it waits for another target's rows.
+    pub(super) is_behind_relative: bool,
+}
+
+impl ScrapedRows {
+    pub(super) fn new(
+        forwarding: &Forwarding,
+        queue: &Queue,
+        group: GroupKey,
+        window: Window,
+    ) -> Result<Self, TsdbError> {
+        let marked = queue
+            .marks
+            .lock()
+            .get(group)
+            .map(|mark| mark.since..mark.until);
+        let sent = marked.clone().unwrap_or(window.start..window.start);
+        let marked_from = window.start.max(sent.end);
+        let of = |time| pieces(&forwarding.storage.db, &[group, group.overflow()], time);
+        let early = of(window.start..sent.start.min(window.settled))?;
+        Ok(Self {
+            group,
+            window,
+            pieces: early
+                .into_iter()
+                .chain(of(marked_from..window.end)?)
+                .collect(),
+            marked_from,
+            previous: marked.map(|sent| sent.end - Millis::new(1)),
+            waiting: None,
+        })
+    }
+
+    /// Returns the slots that [`Self::read`] reads, unless none are left.
+    pub(super) fn next_piece(&self) -> Option<Range<Timestamp>> {
+        self.pieces.front().cloned()
+    }
+
+    pub(super) fn read(&self, forwarding: &Forwarding) -> Result<Option<GroupSlice>, TsdbError> {
+        match self.pieces.front().and_then(closed) {
+            Some(slots) => forwarding.storage.db.tail(self.group, slots),
+            None => Ok(None),
+        }
+    }
+
+    /// Ends the next piece, and returns what can be sent of its `slice`.
+    pub(super) fn take(
+        &mut self,
+        forwarding: &Forwarding,
+        queue: &Queue,
+        slice: Option<GroupSlice>,
+        relatives: &Relatives,
+    ) -> Result<Option<Part>, TsdbError> {
+        let (Some(piece), Some(slice)) = (self.pieces.pop_front(), slice) else {
+            return Ok(None);
+        };
+        let first = slice.rows.partition_point(|row| row.slot < piece.start);
+        let end = self.first_waiting(forwarding, &slice.rows, first, relatives);
+        if self.waiting.is_some() {
+            self.pieces.clear();
+        }
+        let Some(last) = slice.rows[first..end].last() else {
+            return Ok(None);
+        };
+        let slots = piece.start..last.slot + Millis::new(1);
+        let is_first = self.previous.is_none() && first == 0;
+        if is_first && slice.rows[0].slot >= self.window.covered {
+            // Repair may still bring earlier rows of a new target.
+            self.marked_from = slice.rows[0].slot;
+        }
+        self.previous = self.previous.max(Some(last.slot));
+        let mark = Mark {
+            since: self.marked_from.min(last.slot),
+            until: slots.end,
+            ..Mark::default()
+        };
+        let is_continued = |labels: &Labels, at| relatives.continue_after(labels, at);
+        let points = points(&slice, first as u32..end as u32, is_continued);
+        let mut part = Part::new(slice, points, mark);
+        for record in queue.journal.read(self.group, &slots)? {
+            part.add_exemplars(&record);
+        }
+        Ok(Some(part))
+    }
+
+    /// Returns the index of the first of `rows`, from `first` on, that has to wait, or else their number.
+    fn first_waiting(
+        &mut self,
+        forwarding: &Forwarding,
+        rows: &[RowHeader],
+        first: usize,
+        relatives: &Relatives,
+    ) -> usize {
+        let (node, target) = (&forwarding.node, forwarding.targets.get(self.group));
+        let settings = target.as_ref().map(|state| &state.target.settings);
+        for (index, row) in rows.iter().enumerate().skip(first) {
+            let previous = rows[..index].last().map(|row| row.slot).max(self.previous);
+            let follows =
+                |previous| settings.is_some_and(|own| row.slot - previous <= own.interval);
+            let may_skip_rows = row.slot >= self.window.covered && !previous.is_none_or(follows);
+            // Another replica may reach the target, and ship its row.
+            let may_improve = row.stamp.outcome == Outcome::Failed
+                && row.stamp.node == node.id()
+                && settings.is_some_and(|own| node.now() < row.slot + own.timeout)
+                && (target.iter())
+                    .any(|state| state.peers(&node.replicas(), node.id()).next().is_some());
+            let is_behind_relative = !relatives.allow(row);
+            if may_skip_rows || may_improve || is_behind_relative {
+                self.waiting = Some(Waiting {
+                    row: *row,
+                    is_behind_relative: !may_skip_rows && !may_improve,
+                });
+                return index;
+            }
+        }
+        rows.len()
+    }
+}
+
+/// Returns the samples and staleness markers in the `wanted` rows of `slice`, by series.
+/// The end of a target does not end a series that `is_continued` by another one from that time on.
+fn points(
+    slice: &GroupSlice,
+    wanted: Range<u32>,
+    is_continued: impl Fn(&Labels, Timestamp) -> bool,
+) -> Vec<Point> {
+    let (rows, mut buffer) = (&slice.rows, DecodeBuffer::default());
+    let mut points = Vec::with_capacity(slice.series.len() * wanted.len());
+    for (number, series) in slice.series.iter().enumerate() {
+        let (mut newest, mut previous) = (Timestamp::MIN, Timestamp::MIN);
+        let mut add = |row: u32, index: usize, sample: Sample| {
+            // An exporter repeats an explicit timestamp until it has a new value.
+            let is_older = sample.at < newest && sample.at != previous;
+            let is_new = sample.at > newest
+                || is_older && rows[row as usize].stamp.timestamps.allows_out_of_order;
+            (newest, previous) = (newest.max(sample.at), sample.at);
+            if is_new && wanted.contains(&row) {
+                points.push(Point::new(number, row, index, sample));
+            }
+        };
+        let values = series.rows.iter().zip(series.values.numbers(&mut buffer));
+        for (index, (row, value)) in values
+            .enumerate()
+            .filter(|(_, (_, value))| !is_deleted_nan(**value))
+        {
+            let header = &rows[row as usize];
+            let at = series.times.get(index).copied().unwrap_or(header.at);
+            add(row, index, Sample { at, value: *value });
+            if let Some(next) = rows.get(row as usize + 1)
+                && (at == header.at || header.stamp.timestamps.tracks_staleness)
+                && series.rows.get(index + 1) != Some(row + 1)
+                && !(next.stamp.outcome == Outcome::End && is_continued(&series.labels, next.at))
+            {
+                let (at, value) = (next.at, STALE_NAN);
+                add(row + 1, index, Sample { at, value });
+            }
+        }
+    }
+    points
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{NodeId, SeriesSlice, Stamp, TimestampRules};
+
+    use super::*;
+
+    /// Returns the points from the time 20 on, of series with these rows and explicit times in rows at 10, 20 and 30.
+    /// The last row has the stamp `last`. Another target continues the series `b`.
+    fn listed(columns: &[(&[u32], &[i64])], last: Stamp) -> String {
+        let at = Timestamp::from_millis;
+        let series = columns
+            .iter()
+            .zip(["a", "b", "c"])
+            .map(|((rows, times), name)| SeriesSlice {
+                labels: Labels::from_pairs([("__name__", name)]),
+                rows: rows.to_vec().into(),
+                values: vec![1.0; rows.len()].into(),
+                times: times.iter().copied().map(at).collect(),
+                ..SeriesSlice::default()
+            });
+        let rows = [(10, SUCCESS), (20, SUCCESS), (30, last)].map(|(time, stamp)| RowHeader {
+            slot: at(time),
+            at: at(time),
+            stamp,
+        });
+        let slice = GroupSlice {
+            group: GroupKey(1),
+            rows: rows.into(),
+            series: series.collect(),
+        };
+        let points = points(&slice, 1..3, |labels, _| labels.metric_name() == "b");
+        let text = |point: &Point| {
+            let Sample { at, value } = point.sample;
+            format!("{}@{}={value}", point.series, at.as_millis())
+        };
+        let part = Part::new(slice, points, Mark::default());
+        Vec::from_iter(part.points.iter().map(text)).join(" ")
+    }
+
+    const SUCCESS: Stamp = Stamp {
+        outcome: Outcome::Success,
+        epoch: 1,
+        rank: 0,
+        node: NodeId(1),
+        timestamps: TimestampRules::NONE,
+    };
+
+    #[test]
+    fn series_end_with_a_marker_and_explicit_timestamps_are_not_repeated() {
+        let columns: [(&[u32], &[i64]); 3] =
+            [(&[0, 2], &[]), (&[0, 1, 2], &[5, 5, 25]), (&[1], &[15])];
+        assert_eq!(listed(&columns, SUCCESS), "0@20=NaN 2@15=1 0@30=1 1@25=1");
+    }
+
+    #[test]
+    fn an_older_timestamp_is_sent_if_it_was_accepted() {
+        let columns: [(&[u32], &[i64]); 2] = [(&[0, 1, 2], &[5, 15, 7]), (&[0, 1, 2], &[5, 5, 5])];
+        let mut stamp = SUCCESS;
+        assert_eq!(listed(&columns, stamp), "0@15=1");
+        stamp.timestamps.allows_out_of_order = true;
+        assert_eq!(listed(&columns, stamp), "0@15=1 0@7=1");
+    }
+
+    #[test]
+    fn the_end_of_a_target_leaves_the_series_that_another_one_continues() {
+        let outcome = Outcome::End;
+        assert_eq!(
+            listed(
+                &[(&[0, 1], &[]), (&[0, 1], &[])],
+                Stamp { outcome, ..SUCCESS }
+            ),
+            "0@20=1 1@20=1 0@30=NaN"
+        );
+    }
+}

@@ -1,0 +1,98 @@
+//! The gRPC service `Forwarding`.
+use std::sync::Arc;
+
+use coverage::ShardSet;
+use model::GroupKey;
+use proto::v1::{self, Role, forwarding_server};
+use tonic::{Request, Response, Status};
+
+use super::{Forwarding, position::Position, queue::Queue};
+use crate::error::status;
+
+/// Answers the calls of other ingesters.
+pub(crate) struct Service(pub(crate) Arc<Forwarding>);
+
+impl Service {
+    /// Returns the message of `request` with the queue that it names.
+    fn open<T>(
+        &self,
+        request: Request<T>,
+        name: fn(&T) -> &str,
+    ) -> Result<(T, Arc<Queue>), Status> {
+        cluster::check_role(&request, Role::Ingester)?;
+        let message = request.into_inner();
+        let queue = self.0.queues.read().get(name(&message)).cloned();
+        let queue = queue.ok_or_else(|| Status::not_found("this ingester has no such queue"))?;
+        Ok((message, queue))
+    }
+}
+
+#[tonic::async_trait]
+impl forwarding_server::Forwarding for Service {
+    async fn exchange(
+        &self,
+        request: Request<v1::QueuePosition>,
+    ) -> Result<Response<v1::ExchangeResponse>, Status> {
+        let (message, queue) = self.open(request, |message| &message.name)?;
+        let theirs = Position::of_message(&message)
+            .ok_or_else(|| Status::invalid_argument("invalid position"))?;
+        queue.position.lock().merge(&theirs, self.0.node.now());
+        let report = self.0.report(&queue);
+        Ok(Response::new(v1::ExchangeResponse {
+            position: Some(report.position.message(&queue.name)),
+            coverage: Some((&report.coverage).into()),
+            unconfirmed: report.unconfirmed.as_ref().map(Into::into),
+            version: report.version,
+        }))
+    }
+
+    async fn get_page(
+        &self,
+        request: Request<v1::GetPageRequest>,
+    ) -> Result<Response<v1::GetPageResponse>, Status> {
+        let (message, queue) = self.open(request, |message| &message.name)?;
+        let shards = ShardSet::decode(&message.shards)
+            .map_err(|_| Status::invalid_argument("invalid shards"))?;
+        // The marks of a shard are complete once it is no longer held.
+        let held = queue.held.lock().clone();
+        let page = self.0.page(
+            &queue,
+            shards.difference(&held),
+            message.start.unwrap_or_default(),
+        );
+        Ok(Response::new(v1::GetPageResponse {
+            page: Some(page.await?),
+            held: held.encode(),
+        }))
+    }
+
+    async fn put_page(
+        &self,
+        request: Request<v1::PutPageRequest>,
+    ) -> Result<Response<v1::PutPageResponse>, Status> {
+        let (message, queue) = self.open(request, |message| &message.name)?;
+        let page = message.page.unwrap_or_default();
+        let is_last = page.next.is_none();
+        self.0.add_page(&queue, page).await;
+        if is_last && self.0.stopping.is_cancelled() {
+            self.0.save_for_restart(&queue).await;
+        }
+        Ok(Response::new(v1::PutPageResponse {}))
+    }
+
+    async fn find_relatives(
+        &self,
+        request: Request<v1::RelativesRequest>,
+    ) -> Result<Response<v1::RelativesResponse>, Status> {
+        let (message, queue) = self.open(request, |message| &message.name)?;
+        let forwarding = Arc::clone(&self.0);
+        let answer = move || {
+            let shared = queue.shared.lock().compare(&message.new_series);
+            let groups = message.groups.into_iter().map(GroupKey);
+            let progress = forwarding.progress(&queue, groups);
+            progress.map(|progress| v1::RelativesResponse { shared, progress })
+        };
+        let answer = self.0.node.offload().run(answer).await;
+        answer.map(Response::new).map_err(|error| status(&error))
+    }
+}
