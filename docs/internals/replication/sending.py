@@ -8,49 +8,59 @@
     S1  after healing, every accepted sample was received
     S2  unless marks were lost, nothing is received twice
     S3  unless marks were lost, the samples of a series that were accepted in order arrive in order
-    S4  while all is well but for other targets, a sample arrives within BOUND of its commit
+    S4  while all is well but for other targets, a sample of a target without relatives, or of a push, arrives within BOUND of its commit
 
-Time is compressed into ticks. Every ingester is a replica of both shards, and all have the same watermark. The writer of a series
-waits for each acknowledgement. Marks never expire. Partitions, failed scrapes and rule 8 are left out, so a position is one time.
+Time is compressed into ticks. Every ingester is a replica of both shards, knows its holes at once, and has the same watermark.
+The writer of a series waits for each acknowledgement. Marks never expire, and neither does the wait for a repair or a relative.
+Partitions, failed scrapes, exemplars, staleness markers and rule 9 are left out, so a position is one time.
+
+Each call of `excuse` is a known case in which the rules violate a property. A run prints how many schedules have had each.
 """
 import argparse
 import random
 import sys
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 MUTATIONS = {
     "wait-for-watermark": "rows leave only up to the watermark",
     "two-holders": "an ingester keeps a shard that another one holds",
     "marks-not-fetched": "a new holder does not ask for marks",
-    "position-not-fetched": "a new holder gets the marks without the position that belongs to them",
+    "position-not-fetched": "a new holder sends without merging the positions once more",
+    "records-not-fetched": "a new holder does not ask for unsent records",
+    "records-not-given": "an ingester that stops keeps its unsent records",
     "marks-not-given": "an ingester that stops only saves its marks",
     "marks-before-answer": "marks grow before the receiver has answered",
     "rows-jump": "a row leaves although the one before it is missing",
     "first-despite-mark": "a row counts as the first of its target although the target has a mark",
-    "pushes-jump": "pushed samples leave although the holder may have missed earlier ones",
+    "pushes-jump": "pushed samples leave up to a hole, not up to the lookback before it",
     "no-journal": "samples that are out of order are only stored",
-    "own-order": "each replica decides by its own samples what is out of order",
     "trim-early": "a record leaves the journal when the position reaches its arrival",
     "no-lookback": "a new holder reads pushed samples from the position on",
     "no-reread": "the holder does not look back after a repair",
     "late-unnoted": "late samples are not noted in the position",
-    "repair-unnoted": "late samples that repair brings are not noted",
+    "own-notes-only": "the holder does not read the late notes of the others",
     "late-without-spread": "a sample is late only if it is older than the whole lookback",
     "past-watermark": "the position grows up to the present",
     "past-hole": "the position passes a hole of the holder",
-    "behind-lets-go": "a holder that is behind lets go of a shard that it can continue",
+    "no-waiting": "a row does not wait for its relative",
+    "no-notice": "a row leaves as soon as it is stored",
+    "due-slot-ignored": "a row waits only for the stored rows of its relative",
+    "no-announcement": "new series are not announced to the others",
+    "learn-in-rounds": "new series are not learned while a round waits for the receiver",
+    "moving-ignored": "a row does not wait for a relative whose shard is between two holders",
 }
 MUTATION = ""
-SPREAD, LOOKBACK = 3, 8  # 6 s and 45 s
+NOTICE, SPREAD, LOOKBACK, RESERVE = 1, 3, 8, 10  # 1 s, 6 s, 45 s, and the 60 s for which a late note outlasts its arrival
 STEPS, BOUND = 6, 7  # Steps of an ingester in a tick; ticks of S4.
-DISTURBED, WRITTEN, END = 70, 85, 110
+DISTURBED, WRITTEN, END = 70, 85, 120
 SHARDS = (0, 1)
-SHARD = {"fast": 0, "slow": 0, "new": 1, "p": 0, "q": 1}
-INTERVAL = {"fast": 2, "slow": 15, "new": 2}  # The targets. The other series are pushed.
+SHARD = {"fast": 0, "slow": 0, "new": 1, "a": 0, "b": 1, "p": 0, "q": 1}
+INTERVAL = {"fast": 2, "slow": 15, "new": 2, "a": 6, "b": 6}  # The targets. The other series are pushed.
+RELATIVE = {"a": "b", "b": "a"}  # These targets write one series.
 KINDS = ("stop", "edit", "crash", "outage", "rank", "stall", "miss-rows", "miss-pushes")
-THEMES = ("miss-pushes outage", "miss-pushes stall", "miss-pushes crash stop", "miss-rows rank", "edit rank stall")
+THEMES = ("miss-pushes outage", "miss-pushes stall", "miss-pushes crash stop", "miss-rows rank", "edit rank stall", "outage stop rank")
 
 Sample = tuple[str, int]  # series, timestamp
 Event = tuple[int, str, int, int]  # tick, kind, ingester, length
@@ -61,20 +71,15 @@ class Violation(Exception):
 
 
 @dataclass
-class Position:
-    sent: list[int] = field(default_factory=lambda: [0, 0])
-    late: set[tuple[Sample, int]] = field(default_factory=set)  # with the arrival
-
-    def merge(self, other: "Position") -> None:
-        self.sent = [max(pair) for pair in zip(self.sent, other.sent, strict=True)]
-        self.late = {(s, at) for s, at in self.late | other.late if at + SPREAD > self.sent[SHARD[s[0]]]}
-
-
-@dataclass
 class Marks:
     slots: dict[str, tuple[int, int]] = field(default_factory=dict)
     newest: dict[str, int] = field(default_factory=dict)
     done: set[Sample] = field(default_factory=set)
+
+    def of(self, shard: int) -> "Marks":
+        slots = {target: mark for target, mark in self.slots.items() if SHARD[target] == shard}
+        newest = {series: time for series, time in self.newest.items() if SHARD[series] == shard}
+        return Marks(slots, newest, {sample for sample in self.done if SHARD[sample[0]] == shard})
 
     def merge(self, other: "Marks") -> None:
         for target, theirs in other.slots.items():
@@ -89,21 +94,35 @@ class Marks:
 @dataclass(eq=False)
 class Ingester:
     stored: dict[str, dict[int, int]] = field(default_factory=lambda: {s: {} for s in SHARD})  # timestamp: arrival
-    holes: list[dict[int, bool]] = field(default_factory=lambda: [{}, {}])  # time: whether pushes may be missing
+    holes: list[set[int]] = field(default_factory=lambda: [set(), set()])
     journal: dict[Sample, int] = field(default_factory=dict)  # with the arrival
-    position: Position = field(default_factory=Position)
+    late: dict[Sample, int] = field(default_factory=dict)  # with the arrival
+    sent: list[int] = field(default_factory=lambda: [0, 0])  # the position
     marks: Marks = field(default_factory=Marks)
     held: dict[int, int] = field(default_factory=dict)  # shard: the oldest pushed timestamp that the next round reads
+    searched: set[int] = field(default_factory=set)  # the held shards that need no look back
+    scraped: set[str] = field(default_factory=set)  # the targets of which this process has stored a row
+    announced: set[str] = field(default_factory=set)  # the targets whose series it has announced since it took their shards
+    index: set[str] = field(default_factory=set)  # the targets whose series it has ever announced
+    is_related: bool = False  # whether it knows that a and b are relatives
     rounds: Iterator[None] | None = None  # None while it is down
     until: Counter[str] = field(default_factory=Counter)  # when each kind of trouble ends
-    unjournaled: set[Sample] = field(default_factory=set)  # For the checks: repair brought these without their records.
+    offered: set[Sample] = field(default_factory=set)  # For the checks: the records that rules 2 and 6 bring here.
 
     def first_hole(self, shard: int, sent: int) -> int:
         return min((time for time in self.holes[shard] if time > sent), default=2 * END)
 
-    def lookback(self, shard: int) -> int:
-        late = [time for (series, time), _ in self.position.late if SHARD[series] == shard]
-        return min([self.position.sent[shard] - LOOKBACK * (MUTATION != "no-lookback"), *late])
+    def merge_position(self, sent: list[int]) -> None:
+        self.sent = [max(pair) for pair in zip(self.sent, sent, strict=True)]
+
+    def add_page(self, other: "Ingester", shard: int, verb: str) -> None:
+        """Adds the marks and the unsent records that `other` has of `shard`."""
+        records = {s: at for s, at in other.journal.items() if SHARD[s[0]] == shard and s not in other.marks.done}
+        self.offered |= records.keys()
+        if f"records-not-{verb}" != MUTATION:
+            self.journal |= records
+        if f"marks-not-{verb}" != MUTATION:
+            self.marks.merge(other.marks.of(shard))
 
 
 class Cluster:
@@ -111,7 +130,12 @@ class Cluster:
         self.rng, self.events = random.Random(seed), events
         self.nodes = [Ingester() for _ in range(2 + seed % 2)]
         self.now = self.watermark = self.outage = 0
-        self.first_slot = {"fast": 1, "slow": 1, "new": self.rng.choice(events)[0] if events else 1}
+        start = self.rng.choice(events)[0] if events else 20
+        first = {"fast": 1, "slow": 1, "new": start, "a": self.rng.choice((1, start + 1)), "b": start}
+        first["b"] += (first["a"] - start + self.rng.choice((-1, 1))) % INTERVAL["b"]  # next to a slot of a
+        ends = {"a": self.rng.choice((first["b"], WRITTEN))}  # b succeeds a, or they run side by side.
+        self.slots = {target: range(first[target], ends.get(target, WRITTEN), step) for target, step in INTERVAL.items()}
+        self.groups = self.rng.sample(list(SHARD), len(SHARD))  # in the order in which a round reads them
         self.scrapes: dict[Sample, int] = {}  # with the tick of the commit
         self.pushes: dict[Sample, dict[Ingester, int]] = {}  # with the arrivals to come
         self.newest = {"p": 0, "q": 0}
@@ -123,143 +147,231 @@ class Cluster:
         self.out_of_order: set[Sample] = set()
         self.before_mark: set[Sample] = set()
         self.unmarked: set[Sample] = set()
-        self.unjournaled: set[Sample] = set()
-        self.abandoned: set[Sample] = set()
+        self.recorded: set[Sample] = set()
+        self.by_timestamp: set[Sample] = set()
+        self.excuses: dict[tuple[str, Sample], str] = {}
+
+    def excuse(self, name: str, reason: str, samples: Iterable[Sample]) -> None:
+        for sample in samples:
+            self.excuses.setdefault((name, sample), reason)
 
     def up(self, but: Ingester | None = None) -> list[Ingester]:
         return [node for node in self.nodes if node.rounds and node is not but]
 
-    def turn(self, me: Ingester, shard: int) -> Ingester:
+    def turn(self, me: Ingester, shard: int, is_behind: bool) -> Ingester:
         """Rule 1."""
-        ranked, sent = self.up()[:: -1 if shard != (me.until["rank"] > self.now) else 1], me.position.sent[shard]
-        complete = [node for node in ranked if node.first_hole(shard, sent) > END]
-        return (complete or [node for node in ranked if node.first_hole(shard, sent) > sent + 1] or ranked)[0]
+        ranked, sent = self.up()[:: -1 if shard != (me.until["rank"] > self.now) else 1], me.sent[shard]
+        able = [node for node in ranked if node.first_hole(shard, sent) > sent + 1]
+        if is_behind and shard in me.held and me in able:
+            return me
+        return ([node for node in able if node.first_hole(shard, sent) > END] or able or ranked)[0]
 
     def take(self, me: Ingester, shard: int) -> Iterator[None]:
         """Rule 2."""
-        me.held[shard] = END
-        for other in self.nodes:
+        for _ in range(self.rng.choice((1, 1, 4 * STEPS))):  # Meanwhile, the last holder may finish more rounds.
+            self.troubled.add(self.now)
             yield
-            if other not in self.up(me):
-                continue
-            if shard in other.held and MUTATION != "two-holders":
+        me.held[shard] = END
+        for other in self.up(me):
+            yield
+            if not other.rounds or (shard in other.held and MUTATION != "two-holders"):
                 del me.held[shard]
                 return
-            if MUTATION != "marks-not-fetched":
-                me.marks.merge(other.marks)
-            if MUTATION != "position-not-fetched":
-                me.position.merge(other.position)
-        me.held[shard] = min(me.held[shard], me.lookback(shard))
+            me.add_page(other, shard, "fetched")
 
-    def let_go(self, me: Ingester, shard: int, successor: Ingester) -> None:
-        sent = me.position.sent[shard]
-        if me.first_hole(shard, sent) > sent + 1:
-            # The hole of a missed push lasts SPREAD, so nobody can repair it before the holder counts as behind.
-            if self.now - sent > SPREAD and MUTATION != "behind-lets-go":
-                return
-            self.abandoned |= {s for s in me.journal if SHARD[s[0]] == shard} & successor.unjournaled - me.marks.done
-        del me.held[shard]
+    def is_visible(self, me: Ingester, target: str) -> bool:
+        """Whether `me` finds the series of `target` before a round reads its rows."""
+        is_running = self.now < self.slots[target].stop or any(other == target for other, _ in self.scrapes)
+        return SHARD[target] in me.held and target in me.scraped and is_running
 
-    def read_rows(self, me: Ingester, target: str, goal: int) -> tuple[list[int], Marks]:
-        """Rule 3."""
-        rows, sent, mark = me.stored[target], me.position.sent[SHARD[target]], me.marks.slots.get(target)
+    def learn(self, me: Ingester, read: str = "") -> None:
+        """Rule 8: announces the series of the running targets, and of the one that is `read`."""
+        for target, relative in RELATIVE.items():
+            if target not in me.announced and (target == read or self.is_visible(me, target)):
+                me.announced.add(target)
+                me.index.add(target)
+                for node in [me] if MUTATION == "no-announcement" else self.up():
+                    if relative in node.index or (node.index and node.is_related):
+                        me.is_related = node.is_related = True
+
+    def wait_for_relative(self, me: Ingester, target: str, slots: list[int]) -> list[int]:
+        """Rule 8: returns those of `slots` that may leave."""
+        self.learn(me, target)
+        other, bound = RELATIVE[target], END
+        holder = next((node for node in (me, *self.up(me)) if SHARD[other] in node.held), None)
+        is_complete, due = self.up() == self.nodes, [slot for slot in self.slots[other] if slot > self.now or (other, slot) in self.scrapes]
+        if me.is_related and holder:
+            last = max(holder.marks.slots.get(other, (0, 0))[1], min(holder.sent))
+            bound = min([END, *(slot for slot in holder.stored[other] if slot > last), *due * (MUTATION != "due-slot-ignored")])
+        elif me.is_related and is_complete and MUTATION != "moving-ignored":
+            bound = 0
+        slots = [slot for slot in slots if slot <= bound or MUTATION == "no-waiting"]
+
+        earlier = [(other, slot) for slot in self.slots[other] if slot < max(slots, default=0)]
+        if not me.is_related:
+            # A series is announced by its first row, which a slow scrape brings after the notice.
+            notice = NOTICE * bool(self.up(me))
+            self.excuse("S3", "slow first scrape", (row for row in earlier if self.scrapes.get(row, 0) > row[1] + 1 + notice))
+            # Series are known only in memory. After a restart or a move, nobody may know a target until a round reads it.
+            if not any(other in node.index or (SHARD[other] in node.searched and self.is_visible(node, other)) for node in self.up()):
+                self.excuse("S3", "relative unknown", (row for row in earlier if row in self.accepted))
+        elif holder:
+            # The holder of the relative answers by the rows that it has, whatever its coverage is.
+            self.excuse("S3", "relative in a hole", (row for row in earlier if row[1] in holder.holes[SHARD[other]]))
+        elif not is_complete:
+            # While any member is down, nothing waits for a shard that is between two holders.
+            self.excuse("S3", "relative without holder", earlier)
+        return slots
+
+    def read_rows(self, me: Ingester, target: str, goal: int, end: int) -> tuple[list[int], Marks, int]:
+        """Rule 3. Also returns the first slot that has to wait."""
+        rows, sent, mark = me.stored[target], me.sent[SHARD[target]], me.marks.slots.get(target)
         first, last = mark if mark and mark[1] > sent else (0, sent)
-        before, after = sorted(slot for slot in rows if sent < slot < first and slot <= goal), []
-        self.before_mark |= {(target, slot) for slot in before}
-        for slot in sorted(slot for slot in rows if slot > last):
+        unsent = sorted(slot for slot in rows if last < slot <= end or (sent < slot < first and slot <= goal))
+        slots = []
+        for slot in unsent:
             is_first = (not mark or MUTATION == "first-despite-mark") and slot == min(rows)
             follows = slot - INTERVAL[target] in rows or is_first or MUTATION == "rows-jump"
             if slot > goal and (not follows or MUTATION == "wait-for-watermark"):
                 break
-            after.append(slot)
-        return before + after, Marks(slots={target: (first or after[0], after[-1])} if after else {})
+            slots.append(slot)
+        if target in RELATIVE and unsent:
+            slots = self.wait_for_relative(me, target, slots)
+        after = [slot for slot in slots if slot > last]
+        self.before_mark |= {(target, slot) for slot in slots if slot < first}
+        if slots and not mark:
+            # A holder that has missed the first rows of a target cannot know that they exist.
+            self.excuse("S3", "first rows missed", ((target, slot) for slot in self.slots[target] if slot < min(rows)))
+        return slots, Marks(slots={target: (first or after[0], after[-1])} if after else {}), [*unsent, END][len(slots)]
 
-    def read_pushes(self, me: Ingester, series: str) -> tuple[list[int], Marks]:
+    def look_back(self, me: Ingester, shard: int) -> None:
+        """Rule 4, after taking a shard or a change of the coverage."""
+        late = [sample for node in ([me] if MUTATION == "own-notes-only" else self.up()) for sample in node.late]
+        since = me.sent[shard] - LOOKBACK * (MUTATION != "no-lookback")
+        me.held[shard] = min([me.held[shard], since, *(time for series, time in late if SHARD[series] == shard)])
+        me.searched.add(shard)
+        # Late notes stay with the replicas that got the push, and all of these may be down.
+        away = {sample for node in self.nodes for sample in node.late}.difference(*(node.late for node in self.up()))
+        self.excuse("S1", "late note away", (s for s in away if SHARD[s[0]] == shard and s[1] < me.held[shard]))
+
+    def read_pushes(self, me: Ingester, series: str, end: int) -> tuple[list[int], Marks]:
         """Rule 4."""
-        since = max(me.held[SHARD[series]], me.marks.newest.get(series, 0) + 1)
-        newer = {time for time in me.stored[series] if time >= since}
-        records = {sample for sample in me.journal if sample[0] == series} - me.marks.done
-        self.unjournaled |= {sample for sample in me.unjournaled if sample[0] == series} - me.marks.done
-        return sorted(newer | {time for _, time in records}), Marks(newest={series: max(newer, default=0)}, done=records)
+        shard, stored, marked = SHARD[series], me.stored[series], me.marks.newest.get(series, 0)
+        records = {s for s in me.journal if s[0] == series and s[1] in stored and s[1] <= end} - me.marks.done
+        since = max(me.held[shard], marked + 1)
+        times = sorted({time for time in stored if since <= time <= end} | {time for _, time in records})
+
+        # Records move only with the shard, so the holder lacks those that others have written since, or had while they were down.
+        foreign = {s for node in self.nodes for s in node.journal if s[0] == series and s[1] in stored}
+        self.excuse("S1", "record elsewhere", foreign - me.journal.keys() - me.offered)
+        # A sample that leaves by its timestamp marks no record as done, so a holder with a record of it repeats it.
+        self.excuse("S2", "timestamp, then record", records & self.by_timestamp)
+        self.by_timestamp |= {(series, time) for time in times} - records
+        if times and (hole := me.first_hole(shard, me.sent[shard])) < END:
+            # A hole may have samples that are older than the lookback. The mark of a later one hides them.
+            missed = range(marked + 1, min(times[-1], hole - LOOKBACK))
+            self.excuse("S1", "late sample in a hole", ((series, t) for t in missed if t not in stored and (series, t) in self.accepted))
+        return times, Marks(newest={series: max(times, default=0)}, done=records)
 
     def send(self, me: Ingester) -> Iterator[None]:
-        """Reads the held shards, sends one request for each series, and makes progress by rule 5."""
-        goals, requests = list(me.position.sent), []
-        for shard in me.held:
-            sent = me.position.sent[shard]
-            goal = self.now if MUTATION == "past-watermark" else self.watermark
-            goal = goal if MUTATION == "past-hole" else min(goal, me.first_hole(shard, sent) - 1)
-            # A mark would hide the earlier samples that repair brings. So pushes wait, and the position waits for them.
-            waits = MUTATION != "pushes-jump" and any(pushes and time > sent for time, pushes in me.holes[shard].items())
-            for series in (series for series in SHARD if SHARD[series] == shard):
-                if series in INTERVAL:
-                    requests.append((series, *self.read_rows(me, series, sent if waits else goal)))
-                elif not waits:
-                    requests.append((series, *self.read_pushes(me, series)))
-            if not waits:
-                goals[shard], me.held[shard] = goal, END
-        self.rng.shuffle(requests)
+        """Reads the held shards, sends one request for each group, and makes progress by rule 5."""
+        present = self.now - NOTICE * (MUTATION != "no-notice" and bool(self.up(me)))
+        goals, left, requests = [0, 0], END, []
+        for shard in me.held.keys() - me.searched:
+            self.look_back(me, shard)
+        for group in (group for group in self.groups if SHARD[group] in me.held):
+            shard = SHARD[group]
+            end = min(present, me.first_hole(shard, me.sent[shard]) - 1 - LOOKBACK * (MUTATION != "pushes-jump"))
+            goals[shard] = min(present if MUTATION == "past-hole" else end, END if MUTATION == "past-watermark" else self.watermark)
+            if group in INTERVAL:
+                slots, marks, waiting = self.read_rows(me, group, goals[shard], present)
+                requests.append((group, slots, marks))
+                left = min(left, waiting)
+            else:
+                requests.append((group, *self.read_pushes(me, group, end)))
+                me.held[shard] = max(me.held[shard], end + 1)
         answered = set()
-        for series, times, marks in (request for request in requests if request[1]):
+        for group, times, marks in (request for request in requests if request[1]):
             if MUTATION == "marks-before-answer":
                 me.marks.merge(marks)
             yield
             while self.outage > self.now:
                 yield
-            self.received += [((series, time), self.now) for time in times]
+            self.received += [((group, time), self.now) for time in times]
             me.marks.merge(marks)
-            answered |= {(series, time) for time in times} & self.before_mark - self.unmarked
+            answered |= {(group, time) for time in times} & self.before_mark - self.unmarked
             self.unmarked |= answered
         yield
-        me.position.merge(Position(goals))
+        me.merge_position([min(goal, left - 1) for goal in goals])
         self.unmarked -= answered
+        # No mark names these rows, and a row that waits keeps the position from passing them. The next round repeats them.
+        self.excuse("S2", "position held back", (row for row in answered if left <= row[1]))
 
     def run_rounds(self, me: Ingester) -> Iterator[None]:
+        began = self.now
         while True:
-            for other in self.up(me):
-                me.position.merge(other.position)
-            spread = SPREAD * (MUTATION != "trim-early")
-            me.journal = {s: at for s, at in me.journal.items() if at + spread > me.position.sent[SHARD[s[0]]]}
-            turns = [self.turn(me, shard) for shard in SHARDS]
-            for shard in [shard for shard in me.held if turns[shard] is not me]:
-                self.let_go(me, shard, turns[shard])
-            yield
-            for shard in SHARDS:
-                if turns[shard] is me and shard not in me.held:
-                    yield from self.take(me, shard)
-            yield from self.send(me)
+            for other in self.up(me):  # The others merge, too, but no rule relies on that.
+                me.merge_position(other.sent)
+            trimmed = min(me.sent) - SPREAD * (MUTATION != "trim-early")
+            me.journal = {s: at for s, at in me.journal.items() if at > trimmed}
+            me.late = {s: at for s, at in me.late.items() if at + RESERVE > me.sent[SHARD[s[0]]]}
+            wanted = [shard for shard in SHARDS if self.turn(me, shard, self.now - began > SPREAD) is me]
+            me.held = kept = {shard: since for shard, since in me.held.items() if shard in wanted}
+            me.searched &= kept.keys()
+            me.announced = {target for target in me.announced if SHARD[target] in kept}
+            new = [shard for shard in wanted if shard not in kept]
+            for shard in new:
+                yield from self.take(me, shard)
+            if me.held.keys().isdisjoint(new) or MUTATION == "position-not-fetched":
+                began = self.now
+                self.learn(me)
+                yield from self.send(me)
+                while self.now == began:
+                    yield
+
+    def hand_over(self, me: Ingester) -> None:
+        """Rule 6. Marks that nobody is there to take are as good as lost until this ingester is back."""
+        self.marks_lost |= not self.up(me)
+        for other in self.up(me):
+            other.merge_position(me.sent)
+            for shard in me.held:
+                other.add_page(me, shard, "given")
+        # It gives nothing of a shard that it does not hold, although the next holder may not have asked yet.
+        moving = set(SHARDS).difference(me.held, *(other.held.keys() & other.searched for other in self.up(me)))
+        self.excuse("S2", "stop without the shard", (sample for sample, _ in self.received if SHARD[sample[0]] in moving))
 
     def disturb(self, kind: str, me: Ingester, length: int) -> None:
         if kind == "outage":
             self.outage = max(self.outage, self.now + length)
+        elif kind == "edit" and me.rounds:
+            me.held, me.searched, me.rounds = {shard: me.held[shard] for shard in me.held.keys() & me.searched}, set(), self.run_rounds(me)
         elif kind not in ("stop", "edit", "crash"):
             me.until[kind] = self.now + length
         elif me.rounds:
-            # Rule 6. Marks that nobody is there to take are as good as lost until this ingester is back.
-            self.marks_lost |= kind == "crash" or (kind == "stop" and not self.up(me))
             if kind == "crash":
-                me.marks = Marks()
-            for other in self.up(me) if kind != "crash" and MUTATION != "marks-not-given" else ():
-                other.marks.merge(me.marks)
-                other.position.merge(me.position)
-            me.held, me.rounds = {}, self.run_rounds(me) if kind == "edit" else None
-            if kind != "edit":
-                me.until["down"] = self.now + length
-                for holes in me.holes:
-                    holes.update(dict.fromkeys(range(self.watermark + 1, self.now + length + SPREAD), True))
+                me.marks, self.marks_lost = Marks(), True
+            else:
+                self.hand_over(me)
+            me.held, me.rounds, me.until["down"] = {}, None, self.now + length
+            me.scraped, me.index, me.is_related = set(), set(), False
+            for holes in me.holes:
+                holes.update(range(self.watermark + 1, self.now + length + SPREAD))
 
     def scrape(self) -> None:
-        for target, interval in INTERVAL.items():
-            if self.now in range(self.first_slot[target], WRITTEN, interval):
-                self.scrapes[target, self.now] = self.now + self.rng.choice((0, 0, interval - 1))
+        for target, slots in self.slots.items():
+            if self.now in slots:
+                self.scrapes[target, self.now] = self.now + self.rng.choice((0, (1 + NOTICE) * (target in RELATIVE), slots.step - 1))
         for target, slot in [row for row, commit in self.scrapes.items() if commit == self.now]:
             del self.scrapes[target, slot]
             for node in self.up():
                 if node.until["miss-rows"] > self.now and self.rng.random() < 0.7:
-                    node.holes[SHARD[target]].setdefault(slot, False)
+                    node.holes[SHARD[target]].add(slot)
                 else:
                     node.stored[target][slot] = self.accepted[target, slot] = self.now
+                    node.scraped.add(target)
         self.watermark = min([self.now, *(slot for _, slot in self.scrapes)]) - 1
+        for node in self.up() if MUTATION != "learn-in-rounds" else ():
+            self.learn(node)
 
     def push(self) -> None:
         for series, newest in self.newest.items():
@@ -276,30 +388,28 @@ class Cluster:
                 if node.rounds and node.until["miss-pushes"] <= self.now:
                     self.store_push(node, sample)
                 else:
-                    node.holes[SHARD[sample[0]]].update(dict.fromkeys(range(self.now, self.now + SPREAD + 1), True))
+                    node.holes[SHARD[sample[0]]].update(range(self.now, self.now + SPREAD + 1))
             if not arrivals:
                 del self.pushes[sample]
 
     def store_push(self, me: Ingester, sample: Sample) -> None:
         series, time = sample
-        # The replica that decides on conflicts also tells the others what is out of order.
-        is_old = time < max(me.stored[series], default=0) if MUTATION == "own-order" else sample in self.out_of_order
+        if time in me.stored[series]:
+            return
+        if time < max(me.stored[series], default=0):
+            self.recorded.add(sample)
+            if MUTATION != "no-journal":
+                me.journal[sample] = self.now
+        # A holder that gets the push later may move the position SPREAD beyond its arrival here.
+        elif self.now - time > LOOKBACK - SPREAD * (MUTATION != "late-without-spread") and MUTATION != "late-unnoted":
+            me.late[sample] = self.now
         me.stored[series][time] = self.accepted[sample] = self.now
         self.newest[series] = max(self.newest[series], time)
-        if is_old and MUTATION != "no-journal":
-            me.journal[sample] = self.now
-        if not is_old:
-            self.note_if_late(me, sample)
         if SHARD[series] in me.held:
             me.held[SHARD[series]] = min(me.held[SHARD[series]], time)
 
-    def note_if_late(self, me: Ingester, sample: Sample) -> None:
-        # A holder that gets the push later may move the position SPREAD beyond its arrival here.
-        if self.now - sample[1] > LOOKBACK - SPREAD * (MUTATION != "late-without-spread") and MUTATION != "late-unnoted":
-            me.position.late.add((sample, self.now))
-
     def repair(self, me: Ingester, shard: int) -> None:
-        """Fills holes from a peer that covers them, or from all members."""
+        """Fills holes from a peer that covers them, or from all members. It brings neither records nor late notes."""
         peers = self.up(me)
         for hole in [time for time in me.holes[shard] if time <= self.watermark]:
             sources = [peer for peer in peers if hole not in peer.holes[shard]][:1]
@@ -308,15 +418,11 @@ class Cluster:
             for series, source in ((s, peer) for s in SHARD if SHARD[s] == shard for peer in sources or peers):
                 for time in source.stored[series].keys() - me.stored[series].keys():
                     arrival = source.stored[series][time]
-                    if time == hole if series in INTERVAL else me.holes[shard][hole] and abs(arrival - hole) <= SPREAD:
+                    if time == hole if series in INTERVAL else abs(arrival - hole) <= SPREAD:
                         me.stored[series][time] = arrival
-                        if (series, time) in self.out_of_order:
-                            me.unjournaled.add((series, time))
-                        if series not in INTERVAL and MUTATION != "repair-unnoted":
-                            self.note_if_late(me, (series, time))
-            del me.holes[shard][hole]
-            if shard in me.held and MUTATION != "no-reread":
-                me.held[shard] = min(me.held[shard], me.lookback(shard))
+            me.holes[shard].remove(hole)
+            if MUTATION != "no-reread":
+                me.searched.clear()
 
     def run(self) -> Counter[str]:
         for self.now in range(1, END):
@@ -343,31 +449,32 @@ class Cluster:
     def check(self) -> Counter[str]:
         stats: Counter[str] = Counter()
 
-        def judge(name: str, holds: bool, sample: Sample, what: str, excused: bool = False) -> None:
-            stats[name if holds else f"{name} excused"] += 1
-            if not holds and not excused:
+        def judge(name: str, holds: bool, sample: Sample, what: str) -> None:
+            if holds:
+                stats[name] += 1
+            elif reason := self.excuses.get((name, sample)):
+                stats[f"{name} excused: {reason}"] = 1
+            else:
                 raise Violation(f"{name}: {sample}, accepted at {self.accepted[sample]}, {what}")
 
+        # No mark names a row before its target's range, so a stop before the end of that round repeats it.
+        self.excuse("S2", "row before the mark", self.unmarked)
+        # A replica that has missed the newer samples of a series takes an older one to be in order, and it may be the only one to get it.
+        self.excuse("S1", "no record", self.out_of_order - self.recorded)
         arrived: dict[Sample, int] = {}
-        first: dict[str, int] = {}
         newest = dict.fromkeys(SHARD, 0)
         for sample, now in self.received:
-            series, time = sample
+            group, time = sample
+            series = min(group, RELATIVE.get(group, group))
             if not self.marks_lost:
-                # No mark names a row before its target's range, so a stop before the end of that round repeats it.
-                # A holder with a repaired copy may send a sample by its timestamp, and the next one by its record.
-                repeats = sample in self.unmarked or sample in self.unjournaled
-                judge("S2", sample not in arrived, sample, f"is received again at {now}", repeats)
+                judge("S2", sample not in arrived, sample, f"is received again at {now}")
                 if sample not in arrived and sample not in self.out_of_order:
-                    # Rule 3: a holder that has missed the first rows of a target cannot know that they exist.
-                    is_first = series in INTERVAL and time < first.setdefault(series, time)
-                    judge("S3", time > newest[series], sample, f"is received after {newest[series]}", is_first)
+                    judge("S3", time > newest[series], sample, f"is received after {newest[series]}")
                     newest[series] = max(newest[series], time)
             arrived.setdefault(sample, now)
         for sample, commit in self.accepted.items():
-            # Rule 1: a repaired copy lacks the journal. That is no excuse if a holder with the record could have continued.
-            judge("S1", sample in arrived, sample, "is never received", sample in self.unjournaled and sample not in self.abandoned)
-            if sample in arrived and self.troubled.isdisjoint(range(commit - BOUND, commit + BOUND + 1)):
+            judge("S1", sample in arrived, sample, "is never received")
+            if sample in arrived and sample[0] not in RELATIVE and self.troubled.isdisjoint(range(commit - BOUND, commit + BOUND + 1)):
                 judge("S4", arrived[sample] <= commit + BOUND, sample, f"is received only at {arrived[sample]}")
         return stats
 
