@@ -74,6 +74,8 @@ pub struct Delta {
     pub upserts: Vec<(GroupKey, AssignedTarget)>,
     /// Targets that the ingester no longer scrapes.
     pub removes: Vec<(GroupKey, Reason)>,
+    /// When the last of the targets was removed.
+    pub removed_at: Timestamp,
     /// The shards whose targets the ingester scrapes, if they are new to it.
     pub shards: Option<ShardSet>,
 }
@@ -170,6 +172,9 @@ impl SentAssignments {
             {
                 self.moved.insert(key);
             }
+        }
+        if !delta.removes.is_empty() {
+            delta.removed_at = self.last_removal;
         }
         self.full |= delta.full;
         self.sends_shards |= delta.full;
@@ -275,6 +280,7 @@ impl Delta {
             epoch,
             config_version,
             full: self.full,
+            removed_millis: self.removed_at.as_millis(),
             whole_jobs: self.whole_jobs,
             all_jobs: self.all_jobs,
             shards: self.shards.as_ref().map(ShardSet::encode),

@@ -19,7 +19,7 @@ pub(super) struct Plan {
     pub(super) client: Arc<Client>,
     request: Arc<Request>,
     pub(super) rules: Arc<ScrapeRules>,
-    /// When the target was removed, if a slot was due then. The loop finishes that slot.
+    /// If the target was removed, the time up to which the loop finishes its slots.
     pub(super) removed_at: Option<Timestamp>,
 }
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures::{FutureExt as _, StreamExt as _};
-use model::{GroupKey, Target};
+use model::{GroupKey, Millis, Target, Timestamp};
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -27,9 +27,21 @@ use crate::{
 /// The scrape jobs by name.
 pub(crate) type Jobs = HashMap<String, Arc<Job>>;
 
+/// What the pool gets from the assignment.
+#[derive(Default)]
+pub(crate) struct Changes {
+    pub(crate) changes: Vec<TargetChange>,
+    /// The times from which all replicas scrape the new targets.
+    pub(crate) starts: BTreeMap<GroupKey, Timestamp>,
+    /// The time up to which all replicas scrape the removed targets.
+    pub(crate) last_slot: Timestamp,
+}
+
 /// An assigned target.
 struct AssignedTarget {
     state: Arc<TargetState>,
+    /// No earlier slot is scraped.
+    start: Timestamp,
     /// `None` if the configuration does not have the target's job.
     scrape_loop: Option<ScrapeLoop>,
 }
@@ -81,7 +93,7 @@ impl Pool {
     /// Applies `changes` until `stop`. Returns when all loops have ended; unfinished scrapes are cancelled.
     pub(crate) async fn run(
         mut self,
-        mut changes: mpsc::Receiver<Vec<TargetChange>>,
+        mut changes: mpsc::Receiver<Changes>,
         stop: CancellationToken,
     ) -> Result<(), Infallible> {
         loop {
@@ -90,9 +102,7 @@ impl Pool {
                 () = stop.cancelled() => break,
                 Ok(()) = self.jobs.changed() => self.update_all(),
                 Some(changes) = changes.recv() => {
-                    for change in changes {
-                        self.apply(change).await;
-                    }
+                    self.apply(changes).await;
                     self.scraping.metrics.targets.set(self.assigned.len() as i64);
                 }
                 Some(expired) = self.moved_until.next() => {
@@ -110,23 +120,33 @@ impl Pool {
         Ok(())
     }
 
-    async fn apply(&mut self, change: TargetChange) {
-        match change {
-            TargetChange::Upsert {
-                key,
-                target,
-                rank,
-                zone,
-            } => {
-                self.ends.cancel(key).await;
-                self.upsert(key, target, rank, zone);
+    async fn apply(&mut self, all: Changes) {
+        for change in all.changes {
+            match change {
+                TargetChange::Upsert {
+                    key,
+                    target,
+                    rank,
+                    zone,
+                } => {
+                    self.ends.cancel(key).await;
+                    let start = all.starts.get(&key).copied().unwrap_or_default();
+                    self.upsert(key, target, rank, zone, start);
+                }
+                TargetChange::Moved(key) => self.set_moved(key, Millis::ZERO),
+                TargetChange::Removed(key) => self.remove(key, all.last_slot).await,
             }
-            TargetChange::Moved(key) => self.set_moved(key),
-            TargetChange::Removed(key) => self.remove(key).await,
         }
     }
 
-    fn upsert(&mut self, key: GroupKey, target: Target, rank: u8, zone: Box<str>) {
+    fn upsert(
+        &mut self,
+        key: GroupKey,
+        target: Target,
+        rank: u8,
+        zone: Box<str>,
+        start: Timestamp,
+    ) {
         let current = self.assigned.get(&key).map(|assigned| &*assigned.state);
         if current
             .is_some_and(|state| state.target == target && state.rank == rank && state.zone == zone)
@@ -137,51 +157,58 @@ impl Pool {
         let previous = current.or(moved.as_deref());
         let state = Arc::new(TargetState::new(key, target, rank, zone, previous));
         self.scraping.targets.insert(Arc::clone(&state));
-        let scrape_loop = match self.assigned.remove(&key) {
-            Some(assigned) => assigned.scrape_loop,
-            None => self.take_moved(key),
+        let (start, scrape_loop) = match self.assigned.remove(&key) {
+            Some(assigned) => (assigned.start, assigned.scrape_loop),
+            None => (start, self.take_moved(key)),
         };
-        let assigned = AssignedTarget { state, scrape_loop };
+        let assigned = AssignedTarget {
+            state,
+            start,
+            scrape_loop,
+        };
         self.assigned.insert(key, assigned);
         self.update(key);
     }
 
-    fn set_moved(&mut self, key: GroupKey) {
+    /// Scrapes a target for one more interval and `extra`.
+    fn set_moved(&mut self, key: GroupKey, extra: Millis) {
         if let Some(AssignedTarget {
             state,
             scrape_loop: Some(scrape_loop),
+            ..
         }) = self.assigned.remove(&key)
         {
             self.scraping.targets.set_moved(key);
-            let interval = state.target.settings.interval.to_std();
-            let expiry = self.moved_until.insert(key, interval);
+            let duration = state.target.settings.interval + extra;
+            let expiry = self.moved_until.insert(key, duration.to_std());
             self.moved.insert(key, (scrape_loop, expiry));
         } else if !self.moved.contains_key(&key) {
             self.scraping.targets.remove(key);
         }
     }
 
-    /// Ends the series of a target, also of one that has just moved away. If a slot is due, its loop finishes that one: another replica may have a row for the slot, so
+    /// Ends the series of a target, also of one that has just moved away. If a slot up to `last_slot` or now is due, its loop finishes that one: another replica may have a row for the slot, so
     /// that it would be a hole here.
-    async fn remove(&mut self, key: GroupKey) {
+    async fn remove(&mut self, key: GroupKey, last_slot: Timestamp) {
         let now = self.scraping.node.now();
+        let last_slot = last_slot.max(now);
         let assigned = self.assigned.get(&key);
         let state = assigned.map(|assigned| Arc::clone(&assigned.state));
         let state = state.or_else(|| self.scraping.targets.moved(key));
         if let Some(assigned) = assigned
             && let Some(scrape_loop) = &assigned.scrape_loop
-            && assigned.state.slots().is_due(now)
+            && assigned.state.slots().is_due(last_slot)
         {
-            let end = |plan: &mut Plan| plan.removed_at = Some(now);
+            let end = |plan: &mut Plan| plan.removed_at = Some(last_slot);
             scrape_loop.plan.send_modify(end);
-            self.set_moved(key);
+            self.set_moved(key, last_slot - now);
         } else {
             drop(self.take_moved(key));
             self.scraping.targets.remove(key);
             self.assigned.remove(&key);
         }
         if let Some(state) = state {
-            self.ends.add(&state, now).await;
+            self.ends.add(&state, last_slot).await;
         }
     }
 
@@ -217,7 +244,13 @@ impl Pool {
         }
         let (plan_to, plan) = watch::channel(plan);
         let stop = CancellationToken::new();
-        let scrape_loop = catch_panics(Arc::clone(&self.scraping), key, plan, stop.clone());
+        let scrape_loop = catch_panics(
+            Arc::clone(&self.scraping),
+            key,
+            plan,
+            assigned.start,
+            stop.clone(),
+        );
         self.tasks.spawn(scrape_loop);
         assigned.scrape_loop = Some(ScrapeLoop {
             plan: plan_to,
@@ -231,10 +264,11 @@ async fn catch_panics(
     scraping: Arc<Scraping>,
     key: GroupKey,
     plan: watch::Receiver<Plan>,
+    start: Timestamp,
     stop: CancellationToken,
 ) {
     loop {
-        let scrape_loop = scrape_target(Arc::clone(&scraping), plan.clone(), stop.clone());
+        let scrape_loop = scrape_target(Arc::clone(&scraping), plan.clone(), start, stop.clone());
         match AssertUnwindSafe(scrape_loop).catch_unwind().await {
             Ok(()) => return,
             Err(_) => error!(group = %key, "scrape loop panicked"),

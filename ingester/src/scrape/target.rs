@@ -16,10 +16,11 @@ use super::{
 };
 use crate::{scrape::Scraping, targets::TargetState};
 
-/// Scrapes a target at each of its slots until `stop`, following the latest plan.
+/// Scrapes a target at each of its slots from `start` until `stop`, following the latest plan.
 pub(crate) async fn scrape_target(
     scraping: Arc<Scraping>,
     mut plans: watch::Receiver<Plan>,
+    start: Timestamp,
     stop: CancellationToken,
 ) {
     let mut plan = plans.borrow_and_update().clone();
@@ -36,11 +37,13 @@ pub(crate) async fn scrape_target(
             *plan.state.slots() = Default::default();
             scraper = Scraper::new(&plan);
         }
-        let slot = next_slot(key, interval, now, last_slot);
+        let is_early = last_slot.is_none() && !start.is_ahead_of(now);
+        let from = if is_early { start.max(now) } else { now };
+        let slot = next_slot(key, interval, from, last_slot);
         if let Some(skipped) = skipped_slots(key, interval, last_slot, slot) {
             scraping.storage.coverage().miss(key, skipped);
         }
-        if plan.removed_at.is_some() {
+        if plan.removed_at.is_some_and(|removed_at| removed_at < slot) {
             plan.state.slots().next = None;
             // The target may return.
             let Some(Ok(())) = stop.run_until_cancelled(plans.changed()).await else {
@@ -58,7 +61,8 @@ pub(crate) async fn scrape_target(
                     return;
                 }
                 plan = plans.borrow_and_update().clone();
-                if plan.removed_at.is_none_or(|removed_at| removed_at < slot) {
+                let is_due = |removed_at: Timestamp| slot <= removed_at.min(scraping.node.now());
+                if !plan.removed_at.is_some_and(is_due) {
                     continue;
                 }
             }

@@ -10,10 +10,16 @@ use tonic::{Code, Status};
 use tracing::{debug, info, warn};
 
 use super::{Assignment, is_complete_set, stream};
-use crate::{scrape::Scraping, storage::state::StateStore, storage::target_change::TargetChange};
+use crate::{
+    scrape::{Scraping, pool::Changes},
+    storage::state::StateStore,
+    storage::target_change::TargetChange,
+};
 
 /// The longest time that a new target waits for its first scrape. The clock of the leader may be ahead.
 const MAX_START_DELAY: Millis = Millis::from_seconds(3);
+/// How long after its removal a target is still scraped, so that all its replicas end at the same slot.
+const REMOVAL_DELAY: Millis = Millis::new(500);
 /// How long a stream may be stalled before it ends. Heartbeats may reach another leader meanwhile.
 const MAX_STALL: Millis = Millis::from_seconds(5);
 /// The pause between two streams.
@@ -27,7 +33,7 @@ pub(crate) struct AssignmentFollower {
     assignment: Assignment,
     /// Since when the assignment may lack targets. `None` while a stream is open that has sent the shards.
     outdated_since: Option<Timestamp>,
-    changes: mpsc::Sender<Vec<TargetChange>>,
+    changes: mpsc::Sender<Changes>,
 }
 
 impl AssignmentFollower {
@@ -36,13 +42,16 @@ impl AssignmentFollower {
         scraping: Arc<Scraping>,
         membership: &Membership,
         saved: Vec<TargetChange>,
-        changes: mpsc::Sender<Vec<TargetChange>>,
+        changes: mpsc::Sender<Changes>,
     ) -> Self {
         let assignment = Assignment::new(&saved);
         if !saved.is_empty() {
             info!(n_targets = saved.len(), "saved targets restored");
             // Cannot fail: nothing was sent to the channel yet.
-            let _ = changes.try_send(saved);
+            let _ = changes.try_send(Changes {
+                changes: saved,
+                ..Changes::default()
+            });
         }
         let confirmed = scraping.storage.coverage().known().confirmed;
         Self {
@@ -150,18 +159,21 @@ impl AssignmentFollower {
         let saved = (changes.clone(), shards.clone());
         let save = move |store: &StateStore| store.save_changes(epoch, &saved.0, saved.1.as_ref());
         self.scraping.storage.save("targets", save).await;
-        // All replicas begin to scrape a new target at the same time.
         let now = self.scraping.node.now();
-        let starts_later = |change: &TargetChange| match change {
-            TargetChange::Upsert { key, .. } => new.get(key).is_some_and(|from| *from > now),
-            TargetChange::Moved(_) | TargetChange::Removed(_) => false,
+        let start =
+            |(key, from): (&GroupKey, &Timestamp)| (*key, (*from).min(now + MAX_START_DELAY));
+        let others_know = Timestamp::from_millis(delta.removed_millis).min(now) + REMOVAL_DELAY;
+        let changes = Changes {
+            changes,
+            starts: new.iter().map(start).collect(),
+            last_slot: if scraping.is_only_ingester {
+                Timestamp::MIN
+            } else {
+                others_know
+            },
         };
-        let (later, changes) = changes.into_iter().partition(starts_later);
-        self.send(changes).await?;
-        if let Some(from) = new.values().max().filter(|_| !later.is_empty()) {
-            tokio::time::sleep((*from - now).min(MAX_START_DELAY).to_std()).await;
-            self.send(later).await?;
-        }
+        let sent = self.changes.send(changes).await;
+        sent.map_err(|_| Status::cancelled("the scrape pool ended"))?;
         // More slots may have passed meanwhile.
         self.miss_first_slots(&new);
         if let Some(shards) = shards {
@@ -172,12 +184,6 @@ impl AssignmentFollower {
                 .set_scraped(shards, self.scraping.node.now());
         }
         Ok(())
-    }
-
-    /// Passes `changes` to the pool.
-    async fn send(&self, changes: Vec<TargetChange>) -> Result<(), Status> {
-        let sent = self.changes.send(changes).await;
-        sent.map_err(|_| Status::cancelled("the scrape pool ended"))
     }
 
     /// Records the slots of `new` targets that other replicas may have scraped before this ingester knew the targets. Returns true
