@@ -59,7 +59,14 @@ impl Forward<'_> {
         }
         let starts = first_times(&pending, pending.shards());
         let candidates: Vec<_> = (self.answers.iter())
-            .map(|answer| Candidate::new(answer.0, &pending, &lacking(&[*answer]), &starts))
+            .map(|answer| {
+                let mut lacking = lacking(&[*answer]);
+                // Queries do not wait for the first rows of a target, but their successors must.
+                if self.answers.len() > 1 && !self.skips_silent {
+                    lacking = lacking.union(&answer.1.late_targets);
+                }
+                Candidate::new(answer.0, &pending, &lacking, &starts)
+            })
             .collect();
         let own = self.own_shards(&candidates, pending.shards());
         let mut backlogs = Vec::new();

@@ -2,11 +2,12 @@
 use std::collections::BTreeMap;
 
 use coverage::ShardSet;
-use model::{GroupKey, TimeRange};
+use model::{GroupKey, Outcome, TimeRange, Timestamp};
 use tsdb::{MAX_AHEAD, TsdbError};
 
 use super::{
-    Forwarding, arrivals::LOOKBACK, chunk::closed, journal::half_open, plan::Window, queue::Queue,
+    Forwarding, arrivals::LOOKBACK, chunk::closed, journal::half_open, marks::MARK_LIFETIME,
+    plan::Window, queue::Queue,
 };
 
 impl Forwarding {
@@ -60,5 +61,30 @@ impl Forwarding {
             all.extend(groups.into_iter().map(|group| (group, *window)));
         }
         Ok(all)
+    }
+
+    /// Learns the series of the unknown targets among `groups` from their last rows, so that each finds its relatives before it is sent.
+    pub(super) fn learn_targets(
+        &self,
+        queue: &Queue,
+        groups: &BTreeMap<GroupKey, Window>,
+        has_peers: bool,
+    ) -> Result<(), TsdbError> {
+        for (&group, window) in groups {
+            if group.is_pushed() || queue.shared.lock().knows(group) {
+                continue;
+            }
+            let marked = queue.marks.lock().get(group).map(|mark| mark.until);
+            let unsent = marked.unwrap_or(Timestamp::MIN).max(window.start);
+            let slots = TimeRange::between(window.start - MARK_LIFETIME, window.end);
+            let last = self.storage.db.headers(group, slots)?.pop();
+            if let Some(row) =
+                last.filter(|row| row.stamp.outcome != Outcome::End || row.slot >= unsent)
+                && let Some(slice) = self.storage.db.tail(group, TimeRange::at(row.slot))?
+            {
+                queue.shared.lock().learn(&slice, has_peers);
+            }
+        }
+        Ok(())
     }
 }

@@ -1,8 +1,8 @@
 //! Chooses the time that the next round sends of each shard.
-use coverage::{Backlog, ShardSet, ShardTimes, Turn};
+use coverage::{Backlog, Coverage, ShardSet, ShardTimes, Turn};
 use model::{Millis, NodeId, Timestamp};
 
-use super::{Forwarding, arrivals::LOOKBACK, exchange::Reports, idle, relatives::NOTICE};
+use super::{Forwarding, exchange::Reports, idle, relatives::NOTICE};
 
 /// The longest time range of a round.
 const MAX_STEP: Millis = Millis::from_seconds(15 * 60);
@@ -25,7 +25,7 @@ pub(super) struct Planning<'a> {
 /// The work of one round.
 pub(super) struct Plan {
     pub(super) windows: Vec<(ShardSet, Window)>,
-    /// Whether all windows reach the present.
+    /// Whether the round leaves no backlog that the next one could send at once.
     pub(super) is_current: bool,
 }
 
@@ -92,32 +92,40 @@ impl Forwarding {
             } else {
                 present
             });
+            let unsent = ShardTimes::of(shards.clone(), covered..time.end);
             let is_replica = |(node, own): &(NodeId, ShardSet)| {
                 *node == me && !own.intersection(&shards).is_empty()
             };
-            let awaits_repair = covered < time.end
-                && now - covered < MAX_REPAIR
-                && planning.ranks.iter().any(is_replica);
             // The pushes that are missing may have earlier timestamps than those that have arrived since.
-            let pushed_end = end.min(if awaits_repair {
-                covered - LOOKBACK
+            let awaits_repair = own
+                .and_then(|own| first_lost_push(&own.coverage, &unsent))
+                .is_some_and(|at| now - at < MAX_REPAIR)
+                && planning.ranks.iter().any(is_replica);
+            let pushed_end = if awaits_repair {
+                Timestamp::MIN
             } else {
-                covered
-            });
+                end.min(covered)
+            };
             let window = Window {
                 start: time.start,
-                settled: pushed_end.min(watermark),
+                settled: pushed_end.min(watermark).max(time.start),
                 covered,
                 end,
                 pushed_end,
             };
             // Another ingester may continue where the coverage of this one ends.
-            plan.is_current &=
-                end.min(covered) >= present.min(watermark) || awaits_repair && end >= present;
+            plan.is_current &= awaits_repair || end.min(covered) >= present.min(watermark);
             plan.windows.push((shards, window));
         }
         plan
     }
+}
+
+/// Returns the first time of `pairs` at which `coverage` may lack pushes.
+fn first_lost_push(coverage: &Coverage, pairs: &ShardTimes) -> Option<Timestamp> {
+    let only_rows = coverage.missed_slots.union(&coverage.late_targets);
+    let holes = pairs.difference(&coverage.rows).difference(&only_rows);
+    holes.pieces().next().map(|(time, _)| time.start)
 }
 
 impl Plan {

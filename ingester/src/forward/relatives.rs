@@ -13,6 +13,7 @@ use model::{GroupKey, Labels, MAX_END_DELAY, Millis, Outcome, RowHeader, TimeRan
 use parking_lot::Mutex;
 use proto::v1;
 use tokio::time::{Instant, sleep};
+use tonic::Code;
 use tsdb::TsdbError;
 
 use super::{Forwarding, marks::series_hash, peers::Peer, queue::Queue};
@@ -57,7 +58,7 @@ pub(super) struct Relations {
 #[derive(Clone, Default)]
 struct View {
     peers: Vec<Peer>,
-    /// Whether every ingester answers, so that each shard is about to have a sender.
+    /// Whether every ingester with a lease answers, so that each shard is about to have a sender.
     is_complete: bool,
 }
 
@@ -104,9 +105,7 @@ impl Relations {
     pub(super) async fn learn_continuously(&self) {
         loop {
             sleep(LEARNING_PERIOD).await;
-            if !self.view.lock().peers.is_empty() {
-                self.learn(false).await;
-            }
+            self.learn(false).await;
         }
     }
 
@@ -176,13 +175,15 @@ impl Relations {
             let call = peer.call(request.clone(), async |mut client, request| {
                 client.find_relatives(request).await
             });
-            let answer = call.await.ok();
-            if answer.is_none() {
+            let answer = call.await;
+            if let Err(status) = &answer {
                 let mut view = self.view.lock();
                 view.peers.retain(|other| other.node != peer.node);
-                view.is_complete = false;
+                // The next round finds out whether it has stopped or failed.
+                view.is_complete &=
+                    matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded);
             }
-            answer
+            answer.ok()
         };
         join_all(peers.iter().map(ask))
             .await

@@ -23,7 +23,7 @@ pub(super) struct ScrapedRows {
     window: Window,
     /// The slots that are left.
     pieces: VecDeque<Range<Timestamp>>,
-    /// Where this round continues the mark. Pieces before the mark are recorded by the position.
+    /// Where this round continues the mark.
     marked_from: Timestamp,
     /// The slot of the last row that was sent.
     previous: Option<Timestamp>,
@@ -54,7 +54,12 @@ impl ScrapedRows {
         let sent = marked.clone().unwrap_or(window.start..window.start);
         let marked_from = window.start.max(sent.end);
         let of = |time| pieces(&forwarding.storage.db, &[group, group.overflow()], time);
-        let early = of(window.start..sent.start.min(window.settled))?;
+        let is_covered = sent.start <= window.covered.min(window.end);
+        let early = of(window.start..sent.start.min(if is_covered {
+            window.end
+        } else {
+            window.settled
+        }))?;
         Ok(Self {
             group,
             window,
@@ -106,11 +111,20 @@ impl ScrapedRows {
             self.marked_from = slice.rows[0].slot;
         }
         self.previous = self.previous.max(Some(last.slot));
-        let mark = Mark {
-            since: self.marked_from.min(last.slot),
+        let mut mark = Mark {
+            since: self.marked_from,
             until: slots.end,
             ..Mark::default()
         };
+        if piece.start < self.marked_from && !is_first {
+            // Rows before the mark join it if they reach it. Otherwise only the position records them.
+            mark.since = self.window.start;
+            mark.until = if self.waiting.is_none() {
+                piece.end
+            } else {
+                slots.end
+            };
+        }
         let is_continued = |labels: &Labels, at| relatives.continue_after(labels, at);
         let points = points(&slice, first as u32..end as u32, is_continued);
         let mut part = Part::new(slice, points, mark);

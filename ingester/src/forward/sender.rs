@@ -158,7 +158,7 @@ impl Sender {
         let version = forwarding.coverage_version();
         let reports = forwarding.exchange(&queue, &cluster).await;
         self.relations
-            .set_peers(reports.peers.clone(), !reports.lacks_any);
+            .set_peers(reports.peers.clone(), !reports.lacks_healthy);
         if cluster.member(forwarding.node.id()).is_none() {
             *queue.held.lock() = ShardSet::EMPTY;
             return Pause::Until(retry);
@@ -173,7 +173,6 @@ impl Sender {
             // Their last sender may have advanced the position since the exchange.
             Held::More => return Pause::None,
         };
-        self.relations.learn(self.has_gained).await;
         let planning = Planning {
             period,
             reports: &reports,
@@ -317,6 +316,11 @@ impl Sender {
             searched = ShardSet::EMPTY;
         }
         let unsearched = held.difference(&searched);
+        if !unsearched.is_empty() {
+            forwarding
+                .get_records(&endpoint.queue, &unsearched, &reports.peers)
+                .await;
+        }
         let late = reports.all.iter().flat_map(|report| report.position.late());
         let late: Vec<_> = late
             .filter(|(group, _)| unsearched.contains(group.shard()))
@@ -339,6 +343,7 @@ impl Sender {
             queue.unread.lock().keep(&held);
             forwarding.find_unread(&queue, &plan.windows, &unsearched, late)?;
             let groups = forwarding.groups(&queue, &plan.windows)?;
+            forwarding.learn_targets(&queue, &groups, has_peers)?;
             let oldest_marked = oldest_marked.unwrap_or(Timestamp::MIN);
             Ok::<_, TsdbError>(Round {
                 reader: Reader::new(
@@ -352,6 +357,7 @@ impl Sender {
             })
         };
         let round = self.forwarding.compute(prepare).await?;
+        self.relations.learn(may_repeat).await;
         round
             .run(&self.forwarding, &self.endpoint, &self.relations, n_lanes)
             .await

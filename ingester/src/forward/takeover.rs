@@ -33,16 +33,29 @@ impl Forwarding {
         let held = queue.held.lock().clone();
         *queue.held.lock() = held.union(shards);
         let mut holding = Holding { queue, held };
-        let answers = join_all(peers.iter().map(|peer| self.get_pages(queue, shards, peer))).await;
+        let get = |peer| self.get_pages(queue, shards, peer, |_| true);
+        let answers = join_all(peers.iter().map(get)).await;
         let free = (answers.into_iter()).fold(shards.clone(), |free, busy| free.difference(&busy));
         holding.held = holding.held.union(&free);
         free
     }
 
-    /// Adds what `peer` has of `shards`. Returns the shards that it may be sending.
-    async fn get_pages(&self, queue: &Arc<Queue>, shards: &ShardSet, peer: &Peer) -> ShardSet {
+    /// Adds the unsent records that `peers` have of `shards`. Repair copies samples without them.
+    pub(super) async fn get_records(&self, queue: &Arc<Queue>, shards: &ShardSet, peers: &[Peer]) {
+        let get = |peer| self.get_pages(queue, shards, peer, |start| !start.has_marks);
+        join_all(peers.iter().map(get)).await;
+    }
+
+    /// Adds the pages that `peer` has of `shards`, while each `is_wanted`. Returns the shards that it may be sending.
+    async fn get_pages(
+        &self,
+        queue: &Arc<Queue>,
+        shards: &ShardSet,
+        peer: &Peer,
+        is_wanted: fn(&v1::PageStart) -> bool,
+    ) -> ShardSet {
         let (mut busy, mut next) = (ShardSet::EMPTY, Some(v1::PageStart::default()));
-        while let Some(start) = next {
+        while let Some(start) = next.filter(is_wanted) {
             let request = v1::GetPageRequest {
                 name: queue.name.clone(),
                 shards: shards.encode(),
@@ -69,10 +82,12 @@ impl Forwarding {
     pub(super) async fn hand_over(&self, queue: &Arc<Queue>) {
         let cluster = Arc::clone(&self.node.cluster.borrow());
         let held = std::mem::take(&mut *queue.held.lock());
+        // Nobody may have taken the shards yet that it has let go of.
+        let shards = held.union(&cluster.replicas.shards_of(self.node.id()).collect());
         let mut peers = self.exchange(queue, &cluster).await.peers;
         let mut next = Some(v1::PageStart::default());
         while let Some(start) = next.filter(|_| !peers.is_empty())
-            && let Ok(page) = self.page(queue, held.clone(), start).await
+            && let Ok(page) = self.page(queue, shards.clone(), start).await
         {
             next = page.next;
             let request = v1::PutPageRequest {
@@ -115,7 +130,9 @@ impl Forwarding {
                     content: one.record?,
                 })
             };
-            let records: Vec<_> = page.records.into_iter().filter_map(record).collect();
+            let mut records: Vec<_> = page.records.into_iter().filter_map(record).collect();
+            let sent_until = *queue.sent_until.lock();
+            records.retain(|record| record.due() >= sent_until);
             logged(queue.journal.add(records.iter()));
         };
         self.node.offload().run(add).await;
