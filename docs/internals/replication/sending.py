@@ -28,13 +28,18 @@ MUTATIONS = {
     "two-holders": "an ingester keeps a shard that another one holds",
     "marks-not-fetched": "a new holder does not ask for marks",
     "position-not-fetched": "a new holder sends without merging the positions once more",
-    "records-not-fetched": "a new holder does not ask for unsent records",
+    "records-not-fetched": "a holder never asks for unsent records",
     "records-not-given": "an ingester that stops keeps its unsent records",
     "marks-not-given": "an ingester that stops only saves its marks",
     "marks-before-answer": "marks grow before the receiver has answered",
     "rows-jump": "a row leaves although the one before it is missing",
     "first-despite-mark": "a row counts as the first of its target although the target has a mark",
-    "pushes-jump": "pushed samples leave up to a hole, not up to the lookback before it",
+    "pushes-jump": "pushed samples leave up to a hole that may have earlier ones",
+    "pushes-near-hole": "pushed samples leave up to the lookback before a hole",
+    "records-fetched-once": "the holder does not ask for unsent records after a repair",
+    "only-held-given": "an ingester that stops gives nothing of the shards that it has let go of",
+    "early-rows-unmarked": "rows before a mark do not join it",
+    "late-target-covered": "the first rows that a replica has missed of a target are no hole",
     "no-journal": "samples that are out of order are only stored",
     "trim-early": "a record leaves the journal when the position reaches its arrival",
     "no-lookback": "a new holder reads pushed samples from the position on",
@@ -50,6 +55,7 @@ MUTATIONS = {
     "no-announcement": "new series are not announced to the others",
     "learn-in-rounds": "new series are not learned while a round waits for the receiver",
     "moving-ignored": "a row does not wait for a relative whose shard is between two holders",
+    "moving-needs-all": "a row waits for such a relative only while all members are up",
 }
 MUTATION = ""
 NOTICE, SPREAD, LOOKBACK, RESERVE = 1, 3, 8, 10  # 1 s, 6 s, 45 s, and the 60 s for which a late note outlasts its arrival
@@ -95,6 +101,7 @@ class Marks:
 class Ingester:
     stored: dict[str, dict[int, int]] = field(default_factory=lambda: {s: {} for s in SHARD})  # timestamp: arrival
     holes: list[set[int]] = field(default_factory=lambda: [set(), set()])
+    lost: list[set[int]] = field(default_factory=lambda: [set(), set()])  # the holes that may lack pushes
     journal: dict[Sample, int] = field(default_factory=dict)  # with the arrival
     late: dict[Sample, int] = field(default_factory=dict)  # with the arrival
     sent: list[int] = field(default_factory=lambda: [0, 0])  # the position
@@ -108,19 +115,29 @@ class Ingester:
     rounds: Iterator[None] | None = None  # None while it is down
     until: Counter[str] = field(default_factory=Counter)  # when each kind of trouble ends
     offered: set[Sample] = field(default_factory=set)  # For the checks: the records that rules 2 and 6 bring here.
+    misjudged: set[Sample] = field(default_factory=set)  # For the checks: the samples that are out of order, but not here.
 
     def first_hole(self, shard: int, sent: int) -> int:
         return min((time for time in self.holes[shard] if time > sent), default=2 * END)
 
+    def lose(self, shard: int, times: range) -> None:
+        self.holes[shard].update(times)
+        self.lost[shard].update(times)
+
+    def has_unsent_rows(self, target: str) -> bool:
+        return SHARD[target] in self.held and max(self.stored[target], default=0) > self.sent[SHARD[target]]
+
     def merge_position(self, sent: list[int]) -> None:
         self.sent = [max(pair) for pair in zip(self.sent, sent, strict=True)]
 
+    def add_records(self, other: "Ingester", shard: int) -> None:
+        self.journal |= {s: at for s, at in other.journal.items() if SHARD[s[0]] == shard and s not in other.marks.done}
+
     def add_page(self, other: "Ingester", shard: int, verb: str) -> None:
         """Adds the marks and the unsent records that `other` has of `shard`."""
-        records = {s: at for s, at in other.journal.items() if SHARD[s[0]] == shard and s not in other.marks.done}
-        self.offered |= records.keys()
+        self.offered |= {s for s in other.journal if SHARD[s[0]] == shard}
         if f"records-not-{verb}" != MUTATION:
-            self.journal |= records
+            self.add_records(other, shard)
         if f"marks-not-{verb}" != MUTATION:
             self.marks.merge(other.marks.of(shard))
 
@@ -199,11 +216,11 @@ class Cluster:
         self.learn(me, target)
         other, bound = RELATIVE[target], END
         holder = next((node for node in (me, *self.up(me)) if SHARD[other] in node.held), None)
-        is_complete, due = self.up() == self.nodes, [slot for slot in self.slots[other] if slot > self.now or (other, slot) in self.scrapes]
+        due = [slot for slot in self.slots[other] if slot > self.now or (other, slot) in self.scrapes]
         if me.is_related and holder:
             last = max(holder.marks.slots.get(other, (0, 0))[1], min(holder.sent))
             bound = min([END, *(slot for slot in holder.stored[other] if slot > last), *due * (MUTATION != "due-slot-ignored")])
-        elif me.is_related and is_complete and MUTATION != "moving-ignored":
+        elif me.is_related and MUTATION != "moving-ignored" and (MUTATION != "moving-needs-all" or self.up() == self.nodes):
             bound = 0
         slots = [slot for slot in slots if slot <= bound or MUTATION == "no-waiting"]
 
@@ -212,40 +229,46 @@ class Cluster:
             # A series is announced by its first row, which a slow scrape brings after the notice.
             notice = NOTICE * bool(self.up(me))
             self.excuse("S3", "slow first scrape", (row for row in earlier if self.scrapes.get(row, 0) > row[1] + 1 + notice))
-            # Series are known only in memory. After a restart or a move, nobody may know a target until a round reads it.
-            if not any(other in node.index or (SHARD[other] in node.searched and self.is_visible(node, other)) for node in self.up()):
+            # Series are known only in memory. After a restart or a move, nobody may know a target until its holder begins a round.
+            finders = (node for node in self.up() if SHARD[other] in node.searched)
+            is_found = any(self.is_visible(node, other) or (node is me and me.has_unsent_rows(other)) for node in finders)
+            if not is_found and not any(other in node.index for node in self.up()):
                 self.excuse("S3", "relative unknown", (row for row in earlier if row in self.accepted))
         elif holder:
             # The holder of the relative answers by the rows that it has, whatever its coverage is.
             self.excuse("S3", "relative in a hole", (row for row in earlier if row[1] in holder.holes[SHARD[other]]))
-        elif not is_complete:
-            # While any member is down, nothing waits for a shard that is between two holders.
-            self.excuse("S3", "relative without holder", earlier)
         return slots
 
-    def read_rows(self, me: Ingester, target: str, goal: int, end: int) -> tuple[list[int], Marks, int]:
+    def read_rows(self, me: Ingester, target: str, covered: int, settled: int, end: int) -> tuple[list[int], Marks, int]:
         """Rule 3. Also returns the first slot that has to wait."""
         rows, sent, mark = me.stored[target], me.sent[SHARD[target]], me.marks.slots.get(target)
         first, last = mark if mark and mark[1] > sent else (0, sent)
-        unsent = sorted(slot for slot in rows if last < slot <= end or (sent < slot < first and slot <= goal))
+        joins = first <= covered + 1 and MUTATION != "early-rows-unmarked"
+        unsent = sorted(slot for slot in rows if last < slot <= end or (sent < slot < first and (joins or slot <= settled)))
         slots = []
         for slot in unsent:
             is_first = (not mark or MUTATION == "first-despite-mark") and slot == min(rows)
             follows = slot - INTERVAL[target] in rows or is_first or MUTATION == "rows-jump"
-            if slot > goal and (not follows or MUTATION == "wait-for-watermark"):
+            if slot > covered and (not follows or MUTATION == "wait-for-watermark"):
                 break
             slots.append(slot)
         if target in RELATIVE and unsent:
             slots = self.wait_for_relative(me, target, slots)
-        after = [slot for slot in slots if slot > last]
-        self.before_mark |= {(target, slot) for slot in slots if slot < first}
+        waiting, early = [*unsent, END][len(slots)], [slot for slot in slots if slot < first]
+        since = first or min(slots, default=0)
+        if early and joins and waiting > first:
+            since = sent + 1
+        elif MUTATION != "early-rows-unmarked":
+            self.before_mark |= {(target, slot) for slot in early}
         if slots and not mark:
             # A holder that has missed the first rows of a target cannot know that they exist.
             self.excuse("S3", "first rows missed", ((target, slot) for slot in self.slots[target] if slot < min(rows)))
-        return slots, Marks(slots={target: (first or after[0], after[-1])} if after else {}), [*unsent, END][len(slots)]
+        return slots, Marks(slots={target: (since, max([last, *slots]))}), waiting
 
     def look_back(self, me: Ingester, shard: int) -> None:
         """Rule 4, after taking a shard or a change of the coverage."""
+        for other in self.up(me) if MUTATION not in ("records-not-fetched", "records-fetched-once") else ():
+            me.add_records(other, shard)
         late = [sample for node in ([me] if MUTATION == "own-notes-only" else self.up()) for sample in node.late]
         since = me.sent[shard] - LOOKBACK * (MUTATION != "no-lookback")
         me.held[shard] = min([me.held[shard], since, *(time for series, time in late if SHARD[series] == shard)])
@@ -253,6 +276,9 @@ class Cluster:
         # Late notes stay with the replicas that got the push, and all of these may be down.
         away = {sample for node in self.nodes for sample in node.late}.difference(*(node.late for node in self.up()))
         self.excuse("S1", "late note away", (s for s in away if SHARD[s[0]] == shard and s[1] < me.held[shard]))
+        # So do records, and repair has copied their samples without them.
+        away = {sample for node in self.nodes for sample in node.journal}.difference(*(node.journal.keys() | node.offered for node in self.up()))
+        self.excuse("S1", "record away", (s for s in away if SHARD[s[0]] == shard))
 
     def read_pushes(self, me: Ingester, series: str, end: int) -> tuple[list[int], Marks]:
         """Rule 4."""
@@ -261,16 +287,11 @@ class Cluster:
         since = max(me.held[shard], marked + 1)
         times = sorted({time for time in stored if since <= time <= end} | {time for _, time in records})
 
-        # Records move only with the shard, so the holder lacks those that others have written since, or had while they were down.
-        foreign = {s for node in self.nodes for s in node.journal if s[0] == series and s[1] in stored}
-        self.excuse("S1", "record elsewhere", foreign - me.journal.keys() - me.offered)
+        # A holder with a hole before the position takes an old sample to be in order. The records of the others may expire before its repair.
+        self.excuse("S1", "no record at the holder", (me.misjudged & self.recorded) - me.journal.keys())
         # A sample that leaves by its timestamp marks no record as done, so a holder with a record of it repeats it.
         self.excuse("S2", "timestamp, then record", records & self.by_timestamp)
         self.by_timestamp |= {(series, time) for time in times} - records
-        if times and (hole := me.first_hole(shard, me.sent[shard])) < END:
-            # A hole may have samples that are older than the lookback. The mark of a later one hides them.
-            missed = range(marked + 1, min(times[-1], hole - LOOKBACK))
-            self.excuse("S1", "late sample in a hole", ((series, t) for t in missed if t not in stored and (series, t) in self.accepted))
         return times, Marks(newest={series: max(times, default=0)}, done=records)
 
     def send(self, me: Ingester) -> Iterator[None]:
@@ -279,12 +300,17 @@ class Cluster:
         goals, left, requests = [0, 0], END, []
         for shard in me.held.keys() - me.searched:
             self.look_back(me, shard)
+        for target in filter(me.has_unsent_rows, RELATIVE):
+            self.learn(me, target)
         for group in (group for group in self.groups if SHARD[group] in me.held):
             shard = SHARD[group]
-            end = min(present, me.first_hole(shard, me.sent[shard]) - 1 - LOOKBACK * (MUTATION != "pushes-jump"))
+            whole = min(present, me.first_hole(shard, me.sent[shard]) - 1)
+            end = whole
+            if max(me.lost[shard], default=0) > me.sent[shard]:  # The pushes that it lacks may have any timestamp.
+                end = {"pushes-jump": whole, "pushes-near-hole": whole - LOOKBACK}.get(MUTATION, 0)
             goals[shard] = min(present if MUTATION == "past-hole" else end, END if MUTATION == "past-watermark" else self.watermark)
             if group in INTERVAL:
-                slots, marks, waiting = self.read_rows(me, group, goals[shard], present)
+                slots, marks, waiting = self.read_rows(me, group, min(whole, self.watermark), goals[shard], present)
                 requests.append((group, slots, marks))
                 left = min(left, waiting)
             else:
@@ -334,11 +360,8 @@ class Cluster:
         self.marks_lost |= not self.up(me)
         for other in self.up(me):
             other.merge_position(me.sent)
-            for shard in me.held:
+            for shard in me.held if MUTATION == "only-held-given" else SHARDS:
                 other.add_page(me, shard, "given")
-        # It gives nothing of a shard that it does not hold, although the next holder may not have asked yet.
-        moving = set(SHARDS).difference(me.held, *(other.held.keys() & other.searched for other in self.up(me)))
-        self.excuse("S2", "stop without the shard", (sample for sample, _ in self.received if SHARD[sample[0]] in moving))
 
     def disturb(self, kind: str, me: Ingester, length: int) -> None:
         if kind == "outage":
@@ -354,8 +377,8 @@ class Cluster:
                 self.hand_over(me)
             me.held, me.rounds, me.until["down"] = {}, None, self.now + length
             me.scraped, me.index, me.is_related = set(), set(), False
-            for holes in me.holes:
-                holes.update(range(self.watermark + 1, self.now + length + SPREAD))
+            for shard in SHARDS:
+                me.lose(shard, range(self.watermark + 1, self.now + length + SPREAD))
 
     def scrape(self) -> None:
         for target, slots in self.slots.items():
@@ -365,7 +388,8 @@ class Cluster:
             del self.scrapes[target, slot]
             for node in self.up():
                 if node.until["miss-rows"] > self.now and self.rng.random() < 0.7:
-                    node.holes[SHARD[target]].add(slot)
+                    if node.stored[target] or MUTATION != "late-target-covered":
+                        node.holes[SHARD[target]].add(slot)
                 else:
                     node.stored[target][slot] = self.accepted[target, slot] = self.now
                     node.scraped.add(target)
@@ -388,7 +412,7 @@ class Cluster:
                 if node.rounds and node.until["miss-pushes"] <= self.now:
                     self.store_push(node, sample)
                 else:
-                    node.holes[SHARD[sample[0]]].update(range(self.now, self.now + SPREAD + 1))
+                    node.lose(SHARD[sample[0]], range(self.now, self.now + SPREAD + 1))
             if not arrivals:
                 del self.pushes[sample]
 
@@ -403,6 +427,8 @@ class Cluster:
         # A holder that gets the push later may move the position SPREAD beyond its arrival here.
         elif self.now - time > LOOKBACK - SPREAD * (MUTATION != "late-without-spread") and MUTATION != "late-unnoted":
             me.late[sample] = self.now
+        if sample in self.out_of_order and time > max(me.stored[series], default=0):
+            me.misjudged.add(sample)
         me.stored[series][time] = self.accepted[sample] = self.now
         self.newest[series] = max(self.newest[series], time)
         if SHARD[series] in me.held:
@@ -421,6 +447,7 @@ class Cluster:
                     if time == hole if series in INTERVAL else abs(arrival - hole) <= SPREAD:
                         me.stored[series][time] = arrival
             me.holes[shard].remove(hole)
+            me.lost[shard].discard(hole)
             if MUTATION != "no-reread":
                 me.searched.clear()
 
@@ -457,7 +484,7 @@ class Cluster:
             else:
                 raise Violation(f"{name}: {sample}, accepted at {self.accepted[sample]}, {what}")
 
-        # No mark names a row before its target's range, so a stop before the end of that round repeats it.
+        # No mark names a row before its target's range that does not reach it, so a stop before the end of that round repeats it.
         self.excuse("S2", "row before the mark", self.unmarked)
         # A replica that has missed the newer samples of a series takes an older one to be in order, and it may be the only one to get it.
         self.excuse("S1", "no record", self.out_of_order - self.recorded)
@@ -510,7 +537,7 @@ def shrink(seed: int, events: list[Event]) -> tuple[int, list[Event]]:
 def main() -> None:
     global MUTATION
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--seeds", default="0:2000", help="FROM:TO")
+    parser.add_argument("--seeds", default="0:5000", help="FROM:TO")
     parser.add_argument("--mutate", default="", choices=["", *MUTATIONS])
     parser.add_argument("--mutations", action="store_true")
     args = parser.parse_args()
