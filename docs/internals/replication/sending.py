@@ -287,8 +287,9 @@ class Cluster:
         since = max(me.held[shard], marked + 1)
         times = sorted({time for time in stored if since <= time <= end} | {time for _, time in records})
 
-        # A holder with a hole before the position takes an old sample to be in order. The records of the others may expire before its repair.
-        self.excuse("S1", "no record at the holder", (me.misjudged & self.recorded) - me.journal.keys())
+        # With a hole, the holder has taken an old sample to be in order. The others' records expire before its repair, or come after it.
+        foreign = {s for node in self.up(me) for s in node.journal if s[0] == series and s in me.misjudged}
+        self.excuse("S1", "no record at the holder", foreign - me.journal.keys() - me.offered)
         # A sample that leaves by its timestamp marks no record as done, so a holder with a record of it repeats it.
         self.excuse("S2", "timestamp, then record", records & self.by_timestamp)
         self.by_timestamp |= {(series, time) for time in times} - records
