@@ -23,6 +23,7 @@ mod packer;
 mod peers;
 mod plan;
 mod position;
+mod progress;
 mod pushed;
 mod queue;
 mod reader;

@@ -144,6 +144,7 @@ pub fn run(
             node: Arc::clone(&node),
             storage: Arc::clone(&storage),
             targets: targets.clone(),
+            forwarding: Arc::clone(&forwarding),
             metrics: repair_metrics,
         };
         let serving = Arc::new(Serving {

@@ -25,7 +25,8 @@ use runtime::{Readiness, Tasks};
 
 use self::repair::Repairer;
 use crate::{
-    metrics::Registrar, node::Node, settings::Settings, storage::Storage, targets::Targets,
+    forward::Forwarding, metrics::Registrar, node::Node, settings::Settings, storage::Storage,
+    targets::Targets,
 };
 
 /// This ingester as one of the replicas of its shards.
@@ -33,6 +34,7 @@ pub(crate) struct Replica {
     pub(crate) node: Arc<Node>,
     pub(crate) storage: Arc<Storage>,
     pub(crate) targets: Targets,
+    pub(crate) forwarding: Arc<Forwarding>,
     pub(crate) metrics: RepairMetrics,
 }
 

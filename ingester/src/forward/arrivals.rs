@@ -5,14 +5,16 @@ use std::{
     time::Duration,
 };
 
-use model::{Exemplar, GroupKey, Labels, Millis, TimeRange, Timestamp};
+use coverage::{ShardSet, ShardTimes};
+use model::{Exemplar, GroupKey, Labels, Millis, SeriesId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use tsdb::{PushOutcome, PushedSamples, SampleIndex};
 
 use super::{
     Forwarding,
     journal::{Record, half_open},
-    queue::logged,
+    marks::Mark,
+    queue::Queue,
 };
 
 /// A sender that takes over reads pushed groups from this long before its position.
@@ -94,9 +96,10 @@ impl Forwarding {
         let mut queues = self.all_queues();
         queues.retain(|queue| queue.sends_exemplars());
         if !stored.is_empty() && !queues.is_empty() {
-            let record = Record::of_exemplars(group, slot, &stored, self.node.now());
+            let now = self.node.now();
+            let records = [Record::of_exemplars(group, slot, &stored, now)];
             for queue in queues {
-                logged(queue.journal.add(std::iter::once(&record)));
+                queue.record(&records, now);
             }
         }
     }
@@ -106,7 +109,8 @@ impl OpenPush<'_> {
     /// Tells the queues what was stored. The caller syncs the store afterwards.
     pub(crate) fn finish(self, outcome: &PushOutcome, exemplars: Vec<(Labels, Exemplar)>) {
         let now = self.forwarding.node.now();
-        let (times, mut records) = self.stored(outcome, now);
+        let queues = self.forwarding.all_queues();
+        let (times, mut records) = self.stored(outcome, &queues, now);
         let mut by_group: BTreeMap<GroupKey, Vec<_>> = BTreeMap::new();
         for one in exemplars {
             by_group
@@ -119,11 +123,8 @@ impl OpenPush<'_> {
                 .iter()
                 .map(|(group, all)| Record::of_exemplars(*group, now, all, now)),
         );
-        for queue in self.forwarding.all_queues() {
-            let is_wanted =
-                |record: &&Record| record.content.exemplars.is_empty() || queue.sends_exemplars();
-            let records = records.iter().filter(is_wanted);
-            logged(queue.journal.add(records.clone()));
+        for queue in queues {
+            let records = queue.record(&records, now).into_iter();
             let recorded = records.map(|record| (record.key.group, TimeRange::at(record.key.at)));
             let mut unread = queue.unread.lock();
             for (group, time) in recorded.chain(times.iter().map(|(group, time)| (*group, *time))) {
@@ -147,6 +148,7 @@ impl OpenPush<'_> {
     fn stored(
         &self,
         outcome: &PushOutcome,
+        queues: &[Arc<Queue>],
         now: Timestamp,
     ) -> (BTreeMap<GroupKey, TimeRange>, Vec<Record>) {
         let rejected = outcome.rejected.iter().map(|one| SampleIndex {
@@ -159,6 +161,20 @@ impl OpenPush<'_> {
             *unstored.entry((sample.series, sample.at)).or_default() += 1;
         }
         let out_of_order: HashSet<&SampleIndex> = outcome.out_of_order.iter().collect();
+        // The storage takes a sample to be in order if it has missed the newer ones, which another ingester may have sent.
+        let (_, coverage) = self.forwarding.storage.coverage().current(now);
+        let recent = ShardTimes::of(ShardSet::ALL, now - MAX_MARKED_AGE..now);
+        let with_holes = recent.difference(&coverage.rows).shards();
+        let is_marked = |id: SeriesId, at| {
+            let has = |mark: &Mark| {
+                mark.series
+                    .get(&id.fingerprint.0[0])
+                    .is_some_and(|sent| at <= *sent)
+            };
+            queues
+                .iter()
+                .any(|queue| queue.marks.lock().get(id.group).is_some_and(has))
+        };
         let mut times: BTreeMap<GroupKey, TimeRange> = BTreeMap::new();
         let mut hidden: BTreeMap<(GroupKey, Timestamp), Vec<u64>> = BTreeMap::new();
         for (series, (one, group)) in self.series.iter().zip(&self.groups).enumerate() {
@@ -167,6 +183,7 @@ impl OpenPush<'_> {
                     *n_left -= 1;
                 } else if at < now - MAX_MARKED_AGE
                     || out_of_order.contains(&SampleIndex { series, at })
+                    || with_holes.contains(group.shard()) && is_marked(one.series.id(), at)
                 {
                     let hash = one.series.id().fingerprint.0[0];
                     hidden.entry((*group, at)).or_default().push(hash);

@@ -29,6 +29,22 @@ struct LateSamples {
     sampled: TimeRange,
 }
 
+impl LateSamples {
+    fn union(self, other: Self) -> Self {
+        Self {
+            arrived_before: self.arrived_before.max(other.arrived_before),
+            sampled: self.sampled.union(other.sampled),
+        }
+    }
+
+    fn add_to(self, records: &mut Vec<Self>) {
+        let second = records
+            .drain(records.len().min(1)..)
+            .fold(self, Self::union);
+        records.push(second);
+    }
+}
+
 impl Position {
     pub(super) fn new(since: Timestamp) -> Self {
         Self {
@@ -109,15 +125,38 @@ impl Position {
             return false;
         }
         let sampled = sampled.union(TimeRange::at(sampled.end() + RESERVE));
-        let sampled = records
-            .get(1)
-            .map_or(sampled, |second| second.sampled.union(sampled));
-        records.truncate(1);
-        records.push(LateSamples {
-            arrived_before: now + RESERVE,
+        let arrived_before = now + RESERVE;
+        LateSamples {
+            arrived_before,
             sampled,
-        });
+        }
+        .add_to(records);
         true
+    }
+
+    /// Adds the records of another ingester. Returns true if the position has changed.
+    pub(super) fn add_late_messages(&mut self, messages: &[v1::LateSamples]) -> bool {
+        let mut is_changed = false;
+        for late in messages {
+            let (group, before) = (
+                GroupKey(late.group),
+                Timestamp::from_millis(late.arrived_millis),
+            );
+            if let Some(Ok(sampled)) = late.sampled.map(TimeRange::try_from)
+                && !self.sent.at(before).contains(group.shard())
+            {
+                let records = self.late.entry(group).or_default();
+                let new = LateSamples {
+                    arrived_before: before,
+                    sampled,
+                };
+                if !records.iter().any(|known| known.union(new) == *known) {
+                    new.add_to(records);
+                    is_changed = true;
+                }
+            }
+        }
+        is_changed
     }
 
     /// Returns the times of the late samples that may not have been sent.

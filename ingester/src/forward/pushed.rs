@@ -161,8 +161,15 @@ fn unsent(slice: GroupSlice, records: &[Record], sent: &Mark, oldest_marked: Tim
         .iter()
         .filter(|record| record.content.series.is_empty())
     {
-        part.add_exemplars(record);
-        part.mark.records.insert(record.key.id, record.due());
+        // Each replica has dated its copy by the arrival there.
+        if part
+            .mark
+            .records
+            .insert(record.key.id, record.due())
+            .is_none()
+        {
+            part.add_exemplars(record);
+        }
     }
     part
 }

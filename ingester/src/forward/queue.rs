@@ -1,11 +1,11 @@
 //! The state of a queue that outlasts edits of its settings.
 use std::sync::{
     Arc,
-    atomic::{AtomicBool, Ordering::Relaxed},
+    atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
 };
 
 use coverage::ShardSet;
-use model::{GroupKey, Timestamp};
+use model::{GroupKey, Millis, Timestamp};
 use parking_lot::Mutex;
 use prost::Message as _;
 use proto::v1;
@@ -14,7 +14,7 @@ use store::{Batch, Store, StoreError};
 use tracing::warn;
 
 use super::{
-    journal::Journal,
+    journal::{Journal, Record},
     keys::{FAMILY, Keys},
     marks::{Marks, next_page},
     position::{HEAD_START, Position},
@@ -22,6 +22,9 @@ use super::{
     unread::Unread,
 };
 use crate::storage::{Storage, state::StateStore};
+
+/// Exemplars take far more space than samples, so a longer backlog gets no more of them.
+const MAX_EXEMPLAR_BACKLOG: Millis = Millis::from_seconds(2 * 3600);
 
 /// What the sender of a queue shares with pushes and with calls of other members.
 pub(super) struct Queue {
@@ -38,6 +41,7 @@ pub(super) struct Queue {
     /// When and why a request has last failed.
     pub(super) last_error: Mutex<Option<(Timestamp, String)>>,
     sends_exemplars: AtomicBool,
+    n_dropped_exemplars: AtomicU64,
     /// Locked while the queue is saved.
     is_deleted: Mutex<bool>,
     state: StateStore,
@@ -66,6 +70,7 @@ impl Queue {
             shared: Mutex::default(),
             last_error: Mutex::default(),
             sends_exemplars: AtomicBool::new(false),
+            n_dropped_exemplars: AtomicU64::new(0),
             is_deleted: Mutex::new(false),
             state: storage.state.clone(),
             store,
@@ -83,6 +88,32 @@ impl Queue {
             self.marks.lock().add_messages(mark, now);
         }
         self.journal.load()
+    }
+
+    /// Writes those of `records` to the journal that the queue has to send, and returns them. Blocks.
+    pub(super) fn record<'a>(&self, records: &'a [Record], now: Timestamp) -> Vec<&'a Record> {
+        let is_far_behind = *self.sent_until.lock() < now - MAX_EXEMPLAR_BACKLOG;
+        let is_wanted = |record: &&Record| {
+            let n_exemplars: usize = record
+                .content
+                .exemplars
+                .iter()
+                .map(|series| series.exemplars.len())
+                .sum();
+            if self.sends_exemplars() && is_far_behind {
+                self.n_dropped_exemplars
+                    .fetch_add(n_exemplars as u64, Relaxed);
+            }
+            n_exemplars == 0 || self.sends_exemplars() && !is_far_behind
+        };
+        let wanted: Vec<_> = records.iter().filter(is_wanted).collect();
+        logged(self.journal.add(wanted.iter().copied()));
+        wanted
+    }
+
+    /// Returns the number of exemplars that were left out of the journal since the last call.
+    pub(super) fn take_dropped_exemplars(&self) -> u64 {
+        self.n_dropped_exemplars.swap(0, Relaxed)
     }
 
     pub(super) fn sends_exemplars(&self) -> bool {

@@ -9,12 +9,11 @@ use std::{
 
 use foldhash::HashSet;
 use futures::future::join_all;
-use model::{GroupKey, Labels, MAX_END_DELAY, Millis, Outcome, RowHeader, TimeRange, Timestamp};
+use model::{GroupKey, Labels, Millis, RowHeader, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use proto::v1;
 use tokio::time::{Instant, sleep};
 use tonic::Code;
-use tsdb::TsdbError;
 
 use super::{Forwarding, marks::series_hash, peers::Peer, queue::Queue};
 
@@ -26,8 +25,6 @@ const LEARNING_PERIOD: Duration = Duration::from_millis(250);
 const POLL: Duration = Duration::from_millis(50);
 /// The new series of one call.
 const MAX_NEWS: usize = 1 << 19;
-/// How far ahead the next row of a target is looked for.
-const HORIZON: Millis = Millis::from_seconds(3600);
 /// Relatives take turns only while that is this many times as fast as they are scraped. Otherwise a backlog would never end.
 const MIN_SPEED: u32 = 3;
 /// The speed is judged by the fastest of this many turns …
@@ -41,7 +38,7 @@ pub(super) struct Relatives {
     /// The time of the earliest row that they have left.
     bound: Option<Timestamp>,
     /// The series that it shares with each, and the time of a recent row of that relative.
-    shared: Vec<(HashSet<u64>, Timestamp)>,
+    shared: Vec<(Arc<HashSet<u64>>, Timestamp)>,
 }
 
 /// The part of a sender that knows the relatives of its targets.
@@ -49,13 +46,21 @@ pub(super) struct Relations {
     forwarding: Arc<Forwarding>,
     queue: Arc<Queue>,
     view: Mutex<View>,
-    /// Locked while new series are announced. Has the version of the targets, and those that have no row yet.
-    learning: tokio::sync::Mutex<(Option<u64>, Vec<GroupKey>)>,
+    /// Locked while new series are announced.
+    new_targets: tokio::sync::Mutex<NewTargets>,
     /// When the last rounds ended that only relatives have waited for, and how long they took.
     turns: Mutex<VecDeque<(Instant, Duration)>>,
 }
 
-#[derive(Clone, Default)]
+/// The held targets that have no row yet.
+#[derive(Default)]
+struct NewTargets {
+    keys: Vec<GroupKey>,
+    /// The version of the set of targets in which they were looked for.
+    version: Option<u64>,
+}
+
+#[derive(Default)]
 struct View {
     peers: Vec<Peer>,
     /// Whether every ingester with a lease answers, so that each shard is about to have a sender.
@@ -85,7 +90,7 @@ impl Relations {
             forwarding: Arc::clone(forwarding),
             queue: Arc::clone(queue),
             view: Mutex::default(),
-            learning: tokio::sync::Mutex::default(),
+            new_targets: tokio::sync::Mutex::default(),
             turns: Mutex::default(),
         }
     }
@@ -111,17 +116,17 @@ impl Relations {
 
     /// Learns the series of the targets that have their first rows, and announces all new series. `is_changed` says that other shards are held.
     pub(super) async fn learn(&self, is_changed: bool) {
-        let mut learning = self.learning.lock().await;
-        let ((version, unknown), targets) = (&mut *learning, &self.forwarding.targets);
-        if version.replace(targets.version()) != *version || is_changed {
+        let (mut new, targets) = (self.new_targets.lock().await, &self.forwarding.targets);
+        let version = Some(targets.version());
+        if std::mem::replace(&mut new.version, version) != version || is_changed {
             let held = self.queue.held.lock().clone();
             let keys = targets.all().into_iter().map(|state| state.key);
-            *unknown = keys.filter(|key| held.contains(key.shard())).collect();
+            new.keys = keys.filter(|key| held.contains(key.shard())).collect();
         }
         let mut scraped = Vec::new();
         {
             let shared = self.queue.shared.lock();
-            unknown.retain(|key| {
+            new.keys.retain(|key| {
                 let state = targets.get(*key).filter(|_| !shared.knows(*key));
                 let slot = state.as_ref().and_then(|state| state.slots().last_row());
                 scraped.extend(slot.map(|slot| (*key, slot)));
@@ -195,6 +200,10 @@ impl Relations {
     /// Announces the new series, and returns what the relatives of `group` mean for it now.
     pub(super) async fn of(&self, group: GroupKey) -> Relatives {
         self.learn(false).await;
+        self.current(group).await
+    }
+
+    async fn current(&self, group: GroupKey) -> Relatives {
         let shared = self.queue.shared.lock().relatives(group);
         if shared.is_empty() {
             return Relatives::default();
@@ -269,54 +278,16 @@ impl Relations {
     pub(super) async fn wait(&self, waiting: &[(GroupKey, Timestamp)]) {
         loop {
             for (group, at) in waiting {
-                if self.of(*group).await.bound.is_none_or(|bound| *at <= bound) {
+                if self
+                    .current(*group)
+                    .await
+                    .bound
+                    .is_none_or(|bound| *at <= bound)
+                {
                     return;
                 }
             }
             sleep(POLL * waiting.len().max(1) as u32).await;
         }
-    }
-}
-
-impl Forwarding {
-    /// Returns how far `queue` has sent those of the targets `groups` that this ingester holds. Blocks.
-    pub(super) fn progress(
-        &self,
-        queue: &Queue,
-        groups: impl Iterator<Item = GroupKey>,
-    ) -> Result<Vec<v1::TargetProgress>, TsdbError> {
-        let (held, now) = (queue.held.lock().clone(), self.node.now());
-        let progress = |group: GroupKey| {
-            // Before the rows, so that none is stored in between.
-            let target = self
-                .targets
-                .get(group)
-                .or_else(|| self.targets.moved(group));
-            let next_slot = target.and_then(|state| state.slots().next);
-            let marked = queue.marks.lock().get(group).map(|mark| mark.until);
-            let start = marked
-                .unwrap_or(Timestamp::MIN)
-                .max(*queue.sent_until.lock());
-            let slots = TimeRange::between(start - MAX_END_DELAY, start + HORIZON);
-            let rows = self.storage.db.headers(group, slots)?;
-            let unsent = rows
-                .iter()
-                .find(|row| row.slot >= start)
-                .map(Relatives::time_of);
-            let beyond = Some(slots.end()).filter(|end| *end < now);
-            let sent_until = unsent.or(beyond).or(next_slot);
-            let is_end = |row: &RowHeader| row.stamp.outcome == Outcome::End;
-            let scraped = rows.iter().rfind(|row| !is_end(row)).map(|row| row.at);
-            Ok(v1::TargetProgress {
-                group: group.0,
-                sent_until_millis: sent_until.unwrap_or(Timestamp::MAX).as_millis(),
-                scraped_millis: scraped.unwrap_or(Timestamp::MIN).as_millis(),
-                is_finished: sent_until.is_none() && rows.last().is_none_or(is_end),
-            })
-        };
-        groups
-            .filter(|group| held.contains(group.shard()))
-            .map(progress)
-            .collect()
     }
 }

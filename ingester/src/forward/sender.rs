@@ -106,6 +106,7 @@ impl Sender {
             loop {
                 let (queue, now) = (Arc::clone(&endpoint.queue), forwarding.node.now());
                 endpoint.metrics.set_times(now, *queue.sent_until.lock());
+                endpoint.metrics.too_old[2].inc_by(queue.take_dropped_exemplars());
                 if queue.follow_clock(now) {
                     forwarding.node.offload().run(move || queue.save()).await;
                 }
@@ -316,11 +317,6 @@ impl Sender {
             searched = ShardSet::EMPTY;
         }
         let unsearched = held.difference(&searched);
-        if !unsearched.is_empty() {
-            forwarding
-                .get_records(&endpoint.queue, &unsearched, &reports.peers)
-                .await;
-        }
         let late = reports.all.iter().flat_map(|report| report.position.late());
         let late: Vec<_> = late
             .filter(|(group, _)| unsearched.contains(group.shard()))

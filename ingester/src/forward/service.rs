@@ -53,13 +53,14 @@ impl forwarding_server::Forwarding for Service {
         let (message, queue) = self.open(request, |message| &message.name)?;
         let shards = ShardSet::decode(&message.shards)
             .map_err(|_| Status::invalid_argument("invalid shards"))?;
+        let (held, start) = (queue.held.lock().clone(), message.start.unwrap_or_default());
         // The marks of a shard are complete once it is no longer held.
-        let held = queue.held.lock().clone();
-        let page = self.0.page(
-            &queue,
-            shards.difference(&held),
-            message.start.unwrap_or_default(),
-        );
+        let shards = if start.has_marks {
+            shards.difference(&held)
+        } else {
+            shards
+        };
+        let page = self.0.page(&queue, shards, start);
         Ok(Response::new(v1::GetPageResponse {
             page: Some(page.await?),
             held: held.encode(),

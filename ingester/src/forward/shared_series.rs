@@ -1,5 +1,5 @@
 //! Finds the **relatives** of targets: other targets that write one of their series, at the same time or afterwards.
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use coverage::ShardSet;
 use foldhash::{HashMap, HashSet};
@@ -21,7 +21,7 @@ pub(super) struct SharedSeries {
     /// The targets whose series are in the index, with the slots at which all of them were seen.
     known: BTreeMap<GroupKey, Timestamp>,
     /// For each target, the series that it shares with each relative.
-    relatives: BTreeMap<GroupKey, BTreeMap<GroupKey, HashSet<u64>>>,
+    relatives: BTreeMap<GroupKey, BTreeMap<GroupKey, Arc<HashSet<u64>>>>,
     /// The series that other ingesters have not heard of.
     news: Vec<v1::TargetSeries>,
     swept_at: Timestamp,
@@ -45,7 +45,7 @@ impl SharedSeries {
     }
 
     /// Returns the series that `group` shares with each of its relatives.
-    pub(super) fn relatives(&self, group: GroupKey) -> BTreeMap<GroupKey, HashSet<u64>> {
+    pub(super) fn relatives(&self, group: GroupKey) -> BTreeMap<GroupKey, Arc<HashSet<u64>>> {
         self.relatives.get(&group).cloned().unwrap_or_default()
     }
 
@@ -126,7 +126,7 @@ impl SharedSeries {
         for (own, other) in [(a, b), (b, a)] {
             let all = self.relatives.entry(own).or_default();
             if all.len() < MAX_RELATIVES || all.contains_key(&other) {
-                all.entry(other).or_default().extend(series.clone());
+                Arc::make_mut(all.entry(other).or_default()).extend(series.clone());
             }
         }
     }

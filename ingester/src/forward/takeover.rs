@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use coverage::ShardSet;
 use futures::future::join_all;
-use model::{GroupKey, Timestamp};
+use model::{GroupKey, NodeId, Timestamp};
 use proto::v1;
 use store::StoreError;
 use tonic::{Code, Status};
@@ -35,26 +35,44 @@ impl Forwarding {
         let mut holding = Holding { queue, held };
         let get = |peer| self.get_pages(queue, shards, peer, |_| true);
         let answers = join_all(peers.iter().map(get)).await;
-        let free = (answers.into_iter()).fold(shards.clone(), |free, busy| free.difference(&busy));
+        let free = (answers.into_iter()).fold(shards.clone(), |free, busy| {
+            free.difference(&busy.unwrap_or(ShardSet::ALL))
+        });
         holding.held = holding.held.union(&free);
         free
     }
 
-    /// Adds the unsent records that `peers` have of `shards`. Repair copies samples without them.
-    pub(super) async fn get_records(&self, queue: &Arc<Queue>, shards: &ShardSet, peers: &[Peer]) {
-        let get = |peer| self.get_pages(queue, shards, peer, |start| !start.has_marks);
-        join_all(peers.iter().map(get)).await;
+    /// Copies what the queues of `source` know of unsent pushes of `shards`. Repair needs that before it closes a hole, since timestamps alone do not find them.
+    pub(crate) async fn copy_unsent(
+        &self,
+        source: NodeId,
+        shards: &ShardSet,
+    ) -> Result<(), Status> {
+        let peers = self.peers(&self.node.cluster.borrow());
+        let Some(peer) = peers.iter().find(|peer| peer.node == source) else {
+            return Ok(());
+        };
+        for queue in self.all_queues() {
+            match self
+                .get_pages(&queue, shards, peer, |start| !start.has_marks)
+                .await
+            {
+                Err(status) if status.code() != Code::NotFound => return Err(status),
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
-    /// Adds the pages that `peer` has of `shards`, while each `is_wanted`. Returns the shards that it may be sending.
+    /// Adds the pages that `peer` has of `shards`, while each `is_wanted`. Returns the shards that it holds.
     async fn get_pages(
         &self,
         queue: &Arc<Queue>,
         shards: &ShardSet,
         peer: &Peer,
         is_wanted: fn(&v1::PageStart) -> bool,
-    ) -> ShardSet {
-        let (mut busy, mut next) = (ShardSet::EMPTY, Some(v1::PageStart::default()));
+    ) -> Result<ShardSet, Status> {
+        let (mut held, mut next) = (ShardSet::EMPTY, Some(v1::PageStart::default()));
         while let Some(start) = next.filter(is_wanted) {
             let request = v1::GetPageRequest {
                 name: queue.name.clone(),
@@ -65,17 +83,16 @@ impl Forwarding {
                 client.get_page(request).await
             });
             let answer = match call.await {
-                Ok(answer) => answer,
                 // Earlier releases have no marks, and send only while it is their turn.
                 Err(status) if status.code() == Code::Unimplemented => break,
-                Err(_) => return ShardSet::ALL,
+                answer => answer?,
             };
-            busy = busy.union(&ShardSet::decode(&answer.held).unwrap_or(ShardSet::ALL));
+            held = held.union(&ShardSet::decode(&answer.held).unwrap_or(ShardSet::ALL));
             let page = answer.page.unwrap_or_default();
             next = page.next;
             self.add_page(queue, page).await;
         }
-        busy
+        Ok(held)
     }
 
     /// Gives what `queue` has sent to the other ingesters, and saves it. Its sender has ended.
@@ -124,6 +141,9 @@ impl Forwarding {
         let (queue, now) = (Arc::clone(queue), self.node.now());
         let add = move || {
             queue.marks.lock().add_messages(page.marks, now);
+            if queue.position.lock().add_late_messages(&page.late) {
+                queue.save();
+            }
             let record = |one: v1::KeyedRecord| {
                 Some(Record {
                     key: one.key?.into(),
@@ -167,6 +187,11 @@ impl Queue {
             has_marks: true,
             key: None,
         });
+        if start.key.is_none() {
+            page.late = self.position.lock().message(&self.name).late;
+            page.late
+                .retain(|late| shards.contains(GroupKey(late.group).shard()));
+        }
         let (mut n_seen, mut n_bytes) = (0, 0);
         let is_wanted = |group: &GroupKey| group.is_pushed() && shards.contains(group.shard());
         for (&group, time) in self

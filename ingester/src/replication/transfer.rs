@@ -82,6 +82,10 @@ pub(crate) async fn run(
         n_bytes += rows.n_bytes;
     }
     replica
+        .forwarding
+        .copy_unsent(transfer.from, &transfer.shards)
+        .await?;
+    replica
         .storage
         .coverage()
         .update(replica.node.now(), |own| {

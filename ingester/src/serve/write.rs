@@ -88,6 +88,7 @@ pub(crate) async fn write(
         serving.storage.coverage().lose_push(now);
     }
     let n_stored_by_id = push.by_id.iter().len() as u64;
+    let has_used_group = push.group.is_some();
     let declined = if push.kind == WriteKind::Declinable {
         push.groups_to_decline(serving).await
     } else {
@@ -138,7 +139,7 @@ pub(crate) async fn write(
             .find_map(|part| part.reason)
             .unwrap_or_default(),
         left_out: Vec::new(),
-        knows_group: true,
+        has_used_group,
     })
 }
 

@@ -486,6 +486,7 @@ impl Discoverer {
             members: vec![v1::Member {
                 node: NODE.0,
                 id: "ingester".to_owned(),
+                grpc: INGESTER.to_owned(),
                 role: v1::Role::Ingester.into(),
                 state: v1::MemberState::Active.into(),
                 joined_millis: START,

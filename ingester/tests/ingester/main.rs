@@ -6,4 +6,5 @@ mod pushdown;
 mod requests;
 mod scrape_config;
 mod scraping;
+mod sending;
 mod storage;

@@ -64,7 +64,7 @@ pub(super) async fn send(
                 messages = repetition;
                 continue;
             }
-            Ok(answer) if has_group && !answer.knows_group => {
+            Ok(answer) if has_group && !answer.has_used_group => {
                 return Err(failed(Status::unimplemented("it chooses groups by labels")));
             }
             Ok(answer) => {

@@ -1,0 +1,52 @@
+//! Tells how far targets are sent, for their relatives to wait for.
+use model::{GroupKey, MAX_END_DELAY, Millis, Outcome, RowHeader, TimeRange, Timestamp};
+use proto::v1;
+use tsdb::TsdbError;
+
+use super::{Forwarding, queue::Queue, relatives::Relatives};
+
+/// How far ahead the next row of a target is looked for.
+const HORIZON: Millis = Millis::from_seconds(3600);
+
+impl Forwarding {
+    /// Returns how far `queue` has sent those of the targets `groups` that this ingester holds. Blocks.
+    pub(super) fn progress(
+        &self,
+        queue: &Queue,
+        groups: impl Iterator<Item = GroupKey>,
+    ) -> Result<Vec<v1::TargetProgress>, TsdbError> {
+        let (held, now) = (queue.held.lock().clone(), self.node.now());
+        let sent = queue.position.lock().sent.clone();
+        let progress = |group: GroupKey| {
+            // Before the rows, so that none is stored in between.
+            let target = self
+                .targets
+                .get(group)
+                .or_else(|| self.targets.moved(group));
+            let next_slot = target.and_then(|state| state.slots().next);
+            let marked = queue.marks.lock().get(group).map(|mark| mark.until);
+            let start = marked
+                .unwrap_or(Timestamp::MIN)
+                .max(*queue.sent_until.lock());
+            let slots = TimeRange::between(start - MAX_END_DELAY, start + HORIZON);
+            let rows = self.storage.db.headers(group, slots)?;
+            let is_unsent =
+                |row: &&RowHeader| row.slot >= start && !sent.at(row.slot).contains(group.shard());
+            let unsent = rows.iter().find(is_unsent).map(Relatives::time_of);
+            let beyond = Some(slots.end()).filter(|end| *end < now);
+            let sent_until = unsent.or(beyond).or(next_slot);
+            let is_end = |row: &RowHeader| row.stamp.outcome == Outcome::End;
+            let scraped = rows.iter().rfind(|row| !is_end(row)).map(|row| row.at);
+            Ok(v1::TargetProgress {
+                group: group.0,
+                sent_until_millis: sent_until.unwrap_or(Timestamp::MAX).as_millis(),
+                scraped_millis: scraped.unwrap_or(Timestamp::MIN).as_millis(),
+                is_finished: sent_until.is_none() && rows.last().is_none_or(is_end),
+            })
+        };
+        groups
+            .filter(|group| held.contains(group.shard()))
+            .map(progress)
+            .collect()
+    }
+}

@@ -1,0 +1,359 @@
+//! Every accepted sample leaves by remote write once, soon, and in the order of its series.
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use axum::{Router, body::Bytes, extract::State, http::StatusCode, response::Response};
+use model::{Labels, Matcher, Millis, Target, Timestamp, is_stale_nan};
+use parking_lot::Mutex;
+use proto::v1::{self, unassignment::Reason};
+use runtime::Clock;
+use tokio_util::sync::CancellationToken;
+
+use crate::harness::{CONFIG, Harness, seconds, target};
+
+const RECEIVER: &str = "receiver.inside:1";
+
+/// A receiver that takes a request whole or not at all, like Prometheus.
+#[derive(Clone)]
+struct Receiver {
+    clock: Arc<dyn Clock>,
+    log: Arc<Mutex<Log>>,
+}
+
+#[derive(Default)]
+struct Log {
+    is_down: bool,
+    takes_any_order: bool,
+    /// Requests with a series of this name are refused.
+    unwanted: &'static str,
+    latency: Duration,
+    samples: BTreeMap<Labels, Vec<Received>>,
+    n_exemplars: usize,
+    n_refusals: usize,
+    n_busy: usize,
+    max_busy: usize,
+}
+
+#[derive(Clone, Copy)]
+struct Received {
+    at: Timestamp,
+    is_marker: bool,
+    delay: Millis,
+}
+
+impl Receiver {
+    async fn respond(State(this): State<Self>, body: Bytes) -> (StatusCode, &'static str) {
+        let latency = {
+            let mut log = this.log.lock();
+            if log.is_down {
+                return (StatusCode::SERVICE_UNAVAILABLE, "down");
+            }
+            log.n_busy += 1;
+            log.max_busy = log.max_busy.max(log.n_busy);
+            log.latency
+        };
+        tokio::time::sleep(latency).await;
+        let request = remote::decompress(&body, usize::MAX, &mut |_| true).unwrap();
+        let (mut log, now) = (this.log.lock(), this.clock.now());
+        log.n_busy -= 1;
+        let (mut samples, mut n_exemplars, mut is_refused) = (log.samples.clone(), 0, false);
+        remote::read(
+            &request,
+            &mut |_| true,
+            |series: &mut remote::TimeSeries| {
+                let labels = remote::decode_labels(&request[series.labels.clone()]).unwrap();
+                is_refused |= labels.metric_name() == log.unwanted;
+                n_exemplars += series.exemplars.len();
+                let all = samples.entry(labels).or_default();
+                for sample in &series.samples {
+                    is_refused |=
+                        !log.takes_any_order && all.last().is_some_and(|last| last.at >= sample.at);
+                    all.push(Received {
+                        at: sample.at,
+                        is_marker: is_stale_nan(sample.value),
+                        delay: now - sample.at,
+                    });
+                }
+                Ok(())
+            },
+        )
+        .unwrap();
+        if is_refused {
+            log.n_refusals += 1;
+            return (StatusCode::BAD_REQUEST, "out of order sample");
+        }
+        (log.samples, log.n_exemplars) = (samples, log.n_exemplars + n_exemplars);
+        (StatusCode::NO_CONTENT, "")
+    }
+
+    /// Returns the samples of the metric `name`, in the order in which each series has got them.
+    fn of(&self, name: &str) -> Vec<Received> {
+        let log = self.log.lock();
+        let series = log
+            .samples
+            .iter()
+            .filter(|(labels, _)| labels.metric_name() == name);
+        series.flat_map(|(_, all)| all.clone()).collect()
+    }
+
+    /// Asserts that it has each stored sample of the metric `name` once, but for the last seconds. Returns their number.
+    async fn assert_complete(&self, harness: &Harness, name: &str) -> usize {
+        let end = harness.now() - Millis::from_seconds(3);
+        let mut stored = Vec::new();
+        for slice in harness.select(&[Matcher::equal("__name__", name)]).await {
+            for series in &slice.series {
+                let at = |(index, row): (usize, u32)| {
+                    series
+                        .times
+                        .get(index)
+                        .copied()
+                        .unwrap_or(slice.rows[row as usize].at)
+                };
+                stored.extend(series.rows.iter().enumerate().map(at));
+            }
+        }
+        let mut received = Vec::from_iter(
+            self.of(name)
+                .iter()
+                .filter(|one| !one.is_marker)
+                .map(|one| one.at),
+        );
+        for times in [&mut stored, &mut received] {
+            times.retain(|at| *at < end);
+            times.sort();
+        }
+        assert_eq!(received, stored, "{name}");
+        stored.len()
+    }
+}
+
+/// Returns a configuration whose queue has the further settings `queue`, and the external label `site`.
+fn config(site: &str, queue: &str) -> String {
+    format!(
+        "{CONFIG}\nglobal: {{external_labels: {{site: {site}}}}}\nstorage: {{tsdb: {{out_of_order_time_window: 3h}}}}\n\
+         remote_write: [{{url: 'http://{RECEIVER}/', send_exemplars: true, metadata_config: {{send: false}},\
+         queue_config: {{batch_send_deadline: 2s, max_backoff: 1s, {queue}}}}}]"
+    )
+}
+
+async fn start(queue: &str, targets: Vec<Target>) -> (Harness, Receiver) {
+    let harness = Harness::running(&config("a", queue), targets).await;
+    let receiver = Receiver {
+        clock: Arc::clone(&harness.components.clock),
+        log: Arc::default(),
+    };
+    let listener = harness.components.network.listen(RECEIVER.to_owned());
+    let routes = Router::new()
+        .fallback(Receiver::respond)
+        .with_state(receiver.clone());
+    tokio::spawn(web::serve(
+        listener.await.unwrap(),
+        routes,
+        CancellationToken::new(),
+    ));
+    harness.exporter.page("/metrics", "m 1\n");
+    (harness, receiver)
+}
+
+/// Pushes samples of the series `pushed` that have these ages in seconds.
+async fn push(harness: &Harness, ages: &[i64]) {
+    let series = v1::PushedSeries {
+        labels: Some((&Labels::from_pairs([("__name__", "pushed")])).into()),
+        times_millis: Vec::from_iter(
+            ages.iter()
+                .map(|age| harness.now().as_millis() - age * 1000),
+        ),
+        values: vec![1.0; ages.len()],
+        ..Default::default()
+    };
+    let request = v1::WriteRequest {
+        series: vec![series],
+        version: u64::MAX,
+        ..Default::default()
+    };
+    let written = harness.client().write(request).await.unwrap();
+    assert_eq!(written.into_inner().n_refused, 0);
+}
+
+/// Serves the page that `text` returns for the current millisecond at `/metrics`.
+fn serve(harness: &Harness, content_type: &'static str, text: fn(i64) -> String) {
+    let clock = Arc::clone(&harness.components.clock);
+    harness.exporter.on("/metrics", move |_| {
+        let response = Response::builder().header("content-type", content_type);
+        response.body(text(clock.now().as_millis()).into()).unwrap()
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hanging_target_delays_no_other() {
+    let mut hanging = target("a", "/hanging");
+    hanging.labels = Labels::from_pairs([("job", "a"), ("instance", "switch")]);
+    (hanging.settings.interval, hanging.settings.timeout) =
+        (Millis::from_seconds(60), Millis::from_seconds(59));
+    let (harness, receiver) = start("", vec![target("a", "/metrics"), hanging]).await;
+    harness.exporter.hang("/hanging");
+    for _ in 0..20 {
+        seconds(10).await;
+        push(&harness, &[0]).await;
+    }
+    for name in ["m", "pushed"] {
+        assert!(receiver.assert_complete(&harness, name).await >= 19);
+        assert!(
+            receiver
+                .of(name)
+                .iter()
+                .all(|one| one.delay <= Millis::new(2100))
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn edits_and_restarts_repeat_nothing_even_during_an_outage() {
+    let (mut harness, receiver) = start("", vec![target("a", "/metrics")]).await;
+    for step in 0..12 {
+        receiver.log.lock().is_down = step % 6 >= 4;
+        for _ in 0..7 {
+            seconds(3).await;
+            push(&harness, &[0]).await;
+        }
+        if step % 2 == 0 {
+            harness
+                .discoverer
+                .set_config(&config(&format!("s{step}"), ""));
+        } else {
+            harness.stop_ingester().await;
+            harness.start_ingester();
+        }
+    }
+    receiver.log.lock().is_down = false;
+    seconds(10).await;
+    assert_eq!(receiver.assert_complete(&harness, "pushed").await, 84);
+    assert!(receiver.assert_complete(&harness, "m").await > 20);
+    assert_eq!(receiver.log.lock().n_refusals, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn samples_that_come_out_of_order_leave_once_however_old_they_are() {
+    let (mut harness, receiver) = start("", vec![]).await;
+    receiver.log.lock().takes_any_order = true;
+    seconds(10).await;
+    for ages in [&[0][..], &[11, 12, 600], &[7200], &[7210]] {
+        push(&harness, ages).await;
+        seconds(10).await;
+    }
+    // The last push was a repeat.
+    assert_eq!(receiver.assert_complete(&harness, "pushed").await, 5);
+
+    receiver.log.lock().is_down = true;
+    push(&harness, &[5, 55, 5000]).await;
+    seconds(600).await;
+    harness.stop_ingester().await;
+    harness.start_ingester();
+    receiver.log.lock().is_down = false;
+    seconds(10).await;
+    assert_eq!(receiver.assert_complete(&harness, "pushed").await, 8);
+}
+
+#[tokio::test(start_paused = true)]
+async fn exemplars_leave_however_late_their_page_shows_them() {
+    let (harness, receiver) = start("", vec![target("a", "/metrics")]).await;
+    serve(
+        &harness,
+        "application/openmetrics-text; version=1.0.0",
+        |now| {
+            let at = now / 1000 - 25;
+            format!("# TYPE m counter\nm_total 1 # {{trace_id=\"{now}\"}} 1 {at}\n# EOF\n")
+        },
+    );
+    for is_down in [false, true, false] {
+        receiver.log.lock().is_down = is_down;
+        seconds(60).await;
+    }
+    assert!(receiver.assert_complete(&harness, "m_total").await >= 17);
+    let n_exemplars = receiver.log.lock().n_exemplars;
+    assert_eq!(n_exemplars, receiver.of("m_total").len());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_timestamps_of_a_page_leave_in_order_also_from_a_backlog() {
+    let (harness, receiver) = start("", vec![target("a", "/metrics")]).await;
+    serve(&harness, "text/plain; version=0.0.4", |now| {
+        let lines = [96, 93, 90].map(|age| format!("m 1 {}\n", now - age * 1000));
+        lines.concat()
+    });
+    for (is_down, duration) in [(false, 60), (true, 2000), (false, 30)] {
+        receiver.log.lock().is_down = is_down;
+        seconds(duration).await;
+    }
+    harness.exporter.page("/metrics", "");
+    seconds(20).await;
+    assert!(receiver.assert_complete(&harness, "m").await > 600);
+    assert_eq!(receiver.log.lock().n_refusals, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_series_stays_in_order_and_alive_while_targets_share_it_and_pass_it_on() {
+    let targets = ["/0", "/1", "/2", "/3"].map(|path| target("a", path));
+    let (mut harness, receiver) = start("", vec![targets[0].clone()]).await;
+    for one in &targets {
+        harness.exporter.page(&one.settings.metrics_path, "m 1\n");
+    }
+    for (step, pair) in targets.windows(2).enumerate() {
+        receiver.log.lock().is_down = step > 0;
+        harness.discoverer.assign(vec![pair[1].clone()]);
+        seconds(60).await;
+        harness.discoverer.unassign(&pair[0], Reason::Removed);
+        seconds(60).await;
+    }
+    harness.stop_ingester().await;
+    harness.start_ingester();
+    receiver.log.lock().is_down = false;
+    seconds(30).await;
+    assert!(receiver.assert_complete(&harness, "m").await > 50);
+    assert!(receiver.of("m").iter().all(|one| !one.is_marker));
+
+    harness.discoverer.unassign(&targets[3], Reason::Removed);
+    seconds(40).await;
+    assert!(receiver.of("m").last().unwrap().is_marker);
+    assert_eq!(receiver.log.lock().n_refusals, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_backlog_of_one_target_uses_all_shards() {
+    let (harness, receiver) = start(
+        "max_shards: 8, max_samples_per_send: 50",
+        vec![target("a", "/metrics")],
+    )
+    .await;
+    let page = String::from_iter((0..100).map(|i| format!("m{{i=\"{i}\"}} 1\n")));
+    harness.exporter.page("/metrics", page);
+    receiver.log.lock().latency = Duration::from_millis(400);
+    for (is_down, duration) in [(false, 30), (true, 600), (false, 15)] {
+        receiver.log.lock().is_down = is_down;
+        seconds(duration).await;
+    }
+    assert!(receiver.assert_complete(&harness, "m").await > 6000);
+    let log = receiver.log.lock();
+    assert_eq!((log.max_busy, log.n_refusals), (8, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_series_takes_no_other_with_it() {
+    let (harness, receiver) = start("", vec![target("a", "/metrics")]).await;
+    let page = String::from_iter(
+        (0..100).map(|i| format!("{}{{i=\"{i}\"}} 1\n", if i == 37 { "bad" } else { "m" })),
+    );
+    harness.exporter.page("/metrics", page);
+    seconds(3).await;
+    receiver.log.lock().unwanted = "bad";
+    seconds(60).await;
+    assert!(receiver.assert_complete(&harness, "m").await >= 5 * 99);
+    let metrics = harness.page("/metrics").await;
+    let failed = metrics
+        .lines()
+        .find(|line| line.starts_with("prometheus_remote_storage_samples_failed_total"));
+    let n_lost = receiver.of("up").len() - receiver.of("bad").len();
+    assert!(
+        failed.unwrap().ends_with(&format!(" {n_lost}")),
+        "{failed:?}"
+    );
+}
