@@ -28,7 +28,7 @@ MUTATIONS = {
     "two-holders": "an ingester keeps a shard that another one holds",
     "marks-not-fetched": "a new holder does not ask for marks",
     "position-not-fetched": "a new holder sends without merging the positions once more",
-    "records-not-fetched": "a holder never asks for unsent records",
+    "records-not-fetched": "a new holder does not ask for unsent records",
     "records-not-given": "an ingester that stops keeps its unsent records",
     "marks-not-given": "an ingester that stops only saves its marks",
     "marks-before-answer": "marks grow before the receiver has answered",
@@ -36,7 +36,9 @@ MUTATIONS = {
     "first-despite-mark": "a row counts as the first of its target although the target has a mark",
     "pushes-jump": "pushed samples leave up to a hole that may have earlier ones",
     "pushes-near-hole": "pushed samples leave up to the lookback before a hole",
-    "records-fetched-once": "the holder does not ask for unsent records after a repair",
+    "records-not-copied": "repair brings no unsent records",
+    "notes-not-copied": "repair brings no late notes",
+    "marked-unrecorded": "a replica with a hole does not journal the samples that are behind its marks",
     "only-held-given": "an ingester that stops gives nothing of the shards that it has let go of",
     "early-rows-unmarked": "rows before a mark do not join it",
     "late-target-covered": "the first rows that a replica has missed of a target are no hole",
@@ -45,7 +47,6 @@ MUTATIONS = {
     "no-lookback": "a new holder reads pushed samples from the position on",
     "no-reread": "the holder does not look back after a repair",
     "late-unnoted": "late samples are not noted in the position",
-    "own-notes-only": "the holder does not read the late notes of the others",
     "late-without-spread": "a sample is late only if it is older than the whole lookback",
     "past-watermark": "the position grows up to the present",
     "past-hole": "the position passes a hole of the holder",
@@ -70,6 +71,13 @@ THEMES = ("miss-pushes outage", "miss-pushes stall", "miss-pushes crash stop", "
 
 Sample = tuple[str, int]  # series, timestamp
 Event = tuple[int, str, int, int]  # tick, kind, ingester, length
+
+# Random schedules rarely find these mutations, so only their noise is random.
+AIMED: dict[str, list[Event]] = {
+    "records-not-fetched": [(20, "miss-pushes", 0, 20), (40, "outage", 1, 3)],
+    "records-not-given": [(20, "miss-pushes", 0, 20), (40, "stall", 1, 8), (44, "stop", 1, 20)],
+    "notes-not-copied": [(20, "miss-pushes", 0, 25), (40, "stall", 0, 22), (40, "stall", 1, 22), (61, "crash", 1, 20)],
+}
 
 
 class Violation(Exception):
@@ -114,8 +122,8 @@ class Ingester:
     is_related: bool = False  # whether it knows that a and b are relatives
     rounds: Iterator[None] | None = None  # None while it is down
     until: Counter[str] = field(default_factory=Counter)  # when each kind of trouble ends
-    offered: set[Sample] = field(default_factory=set)  # For the checks: the records that rules 2 and 6 bring here.
-    misjudged: set[Sample] = field(default_factory=set)  # For the checks: the samples that are out of order, but not here.
+    offered: set[Sample] = field(default_factory=set)  # For the checks: the records that rules 2, 4 and 6 bring here.
+    misjudged: set[Sample] = field(default_factory=set)  # For the checks: out of order, but taken to be in order here or by the source of a repair.
 
     def first_hole(self, shard: int, sent: int) -> int:
         return min((time for time in self.holes[shard] if time > sent), default=2 * END)
@@ -130,14 +138,16 @@ class Ingester:
     def merge_position(self, sent: list[int]) -> None:
         self.sent = [max(pair) for pair in zip(self.sent, sent, strict=True)]
 
-    def add_records(self, other: "Ingester", shard: int) -> None:
-        self.journal |= {s: at for s, at in other.journal.items() if SHARD[s[0]] == shard and s not in other.marks.done}
-
-    def add_page(self, other: "Ingester", shard: int, verb: str) -> None:
-        """Adds the marks and the unsent records that `other` has of `shard`."""
+    def add_unsent(self, other: "Ingester", shard: int, verb: str) -> None:
+        """Adds the unsent records and the late notes that `other` has of `shard`."""
         self.offered |= {s for s in other.journal if SHARD[s[0]] == shard}
         if f"records-not-{verb}" != MUTATION:
-            self.add_records(other, shard)
+            self.journal |= {s: at for s, at in other.journal.items() if SHARD[s[0]] == shard and s not in other.marks.done}
+        if f"notes-not-{verb}" != MUTATION:
+            self.late |= {s: at for s, at in other.late.items() if SHARD[s[0]] == shard}
+
+    def add_page(self, other: "Ingester", shard: int, verb: str) -> None:
+        self.add_unsent(other, shard, verb)
         if f"marks-not-{verb}" != MUTATION:
             self.marks.merge(other.marks.of(shard))
 
@@ -267,18 +277,10 @@ class Cluster:
 
     def look_back(self, me: Ingester, shard: int) -> None:
         """Rule 4, after taking a shard or a change of the coverage."""
-        for other in self.up(me) if MUTATION not in ("records-not-fetched", "records-fetched-once") else ():
-            me.add_records(other, shard)
-        late = [sample for node in ([me] if MUTATION == "own-notes-only" else self.up()) for sample in node.late]
+        late = [sample for node in self.up() for sample in node.late]
         since = me.sent[shard] - LOOKBACK * (MUTATION != "no-lookback")
         me.held[shard] = min([me.held[shard], since, *(time for series, time in late if SHARD[series] == shard)])
         me.searched.add(shard)
-        # Late notes stay with the replicas that got the push, and all of these may be down.
-        away = {sample for node in self.nodes for sample in node.late}.difference(*(node.late for node in self.up()))
-        self.excuse("S1", "late note away", (s for s in away if SHARD[s[0]] == shard and s[1] < me.held[shard]))
-        # So do records, and repair has copied their samples without them.
-        away = {sample for node in self.nodes for sample in node.journal}.difference(*(node.journal.keys() | node.offered for node in self.up()))
-        self.excuse("S1", "record away", (s for s in away if SHARD[s[0]] == shard))
 
     def read_pushes(self, me: Ingester, series: str, end: int) -> tuple[list[int], Marks]:
         """Rule 4."""
@@ -287,9 +289,10 @@ class Cluster:
         since = max(me.held[shard], marked + 1)
         times = sorted({time for time in stored if since <= time <= end} | {time for _, time in records})
 
-        # With a hole, the holder has taken an old sample to be in order. The others' records expire before its repair, or come after it.
-        foreign = {s for node in self.up(me) for s in node.journal if s[0] == series and s in me.misjudged}
-        self.excuse("S1", "no record at the holder", foreign - me.journal.keys() - me.offered)
+        # A replica that has missed the newer samples of a series, and has no mark of them, takes an older one to be in order.
+        # A mark hides it from a holder with that copy, unless another replica has journaled it and a take, stop or repair brings the record.
+        for sample in (s for s in me.misjudged - me.offered if s[0] == series and s[1] <= marked):
+            self.excuse("S1", "misjudged, record elsewhere" if sample in self.recorded else "misjudged, no record", [sample])
         # A sample that leaves by its timestamp marks no record as done, so a holder with a record of it repeats it.
         self.excuse("S2", "timestamp, then record", records & self.by_timestamp)
         self.by_timestamp |= {(series, time) for time in times} - records
@@ -421,14 +424,16 @@ class Cluster:
         series, time = sample
         if time in me.stored[series]:
             return
-        if time < max(me.stored[series], default=0):
+        is_behind = time < max(me.stored[series], default=0)
+        is_marked = bool(me.holes[SHARD[series]]) and time <= me.marks.newest.get(series, 0)
+        if is_behind or (is_marked and MUTATION != "marked-unrecorded"):
             self.recorded.add(sample)
             if MUTATION != "no-journal":
                 me.journal[sample] = self.now
         # A holder that gets the push later may move the position SPREAD beyond its arrival here.
         elif self.now - time > LOOKBACK - SPREAD * (MUTATION != "late-without-spread") and MUTATION != "late-unnoted":
             me.late[sample] = self.now
-        if sample in self.out_of_order and time > max(me.stored[series], default=0):
+        if sample in self.out_of_order and not is_behind and not is_marked:
             me.misjudged.add(sample)
         me.stored[series][time] = self.accepted[sample] = self.now
         self.newest[series] = max(self.newest[series], time)
@@ -436,7 +441,7 @@ class Cluster:
             me.held[SHARD[series]] = min(me.held[SHARD[series]], time)
 
     def repair(self, me: Ingester, shard: int) -> None:
-        """Fills holes from a peer that covers them, or from all members. It brings neither records nor late notes."""
+        """Fills holes from a peer that covers them, or from all members."""
         peers = self.up(me)
         for hole in [time for time in me.holes[shard] if time <= self.watermark]:
             sources = [peer for peer in peers if hole not in peer.holes[shard]][:1]
@@ -447,6 +452,9 @@ class Cluster:
                     arrival = source.stored[series][time]
                     if time == hole if series in INTERVAL else abs(arrival - hole) <= SPREAD:
                         me.stored[series][time] = arrival
+                        me.misjudged |= source.misjudged & {(series, time)}
+            for source in sources or peers:
+                me.add_unsent(source, shard, "copied")
             me.holes[shard].remove(hole)
             me.lost[shard].discard(hole)
             if MUTATION != "no-reread":
@@ -487,8 +495,6 @@ class Cluster:
 
         # No mark names a row before its target's range that does not reach it, so a stop before the end of that round repeats it.
         self.excuse("S2", "row before the mark", self.unmarked)
-        # A replica that has missed the newer samples of a series takes an older one to be in order, and it may be the only one to get it.
-        self.excuse("S1", "no record", self.out_of_order - self.recorded)
         arrived: dict[Sample, int] = {}
         newest = dict.fromkeys(SHARD, 0)
         for sample, now in self.received:
@@ -507,8 +513,10 @@ class Cluster:
         return stats
 
 
-def schedule_of(seed: int) -> list[Event]:
+def schedule_of(seed: int, mutation: str) -> list[Event]:
     """A few kinds of trouble, which in half of the schedules come close together."""
+    if mutation in AIMED:
+        return AIMED[mutation]
     rng = random.Random(f"schedule {seed}")
     kinds = rng.choice(THEMES).split() if rng.random() < 0.5 else rng.sample(KINDS, 3)
     first = rng.randint(10, DISTURBED - 40)
@@ -547,18 +555,18 @@ def main() -> None:
         missed = []
         for name in MUTATIONS:
             MUTATION = name
-            seed, found = next(((s, v) for s in seeds if (v := violation(s, schedule_of(s)))), (seeds.stop, ""))
+            seed, found = next(((s, v) for s in seeds if (v := violation(s, schedule_of(s, name)))), (seeds.stop, ""))
             print(f"{name:21} seed {seed:5}  {found or 'NOT FOUND'}", flush=True)
             MUTATION = ""
             if not found:
                 missed.append(name)
-            elif bug := violation(seed, schedule_of(seed)):
+            elif bug := violation(seed, schedule_of(seed, name)):
                 sys.exit(f"this seed fails without the mutation, too: {bug}")
         sys.exit(f"not found: {', '.join(missed)}" if missed else 0)
     MUTATION, stats = args.mutate, Counter[str]()
     for seed in seeds:
-        if found := violation(seed, schedule_of(seed), stats):
-            noise, events = shrink(seed, schedule_of(seed))
+        if found := violation(seed, schedule_of(seed, MUTATION), stats):
+            noise, events = shrink(seed, schedule_of(seed, MUTATION))
             sys.exit(f"seed {seed}: {found}\nshrunk: {violation(noise, events)}\n  noise {noise}, {2 + noise % 2} ingesters, {events}")
     print(f"seeds {args.seeds} are clean; {dict(sorted(stats.items()))}")
 
