@@ -39,8 +39,11 @@ use tokio::sync::{Semaphore, mpsc};
 
 pub(crate) use self::metrics::ScrapeMetrics;
 use self::{
-    assignment::AssignmentFollower, buffers::PageBuffers, configuration::ConfigFollower,
-    overflow::OverflowQueue, pool::Pool,
+    assignment::AssignmentFollower,
+    buffers::PageBuffers,
+    configuration::ConfigFollower,
+    overflow::OverflowQueue,
+    pool::{Changes, Pool},
 };
 use crate::{
     forward::Forwarding,
@@ -106,8 +109,13 @@ pub(crate) fn start(
     let (changes_to, changes) = mpsc::channel(MAX_PENDING_CHANGES);
     let configuration = ConfigFollower::new(Arc::clone(&scraping), settings, saved.config.as_ref());
     let pool = Pool::new(Arc::clone(&scraping), configuration.jobs(), saved.ends);
+    let targets = Changes {
+        changes: saved.targets,
+        starts: saved.starts,
+        ..Changes::default()
+    };
     let assignment =
-        AssignmentFollower::new(Arc::clone(&scraping), membership, saved.targets, changes_to);
+        AssignmentFollower::new(Arc::clone(&scraping), membership, targets, changes_to);
     tasks.spawn("scrapes", |stop| pool.run(changes, stop));
     tasks.spawn_until_stopped("overflow", overflow::write_overflow(scraping));
     tasks.spawn_until_stopped("assignment", assignment.run());

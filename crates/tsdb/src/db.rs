@@ -222,6 +222,11 @@ impl Tsdb {
         Ok(db)
     }
 
+    /// Returns true if pushed samples may be older than the newest of their series.
+    pub fn has_out_of_order_window(&self) -> bool {
+        self.times.out_of_order_window() > Millis::ZERO
+    }
+
     /// Sets how much older than the newest sample of the database a pushed out-of-order sample may be. Zero rejects all
     /// samples that are older than the newest of their series.
     pub fn set_out_of_order_window(&self, window: Millis) {

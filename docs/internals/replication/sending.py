@@ -38,8 +38,9 @@ MUTATIONS = {
     "pushes-near-hole": "pushed samples leave up to the lookback before a hole",
     "records-not-copied": "repair brings no unsent records",
     "notes-not-copied": "repair brings no late notes",
-    "marked-unrecorded": "a replica with a hole does not journal the samples that are behind its marks",
+    "unsure-unrecorded": "nobody journals a push whose order no replica can tell",
     "only-held-given": "an ingester that stops gives nothing of the shards that it has let go of",
+    "first-unasked": "a holder takes its first row of a target for the first of all",
     "early-rows-unmarked": "rows before a mark do not join it",
     "late-target-covered": "the first rows that a replica has missed of a target are no hole",
     "no-journal": "samples that are out of order are only stored",
@@ -258,6 +259,7 @@ class Cluster:
         slots = []
         for slot in unsent:
             is_first = (not mark or MUTATION == "first-despite-mark") and slot == min(rows)
+            is_first &= MUTATION == "first-unasked" or not any(sent < other < slot for node in self.up(me) for other in node.stored[target])
             follows = slot - INTERVAL[target] in rows or is_first or MUTATION == "rows-jump"
             if slot > covered and (not follows or MUTATION == "wait-for-watermark"):
                 break
@@ -271,8 +273,9 @@ class Cluster:
         elif MUTATION != "early-rows-unmarked":
             self.before_mark |= {(target, slot) for slot in early}
         if slots and not mark:
-            # A holder that has missed the first rows of a target cannot know that they exist.
-            self.excuse("S3", "first rows missed", ((target, slot) for slot in self.slots[target] if slot < min(rows)))
+            # A holder that has missed the first rows of a target cannot know of them while their replicas are down.
+            known = {slot for node in self.up() for slot in node.stored[target]}
+            self.excuse("S3", "first rows away", ((target, slot) for slot in self.slots[target] if slot < min(rows) and slot not in known))
         return slots, Marks(slots={target: (since, max([last, *slots]))}), waiting
 
     def look_back(self, me: Ingester, shard: int) -> None:
@@ -289,7 +292,7 @@ class Cluster:
         since = max(me.held[shard], marked + 1)
         times = sorted({time for time in stored if since <= time <= end} | {time for _, time in records})
 
-        # A replica that has missed the newer samples of a series, and has no mark of them, takes an older one to be in order.
+        # A replica that has missed the newer samples of a series takes an older one to be in order.
         # A mark hides it from a holder with that copy, unless another replica has journaled it and a take, stop or repair brings the record.
         for sample in (s for s in me.misjudged - me.offered if s[0] == series and s[1] <= marked):
             self.excuse("S1", "misjudged, record elsewhere" if sample in self.recorded else "misjudged, no record", [sample])
@@ -425,15 +428,17 @@ class Cluster:
         if time in me.stored[series]:
             return
         is_behind = time < max(me.stored[series], default=0)
-        is_marked = bool(me.holes[SHARD[series]]) and time <= me.marks.newest.get(series, 0)
-        if is_behind or (is_marked and MUTATION != "marked-unrecorded"):
+        # If every replica that gets the push has a hole, the last one decides about it.
+        replicas = [node for node in self.nodes if node.rounds and node.until["miss-pushes"] <= self.now]
+        is_unsure = me is replicas[-1] and all(node.holes[SHARD[series]] for node in replicas)
+        if is_behind or (is_unsure and MUTATION != "unsure-unrecorded"):
             self.recorded.add(sample)
             if MUTATION != "no-journal":
                 me.journal[sample] = self.now
         # A holder that gets the push later may move the position SPREAD beyond its arrival here.
         elif self.now - time > LOOKBACK - SPREAD * (MUTATION != "late-without-spread") and MUTATION != "late-unnoted":
             me.late[sample] = self.now
-        if sample in self.out_of_order and not is_behind and not is_marked:
+        if sample in self.out_of_order and not is_behind and not is_unsure:
             me.misjudged.add(sample)
         me.stored[series][time] = self.accepted[sample] = self.now
         self.newest[series] = max(self.newest[series], time)

@@ -1,20 +1,19 @@
 //! Tells the queues about pushed samples and exemplars while these are stored.
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::{Arc, Weak},
     time::Duration,
 };
 
 use coverage::{ShardSet, ShardTimes};
-use model::{Exemplar, GroupKey, Labels, Millis, SeriesId, TimeRange, Timestamp};
+use model::{Exemplar, GroupKey, Labels, Millis, TimeRange, Timestamp};
 use parking_lot::Mutex;
-use tsdb::{PushOutcome, PushedSamples, SampleIndex};
+use proto::WriteKind;
+use tsdb::{MAX_AHEAD, PushOutcome, PushedSamples, SampleIndex};
 
 use super::{
     Forwarding,
     journal::{Record, half_open},
-    marks::Mark,
-    queue::Queue,
 };
 
 /// A sender that takes over reads pushed groups from this long before its position.
@@ -34,6 +33,8 @@ pub(crate) struct OpenPush<'a> {
     series: &'a [PushedSamples<'a>],
     /// The group of each of `series`.
     groups: Vec<GroupKey>,
+    /// Whether all other replicas have declined to decide about the samples, or there is none.
+    is_last_arbiter: bool,
     _open: Arc<Vec<GroupKey>>,
 }
 
@@ -62,6 +63,7 @@ impl Forwarding {
     pub(crate) fn begin_push<'a>(
         &'a self,
         series: &'a [PushedSamples<'a>],
+        kind: WriteKind,
     ) -> Option<OpenPush<'a>> {
         if self.queues.read().is_empty() {
             return None;
@@ -78,6 +80,7 @@ impl Forwarding {
             forwarding: self,
             series,
             groups,
+            is_last_arbiter: kind == WriteKind::Checked,
             _open: distinct,
         })
     }
@@ -109,8 +112,7 @@ impl OpenPush<'_> {
     /// Tells the queues what was stored. The caller syncs the store afterwards.
     pub(crate) fn finish(self, outcome: &PushOutcome, exemplars: Vec<(Labels, Exemplar)>) {
         let now = self.forwarding.node.now();
-        let queues = self.forwarding.all_queues();
-        let (times, mut records) = self.stored(outcome, &queues, now);
+        let (times, mut records) = self.stored(outcome, now);
         let mut by_group: BTreeMap<GroupKey, Vec<_>> = BTreeMap::new();
         for one in exemplars {
             by_group
@@ -123,7 +125,7 @@ impl OpenPush<'_> {
                 .iter()
                 .map(|(group, all)| Record::of_exemplars(*group, now, all, now)),
         );
-        for queue in queues {
+        for queue in self.forwarding.all_queues() {
             let records = queue.record(&records, now).into_iter();
             let recorded = records.map(|record| (record.key.group, TimeRange::at(record.key.at)));
             let mut unread = queue.unread.lock();
@@ -144,11 +146,68 @@ impl OpenPush<'_> {
         }
     }
 
+    /// Returns the shards of which no replica can tell whether a sample is in order, since all have missed pushes.
+    fn shards_of_unknown_order(&self, now: Timestamp) -> ShardSet {
+        let storage = &self.forwarding.storage;
+        if !self.is_last_arbiter || !storage.db.has_out_of_order_window() {
+            return ShardSet::EMPTY;
+        }
+        let (_, coverage) = storage.coverage().current(now);
+        let recent = ShardTimes::of(ShardSet::ALL, now - MAX_MARKED_AGE..now);
+        recent.difference(&coverage.rows).shards()
+    }
+
+    /// Returns those of `samples` whose series had a newer one before this push.
+    fn behind_disk(&self, samples: &[SampleIndex], now: Timestamp) -> Vec<SampleIndex> {
+        let mut by_group: BTreeMap<GroupKey, Vec<SampleIndex>> = BTreeMap::new();
+        for sample in samples
+            .iter()
+            .filter(|sample| sample.at >= now - MAX_MARKED_AGE)
+        {
+            by_group
+                .entry(self.groups[sample.series])
+                .or_default()
+                .push(*sample);
+        }
+        let mut behind = Vec::new();
+        for (group, samples) in by_group {
+            let time = TimeRange::at(now + MAX_AHEAD);
+            let time = (samples.iter()).fold(time, |time, one| time.union(TimeRange::at(one.at)));
+            let Ok(Some(slice)) = self.forwarding.storage.db.tail(group, time) else {
+                // A repeat is better than a loss.
+                behind.extend(samples);
+                continue;
+            };
+            let stored: HashMap<_, _> = (slice.series.iter())
+                .map(|one| (one.labels.fingerprint(), one))
+                .collect();
+            for own in samples.chunk_by(|a, b| a.series == b.series) {
+                let pushed = &self.series[own[0].series];
+                let new: HashSet<_> = pushed.values().map(|sample| sample.at).collect();
+                let times = stored
+                    .get(&pushed.series.id().fingerprint)
+                    .into_iter()
+                    .flat_map(|series| {
+                        let at = |(index, row): (usize, u32)| {
+                            series
+                                .times
+                                .get(index)
+                                .copied()
+                                .unwrap_or(slice.rows[row as usize].at)
+                        };
+                        series.rows.iter().enumerate().map(at)
+                    });
+                let newest = times.filter(|at| !new.contains(at)).max();
+                behind.extend(own.iter().filter(|sample| Some(sample.at) < newest));
+            }
+        }
+        behind
+    }
+
     /// Returns the times of the accepted samples that marks can tell from those that were sent, and the records of the others.
     fn stored(
         &self,
         outcome: &PushOutcome,
-        queues: &[Arc<Queue>],
         now: Timestamp,
     ) -> (BTreeMap<GroupKey, TimeRange>, Vec<Record>) {
         let rejected = outcome.rejected.iter().map(|one| SampleIndex {
@@ -160,21 +219,9 @@ impl OpenPush<'_> {
         for sample in rejected.chain(outcome.identical.iter().copied()) {
             *unstored.entry((sample.series, sample.at)).or_default() += 1;
         }
-        let out_of_order: HashSet<&SampleIndex> = outcome.out_of_order.iter().collect();
-        // The storage takes a sample to be in order if it has missed the newer ones, which another ingester may have sent.
-        let (_, coverage) = self.forwarding.storage.coverage().current(now);
-        let recent = ShardTimes::of(ShardSet::ALL, now - MAX_MARKED_AGE..now);
-        let with_holes = recent.difference(&coverage.rows).shards();
-        let is_marked = |id: SeriesId, at| {
-            let has = |mark: &Mark| {
-                mark.series
-                    .get(&id.fingerprint.0[0])
-                    .is_some_and(|sent| at <= *sent)
-            };
-            queues
-                .iter()
-                .any(|queue| queue.marks.lock().get(id.group).is_some_and(has))
-        };
+        let mut out_of_order: HashSet<_> = outcome.out_of_order.iter().copied().collect();
+        out_of_order.extend(self.behind_disk(&outcome.maybe_out_of_order, now));
+        let unknown = self.shards_of_unknown_order(now);
         let mut times: BTreeMap<GroupKey, TimeRange> = BTreeMap::new();
         let mut hidden: BTreeMap<(GroupKey, Timestamp), Vec<u64>> = BTreeMap::new();
         for (series, (one, group)) in self.series.iter().zip(&self.groups).enumerate() {
@@ -183,7 +230,7 @@ impl OpenPush<'_> {
                     *n_left -= 1;
                 } else if at < now - MAX_MARKED_AGE
                     || out_of_order.contains(&SampleIndex { series, at })
-                    || with_holes.contains(group.shard()) && is_marked(one.series.id(), at)
+                    || unknown.contains(group.shard())
                 {
                     let hash = one.series.id().fingerprint.0[0];
                     hidden.entry((*group, at)).or_default().push(hash);

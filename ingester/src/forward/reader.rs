@@ -10,7 +10,7 @@ use super::{
     plan::Window,
     pushed::{Overtaken, PushedRows},
     queue::Queue,
-    relatives::Relatives,
+    relatives::{Question, Relatives},
     scraped::ScrapedRows,
 };
 
@@ -43,8 +43,8 @@ pub(super) struct Left {
 pub(super) enum Next {
     /// Parts whose series may be the same.
     Chunk(Vec<Part>),
-    /// It goes on after [`Reader::set_relatives`] for this target.
-    NeedsRelatives(GroupKey),
+    /// It goes on after [`Reader::set_relatives`] with the answer.
+    Question(Question),
     End,
 }
 
@@ -160,7 +160,11 @@ impl Reader {
             match first_pushed.filter(|old| old.end + MAX_ROW_AGE < piece.start) {
                 Some(old) => old.end,
                 None if !target.is_ready(forwarding, queue, self.has_peers)? => {
-                    return Ok(Next::NeedsRelatives(target.rows.group));
+                    return Ok(Next::Question(Question {
+                        group: target.rows.group,
+                        before_first_row: (target.slice.as_ref())
+                            .and_then(|slice| target.rows.before_first_row(slice)),
+                    }));
                 }
                 None => {
                     let relatives = target.relatives.get_or_insert_default();
@@ -203,7 +207,7 @@ impl Reader {
 }
 
 impl Target {
-    /// Reads the next piece. Returns false if it has to be known first which other targets have its series, and how far they are.
+    /// Reads the next piece. Returns false if a [`Question`] has to be answered first.
     fn is_ready(
         &mut self,
         forwarding: &Forwarding,
@@ -218,7 +222,9 @@ impl Target {
             return Ok(true);
         };
         let mut shared = queue.shared.lock();
-        if shared.learn(slice, has_peers) && (has_peers || shared.has_relatives(slice.group)) {
+        let has_news =
+            shared.learn(slice, has_peers) && (has_peers || shared.has_relatives(slice.group));
+        if has_news || self.rows.before_first_row(slice).is_some() {
             self.relatives = None;
         }
         Ok(self.relatives.is_some())

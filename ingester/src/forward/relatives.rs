@@ -39,6 +39,16 @@ pub(super) struct Relatives {
     bound: Option<Timestamp>,
     /// The series that it shares with each, and the time of a recent row of that relative.
     shared: Vec<(Arc<HashSet<u64>>, Timestamp)>,
+    /// Whether another ingester has rows of the target itself before the first one here.
+    pub(super) has_earlier_rows: bool,
+}
+
+/// What the reader has to know of a target before it goes on.
+#[derive(Clone, Copy)]
+pub(super) struct Question {
+    pub(super) group: GroupKey,
+    /// The slots before its first row, if the coverage does not show that it has no others.
+    pub(super) before_first_row: Option<TimeRange>,
 }
 
 /// The part of a sender that knows the relatives of its targets.
@@ -149,8 +159,12 @@ impl Relations {
             if news.is_empty() {
                 return;
             }
+            let request = v1::RelativesRequest {
+                new_series: news,
+                ..Default::default()
+            };
             for one in self
-                .ask(news, &[])
+                .ask(request)
                 .await
                 .into_iter()
                 .flat_map(|answer| answer.shared)
@@ -165,16 +179,8 @@ impl Relations {
     }
 
     /// Returns the answers of the peers. One that fails is not asked again until the next round.
-    async fn ask(
-        &self,
-        new_series: Vec<v1::TargetSeries>,
-        groups: &[GroupKey],
-    ) -> Vec<v1::RelativesResponse> {
-        let request = v1::RelativesRequest {
-            name: self.queue.name.clone(),
-            new_series,
-            groups: groups.iter().map(|group| group.0).collect(),
-        };
+    async fn ask(&self, mut request: v1::RelativesRequest) -> Vec<v1::RelativesResponse> {
+        request.name.clone_from(&self.queue.name);
         let peers = self.view.lock().peers.clone();
         let ask = async |peer: &Peer| {
             let call = peer.call(request.clone(), async |mut client, request| {
@@ -197,10 +203,25 @@ impl Relations {
             .collect()
     }
 
-    /// Announces the new series, and returns what the relatives of `group` mean for it now.
-    pub(super) async fn of(&self, group: GroupKey) -> Relatives {
+    /// Announces the new series, and returns what other targets and replicas mean for a target now.
+    pub(super) async fn answer(&self, question: Question) -> Relatives {
         self.learn(false).await;
-        self.current(group).await
+        let mut relatives = self.current(question.group).await;
+        if let Some(slots) = question.before_first_row {
+            let request = v1::RelativesRequest {
+                before_first_row: Some(v1::TargetTime {
+                    group: question.group.0,
+                    slots: Some(slots.into()),
+                }),
+                ..Default::default()
+            };
+            relatives.has_earlier_rows = self
+                .ask(request)
+                .await
+                .iter()
+                .any(|answer| answer.has_earlier_row);
+        }
+        relatives
     }
 
     async fn current(&self, group: GroupKey) -> Relatives {
@@ -224,8 +245,12 @@ impl Relations {
             .unwrap_or_default();
         groups.retain(|group| progress.iter().all(|one| one.group != group.0));
         if !groups.is_empty() {
+            let request = v1::RelativesRequest {
+                groups: groups.iter().map(|group| group.0).collect(),
+                ..Default::default()
+            };
             progress.extend(
-                self.ask(Vec::new(), &groups)
+                self.ask(request)
                     .await
                     .into_iter()
                     .flat_map(|answer| answer.progress),

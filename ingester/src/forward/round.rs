@@ -1,7 +1,6 @@
 //! One round: reads what is unsent of some groups, and waits until the receiver has answered for all of it.
 use std::sync::Arc;
 
-use model::GroupKey;
 use tokio_util::sync::CancellationToken;
 use tsdb::TsdbError;
 
@@ -11,7 +10,7 @@ use super::{
     lanes::{Effort, Lanes},
     packer::Packer,
     reader::{Left, Next, Reader},
-    relatives::Relations,
+    relatives::{Question, Relations},
 };
 
 /// How many requests are prepared before the lanes get them.
@@ -34,7 +33,7 @@ pub(super) struct Finished {
 /// Why [`Round::prepare`] has returned.
 enum Prepared {
     Some,
-    NeedsRelatives(GroupKey),
+    Question(Question),
     All,
     Stopped,
 }
@@ -64,8 +63,8 @@ impl Round {
             }
             match prepared {
                 Ok(Prepared::Some) => {}
-                Ok(Prepared::NeedsRelatives(group)) => {
-                    self.reader.set_relatives(relations.of(group).await)
+                Ok(Prepared::Question(question)) => {
+                    self.reader.set_relatives(relations.answer(question).await)
                 }
                 Ok(Prepared::All) => break Ok(true),
                 Ok(Prepared::Stopped) => break Ok(false),
@@ -97,7 +96,7 @@ impl Round {
             n_chunks += 1;
             match self.reader.next() {
                 Ok(Next::Chunk(parts)) => self.packer.begin(parts),
-                Ok(Next::NeedsRelatives(group)) => return Ok(Prepared::NeedsRelatives(group)),
+                Ok(Next::Question(question)) => return Ok(Prepared::Question(question)),
                 Ok(Next::End) => break Ok(Prepared::All),
                 Err(error) => break Err(error),
             }

@@ -3,8 +3,8 @@ use std::{collections::VecDeque, ops::Range};
 
 use column::DecodeBuffer;
 use model::{
-    GroupKey, GroupSlice, Labels, Millis, Outcome, RowHeader, STALE_NAN, Sample, Timestamp,
-    is_deleted_nan,
+    GroupKey, GroupSlice, Labels, Millis, Outcome, RowHeader, STALE_NAN, Sample, TimeRange,
+    Timestamp, is_deleted_nan,
 };
 use tsdb::TsdbError;
 
@@ -85,6 +85,12 @@ impl ScrapedRows {
         }
     }
 
+    /// If `slice` begins with the first row of the target here, and the coverage ends before it, returns the slots that may have earlier ones.
+    pub(super) fn before_first_row(&self, slice: &GroupSlice) -> Option<TimeRange> {
+        let first = slice.rows.first().filter(|_| self.previous.is_none())?.slot;
+        closed(&(self.window.covered..first))
+    }
+
     /// Ends the next piece, and returns what can be sent of its `slice`.
     pub(super) fn take(
         &mut self,
@@ -148,7 +154,8 @@ impl ScrapedRows {
             let previous = rows[..index].last().map(|row| row.slot).max(self.previous);
             let follows =
                 |previous| settings.is_some_and(|own| row.slot - previous <= own.interval);
-            let may_skip_rows = row.slot >= self.window.covered && !previous.is_none_or(follows);
+            let may_skip_rows = row.slot >= self.window.covered
+                && !previous.map_or(!relatives.has_earlier_rows, follows);
             // Another replica may reach the target, and ship its row.
             let may_improve = row.stamp.outcome == Outcome::Failed
                 && row.stamp.node == node.id()

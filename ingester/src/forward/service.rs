@@ -90,10 +90,19 @@ impl forwarding_server::Forwarding for Service {
         let answer = move || {
             let shared = queue.shared.lock().compare(&message.new_series);
             let groups = message.groups.into_iter().map(GroupKey);
-            let progress = forwarding.progress(&queue, groups);
-            progress.map(|progress| v1::RelativesResponse { shared, progress })
+            let earlier = message.before_first_row.and_then(|time| {
+                let slots = time.slots?.try_into().ok()?;
+                Some(forwarding.storage.db.headers(GroupKey(time.group), slots))
+            });
+            Ok(v1::RelativesResponse {
+                shared,
+                progress: forwarding.progress(&queue, groups)?,
+                has_earlier_row: earlier.transpose()?.is_some_and(|rows| !rows.is_empty()),
+            })
         };
         let answer = self.0.node.offload().run(answer).await;
-        answer.map(Response::new).map_err(|error| status(&error))
+        answer
+            .map(Response::new)
+            .map_err(|error: tsdb::TsdbError| status(&error))
     }
 }

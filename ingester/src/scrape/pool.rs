@@ -28,7 +28,7 @@ use crate::{
 pub(crate) type Jobs = HashMap<String, Arc<Job>>;
 
 /// What the pool gets from the assignment.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Changes {
     pub(crate) changes: Vec<TargetChange>,
     /// The times from which all replicas scrape the new targets.

@@ -248,7 +248,7 @@ impl Push {
                 .node
                 .stamp(Outcome::Success, serving.node.rank(group))
         };
-        let open = serving.forwarding.begin_push(&series);
+        let open = serving.forwarding.begin_push(&series, self.kind);
         let outcome = if matches!(self.kind, WriteKind::Accepted | WriteKind::AnyOrder) {
             serving.storage.db.append_unordered(&series, &stamp)?
         } else {

@@ -1,11 +1,11 @@
 //! State that survives a restart: the node's number, its targets, and the configuration.
 //!
 //! With it an ingester scrapes right after a start, before any discoverer answers.
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use cluster::{Cluster, Disk};
 use coverage::{Checkpoint, Coverage, ShardSet};
-use model::{GroupKey, NodeId, Target, Timestamp};
+use model::{GroupKey, NodeId, Timestamp};
 use prost::Message as _;
 use proto::v1;
 use store::{Batch, KeyRange, Store, StoreError};
@@ -67,6 +67,8 @@ pub(crate) struct SavedState {
     pub(crate) scrubbing: Vec<u8>,
     /// An upsert for each target.
     pub(crate) targets: Vec<TargetChange>,
+    /// The times before which no replica scrapes the targets that were new when they were saved.
+    pub(crate) starts: BTreeMap<GroupKey, Timestamp>,
     pub(crate) ends: Vec<(GroupKey, PendingEnd)>,
 }
 
@@ -108,6 +110,7 @@ impl StateStore {
             checkpoint,
             scrubbing: store.get(FAMILY, SCRUBBING)?.unwrap_or_default(),
             targets: Vec::new(),
+            starts: BTreeMap::new(),
             ends: Vec::new(),
         };
         for entry in store.scan(FAMILY, KeyRange::prefix(END))? {
@@ -117,7 +120,10 @@ impl StateStore {
         for entry in store.scan(FAMILY, KeyRange::prefix(TARGET))? {
             let (_, value) = entry?;
             match decode(&value) {
-                Ok(change) => saved.targets.push(change),
+                Ok((change, start)) => {
+                    saved.targets.push(change);
+                    saved.starts.extend(start);
+                }
                 Err(error) => warn!(error = %runtime::Chain(&error), "invalid saved target"),
             }
         }
@@ -237,6 +243,7 @@ impl StateStore {
         &self,
         epoch: u64,
         changes: &[TargetChange],
+        starts: &BTreeMap<GroupKey, Timestamp>,
         shards: Option<&ShardSet>,
     ) -> Result<(), StoreError> {
         let mut batch = Batch::new();
@@ -252,7 +259,14 @@ impl StateStore {
                     rank,
                     zone,
                 } => {
-                    batch.put(FAMILY, target_key(*key), encode(*key, target, *rank, zone));
+                    let assignment = v1::Assignment {
+                        target: Some(target.into()),
+                        key: key.0,
+                        rank: u32::from(*rank),
+                        zone: zone.to_string(),
+                        from_millis: starts.get(key).map_or(0, |start| start.as_millis()),
+                    };
+                    batch.put(FAMILY, target_key(*key), assignment.encode_to_vec());
                 }
                 TargetChange::Moved(key) | TargetChange::Removed(key) => {
                     batch.delete(FAMILY, target_key(*key));
@@ -303,25 +317,23 @@ fn target_key(key: GroupKey) -> Vec<u8> {
     [TARGET, &key.0.to_be_bytes()].concat()
 }
 
-fn encode(key: GroupKey, target: &Target, rank: u8, zone: &str) -> Vec<u8> {
-    let assignment = v1::Assignment {
-        target: Some(target.into()),
-        key: key.0,
-        rank: u32::from(rank),
-        zone: zone.to_owned(),
-        ..Default::default()
-    };
-    assignment.encode_to_vec()
-}
-
-fn decode(value: &[u8]) -> Result<TargetChange, AssignmentError> {
-    upsert(&v1::Assignment::decode(value)?)
+/// Returns a saved target, and its start if that is known.
+fn decode(value: &[u8]) -> Result<(TargetChange, Option<(GroupKey, Timestamp)>), AssignmentError> {
+    let assignment = v1::Assignment::decode(value)?;
+    let start = (
+        GroupKey(assignment.key),
+        Timestamp::from_millis(assignment.from_millis),
+    );
+    Ok((
+        upsert(&assignment)?,
+        (assignment.from_millis != 0).then_some(start),
+    ))
 }
 
 #[cfg(test)]
 mod tests {
     use coverage::ShardTimes;
-    use model::{Labels, Millis, TargetSettings};
+    use model::{Labels, Millis, Target, TargetSettings};
     use store::MemoryStore;
 
     use super::*;
@@ -382,10 +394,12 @@ mod tests {
             .unwrap();
         let changes = [a.clone(), b];
         state_store
-            .save_changes(3, &changes, Some(&shards))
+            .save_changes(3, &changes, &BTreeMap::new(), Some(&shards))
             .unwrap();
         let removed = TargetChange::Removed(key);
-        state_store.save_changes(4, &[removed], None).unwrap();
+        state_store
+            .save_changes(4, &[removed], &BTreeMap::new(), None)
+            .unwrap();
         let end = PendingEnd {
             at: at(9),
             slot: at(10),

@@ -13,7 +13,6 @@ use super::{Assignment, is_complete_set, stream};
 use crate::{
     scrape::{Scraping, pool::Changes},
     storage::state::StateStore,
-    storage::target_change::TargetChange,
 };
 
 /// The longest time that a new target waits for its first scrape. The clock of the leader may be ahead.
@@ -41,17 +40,14 @@ impl AssignmentFollower {
     pub(crate) fn new(
         scraping: Arc<Scraping>,
         membership: &Membership,
-        saved: Vec<TargetChange>,
+        saved: Changes,
         changes: mpsc::Sender<Changes>,
     ) -> Self {
-        let assignment = Assignment::new(&saved);
-        if !saved.is_empty() {
-            info!(n_targets = saved.len(), "saved targets restored");
+        let assignment = Assignment::new(&saved.changes);
+        if !saved.changes.is_empty() {
+            info!(n_targets = saved.changes.len(), "saved targets restored");
             // Cannot fail: nothing was sent to the channel yet.
-            let _ = changes.try_send(Changes {
-                changes: saved,
-                ..Changes::default()
-            });
+            let _ = changes.try_send(saved);
         }
         let confirmed = scraping.storage.coverage().known().confirmed;
         Self {
@@ -156,22 +152,25 @@ impl AssignmentFollower {
                 .save_coverage(|now| scraping.targets.watermark(now))
                 .await;
         }
-        let saved = (changes.clone(), shards.clone());
-        let save = move |store: &StateStore| store.save_changes(epoch, &saved.0, saved.1.as_ref());
-        self.scraping.storage.save("targets", save).await;
-        let now = self.scraping.node.now();
-        let start =
-            |(key, from): (&GroupKey, &Timestamp)| (*key, (*from).min(now + MAX_START_DELAY));
+        let now = scraping.node.now();
+        let later = new.iter().filter(|(_, from)| **from > now);
         let others_know = Timestamp::from_millis(delta.removed_millis).min(now) + REMOVAL_DELAY;
         let changes = Changes {
             changes,
-            starts: new.iter().map(start).collect(),
+            starts: later
+                .map(|(key, from)| (*key, (*from).min(now + MAX_START_DELAY)))
+                .collect(),
             last_slot: if scraping.is_only_ingester {
                 Timestamp::MIN
             } else {
                 others_know
             },
         };
+        let (saved, scraped) = (changes.clone(), shards.clone());
+        let save = move |store: &StateStore| {
+            store.save_changes(epoch, &saved.changes, &saved.starts, scraped.as_ref())
+        };
+        scraping.storage.save("targets", save).await;
         let sent = self.changes.send(changes).await;
         sent.map_err(|_| Status::cancelled("the scrape pool ended"))?;
         // More slots may have passed meanwhile.

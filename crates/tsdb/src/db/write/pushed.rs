@@ -77,8 +77,10 @@ pub struct PushOutcome {
     pub n_stored: u64,
     /// The samples that were already stored with the same value.
     pub identical: Vec<SampleIndex>,
-    /// The stored samples whose series may have a newer one.
+    /// The stored samples whose series has a newer one in memory.
     pub out_of_order: Vec<SampleIndex>,
+    /// The other stored samples whose series may have a newer one on disk.
+    pub maybe_out_of_order: Vec<SampleIndex>,
     /// The rejected samples, series by series within their groups.
     pub rejected: Vec<RejectedSample>,
 }

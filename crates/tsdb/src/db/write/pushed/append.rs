@@ -147,6 +147,7 @@ impl Tsdb {
                 outcome.n_stored = 0;
                 outcome.identical.clear();
                 outcome.out_of_order.clear();
+                outcome.maybe_out_of_order.clear();
                 for part in unsure {
                     let times = part
                         .iter()
@@ -351,12 +352,17 @@ impl GroupBatch<'_> {
         let mut stage = |point: Point| match bounds.check(page, staged, &point, stored) {
             SampleStatus::Unsure => self.is_unsure = true,
             SampleStatus::New => {
-                let newest = page.newest(ordinal).map(|newest| newest.at);
-                if newest.max(Some(self.hidden_until)) >= Some(point.at) {
-                    outcome.out_of_order.push(SampleIndex {
-                        series: i,
-                        at: point.at,
-                    });
+                let sample = SampleIndex {
+                    series: i,
+                    at: point.at,
+                };
+                if page
+                    .newest(ordinal)
+                    .is_some_and(|newest| newest.at >= point.at)
+                {
+                    outcome.out_of_order.push(sample);
+                } else if point.at <= self.hidden_until {
+                    outcome.maybe_out_of_order.push(sample);
                 }
                 staged.push(page, point);
                 outcome.n_stored += 1;
