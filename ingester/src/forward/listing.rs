@@ -2,13 +2,16 @@
 use std::collections::BTreeMap;
 
 use coverage::ShardSet;
-use model::{GroupKey, Outcome, TimeRange, Timestamp};
+use model::{GroupKey, MAX_END_DELAY, Outcome, TimeRange, Timestamp};
 use tsdb::{MAX_AHEAD, TsdbError};
 
 use super::{
     Forwarding, arrivals::LOOKBACK, chunk::closed, journal::half_open, marks::MARK_LIFETIME,
     plan::Window, queue::Queue,
 };
+
+/// The end of a target is written some scrapes of its successor later, which may have ended a series meanwhile.
+const N_LEARNED_ROWS: usize = 8;
 
 impl Forwarding {
     /// Notes all timestamps at which `shards` may have unsent pushed samples. `late` are those of the positions.
@@ -77,10 +80,15 @@ impl Forwarding {
             let marked = queue.marks.lock().get(group).map(|mark| mark.until);
             let unsent = marked.unwrap_or(Timestamp::MIN).max(window.start);
             let slots = TimeRange::between(window.start - MARK_LIFETIME, window.end);
-            let last = self.storage.db.headers(group, slots)?.pop();
-            if let Some(row) =
-                last.filter(|row| row.stamp.outcome != Outcome::End || row.slot >= unsent)
-                && let Some(slice) = self.storage.db.tail(group, TimeRange::at(row.slot))?
+            let rows = self.storage.db.headers(group, slots)?;
+            let recent = &rows[rows.len().saturating_sub(N_LEARNED_ROWS)..];
+            if let Some((first, last)) = recent.first().zip(recent.last())
+                && (last.stamp.outcome != Outcome::End || last.slot >= unsent)
+                && let start = first.slot.max(last.slot - MAX_END_DELAY)
+                && let Some(slice) = self
+                    .storage
+                    .db
+                    .tail(group, TimeRange::between(start, last.slot))?
             {
                 queue.shared.lock().learn(&slice, has_peers);
             }

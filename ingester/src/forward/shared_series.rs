@@ -55,8 +55,10 @@ impl SharedSeries {
             return false;
         };
         let known = self.known.get(&group).copied();
-        let is_recent =
-            known.is_some_and(|seen| last.slot < seen + REFRESH && slice.rows.len() > 1);
+        // Whether the series of the first row have been seen.
+        let is_recent = known.is_some_and(|seen| {
+            slice.rows.len() > 1 && seen <= slice.rows[0].slot && last.slot < seen + REFRESH
+        });
         let mut series = Vec::new();
         for one in slice
             .series

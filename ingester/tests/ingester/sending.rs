@@ -318,6 +318,33 @@ async fn a_series_stays_in_order_and_alive_while_targets_share_it_and_pass_it_on
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_target_does_not_end_a_series_again_that_its_successor_has_ended() {
+    let (old, new) = (target("a", "/old"), target("a", "/metrics"));
+    let (mut harness, receiver) = start("", vec![old.clone()]).await;
+    for path in ["/old", "/metrics"] {
+        harness.exporter.page(path, "m 1\nbrief 1\n");
+    }
+    seconds(30).await;
+    receiver.log.lock().is_down = true;
+    harness.discoverer.unassign(&old, Reason::Removed);
+    harness.discoverer.assign(vec![new]);
+    seconds(11).await;
+    harness.exporter.page("/metrics", "m 1\n");
+    seconds(200).await;
+    harness.stop_ingester().await;
+    harness.start_ingester();
+    receiver.log.lock().is_down = false;
+    seconds(10).await;
+    assert!(receiver.assert_complete(&harness, "brief").await > 3);
+    let n_markers = receiver
+        .of("brief")
+        .iter()
+        .filter(|one| one.is_marker)
+        .count();
+    assert_eq!((n_markers, receiver.log.lock().n_refusals), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_backlog_of_one_target_uses_all_shards() {
     let (harness, receiver) = start(
         "max_shards: 8, max_samples_per_send: 50",

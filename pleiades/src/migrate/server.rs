@@ -111,7 +111,7 @@ impl<'a> Server<'a> {
                 self.warnings.lock().extend(warnings);
                 break;
             }
-            // Remote read has no warnings, and is unavailable instead.
+            // Remote read cannot warn, so it answers 503 while data is unreachable.
             self.read(&[Matcher::equal(METRIC_NAME, "-")], range)
                 .await?;
         }

@@ -38,7 +38,7 @@ impl<T> Table<T> {
             .map_or(0, |old| old.2);
     }
 
-    /// Drops what has expired, and fails if the rest is too much.
+    /// Drops what has expired, and fails if the remaining entries leave no room for another one.
     pub(super) fn make_room(&mut self, components: &Components, what: &str) -> Result<(), Status> {
         let now = components.clock.now();
         if self.swept_at.is_ahead_of(now) {
