@@ -1,4 +1,4 @@
-//! The kind of a write, which travels as the four flags that earlier releases know.
+//! The kind of a write, which travels as flags that earlier releases know or can ignore.
 use crate::v1;
 
 /// How an ingester treats the samples of a write.
@@ -11,6 +11,8 @@ pub enum WriteKind {
     Declinable,
     /// Another replica has checked and accepted the samples.
     Accepted,
+    /// Like [`Self::Accepted`], by a replica that may have taken samples to be in order which are not.
+    AcceptedUnsure,
     /// Samples of rules and scrapes, which may be older than the newest of their series.
     AnyOrder,
     /// Samples from another system. They become blocks at once, and remote write does not send them.
@@ -23,7 +25,8 @@ impl v1::WriteRequest {
         Self {
             backfill: !matches!(kind, WriteKind::Checked | WriteKind::Declinable),
             may_decline: kind == WriteKind::Declinable,
-            is_decided: kind == WriteKind::Accepted,
+            is_decided: matches!(kind, WriteKind::Accepted | WriteKind::AcceptedUnsure),
+            is_unsure: kind == WriteKind::AcceptedUnsure,
             is_history: kind == WriteKind::History,
             ..Self::default()
         }
@@ -33,6 +36,7 @@ impl v1::WriteRequest {
     pub fn kind(&self) -> WriteKind {
         match self.backfill {
             true if self.is_history => WriteKind::History,
+            true if self.is_unsure => WriteKind::AcceptedUnsure,
             true if self.is_decided => WriteKind::Accepted,
             true => WriteKind::AnyOrder,
             false if self.may_decline => WriteKind::Declinable,

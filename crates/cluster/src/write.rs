@@ -245,9 +245,15 @@ async fn write_by(
         None => (push, true),
     };
     if is_decided && push.kind == WriteKind::Checked {
+        let is_unsure = verdicts.iter().any(|verdict| verdict.is_unsure);
+        let kind = if is_unsure {
+            WriteKind::AcceptedUnsure
+        } else {
+            WriteKind::Accepted
+        };
         routes = routes
             .into_iter()
-            .map(|((node, _), route)| ((node, WriteKind::Accepted), route))
+            .map(|((node, _), route)| ((node, kind), route))
             .collect();
     }
     let answers = writer.deliver(push, routes).await?;

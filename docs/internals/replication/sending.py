@@ -428,9 +428,9 @@ class Cluster:
         if time in me.stored[series]:
             return
         is_behind = time < max(me.stored[series], default=0)
-        # If every replica that gets the push has a hole, the last one decides about it.
+        # If every replica that gets the push has a hole, the one that decides about it tells the others so.
         replicas = [node for node in self.nodes if node.rounds and node.until["miss-pushes"] <= self.now]
-        is_unsure = me is replicas[-1] and all(node.holes[SHARD[series]] for node in replicas)
+        is_unsure = all(node.holes[SHARD[series]] for node in replicas)
         if is_behind or (is_unsure and MUTATION != "unsure-unrecorded"):
             self.recorded.add(sample)
             if MUTATION != "no-journal":

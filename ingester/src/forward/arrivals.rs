@@ -5,10 +5,9 @@ use std::{
     time::Duration,
 };
 
-use coverage::{ShardSet, ShardTimes};
+use coverage::ShardSet;
 use model::{Exemplar, GroupKey, Labels, Millis, TimeRange, Timestamp};
 use parking_lot::Mutex;
-use proto::WriteKind;
 use tsdb::{MAX_AHEAD, PushOutcome, PushedSamples, SampleIndex};
 
 use super::{
@@ -33,8 +32,8 @@ pub(crate) struct OpenPush<'a> {
     series: &'a [PushedSamples<'a>],
     /// The group of each of `series`.
     groups: Vec<GroupKey>,
-    /// Whether all other replicas have declined to decide about the samples, or there is none.
-    is_last_arbiter: bool,
+    /// The shards of which no replica can tell whether the samples are in order.
+    unknown_order: &'a ShardSet,
     _open: Arc<Vec<GroupKey>>,
 }
 
@@ -59,11 +58,21 @@ impl OpenPushes {
 }
 
 impl Forwarding {
+    /// Returns the shards whose samples the queues cannot rely on to be in order, since this ingester has missed pushes.
+    pub(crate) fn shards_of_unknown_order(&self) -> ShardSet {
+        if self.queues.read().is_empty() || !self.storage.db.has_out_of_order_window() {
+            return ShardSet::EMPTY;
+        }
+        let now = self.node.now();
+        let (_, coverage) = self.storage.coverage().current(now);
+        coverage.lacking_pushes(now - MAX_MARKED_AGE..now)
+    }
+
     /// Announces that `series` are about to be stored. Returns `None` if no queue has to know.
     pub(crate) fn begin_push<'a>(
         &'a self,
         series: &'a [PushedSamples<'a>],
-        kind: WriteKind,
+        unknown_order: &'a ShardSet,
     ) -> Option<OpenPush<'a>> {
         if self.queues.read().is_empty() {
             return None;
@@ -80,7 +89,7 @@ impl Forwarding {
             forwarding: self,
             series,
             groups,
-            is_last_arbiter: kind == WriteKind::Checked,
+            unknown_order,
             _open: distinct,
         })
     }
@@ -144,17 +153,6 @@ impl OpenPush<'_> {
                 queue.save();
             }
         }
-    }
-
-    /// Returns the shards of which no replica can tell whether a sample is in order, since all have missed pushes.
-    fn shards_of_unknown_order(&self, now: Timestamp) -> ShardSet {
-        let storage = &self.forwarding.storage;
-        if !self.is_last_arbiter || !storage.db.has_out_of_order_window() {
-            return ShardSet::EMPTY;
-        }
-        let (_, coverage) = storage.coverage().current(now);
-        let recent = ShardTimes::of(ShardSet::ALL, now - MAX_MARKED_AGE..now);
-        recent.difference(&coverage.rows).shards()
     }
 
     /// Returns those of `samples` whose series had a newer one before this push.
@@ -221,7 +219,6 @@ impl OpenPush<'_> {
         }
         let mut out_of_order: HashSet<_> = outcome.out_of_order.iter().copied().collect();
         out_of_order.extend(self.behind_disk(&outcome.maybe_out_of_order, now));
-        let unknown = self.shards_of_unknown_order(now);
         let mut times: BTreeMap<GroupKey, TimeRange> = BTreeMap::new();
         let mut hidden: BTreeMap<(GroupKey, Timestamp), Vec<u64>> = BTreeMap::new();
         for (series, (one, group)) in self.series.iter().zip(&self.groups).enumerate() {
@@ -230,7 +227,7 @@ impl OpenPush<'_> {
                     *n_left -= 1;
                 } else if at < now - MAX_MARKED_AGE
                     || out_of_order.contains(&SampleIndex { series, at })
-                    || unknown.contains(group.shard())
+                    || self.unknown_order.contains(group.shard())
                 {
                     let hash = one.series.id().fingerprint.0[0];
                     hidden.entry((*group, at)).or_default().push(hash);

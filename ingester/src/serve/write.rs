@@ -7,6 +7,7 @@ use std::{
     sync::Arc,
 };
 
+use coverage::ShardSet;
 use model::{
     Exemplar, GroupKey, HistogramSample, Labels, Outcome, Sample, SamplesById, Series,
     StartTimestamp, Timestamp,
@@ -115,9 +116,17 @@ pub(crate) async fn write(
         return Ok(unknown_ids());
     }
     let by_limits = reject_new_series(serving, &mut push);
+    // A replica has to check samples only if all others have declined.
+    let unknown_order = match push.kind {
+        WriteKind::Checked | WriteKind::AcceptedUnsure => {
+            serving.forwarding.shards_of_unknown_order()
+        }
+        _ => ShardSet::EMPTY,
+    };
+    let is_unsure = !unknown_order.is_empty();
     let store = {
         let serving = Arc::clone(serving);
-        move || push.store(&serving)
+        move || push.store(&serving, &unknown_order)
     };
     let stored = serving.node.offload().run(store).await;
     if matches!(stored, Err(TsdbError::UnknownSeries { .. })) {
@@ -140,6 +149,7 @@ pub(crate) async fn write(
             .unwrap_or_default(),
         left_out: Vec::new(),
         has_used_group,
+        is_unsure,
     })
 }
 
@@ -240,7 +250,7 @@ impl Push {
     }
 
     /// Stores everything and returns the samples that the database rejected.
-    fn store(mut self, serving: &Serving) -> Result<Rejected, TsdbError> {
+    fn store(mut self, serving: &Serving, unknown_order: &ShardSet) -> Result<Rejected, TsdbError> {
         let (exemplars, metadata) = (take(&mut self.exemplars), take(&mut self.metadata));
         let series: Vec<_> = self.samples().collect();
         let stamp = |group| {
@@ -248,8 +258,11 @@ impl Push {
                 .node
                 .stamp(Outcome::Success, serving.node.rank(group))
         };
-        let open = serving.forwarding.begin_push(&series, self.kind);
-        let outcome = if matches!(self.kind, WriteKind::Accepted | WriteKind::AnyOrder) {
+        let open = serving.forwarding.begin_push(&series, unknown_order);
+        let outcome = if matches!(
+            self.kind,
+            WriteKind::Accepted | WriteKind::AcceptedUnsure | WriteKind::AnyOrder
+        ) {
             serving.storage.db.append_unordered(&series, &stamp)?
         } else {
             serving.storage.db.append_pushed(&series, &stamp)?

@@ -372,7 +372,7 @@ async fn nothing_is_dropped_or_merged_without_a_count_and_a_name() {
         api.value(&query).await.unwrap()
     };
 
-    // The source of the partitions is still there, and so is a block that a later one replaces.
+    // The directory also has the block from which the partitions were compacted, and a block that a later one replaces.
     let compaction = json!({"level": 2, "sources": ["A", "B"]});
     for (id, series) in [r#"parted{n="0"} 1"#, r#"parted{n="1"} 1"#]
         .into_iter()

@@ -127,6 +127,53 @@ async fn receivers_get_every_sample_after_their_outage_and_the_loss_of_a_sender(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_sender_that_stops_and_returns_repeats_nothing() {
+    if !testdata::has_program("prometheus") {
+        return;
+    }
+    let _turn = turn().await;
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
+    let (_process, receiver) = prometheus(&dir.path().join("receiver"), "").await;
+    let rules = (0..8).map(|i| format!("{{record: 'a:b{i}', expr: vector(time())}}"));
+    let rules = format!(
+        "groups: [{{name: g, interval: 1s, rules: [{}]}}]",
+        rules.collect::<Vec<_>>().join(",")
+    );
+    fs::write(dir.path().join("rules.yml"), rules).unwrap();
+    let config = format!(
+        "{}rule_files: [rules.yml]\nremote_write: [{{url: '{}/api/v1/write', queue_config: {{batch_send_deadline: 1s}}}}]",
+        pages.config_with_known_values(6, "5s"),
+        receiver.url()
+    );
+    fs::write(dir.path().join("prometheus.yml"), config).unwrap();
+    let cluster = start_cluster(dir.path(), &["--discoverers=1", "--ingesters=2"]).await;
+    let catch_up = async || {
+        let time = now().floor();
+        let query = format!("min(timestamp(up)) > {time} and on () min(timestamp(a:b7)) > {time}");
+        until("the receiver is current", async || {
+            receiver.value(&query).await
+        })
+        .await;
+        time
+    };
+    until("both have all rows", async || cluster.is_repaired().await).await;
+    catch_up().await;
+    cluster.local(&["stop", "ingester-0"]).await.unwrap();
+    catch_up().await;
+    cluster.start_member("ingester-0", TIMEOUT).await.unwrap();
+    until("it has all rows", async || cluster.is_repaired().await).await;
+    catch_up().await;
+    let time = catch_up().await;
+    let queries = ["count_over_time(up[1h])", r#"{__name__=~"a:b."}[1h]"#];
+    assert_same(&cluster.api(), &receiver, time, &queries).await;
+    let (_, metrics) = receiver.send(Method::GET, "/metrics").await.unwrap();
+    let answers = |code| {
+        format!(r#"prometheus_http_requests_total{{code="{code}",handler="/api/v1/write"}}"#)
+    };
+    assert!(metrics.contains(&answers(204)) && !metrics.contains(&answers(400)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn prometheus_and_pleiades_read_and_federate_from_each_other() {
     if !testdata::has_program("prometheus") {
         return;

@@ -31,7 +31,7 @@ pub(crate) struct Origins {
     /// The positions in `senders`, by the values of their labels.
     by_key: HashMap<Vec<u8>, usize>,
     key: Vec<u8>,
-    /// The sender of each known series, of each series with labels, and of each delta.
+    /// The sender of each series that is sent by its ID, of each series with labels, and of each delta.
     of_known: Vec<Option<usize>>,
     of_series: Vec<Option<usize>>,
     of_deltas: Vec<Option<usize>>,

@@ -24,6 +24,8 @@ pub(super) struct Delivery {
     pub(super) declined: BTreeSet<GroupKey>,
     /// The samples of history that it has not stored.
     pub(super) left_out: BTreeMap<GroupKey, LeftOut>,
+    /// Whether it cannot tell which samples are out of order.
+    pub(super) is_unsure: bool,
     /// Set if its disk failed. It has recorded a hole.
     pub(super) disk_error: Option<WriteError>,
     /// The deadline of the last message.
@@ -49,6 +51,7 @@ pub(super) async fn send(
         refused: Vec::new(),
         declined: BTreeSet::new(),
         left_out: BTreeMap::new(),
+        is_unsure: false,
         disk_error: None,
         deadline,
     };
@@ -72,6 +75,7 @@ pub(super) async fn send(
                     delivery.reason = answer.reason;
                 }
                 delivery.n_refused += answer.n_refused;
+                delivery.is_unsure |= answer.is_unsure;
                 let refused = SamplesById::try_from(answer.refused.unwrap_or_default());
                 delivery
                     .refused
