@@ -181,6 +181,7 @@ impl Storage {
             .as_ref()
             .map(Cluster::lifetimes_in)
             .unwrap_or_default();
+        saved.delay_targets(components.clock.now());
         let tracker = Tracker::new(
             coverage,
             saved.checkpoint,
