@@ -31,6 +31,11 @@ scrape_configs:
       - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_part_of, __meta_kubernetes_pod_container_port_name]
         regex: pleiades;http
         action: keep
+      # Pods that have terminated, such as evicted ones, keep their address.
+      - &terminated
+        source_labels: [__meta_kubernetes_pod_phase]
+        regex: Succeeded|Failed
+        action: drop
       - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_component]
         target_label: component
       - source_labels: [__meta_kubernetes_namespace]
@@ -173,12 +178,22 @@ scrape_configs:
       - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name, __meta_kubernetes_pod_container_port_name]
         regex: kube-state-metrics;http(-metrics)?
         action: keep
+      - *terminated
+  # Its own metrics tell whether it can read the objects.
+  - job_name: kube-state-metrics-telemetry
+    kubernetes_sd_configs: *exporters
+    relabel_configs:
+      - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name, __meta_kubernetes_pod_container_port_name]
+        regex: kube-state-metrics;(telemetry|metrics)
+        action: keep
+      - *terminated
   - job_name: node-exporter
     kubernetes_sd_configs: *exporters
     relabel_configs:
       - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name, __meta_kubernetes_pod_container_port_name]
         regex: (prometheus-)?node-exporter;(http-)?metrics
         action: keep
+      - *terminated
       - &namespace
         source_labels: [__meta_kubernetes_namespace]
         target_label: namespace
@@ -196,11 +211,7 @@ scrape_configs:
       - source_labels: [__meta_kubernetes_pod_annotation_prometheus_io_scrape]
         regex: "true"
         action: keep
-      # Pods that have terminated.
-      - &terminated
-        source_labels: [__meta_kubernetes_pod_phase]
-        regex: Succeeded|Failed
-        action: drop
+      - *terminated
       # Other jobs scrape these.
       - &exporter
         source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name]

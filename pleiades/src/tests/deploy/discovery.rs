@@ -175,6 +175,8 @@ async fn the_default_configuration_finds_the_whole_cluster() {
           http://10.244.0.30:9153/metrics instance=10.244.0.30:9153 job=coredns pod=coredns-3
         kube-state-metrics
           http://10.244.0.40:8080/metrics instance=10.244.0.40:8080 job=kube-state-metrics
+        kube-state-metrics-telemetry
+          http://10.244.0.40:8081/metrics instance=10.244.0.40:8081 job=kube-state-metrics-telemetry
         node-exporter
           http://10.244.0.1:9100/metrics instance=node-1 job=node-exporter namespace=node-exporter node=node-1 pod=node-exporter-1
           http://10.244.0.2:9100/metrics instance=node-2 job=node-exporter namespace=node-exporter node=node-2 pod=node-exporter-2
@@ -183,6 +185,7 @@ async fn the_default_configuration_finds_the_whole_cluster() {
           http://10.244.0.41:9093/metrics instance=10.244.0.41:9093 job=kubernetes-pods namespace=pleiades node=node-1 pod=alertmanager-0
           http://10.244.0.42:9093/metrics instance=10.244.0.42:9093 job=kubernetes-pods namespace=pleiades node=node-2 pod=alertmanager-1
           http://10.244.0.60:8081/internal/metrics instance=10.244.0.60:8081 job=kubernetes-pods namespace=shop node=node-2 pod=till-0
+          http://10.244.0.73:9093/metrics instance=10.244.0.73:9093 job=kubernetes-pods namespace=staging node=node-1 pod=alertmanager-0
         kubernetes-services
           http://10.244.0.62:8080/metrics instance=10.244.0.62:8080 job=kubernetes-services namespace=shop node=node-3 pod=oven-0 service=oven
     "#]]).await;
