@@ -25,6 +25,7 @@ pub(crate) async fn scrape_target(
 ) {
     let mut plan = plans.borrow_and_update().clone();
     let (mut scraper, mut last_slot) = (Scraper::new(&plan), None);
+    let mut awaited: Option<Timestamp> = None;
     loop {
         let (key, now) = (plan.state.key, scraping.node.now());
         let interval = plan.state.target.settings.interval;
@@ -39,6 +40,9 @@ pub(crate) async fn scrape_target(
         }
         let is_early = last_slot.is_none() && !start.is_ahead_of(now);
         let from = if is_early { start.max(now) } else { now };
+        // A new plan may come between the first slot and the moment at which its row is expected.
+        let from =
+            (awaited.take().filter(|_| last_slot.is_none())).map_or(from, |slot| slot.min(from));
         let slot = next_slot(key, interval, from, last_slot);
         if let Some(skipped) = skipped_slots(key, interval, last_slot, slot) {
             scraping.storage.coverage().miss(key, skipped);
@@ -63,6 +67,7 @@ pub(crate) async fn scrape_target(
                 plan = plans.borrow_and_update().clone();
                 let is_due = |removed_at: Timestamp| slot <= removed_at.min(scraping.node.now());
                 if !plan.removed_at.is_some_and(is_due) {
+                    awaited = Some(slot).filter(|slot| *slot <= scraping.node.now());
                     continue;
                 }
             }

@@ -1,11 +1,18 @@
 //! Scraping, and serving what was scraped.
-use std::sync::atomic::Ordering;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
+    time::Duration,
+};
 
 use axum::response::Response;
-use model::{Matcher, NodeId, Outcome, TimeRange};
+use model::{Matcher, Millis, NodeId, Outcome, TimeRange, Timestamp};
 use proto::v1::{self, unassignment::Reason};
+use runtime::{Clock, Components, InProcess, Offload, TokioClock};
 
-use crate::harness::{CONFIG, Harness, all, seconds, target};
+use crate::harness::{CONFIG, EXPORTER, Harness, START, all, seconds, target};
 
 #[tokio::test(start_paused = true)]
 async fn labels_are_sent_in_messages_of_limited_size() {
@@ -158,7 +165,7 @@ async fn a_target_that_returns_with_a_shorter_interval_has_no_gap() {
     let mut target = target("a", "/metrics");
     let harness = removed_after_one_scrape(&target).await;
     seconds(1).await;
-    let second = model::Millis::from_seconds(1);
+    let second = Millis::from_seconds(1);
     (target.settings.interval, target.settings.timeout) = (second, second);
     harness.discoverer.assign(vec![target]);
     seconds(40).await;
@@ -376,6 +383,50 @@ async fn a_new_configuration_applies_to_the_next_scrape() {
         "label_limit exceeded (metric: m, number of labels: 3, limit: 1)"
     );
     assert_eq!(error("b"), "");
+}
+
+/// A clock that can be ahead of the timers, as if these were late.
+struct AheadOfTimers(TokioClock, AtomicI64);
+
+impl Clock for AheadOfTimers {
+    fn now(&self) -> Timestamp {
+        self.0.now() + Millis::new(self.1.load(Ordering::Relaxed))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reload_between_the_first_slot_and_its_row_skips_no_slot() {
+    let clock = TokioClock::starting_at(Timestamp::from_millis(START));
+    let clock = Arc::new(AheadOfTimers(clock, AtomicI64::new(0)));
+    let network = Arc::new(InProcess::default());
+    let components = Components::new(clock.clone(), network, Offload::Inline);
+    let (mut harness, _) = Harness::with_components(components, EXPORTER).await;
+    harness.exporter.page("/metrics", "m 1\n");
+    harness.discoverer.set_config(CONFIG);
+    harness.start_discoverer().await;
+    harness.start_ingester();
+    seconds(5).await;
+    let target = target("a", "/metrics");
+    let first = (target.key()).slot_at_or_after(
+        harness.now() + Millis::from_seconds(2),
+        target.settings.interval,
+    );
+    let sleep_until =
+        async |time: Timestamp| tokio::time::sleep((time - clock.now()).to_std()).await;
+    sleep_until(first - Millis::from_seconds(1)).await;
+    harness.discoverer.assign(vec![target]);
+    sleep_until(first - Millis::new(50)).await;
+    clock.1.store(100, Ordering::Relaxed);
+    harness
+        .discoverer
+        .set_config("scrape_configs: [{job_name: a, sample_limit: 9}]");
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    let groups = harness.select(&[Matcher::equal("__name__", "m")]).await;
+    let slots = groups
+        .iter()
+        .flat_map(|group| &group.rows)
+        .map(|row| row.slot);
+    assert_eq!(Vec::from_iter(slots), [first]);
 }
 
 #[tokio::test(start_paused = true)]
