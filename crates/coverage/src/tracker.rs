@@ -20,7 +20,7 @@ use crate::{Beginning, Coverage, Handovers, Lifetime, ShardSet, ShardTimes};
 /// How often [`Tracker::tick`] must be called.
 pub const TICK: Millis = Millis::from_seconds(1);
 /// How long it may take after a start until the scrape loops of all saved targets run.
-pub(crate) const START_DELAY: Millis = Millis::from_seconds(1);
+pub const START_DELAY: Millis = Millis::from_seconds(1);
 /// A longer time between two ticks means that the process was paused, and that scrapes were missed.
 const MAX_SILENCE: Millis = Millis::from_seconds(5);
 /// After a longer time between two ticks, scrape loops may have missed slots that they have not recorded yet.

@@ -123,7 +123,7 @@ impl ScrapedRows {
             ..Mark::default()
         };
         if piece.start < self.marked_from && !is_first {
-            // Rows before the mark join it if they reach it. Otherwise only the position records them.
+            // These rows precede the mark. Their range merges with the mark only if no row between both has to wait.
             mark.since = self.window.start;
             mark.until = if self.waiting.is_none() {
                 piece.end

@@ -46,7 +46,7 @@ impl Default for OverflowQueue {
     }
 }
 
-/// Queues the overflow of a page that has reserved `memory`. Returns when it is written, or goes on without the scrape.
+/// Queues the overflow of a page that has reserved `memory`. Returns when it is written, or after a short delay, and the writing then goes on.
 pub(super) async fn write(
     scraping: &Scraping,
     state: &TargetState,

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use cluster::{Cluster, Disk};
 use coverage::{Checkpoint, Coverage, ShardSet};
-use model::{GroupKey, Millis, NodeId, Timestamp};
+use model::{GroupKey, NodeId, Timestamp};
 use prost::Message as _;
 use proto::v1;
 use store::{Batch, KeyRange, Store, StoreError};
@@ -31,9 +31,6 @@ const TARGET: &[u8] = b"target/";
 const END: &[u8] = b"end/";
 /// The prefix of the keys of the positions of remote write.
 const QUEUE: &[u8] = b"queue/";
-
-/// How long saved targets wait for the assignment. The coverage lacks the first second after a start anyway.
-const ASSIGNMENT_DELAY: Millis = Millis::from_seconds(1);
 
 /// The row that will end the series of a removed target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,13 +74,13 @@ pub(crate) struct SavedState {
 
 impl SavedState {
     /// Gives the leader a moment from `now` on to say which targets were removed meanwhile, if other replicas scrape the rest.
-    /// Otherwise a removed target would get a row here that no other replica has.
+    /// Otherwise a removed target would get a row here that no other replica has. The coverage lacks this moment anyway.
     pub(crate) fn delay_targets(&mut self, now: Timestamp) {
         let has_replicas = (self.cluster.as_ref()).is_some_and(|all| all.replication_factor > 1);
         for change in self.targets.iter().filter(|_| has_replicas) {
             if let TargetChange::Upsert { key, .. } = change {
                 let start = self.starts.entry(*key).or_default();
-                *start = (*start).max(now + ASSIGNMENT_DELAY);
+                *start = (*start).max(now + coverage::START_DELAY);
             }
         }
     }
