@@ -52,7 +52,7 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use tracing::{Instrument as _, info_span, warn};
 
 use self::{arrivals::OpenPushes, queue::Queue, sender::Sender, settings::QueueSettings};
-pub(crate) use self::{metrics::ForwardMetrics, service::Service};
+pub(crate) use self::{arrivals::Order, metrics::ForwardMetrics, service::Service};
 use crate::{node::Node, storage::Storage, targets::Targets};
 
 /// How long a sender that is stopped may take to finish its requests, so that nothing is repeated.

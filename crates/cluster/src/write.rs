@@ -6,6 +6,7 @@
 //!
 //! Samples may conflict with stored ones. One replica, the arbiter, decides about them, and the others then store what it has accepted.
 //! If all replicas may lack older samples, the other ingesters are asked for conflicts first, as witnesses.
+//! Samples in any order go to all replicas at once. One that cannot tell their order for remote write gets them again, with the answer of the others.
 mod known;
 mod messages;
 mod refused;
@@ -234,29 +235,28 @@ async fn write_by(
         // Several witnesses may have refused the same sample.
         outcome.n_refused += refused::without(push, &verdicts, &mut routes).1 - n_before;
     }
-    let mut routes = writer.plan.to_others();
+    let mut routes = writer.plan.to_others(match push.kind {
+        WriteKind::Checked => WriteKind::Accepted,
+        WriteKind::AnyOrder => WriteKind::AnyOrderDeclinable,
+        kind => kind,
+    });
     if routes.is_empty() {
         return Ok(outcome);
     }
     let accepted = (outcome.n_refused > 0).then(|| refused::without(push, &verdicts, &mut routes));
     // An ingester of an earlier release does not name what it has refused. Each replica then decides for itself.
-    let (push, is_decided) = match &accepted {
-        Some((accepted, n_removed)) => (accepted, *n_removed >= outcome.n_refused),
-        None => (push, true),
-    };
-    if is_decided && push.kind == WriteKind::Checked {
-        let is_unsure = verdicts.iter().any(|verdict| verdict.is_unsure);
-        let kind = if is_unsure {
-            WriteKind::AcceptedUnsure
-        } else {
-            WriteKind::Accepted
-        };
-        routes = routes
-            .into_iter()
-            .map(|((node, _), route)| ((node, kind), route))
-            .collect();
+    let is_decided =
+        (accepted.as_ref()).is_none_or(|(_, n_removed)| *n_removed >= outcome.n_refused);
+    if !is_decided {
+        routes = writer.plan.to_others(WriteKind::Checked);
+        refused::without(push, &verdicts, &mut routes);
     }
-    let answers = writer.deliver(push, routes).await?;
+    let push = accepted.as_ref().map_or(push, |(accepted, _)| accepted);
+    let mut answers = writer.deliver(push, routes).await?;
+    if push.kind == WriteKind::AnyOrder {
+        let routes = writer.plan.to_decliners();
+        answers.extend(writer.deliver(push, routes).await?);
+    }
     writer.plan.check_replicas()?;
     if is_decided && let Some(worst) = answers.iter().max_by_key(|answer| answer.n_refused) {
         outcome.add(worst);
@@ -341,7 +341,7 @@ impl Writer<'_> {
             if let Some(error) = delivery.disk_error.take() {
                 self.plan.skip(to.0, error);
             } else {
-                self.plan.record(*to, &delivery.declined);
+                self.plan.record(*to, &delivery);
                 stored.push(delivery);
             }
         }

@@ -39,6 +39,7 @@ MUTATIONS = {
     "records-not-copied": "repair brings no unsent records",
     "notes-not-copied": "repair brings no late notes",
     "unsure-unrecorded": "nobody journals a push whose order no replica can tell",
+    "others-not-told": "each replica journals only what is out of order by its own samples",
     "only-held-given": "an ingester that stops gives nothing of the shards that it has let go of",
     "first-unasked": "a holder takes its first row of a target for the first of all",
     "early-rows-unmarked": "rows before a mark do not join it",
@@ -77,6 +78,7 @@ Event = tuple[int, str, int, int]  # tick, kind, ingester, length
 AIMED: dict[str, list[Event]] = {
     "records-not-fetched": [(20, "miss-pushes", 0, 20), (40, "outage", 1, 3)],
     "records-not-given": [(20, "miss-pushes", 0, 20), (40, "stall", 1, 8), (44, "stop", 1, 20)],
+    "others-not-told": [(28, "stop", 1, 20), (36, "rank", 4, 1), (40, "stop", 0, 20)],
     "notes-not-copied": [(20, "miss-pushes", 0, 25), (40, "stall", 0, 22), (40, "stall", 1, 22), (61, "crash", 1, 20)],
 }
 
@@ -123,8 +125,6 @@ class Ingester:
     is_related: bool = False  # whether it knows that a and b are relatives
     rounds: Iterator[None] | None = None  # None while it is down
     until: Counter[str] = field(default_factory=Counter)  # when each kind of trouble ends
-    offered: set[Sample] = field(default_factory=set)  # For the checks: the records that rules 2, 4 and 6 bring here.
-    misjudged: set[Sample] = field(default_factory=set)  # For the checks: out of order, but taken to be in order here or by the source of a repair.
 
     def first_hole(self, shard: int, sent: int) -> int:
         return min((time for time in self.holes[shard] if time > sent), default=2 * END)
@@ -141,7 +141,6 @@ class Ingester:
 
     def add_unsent(self, other: "Ingester", shard: int, verb: str) -> None:
         """Adds the unsent records and the late notes that `other` has of `shard`."""
-        self.offered |= {s for s in other.journal if SHARD[s[0]] == shard}
         if f"records-not-{verb}" != MUTATION:
             self.journal |= {s: at for s, at in other.journal.items() if SHARD[s[0]] == shard and s not in other.marks.done}
         if f"notes-not-{verb}" != MUTATION:
@@ -166,6 +165,7 @@ class Cluster:
         self.groups = self.rng.sample(list(SHARD), len(SHARD))  # in the order in which a round reads them
         self.scrapes: dict[Sample, int] = {}  # with the tick of the commit
         self.pushes: dict[Sample, dict[Ingester, int]] = {}  # with the arrivals to come
+        self.flagged: set[Sample] = set()  # the pushes that every replica is told to journal
         self.newest = {"p": 0, "q": 0}
         # The rest is known only to the checks.
         self.accepted: dict[Sample, int] = {}
@@ -175,8 +175,6 @@ class Cluster:
         self.out_of_order: set[Sample] = set()
         self.before_mark: set[Sample] = set()
         self.unmarked: set[Sample] = set()
-        self.recorded: set[Sample] = set()
-        self.by_timestamp: set[Sample] = set()
         self.excuses: dict[tuple[str, Sample], str] = {}
 
     def excuse(self, name: str, reason: str, samples: Iterable[Sample]) -> None:
@@ -292,13 +290,6 @@ class Cluster:
         since = max(me.held[shard], marked + 1)
         times = sorted({time for time in stored if since <= time <= end} | {time for _, time in records})
 
-        # A replica that has missed the newer samples of a series takes an older one to be in order.
-        # A mark hides it from a holder with that copy, unless another replica has journaled it and a take, stop or repair brings the record.
-        for sample in (s for s in me.misjudged - me.offered if s[0] == series and s[1] <= marked):
-            self.excuse("S1", "misjudged, record elsewhere" if sample in self.recorded else "misjudged, no record", [sample])
-        # A sample that leaves by its timestamp marks no record as done, so a holder with a record of it repeats it.
-        self.excuse("S2", "timestamp, then record", records & self.by_timestamp)
-        self.by_timestamp |= {(series, time) for time in times} - records
         return times, Marks(newest={series: max(times, default=0)}, done=records)
 
     def send(self, me: Ingester) -> Iterator[None]:
@@ -411,6 +402,14 @@ class Cluster:
             is_busy = any(other == series for other, _ in self.pushes)
             if self.now < WRITTEN and time > 0 and not is_busy and (series, time) not in self.accepted:
                 self.pushes[series, time] = {node: self.now + self.rng.choice((0, 1, SPREAD)) for node in self.nodes}
+                # A replica without holes stores the push before the others, which are told to journal it if that one does.
+                judges = [node for node in self.up() if node.until["miss-pushes"] <= self.now and not node.holes[SHARD[series]]]
+                if judges:
+                    self.pushes[series, time][judges[0]] = self.now
+                    if time < max(judges[0].stored[series], default=0) and MUTATION != "others-not-told":
+                        self.flagged.add((series, time))
+                elif MUTATION != "unsure-unrecorded":
+                    self.flagged.add((series, time))
                 if time < newest:
                     self.out_of_order.add((series, time))
         for sample, arrivals in list(self.pushes.items()):
@@ -427,19 +426,12 @@ class Cluster:
         series, time = sample
         if time in me.stored[series]:
             return
-        is_behind = time < max(me.stored[series], default=0)
-        # If every replica that gets the push has a hole, the one that decides about it tells the others so.
-        replicas = [node for node in self.nodes if node.rounds and node.until["miss-pushes"] <= self.now]
-        is_unsure = all(node.holes[SHARD[series]] for node in replicas)
-        if is_behind or (is_unsure and MUTATION != "unsure-unrecorded"):
-            self.recorded.add(sample)
+        if time < max(me.stored[series], default=0) or sample in self.flagged:
             if MUTATION != "no-journal":
                 me.journal[sample] = self.now
         # A holder that gets the push later may move the position SPREAD beyond its arrival here.
         elif self.now - time > LOOKBACK - SPREAD * (MUTATION != "late-without-spread") and MUTATION != "late-unnoted":
             me.late[sample] = self.now
-        if sample in self.out_of_order and not is_behind and not is_unsure:
-            me.misjudged.add(sample)
         me.stored[series][time] = self.accepted[sample] = self.now
         self.newest[series] = max(self.newest[series], time)
         if SHARD[series] in me.held:
@@ -457,7 +449,6 @@ class Cluster:
                     arrival = source.stored[series][time]
                     if time == hole if series in INTERVAL else abs(arrival - hole) <= SPREAD:
                         me.stored[series][time] = arrival
-                        me.misjudged |= source.misjudged & {(series, time)}
             for source in sources or peers:
                 me.add_unsent(source, shard, "copied")
             me.holes[shard].remove(hole)

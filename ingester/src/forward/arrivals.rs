@@ -1,6 +1,6 @@
 //! Tells the queues about pushed samples and exemplars while these are stored.
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -8,11 +8,13 @@ use std::{
 use coverage::ShardSet;
 use model::{Exemplar, GroupKey, Labels, Millis, TimeRange, Timestamp};
 use parking_lot::Mutex;
+use proto::WriteKind;
 use tsdb::{MAX_AHEAD, PushOutcome, PushedSamples, SampleIndex};
 
 use super::{
     Forwarding,
     journal::{Record, half_open},
+    queue::logged,
 };
 
 /// A sender that takes over reads pushed groups from this long before its position.
@@ -26,14 +28,23 @@ const MAX_MARKED_AGE: Millis = Millis::from_seconds(50 * 60);
 #[derive(Default)]
 pub(super) struct OpenPushes(Mutex<Vec<Weak<Vec<GroupKey>>>>);
 
+/// Who tells which samples of a push go into the journal. All replicas must write the same records, or a new holder repeats or skips samples.
+pub(crate) enum Order {
+    /// This replica does. It journals the whole of a group that has a sample out of order, or whose shard is `unknown` since pushes are missing.
+    Judged { unknown: ShardSet },
+    /// Another replica has found all samples in order. Concurrent pushes can still make some late here.
+    Kept,
+    /// The other replicas journal all samples.
+    Broken,
+}
+
 /// A push that is being stored.
 pub(crate) struct OpenPush<'a> {
     forwarding: &'a Forwarding,
     series: &'a [PushedSamples<'a>],
     /// The group of each of `series`.
     groups: Vec<GroupKey>,
-    /// The shards of which no replica can tell whether the samples are in order.
-    unknown_order: &'a ShardSet,
+    order: &'a Order,
     _open: Arc<Vec<GroupKey>>,
 }
 
@@ -58,21 +69,30 @@ impl OpenPushes {
 }
 
 impl Forwarding {
-    /// Returns the shards whose samples the queues cannot rely on to be in order, since this ingester has missed pushes.
-    pub(crate) fn shards_of_unknown_order(&self) -> ShardSet {
-        if self.queues.read().is_empty() || !self.storage.db.has_out_of_order_window() {
-            return ShardSet::EMPTY;
+    /// Returns how the queues learn the order of a push of this `kind`.
+    pub(crate) fn order(&self, kind: WriteKind) -> Order {
+        let may_be_late = match kind {
+            WriteKind::Accepted | WriteKind::AnyOrder => return Order::Kept,
+            WriteKind::AcceptedJournaled | WriteKind::AnyOrderJournaled => return Order::Broken,
+            WriteKind::AnyOrderDeclinable => true,
+            WriteKind::Checked => self.storage.db.has_out_of_order_window(),
+            // The replica declines a group if it lacks pushes that are newer than the samples.
+            WriteKind::Declinable | WriteKind::History => false,
+        };
+        let mut unknown = ShardSet::EMPTY;
+        if may_be_late && !self.queues.read().is_empty() {
+            let now = self.node.now();
+            let (_, coverage) = self.storage.coverage().current(now);
+            unknown = coverage.lacking_pushes(now - MAX_MARKED_AGE..now);
         }
-        let now = self.node.now();
-        let (_, coverage) = self.storage.coverage().current(now);
-        coverage.lacking_pushes(now - MAX_MARKED_AGE..now)
+        Order::Judged { unknown }
     }
 
     /// Announces that `series` are about to be stored. Returns `None` if no queue has to know.
     pub(crate) fn begin_push<'a>(
         &'a self,
         series: &'a [PushedSamples<'a>],
-        unknown_order: &'a ShardSet,
+        order: &'a Order,
     ) -> Option<OpenPush<'a>> {
         if self.queues.read().is_empty() {
             return None;
@@ -89,7 +109,7 @@ impl Forwarding {
             forwarding: self,
             series,
             groups,
-            unknown_order,
+            order,
             _open: distinct,
         })
     }
@@ -118,10 +138,19 @@ impl Forwarding {
 }
 
 impl OpenPush<'_> {
-    /// Tells the queues what was stored. The caller syncs the store afterwards.
-    pub(crate) fn finish(self, outcome: &PushOutcome, exemplars: Vec<(Labels, Exemplar)>) {
+    /// Tells the queues what was stored, and returns the groups that the other replicas must journal. The caller syncs the store afterwards.
+    pub(crate) fn finish(
+        self,
+        outcome: &PushOutcome,
+        exemplars: Vec<(Labels, Exemplar)>,
+    ) -> BTreeSet<GroupKey> {
         let now = self.forwarding.node.now();
-        let (times, mut records) = self.stored(outcome, now);
+        let mut out_of_order: HashSet<_> = outcome.out_of_order.iter().copied().collect();
+        out_of_order.extend(self.behind_disk(&outcome.maybe_out_of_order, now));
+        let journaled = self.journaled(&out_of_order, &outcome.identical);
+        let (times, mut records) = self.stored(outcome, now, |sample| {
+            journaled.contains(&self.groups[sample.series]) || out_of_order.contains(&sample)
+        });
         let mut by_group: BTreeMap<GroupKey, Vec<_>> = BTreeMap::new();
         for one in exemplars {
             by_group
@@ -153,6 +182,41 @@ impl OpenPush<'_> {
                 queue.save();
             }
         }
+        journaled
+    }
+
+    /// Returns the groups of which all samples go into the journal.
+    fn journaled(
+        &self,
+        out_of_order: &HashSet<SampleIndex>,
+        identical: &[SampleIndex],
+    ) -> BTreeSet<GroupKey> {
+        let all = self.groups.iter().copied();
+        let unknown = match self.order {
+            Order::Judged { unknown } => unknown,
+            Order::Kept => return BTreeSet::new(),
+            Order::Broken => return all.collect(),
+        };
+        let mut groups: BTreeSet<_> = all
+            .filter(|group| unknown.contains(group.shard()))
+            .collect();
+        groups.extend(out_of_order.iter().map(|sample| self.groups[sample.series]));
+        // A writer repeats a push that another replica has failed to store.
+        let repeated: BTreeSet<_> = identical
+            .iter()
+            .map(|one| (self.groups[one.series], one.at))
+            .collect();
+        for queue in self.forwarding.all_queues() {
+            let has_record = |(group, at): &&(GroupKey, Timestamp)| {
+                let records = logged(queue.journal.read(*group, &half_open(TimeRange::at(*at))));
+                records
+                    .iter()
+                    .flatten()
+                    .any(|one| !one.content.series.is_empty())
+            };
+            groups.extend(repeated.iter().filter(has_record).map(|(group, _)| *group));
+        }
+        groups
     }
 
     /// Returns those of `samples` whose series had a newer one before this push.
@@ -207,6 +271,7 @@ impl OpenPush<'_> {
         &self,
         outcome: &PushOutcome,
         now: Timestamp,
+        is_hidden: impl Fn(SampleIndex) -> bool,
     ) -> (BTreeMap<GroupKey, TimeRange>, Vec<Record>) {
         let rejected = outcome.rejected.iter().map(|one| SampleIndex {
             series: one.series,
@@ -217,18 +282,13 @@ impl OpenPush<'_> {
         for sample in rejected.chain(outcome.identical.iter().copied()) {
             *unstored.entry((sample.series, sample.at)).or_default() += 1;
         }
-        let mut out_of_order: HashSet<_> = outcome.out_of_order.iter().copied().collect();
-        out_of_order.extend(self.behind_disk(&outcome.maybe_out_of_order, now));
         let mut times: BTreeMap<GroupKey, TimeRange> = BTreeMap::new();
         let mut hidden: BTreeMap<(GroupKey, Timestamp), Vec<u64>> = BTreeMap::new();
         for (series, (one, group)) in self.series.iter().zip(&self.groups).enumerate() {
             for at in one.values().map(|sample| sample.at) {
                 if let Some(n_left @ 1..) = unstored.get_mut(&(series, at)) {
                     *n_left -= 1;
-                } else if at < now - MAX_MARKED_AGE
-                    || out_of_order.contains(&SampleIndex { series, at })
-                    || self.unknown_order.contains(group.shard())
-                {
+                } else if at < now - MAX_MARKED_AGE || is_hidden(SampleIndex { series, at }) {
                     let hash = one.series.id().fingerprint.0[0];
                     hidden.entry((*group, at)).or_default().push(hash);
                 } else {

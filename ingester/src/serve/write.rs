@@ -7,7 +7,6 @@ use std::{
     sync::Arc,
 };
 
-use coverage::ShardSet;
 use model::{
     Exemplar, GroupKey, HistogramSample, Labels, Outcome, Sample, SamplesById, Series,
     StartTimestamp, Timestamp,
@@ -20,6 +19,7 @@ pub(crate) use self::turn::Declined;
 use super::exemplars;
 use crate::{
     error::status,
+    forward::Order,
     metrics::Reason,
     serve::{ServeMetrics, Serving},
     storage::{
@@ -79,7 +79,7 @@ pub(crate) async fn write(
     let now = serving.node.now();
     serving.storage.db.set_clock(now);
     if push.times().any(|at| at > now + tsdb::MAX_AHEAD) {
-        if push.kind != WriteKind::AnyOrder {
+        if !push.kind.is_any_order() {
             // The querier has checked the samples by its own clock. Refusing them would make their sender drop them.
             let status =
                 Status::unavailable("the clock of this ingester is behind that of the querier");
@@ -95,6 +95,20 @@ pub(crate) async fn write(
     } else {
         BTreeSet::new()
     };
+    let order = serving.forwarding.order(push.kind);
+    if let Order::Judged { unknown } = &order
+        && push.kind == WriteKind::AnyOrderDeclinable
+        && !unknown.is_empty()
+        && let groups = BTreeSet::from_iter(push.samples().map(|one| one.series.id().group))
+        && groups.iter().any(|group| unknown.contains(group.shard()))
+    {
+        return Ok(v1::WriteResponse {
+            n_stored_by_id,
+            has_used_group,
+            declined: groups.into_iter().map(|group| group.0).collect(),
+            ..v1::WriteResponse::default()
+        });
+    }
     let mut conflicts = Rejected::default();
     if !declined.is_empty() {
         let (own, groups) = (Arc::clone(serving), declined.clone());
@@ -116,23 +130,15 @@ pub(crate) async fn write(
         return Ok(unknown_ids());
     }
     let by_limits = reject_new_series(serving, &mut push);
-    // A replica has to check samples only if all others have declined.
-    let unknown_order = match push.kind {
-        WriteKind::Checked | WriteKind::AcceptedUnsure => {
-            serving.forwarding.shards_of_unknown_order()
-        }
-        _ => ShardSet::EMPTY,
-    };
-    let is_unsure = !unknown_order.is_empty();
     let store = {
         let serving = Arc::clone(serving);
-        move || push.store(&serving, &unknown_order)
+        move || push.store(&serving, &order)
     };
     let stored = serving.node.offload().run(store).await;
     if matches!(stored, Err(TsdbError::UnknownSeries { .. })) {
         return Ok(unknown_ids());
     }
-    let by_database = check_disk(serving, stored)?;
+    let (by_database, journaled) = check_disk(serving, stored)?;
     let rejected = [conflicts, by_limits, by_database];
     let refused: v1::SamplesById = rejected
         .iter()
@@ -149,7 +155,7 @@ pub(crate) async fn write(
             .unwrap_or_default(),
         left_out: Vec::new(),
         has_used_group,
-        is_unsure,
+        journaled: journaled.into_iter().map(|group| group.0).collect(),
     })
 }
 
@@ -249,8 +255,12 @@ impl Push {
         by_id.chain(self.series.iter().map(|one| one.samples_in(self.group)))
     }
 
-    /// Stores everything and returns the samples that the database rejected.
-    fn store(mut self, serving: &Serving, unknown_order: &ShardSet) -> Result<Rejected, TsdbError> {
+    /// Stores everything and returns the samples that the database rejected, and the groups that remote write has journaled.
+    fn store(
+        mut self,
+        serving: &Serving,
+        order: &Order,
+    ) -> Result<(Rejected, BTreeSet<GroupKey>), TsdbError> {
         let (exemplars, metadata) = (take(&mut self.exemplars), take(&mut self.metadata));
         let series: Vec<_> = self.samples().collect();
         let stamp = |group| {
@@ -258,19 +268,14 @@ impl Push {
                 .node
                 .stamp(Outcome::Success, serving.node.rank(group))
         };
-        let open = serving.forwarding.begin_push(&series, unknown_order);
-        let outcome = if matches!(
-            self.kind,
-            WriteKind::Accepted | WriteKind::AcceptedUnsure | WriteKind::AnyOrder
-        ) {
+        let open = serving.forwarding.begin_push(&series, order);
+        let outcome = if self.kind.is_accepted() || self.kind.is_any_order() {
             serving.storage.db.append_unordered(&series, &stamp)?
         } else {
             serving.storage.db.append_pushed(&series, &stamp)?
         };
         let exemplars = serving.storage.store_exemplars(exemplars);
-        if let Some(open) = open {
-            open.finish(&outcome, exemplars);
-        }
+        let journaled = open.map(|open| open.finish(&outcome, exemplars));
         let has_metadata = !metadata.is_empty();
         serving.targets.metadata_store().push(metadata)?;
         if !series.is_empty() || has_metadata {
@@ -283,7 +288,8 @@ impl Push {
             .metrics
             .histograms
             .inc_by(n_histograms.sum());
-        Ok(Rejected::by_database(serving, &series, &outcome.rejected))
+        let rejected = Rejected::by_database(serving, &series, &outcome.rejected);
+        Ok((rejected, journaled.unwrap_or_default()))
     }
 }
 
@@ -349,7 +355,7 @@ impl TryFrom<v1::WriteRequest> for Push {
 }
 
 impl PushedSeries {
-    /// Returns its samples for `group`, or else for the group that follows from its labels.
+    /// Returns the samples, to be stored in `group`. Without one, the labels choose the group.
     fn samples_in(&self, group: Option<GroupKey>) -> PushedSamples<'_> {
         PushedSamples {
             series: match group {

@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use axum::{Router, body::Bytes, extract::State, http::StatusCode, response::Response};
 use model::{Labels, Matcher, Millis, Target, Timestamp, is_stale_nan};
 use parking_lot::Mutex;
-use proto::v1::{self, unassignment::Reason};
+use proto::{
+    WriteKind,
+    v1::{self, unassignment::Reason},
+};
 use runtime::Clock;
 use tokio_util::sync::CancellationToken;
 
@@ -156,6 +159,10 @@ async fn start(queue: &str, targets: Vec<Target>) -> (Harness, Receiver) {
 
 /// Pushes samples of the series `pushed` that have these ages in seconds.
 async fn push(harness: &Harness, ages: &[i64]) {
+    assert_eq!(write(harness, WriteKind::Checked, ages).await.n_refused, 0);
+}
+
+async fn write(harness: &Harness, kind: WriteKind, ages: &[i64]) -> v1::WriteResponse {
     let series = v1::PushedSeries {
         labels: Some((&Labels::from_pairs([("__name__", "pushed")])).into()),
         times_millis: Vec::from_iter(
@@ -168,10 +175,9 @@ async fn push(harness: &Harness, ages: &[i64]) {
     let request = v1::WriteRequest {
         series: vec![series],
         version: u64::MAX,
-        ..Default::default()
+        ..v1::WriteRequest::of_kind(kind)
     };
-    let written = harness.client().write(request).await.unwrap();
-    assert_eq!(written.into_inner().n_refused, 0);
+    harness.client().write(request).await.unwrap().into_inner()
 }
 
 /// Serves the page that `text` returns for the current millisecond at `/metrics`.
@@ -251,6 +257,41 @@ async fn samples_that_come_out_of_order_leave_once_however_old_they_are() {
     receiver.log.lock().is_down = false;
     seconds(10).await;
     assert_eq!(receiver.assert_complete(&harness, "pushed").await, 8);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_tells_the_others_what_to_journal_or_asks_them_if_it_lacks_pushes() {
+    let (mut harness, receiver) = start("", vec![]).await;
+    receiver.log.lock().takes_any_order = true;
+    seconds(30).await;
+    let answer = async |harness: &Harness, kind, ages: &[i64]| {
+        let answer = write(harness, kind, ages).await;
+        (answer.declined.len(), answer.journaled.len())
+    };
+    assert_eq!(answer(&harness, WriteKind::Declinable, &[1]).await, (0, 0));
+    assert_eq!(
+        answer(&harness, WriteKind::AnyOrderDeclinable, &[0]).await,
+        (0, 0)
+    );
+    // The second write repeats the first one.
+    for _ in 0..2 {
+        assert_eq!(answer(&harness, WriteKind::Declinable, &[5]).await, (0, 1));
+    }
+    harness.stop_ingester().await;
+    seconds(20).await;
+    harness.start_ingester();
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    assert_eq!(
+        answer(&harness, WriteKind::AnyOrderDeclinable, &[0]).await,
+        (1, 0)
+    );
+    assert_eq!(harness.values("pushed").await.len(), 3);
+    assert_eq!(
+        answer(&harness, WriteKind::AnyOrderJournaled, &[0]).await,
+        (0, 1)
+    );
+    seconds(30).await;
+    assert_eq!(receiver.assert_complete(&harness, "pushed").await, 4);
 }
 
 #[tokio::test(start_paused = true)]

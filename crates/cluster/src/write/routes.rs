@@ -1,13 +1,10 @@
 //! Which replica receives which part of a push, and in which order.
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::Range,
-};
+use std::{collections::BTreeMap, ops::Range};
 
 use model::{GroupKey, Labels, METRIC_NAME, NodeId};
 use proto::WriteKind;
 
-use super::{Push, WriteError};
+use super::{Push, WriteError, send::Delivery};
 use crate::Cluster;
 
 /// The part of a push that one ingester receives, as indexes.
@@ -44,6 +41,8 @@ struct Part {
     /// Whether the ingesters that are no replicas were asked for conflicts.
     is_witnessed: bool,
     is_decided: bool,
+    /// Whether a replica has put the samples into the journal of remote write, so that all must.
+    is_journaled: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -71,6 +70,7 @@ impl<'a> Plan<'a> {
                 asked: None,
                 is_witnessed: false,
                 is_decided: false,
+                is_journaled: false,
             }),
         };
         for (i, (id, _)) in push.known.samples.iter().enumerate() {
@@ -148,14 +148,15 @@ impl<'a> Plan<'a> {
         routes
     }
 
-    /// Records that `receiver` has stored what it was sent, except for the groups `declined`.
-    pub(super) fn record(&mut self, receiver: Receiver, declined: &BTreeSet<GroupKey>) {
-        let open = self.parts.iter_mut().filter(|part| !part.is_decided);
-        for part in open.filter(|part| part.asked == Some(receiver)) {
-            if declined.contains(&part.group) {
+    /// Records that `receiver` has stored what it was sent, except for the groups that it has declined.
+    pub(super) fn record(&mut self, receiver: Receiver, delivery: &Delivery) {
+        for part in &mut self.parts {
+            part.is_journaled |= delivery.journaled.contains(&part.group);
+            let is_arbiter = !part.is_decided && part.asked == Some(receiver);
+            if !delivery.declined.contains(&part.group) {
+                part.is_decided |= is_arbiter;
+            } else if is_arbiter || receiver.1 == WriteKind::AnyOrderDeclinable {
                 part.declined_by.push(receiver.0);
-            } else {
-                part.is_decided = true;
             }
         }
     }
@@ -166,13 +167,33 @@ impl<'a> Plan<'a> {
         self.disk_error = Some(error);
     }
 
-    /// Routes each part to the replicas that have not decided about it.
-    pub(super) fn to_others(&self) -> Routes {
+    /// Routes each part to the replicas that have not decided about it, which treat it as `kind`.
+    pub(super) fn to_others(&self, kind: WriteKind) -> Routes {
         let mut routes = Routes::new();
         for part in &self.parts {
             let arbiter = part.asked.map(|(node, _)| node);
+            let kind = match kind {
+                WriteKind::Accepted if part.is_journaled => WriteKind::AcceptedJournaled,
+                kind => kind,
+            };
             for node in self.replicas(part).filter(|node| Some(*node) != arbiter) {
-                part.add_to(routes.entry((node, self.push.kind)).or_default());
+                part.add_to(routes.entry((node, kind)).or_default());
+            }
+        }
+        routes
+    }
+
+    /// Routes each part in any order to the replicas that have declined it. They journal it unless another one has found it in order.
+    pub(super) fn to_decliners(&self) -> Routes {
+        let mut routes = Routes::new();
+        for part in &self.parts {
+            let kind = if part.is_journaled || self.undecided(part).next().is_none() {
+                WriteKind::AnyOrderJournaled
+            } else {
+                WriteKind::AnyOrder
+            };
+            for node in &part.declined_by {
+                part.add_to(routes.entry((*node, kind)).or_default());
             }
         }
         routes
@@ -224,5 +245,105 @@ impl Part {
             List::Metadata => &mut route.metadata,
         };
         indexes.extend(self.indexes.clone());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{collections::BTreeSet, num::NonZeroU16, sync::Arc};
+
+    use hashring::{Health, Member, Replicas, ShardMap, Topology, place};
+    use model::ReplicationFactor;
+    use proto::v1;
+    use tokio::time::Instant;
+
+    use super::*;
+    use crate::PushedSeries;
+
+    const GROUP: GroupKey = GroupKey(1).overflow();
+
+    /// Returns a cluster of two replicas, and a push of one series.
+    fn setup() -> (Cluster, Push) {
+        let members = [1, 2].map(|node| Member {
+            node: NodeId(node),
+            weight: NonZeroU16::MIN,
+            zone: String::new(),
+            health: Health::Active,
+        });
+        let topology = Topology::new(ReplicationFactor::new(2).unwrap(), members.clone());
+        let map = place(&topology, &ShardMap::empty());
+        let message = v1::ClusterState {
+            epoch: 1,
+            maps: vec![v1::EpochMap {
+                epoch: 1,
+                from_millis: 0,
+                map: map.encode(),
+            }],
+            ..Default::default()
+        };
+        let mut cluster = Cluster::default().updated(message).unwrap();
+        cluster.replicas = Arc::new(Replicas::new(Arc::new(map), members.into()));
+        let series = PushedSeries {
+            labels: Labels::from_pairs([(METRIC_NAME, "m")]),
+            samples: Vec::new(),
+            histograms: Vec::new(),
+            starts: Vec::new(),
+            exemplars: Vec::new(),
+        };
+        let push = Push {
+            series: vec![series],
+            group: Some(GROUP),
+            ..Push::default()
+        };
+        (cluster, push)
+    }
+
+    fn answer(word: &str) -> Delivery {
+        let groups = |name| BTreeSet::from_iter((word == name).then_some(GROUP));
+        Delivery {
+            declined: groups("declined"),
+            journaled: groups("journaled"),
+            ..Delivery::new(Instant::now())
+        }
+    }
+
+    fn kinds(routes: &Routes) -> Vec<WriteKind> {
+        routes.keys().map(|(_, kind)| *kind).collect()
+    }
+
+    #[test]
+    fn the_other_replicas_journal_what_the_arbiter_has_journaled() {
+        let (cluster, push) = setup();
+        for (word, kind) in [
+            ("stored", WriteKind::Accepted),
+            ("journaled", WriteKind::AcceptedJournaled),
+        ] {
+            let mut plan = Plan::new(&push, &cluster).unwrap();
+            let arbiter = plan.ask_arbiters().unwrap().into_keys().next().unwrap();
+            plan.record(arbiter, &answer(word));
+            assert_eq!(kinds(&plan.to_others(WriteKind::Accepted)), [kind]);
+        }
+    }
+
+    #[test]
+    fn replicas_that_decline_samples_in_any_order_journal_them_unless_another_one_found_them_in_order()
+     {
+        let (cluster, push) = setup();
+        for (words, expected) in [
+            (["stored", "stored"], &[][..]),
+            (["declined", "stored"], &[WriteKind::AnyOrder]),
+            (["declined", "journaled"], &[WriteKind::AnyOrderJournaled]),
+            (["declined", "declined"], &[WriteKind::AnyOrderJournaled; 2]),
+        ] {
+            let mut plan = Plan::new(&push, &cluster).unwrap();
+            for (to, word) in plan
+                .to_others(WriteKind::AnyOrderDeclinable)
+                .into_keys()
+                .zip(words)
+            {
+                plan.record(to, &answer(word));
+            }
+            assert_eq!(kinds(&plan.to_decliners()), expected, "{words:?}");
+        }
     }
 }

@@ -24,12 +24,27 @@ pub(super) struct Delivery {
     pub(super) declined: BTreeSet<GroupKey>,
     /// The samples of history that it has not stored.
     pub(super) left_out: BTreeMap<GroupKey, LeftOut>,
-    /// Whether it cannot tell which samples are out of order.
-    pub(super) is_unsure: bool,
+    /// The groups whose samples it has put into the journal of remote write.
+    pub(super) journaled: BTreeSet<GroupKey>,
     /// Set if its disk failed. It has recorded a hole.
     pub(super) disk_error: Option<WriteError>,
     /// The deadline of the last message.
     pub(super) deadline: Instant,
+}
+
+impl Delivery {
+    pub(super) const fn new(deadline: Instant) -> Self {
+        Self {
+            n_refused: 0,
+            reason: String::new(),
+            refused: Vec::new(),
+            declined: BTreeSet::new(),
+            left_out: BTreeMap::new(),
+            journaled: BTreeSet::new(),
+            disk_error: None,
+            deadline,
+        }
+    }
 }
 
 /// Sends `messages` to `member`, one after the other. The first one must be stored by `deadline`.
@@ -45,16 +60,7 @@ pub(super) async fn send(
         code: status.code(),
         why: status.message().to_owned(),
     };
-    let mut delivery = Delivery {
-        n_refused: 0,
-        reason: String::new(),
-        refused: Vec::new(),
-        declined: BTreeSet::new(),
-        left_out: BTreeMap::new(),
-        is_unsure: false,
-        disk_error: None,
-        deadline,
-    };
+    let mut delivery = Delivery::new(deadline);
     while let (repetition, Some(request)) = (messages.with_labels(), messages.next()) {
         let n_by_id = request
             .by_id
@@ -75,7 +81,9 @@ pub(super) async fn send(
                     delivery.reason = answer.reason;
                 }
                 delivery.n_refused += answer.n_refused;
-                delivery.is_unsure |= answer.is_unsure;
+                delivery
+                    .journaled
+                    .extend(answer.journaled.into_iter().map(GroupKey));
                 let refused = SamplesById::try_from(answer.refused.unwrap_or_default());
                 delivery
                     .refused
