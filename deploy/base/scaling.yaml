@@ -1,4 +1,4 @@
-# `pleiades scale` and the check whether a pod that stops was removed by scaling down. Discoverers do both.
+# For discoverers: `pleiades scale`, the check whether a pod that stops was removed by scaling down, and the declared replication factor.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -8,6 +8,10 @@ rules:
     resources: [statefulsets/scale]
     resourceNames: [ingester]
     verbs: [get, patch]
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: [ingester]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -22,13 +26,17 @@ subjects:
     name: pleiades-discoverer
     namespace: pleiades
 ---
-# Refuses fewer ingesters than there are copies of each sample. If you change the replication factor, change it here, too.
+# Refuses fewer ingesters than there are copies of each sample. The factor is the annotation of the StatefulSet, or else 2.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: pleiades-ingesters
 spec:
   failurePolicy: Fail
+  # A request to scale has only the number. The annotation then comes from the stored StatefulSet.
+  paramKind:
+    apiVersion: apps/v1
+    kind: StatefulSet
   matchConstraints:
     resourceRules:
       - apiGroups: [apps]
@@ -36,9 +44,16 @@ spec:
         operations: [UPDATE]
         resources: [statefulsets, statefulsets/scale]
         resourceNames: [ingester]
+  variables:
+    - name: factor
+      expression: >-
+        (request.?subResource.orValue('') == 'scale' ? params.metadata : object.metadata).?annotations[?'pleiades.io/replication-factor'].orValue('2')
   validations:
-    - expression: has(object.spec.replicas) && object.spec.replicas >= 2
-      message: "the replication factor is 2: Pleiades needs at least 2 ingesters"
+    - expression: "!variables.factor.matches('^[1-9][0-9]{0,2}$') || has(object.spec.replicas) && object.spec.replicas >= int(variables.factor)"
+      message: Pleiades needs at least as many ingesters as the replication factor
+      messageExpression: "'the replication factor is ' + variables.factor + ': Pleiades needs at least ' + variables.factor + ' ingesters'"
+    - expression: variables.factor.matches('^[1-9][0-9]{0,2}$') && int(variables.factor) <= 255
+      message: the annotation pleiades.io/replication-factor must be a whole number from 1 to 255
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -46,6 +61,9 @@ metadata:
   name: pleiades-ingesters
 spec:
   policyName: pleiades-ingesters
+  paramRef:
+    name: ingester
+    parameterNotFoundAction: Allow
   validationActions: [Deny]
   matchResources:
     namespaceSelector:

@@ -22,7 +22,7 @@ pub struct Args {
     /// The configuration files.
     #[command(flatten)]
     pub config: ConfigArgs,
-    /// Number of replicas of each shard in a new cluster. Change it later with `pleiades scale --replication-factor`.
+    /// Number of replicas of each shard in a new cluster. Change it later with `pleiades scale --replication-factor`, or declare it in Kubernetes.
     #[arg(long = "replication-factor", env = "PLEIADES_REPLICATION_FACTOR", default_value = "2", value_parser = factor)]
     pub replication_factor: ReplicationFactor,
     /// Experimental features that rules may use. Queriers evaluate the rules and need the same flags.

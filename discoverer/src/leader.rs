@@ -105,7 +105,8 @@ impl Leader {
     /// Brings member states and the shard map in line with the leases, once per tick.
     async fn reconcile(&self) -> Result<(), WriteError> {
         if self.group.current().replication.is_none() {
-            self.write(Command::SetReplication(self.replication))
+            let factor = self.replication;
+            self.write(Command::FollowDeclarations { factor, except: 0 })
                 .await?;
         }
         let mut tick = tokio::time::interval(TICK);

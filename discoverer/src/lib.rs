@@ -188,6 +188,7 @@ pub fn run(
         let (zones_sender, zones) = watch::channel(Arc::default());
         if let Some(pods) = service.pods.clone() {
             tasks.spawn_until_stopped("zones", pods.watch_zones(zones_sender));
+            tasks.spawn_until_stopped("declaration", service.clone().follow_declaration());
         }
         let leader = Leader {
             zones,

@@ -45,6 +45,9 @@ pub(crate) struct Metrics {
     underreplicated_shards: Gauge,
     crowded_shards: Gauge,
     clock_offsets: Family<MemberLabel, Gauge<f64, AtomicU64>>,
+    replication_factor: Gauge,
+    /// A family without labels, which can be empty.
+    declared_factor: Family<Vec<(String, String)>, Gauge>,
     epoch: Gauge,
     config_version: Gauge,
     targets: Gauge,
@@ -68,6 +71,8 @@ missing_ingesters: r.add("pleiades_discoverer_missing_ingesters", "Ingesters tha
 underreplicated_shards: r.add("pleiades_discoverer_underreplicated_shards", "Shards with fewer complete copies than the replication factor; 0 unless this discoverer leads"),
 crowded_shards: r.add("pleiades_discoverer_crowded_shards", "Shards whose copies share a zone although there are enough zones; 0 unless this discoverer leads"),
 clock_offsets: r.add("pleiades_discoverer_clock_offset_seconds", "How far the clock of a member is ahead of that of most members; only the leader knows"),
+replication_factor: r.add("pleiades_discoverer_replication_factor", "The number of copies that the cluster keeps of each sample"),
+declared_factor: r.add("pleiades_discoverer_declared_replication_factor", "The number of copies that the StatefulSet of the ingesters declares, or 0 if that is invalid; only the leader knows"),
 epoch: r.add("pleiades_discoverer_epoch", "The epoch of the current shard map"),
 config_version: r.add("pleiades_discoverer_config_version", "The version of the current configuration"),
 targets: r.add("pleiades_discoverer_targets", "Targets to scrape that the leader has discovered"),
@@ -124,6 +129,18 @@ discovery: Arc::new(discovery::Metrics::new(r)),
         }
     }
 
+    /// Records the declared replication factor, if there is one.
+    pub(crate) fn declared(&self, factor: Option<u32>) {
+        match factor {
+            Some(factor) => {
+                self.declared_factor
+                    .get_or_create(&Vec::new())
+                    .set(factor.into());
+            }
+            None => self.declared_factor.clear(),
+        }
+    }
+
     pub(crate) fn has_reload_failed(&self) -> bool {
         self.reload_successful.get() == 0.0
     }
@@ -140,6 +157,8 @@ discovery: Arc::new(discovery::Metrics::new(r)),
         self.members.set(state.members.len() as i64);
         let missing = state.ingesters().filter(|(_, m)| m.away_since().is_some());
         self.missing_ingesters.set(missing.count() as i64);
+        self.replication_factor
+            .set(state.replication.map_or(0, |factor| factor.get() as i64));
         self.epoch.set(state.epoch() as i64);
         self.config_version.set(state.config_version() as i64);
         self.targets.set(targets.n_active() as i64);

@@ -2,6 +2,7 @@
 mod alertmanagers;
 mod assignments;
 mod copies;
+mod declaration;
 mod deletions;
 mod discovered;
 mod members;

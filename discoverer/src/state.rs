@@ -40,6 +40,9 @@ pub struct State {
     pub last_node: u32,
     /// The number of replicas of each shard, once it is set.
     pub replication: Option<ReplicationFactor>,
+    /// The declared factor that the leader does not apply, since it differed already when the cluster was upgraded; 0 if there is none.
+    /// `None` in a cluster of an earlier release, until a leader has read the declaration.
+    pub ignored_declaration: Option<u32>,
     /// All members by ID.
     pub members: BTreeMap<NodeId, Member>,
     /// The last ingesters whose membership has ended, oldest first.
@@ -174,6 +177,10 @@ impl State {
             Command::SetReplication(factor) => {
                 let before = self.replication.replace(factor);
                 Outcome::changed_if(before != Some(factor))
+            }
+            Command::FollowDeclarations { factor, except } => {
+                self.ignored_declaration = Some(except);
+                self.execute(Command::SetReplication(factor))
             }
             Command::SetConfig(bundle) => self.set_config(bundle),
             Command::SetGenerated(files) => self.set_generated(files),

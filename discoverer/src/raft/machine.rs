@@ -112,7 +112,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             self.position.last_log_id = Some(entry.log_id);
             replies.push(reply);
         }
-        if self.state.version != self.states.borrow().version {
+        let key = |state: &State| (state.version, state.ignored_declaration);
+        if key(&self.state) != key(&self.states.borrow()) {
             self.states.send_replace(Arc::new(self.state.clone()));
         }
         Ok(replies)

@@ -69,19 +69,25 @@ impl Service {
         Ok(())
     }
 
-    /// Sets the replication factor, unless there are too few ingesters for it.
+    /// Sets the replication factor that a user asks for, unless another one is declared.
     pub(super) async fn set_factor(&self, factor: u32) -> Result<(), Status> {
         let copies = u8::try_from(factor).ok().and_then(ReplicationFactor::new);
         let copies = copies.ok_or_else(|| {
             Status::invalid_argument("a replication factor is a whole number from 1 to 255")
         })?;
+        self.check_declaration(copies).await?;
+        self.commit_factor(copies).await
+    }
 
+    /// Sets the replication factor, unless there are too few ingesters for it.
+    pub(super) async fn commit_factor(&self, copies: ReplicationFactor) -> Result<(), Status> {
+        let factor = copies.get();
         let state = self.group.current();
         let topology = self
             .leases
             .with(|leases, now| state.topology(|node| leases.absence(node, now)));
         let n_ingesters = topology.map_or(0, |topology| topology.members().len());
-        if n_ingesters < copies.get() {
+        if n_ingesters < factor {
             return Err(Status::invalid_argument(format!(
                 "the replication factor {factor} exceeds the number of ingesters, {n_ingesters}: add ingesters first"
             )));

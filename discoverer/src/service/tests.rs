@@ -1,4 +1,4 @@
-//! Joins and drains with a fake Kubernetes API server.
+//! Joins, drains and declared factors with a fake Kubernetes API server.
 use axum::{Json, Router, routing::any};
 use config::KubernetesDiscovery;
 use http::{StatusCode, Uri};
@@ -19,6 +19,9 @@ struct Fixture {
     pods: Pods,
     /// The number of pods of the StatefulSet, or the error of all requests.
     api: Arc<Mutex<Result<u64, StatusCode>>>,
+    /// The annotations of the StatefulSet.
+    annotations: Arc<Mutex<Value>>,
+    registry: prometheus_client::registry::Registry,
     _tasks: Tasks,
 }
 
@@ -42,9 +45,13 @@ fn respond(replicas: &mut u64, uri: &Uri, body: &str) -> Value {
 impl Fixture {
     async fn new() -> Self {
         let api = Arc::new(Mutex::new(Ok::<_, StatusCode>(3)));
-        let shared = Arc::clone(&api);
+        let annotations = Arc::new(Mutex::new(json!({})));
+        let (shared, annotated) = (Arc::clone(&api), Arc::clone(&annotations));
         let handler = move |uri: Uri, body: String| async move {
             match &mut *shared.lock() {
+                Ok(_) if uri.path().ends_with("/statefulsets/ingester") => Ok(Json(
+                    json!({"metadata": {"annotations": *annotated.lock()}}),
+                )),
                 Ok(replicas) => Ok(Json(respond(replicas, &uri, &body))),
                 Err(status) => Err(*status),
             }
@@ -62,7 +69,8 @@ impl Fixture {
         let group = group.await.unwrap();
         let leads = |l: &Leadership| matches!(l, Leadership::Own(_));
         group.leadership().wait_for(leads).await.unwrap();
-        let metrics = Arc::new(Metrics::new(&mut Default::default()));
+        let mut registry = Default::default();
+        let metrics = Arc::new(Metrics::new(&mut registry));
         let source = ConfigSource {
             loader: Arc::default(),
             path: Default::default(),
@@ -92,8 +100,47 @@ impl Fixture {
             service,
             pods,
             api,
+            annotations,
+            registry,
             _tasks: tasks,
         }
+    }
+
+    /// Lets the leader read the annotation `text`. Returns the factor, and what is in the way.
+    async fn declare(&self, text: Option<&str>) -> (usize, String) {
+        *self.annotations.lock() = text.map_or(
+            json!({}),
+            |text| json!({"pleiades.io/replication-factor": text}),
+        );
+        let obstacle = self.service.apply_declaration().await.err();
+        let factor = self.service.group.current().replication.unwrap().get();
+        (
+            factor,
+            obstacle
+                .map(|status| status.message().to_owned())
+                .unwrap_or_default(),
+        )
+    }
+
+    /// Returns a cluster that an earlier release has left with `factor`.
+    async fn upgraded(factor: u8) -> Self {
+        let cluster = Self::new().await;
+        let command = Command::SetReplication(model::ReplicationFactor::new(factor).unwrap());
+        cluster
+            .service
+            .execute(command, Code::Internal)
+            .await
+            .unwrap();
+        cluster
+    }
+
+    fn declared_metric(&self) -> Option<String> {
+        let mut page = String::new();
+        prometheus_client::encoding::text::encode(&mut page, &self.registry).unwrap();
+        let line = page
+            .lines()
+            .find(|line| line.starts_with("pleiades_discoverer_declared"));
+        line.map(|line| line.rsplit(' ').next().unwrap().to_owned())
     }
 
     /// Returns ingester-2.
@@ -187,4 +234,86 @@ async fn a_member_without_a_zone_has_that_of_its_node() {
     assert_eq!(zone("").await, "b");
     *cluster.api.lock() = Err(StatusCode::INTERNAL_SERVER_ERROR);
     assert_eq!(zone("").await, "b");
+}
+
+#[tokio::test]
+async fn the_factor_follows_its_declaration_and_stays_when_that_is_removed() {
+    let cluster = Fixture::upgraded(2).await;
+    for factor in [2, 1, 2, 3, 2] {
+        assert_eq!(
+            cluster.declare(Some(&factor.to_string())).await,
+            (factor, String::new())
+        );
+    }
+    let refusal = cluster.service.set_factor(3).await.unwrap_err();
+    assert!(
+        refusal
+            .message()
+            .contains("declares the replication factor 2"),
+        "{refusal}"
+    );
+    assert_eq!(cluster.declare(None).await, (2, String::new()));
+    assert_eq!(cluster.declared_metric(), None);
+    cluster.service.set_factor(3).await.unwrap();
+    assert_eq!(cluster.declare(None).await.0, 3);
+    assert_eq!(cluster.declare(Some("1")).await.0, 1);
+}
+
+#[tokio::test]
+async fn a_declaration_that_cannot_hold_is_named_and_changes_nothing() {
+    let cluster = Fixture::upgraded(2).await;
+    cluster.declare(None).await;
+    for (text, metric, reason) in [
+        ("two", "0", "is \"two\": set it to a whole number"),
+        ("0", "0", "set it to a whole number"),
+        ("4", "4", "exceeds the number of ingesters, 3"),
+    ] {
+        let (factor, obstacle) = cluster.declare(Some(text)).await;
+        assert_eq!(
+            (factor, cluster.declared_metric().as_deref()),
+            (2, Some(metric))
+        );
+        assert!(obstacle.contains(reason), "{obstacle}");
+    }
+    cluster.service.add_member(join_request(3)).await.unwrap();
+    assert_eq!(cluster.declare(Some("4")).await, (4, String::new()));
+}
+
+#[tokio::test]
+async fn an_upgrade_changes_no_factor_until_someone_settles_the_difference() {
+    for settles_by_command in [false, true] {
+        let cluster = Fixture::upgraded(3).await;
+        // A role that cannot read the StatefulSet yet says nothing about the declaration.
+        *cluster.api.lock() = Err(StatusCode::FORBIDDEN);
+        assert_eq!(cluster.declare(Some("2")).await.0, 3);
+        *cluster.api.lock() = Ok(3);
+        let version = cluster.service.group.current().version;
+        for _ in 0..2 {
+            let (factor, obstacle) = cluster.declare(Some("2")).await;
+            assert_eq!(
+                (factor, cluster.declared_metric().as_deref()),
+                (3, Some("2"))
+            );
+            assert!(obstacle.contains("was 3 before the upgrade"), "{obstacle}");
+        }
+        // Discoverers of earlier releases count the same versions, and a snapshot keeps the difference.
+        let state = cluster.service.group.current();
+        assert_eq!(state.version, version);
+        assert_eq!(
+            crate::state::State::decode(&state.encode())
+                .unwrap()
+                .ignored_declaration,
+            Some(2)
+        );
+        if settles_by_command {
+            cluster.service.set_factor(2).await.unwrap();
+            assert_eq!(cluster.declare(Some("2")).await, (2, String::new()));
+        }
+        for factor in [3, 2] {
+            assert_eq!(
+                cluster.declare(Some(&factor.to_string())).await,
+                (factor, String::new())
+            );
+        }
+    }
 }

@@ -69,7 +69,14 @@ impl Command {
             }),
             Self::SetReplication(factor) => Wire::SetReplication(v1::SetReplication {
                 factor: factor.get() as u32,
+                ignored_declaration: None,
             }),
+            Self::FollowDeclarations { factor, except } => {
+                Wire::SetReplication(v1::SetReplication {
+                    factor: factor.get() as u32,
+                    ignored_declaration: Some(*except),
+                })
+            }
             Self::SetConfig(bundle) => Wire::SetConfig(bundle.message()),
             Self::SetGenerated(files) => Wire::SetGenerated(v1::SetGenerated {
                 files: files.clone().into_iter().collect(),
@@ -129,9 +136,13 @@ impl Command {
                 at: Timestamp::from_millis(set.at_millis),
                 map: Arc::new(ShardMap::decode(&set.map)?),
             },
-            Wire::SetReplication(set) => Self::SetReplication(
-                factor(set.factor).ok_or(CodecError::Field("replication factor"))?,
-            ),
+            Wire::SetReplication(set) => {
+                let factor = factor(set.factor).ok_or(CodecError::Field("replication factor"))?;
+                match set.ignored_declaration {
+                    Some(except) => Self::FollowDeclarations { factor, except },
+                    None => Self::SetReplication(factor),
+                }
+            }
             Wire::SetConfig(bundle) => Self::SetConfig(ConfigBundle::read(bundle)),
             Wire::SetGenerated(set) => Self::SetGenerated(set.files.into_iter().collect()),
             Wire::Restore(restore) => Self::Restore {
@@ -155,6 +166,7 @@ impl State {
             version: self.version,
             last_node: self.last_node,
             replication_factor: self.replication.map_or(0, |r| r.get() as u32),
+            ignored_declaration: self.ignored_declaration,
             members: self.member_messages(),
             maps: self.maps.iter().map(EpochMap::message).collect(),
             config: self.config.as_ref().map(|c| c.message()),
@@ -186,6 +198,7 @@ impl State {
             version: message.version,
             last_node: last_node.unwrap_or_default(),
             replication_factor: message.replication_factor,
+            ignored_declaration: None,
             members: message.members,
             maps: message.maps,
             config: message.config,
@@ -205,6 +218,7 @@ impl State {
             version: message.version,
             last_node: message.last_node,
             replication: factor(message.replication_factor),
+            ignored_declaration: message.ignored_declaration,
             members: members?,
             maps: maps?,
             config: message.config.map(|c| Arc::new(ConfigBundle::read(c))),

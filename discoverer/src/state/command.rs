@@ -73,6 +73,13 @@ pub enum Command {
     },
     /// Sets the number of replicas of each shard.
     SetReplication(ReplicationFactor),
+    /// Like [`Self::SetReplication`], which is what earlier releases read. The leader applies declared factors from now on.
+    FollowDeclarations {
+        /// The number of replicas of each shard.
+        factor: ReplicationFactor,
+        /// The declared factor that it does not apply, or 0.
+        except: u32,
+    },
     /// Sets the configuration files of the user. The version and the generated files of the bundle are ignored.
     SetConfig(ConfigBundle),
     /// Replaces the generated configuration files.

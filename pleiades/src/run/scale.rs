@@ -3,13 +3,10 @@ use anyhow::anyhow;
 use clap::Args;
 use cluster::Discoverers;
 use discoverer::Pods;
-use proto::v1::SetReplicationRequest;
+use proto::v1::{Role, SetReplicationRequest};
 use runtime::ClusterTlsArgs;
 
 use crate::run::drain;
-
-/// The name of the ingesters' StatefulSet.
-const STATEFUL_SET: &str = "ingester";
 
 /// Arguments of `scale`.
 #[derive(Debug, Args)]
@@ -52,13 +49,27 @@ pub(crate) async fn run(args: Scale) -> anyhow::Result<()> {
     args.change.apply_to_shards(&discoverers).await?;
     if let Some(n) = args.change.ingesters {
         let pods = Pods::connect(&components).await?;
+        let stateful_set = stateful_set(&discoverers).await?;
         // No ingester should leave if its pod cannot be removed afterwards.
-        pods.check_replicas(STATEFUL_SET, n).await?;
+        pods.check_replicas(&stateful_set, n).await?;
         drain::keep_first(&discoverers, n).await?;
-        pods.set_replicas(STATEFUL_SET, n).await?;
+        pods.set_replicas(&stateful_set, n).await?;
         crate::print(&format!("scaled to {n} ingesters"));
     }
     Ok(())
+}
+
+/// Returns the name of the ingesters' StatefulSet, which a chart may have changed.
+async fn stateful_set(discoverers: &Discoverers) -> anyhow::Result<String> {
+    let state = discoverers.state().await;
+    let members = state
+        .map_err(|status| anyhow!("{}", status.message()))?
+        .members;
+    let mut ingesters = members
+        .iter()
+        .filter(|member| member.role() == Role::Ingester);
+    let found = ingesters.find_map(|member| Pods::stateful_set_of(&member.id));
+    Ok(found.map_or("ingester", |(name, _)| name).to_owned())
 }
 
 impl Change {

@@ -262,9 +262,10 @@ fn there_are_at_least_as_many_ingesters_as_copies() {
     let mut args = args.unwrap().iter().filter_map(Value::as_str);
     let factor = args.find_map(|arg| arg.strip_prefix("--replication-factor="));
     let policy = named("ValidatingAdmissionPolicy", "pleiades-ingesters");
-    let expression = policy["spec"]["validations"][0]["expression"].as_str();
-    let least = expression.unwrap().rsplit(' ').next();
-    assert_eq!(least, factor);
+    let expression = policy["spec"]["variables"][0]["expression"].as_str();
+    assert_eq!(expression.unwrap().rsplit('\'').nth(1), factor);
+    // A declaration in the base would undo `pleiades scale --replication-factor`.
+    assert!(named("StatefulSet", "ingester")["metadata"]["annotations"].is_null());
 }
 
 /// Loads a `prometheus.yml` and the rule files as the ConfigMap has them, all in one directory.

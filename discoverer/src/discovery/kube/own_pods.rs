@@ -1,4 +1,4 @@
-//! The pods of Pleiades itself: how many there should be, and in which zones they run.
+//! The pods of Pleiades itself: how many there should be, how many copies they should keep, and in which zones they run.
 use std::{sync::Arc, time::Duration};
 
 use config::KubernetesDiscovery;
@@ -73,11 +73,29 @@ impl Pods {
         })
     }
 
-    /// Returns whether the StatefulSet of `pod`, such as ingester for ingester-3, should have this pod. `None` if there is no such
+    /// Returns the name of the StatefulSet that `pod` would belong to, and its ordinal: `ingester` and 3 for `ingester-3`.
+    pub fn stateful_set_of(pod: &str) -> Option<(&str, i32)> {
+        let (name, ordinal) = pod.rsplit_once('-')?;
+        Some((name, ordinal.parse().ok()?))
+    }
+
+    /// Returns the annotation `key` of the StatefulSet `name`, if both exist.
+    pub(crate) async fn annotation(
+        &self,
+        name: &str,
+        key: &str,
+    ) -> Result<Option<String>, KubernetesError> {
+        let response =
+            tokio::time::timeout(TIMEOUT, self.stateful_sets.get_metadata_opt(name)).await;
+        let response = response.map_err(failed("read StatefulSet", name))?;
+        let object = response.map_err(failed("read StatefulSet", name))?;
+        Ok(object.and_then(|object| object.metadata.annotations?.remove(key)))
+    }
+
+    /// Returns whether the StatefulSet of `pod` should have this pod. `None` if there is no such
     /// StatefulSet.
     pub(crate) async fn is_wanted(&self, pod: &str) -> Result<Option<bool>, KubernetesError> {
-        let parts = pod.rsplit_once('-');
-        let Some((name, Ok(ordinal))) = parts.map(|(name, n)| (name, n.parse::<i32>())) else {
+        let Some((name, ordinal)) = Self::stateful_set_of(pod) else {
             return Ok(None);
         };
         let scale = look_up("read StatefulSet", name, self.stateful_sets.get_scale(name)).await?;
