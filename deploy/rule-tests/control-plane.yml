@@ -16,6 +16,18 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: "20% of the API server's requests of the last 6 hours failed or were slow"}
       - {alertname: KubeAPIErrorBudgetBurn, eval_time: 60m}
+  - name: server-side applies use up the error budget slowly
+    input_series:
+      - {series: 'apiserver_request_sli_duration_seconds_count{component="apiserver", group="apps", resource="deployments", scope="resource", subresource="", verb="APPLY", version="v1", job="apiserver", instance="10.0.0.1:6443"}', values: 0+600x600}
+      - {series: 'apiserver_request_sli_duration_seconds_bucket{component="apiserver", group="apps", resource="deployments", scope="resource", subresource="", verb="APPLY", version="v1", le="1.0", job="apiserver", instance="10.0.0.1:6443"}', values: 0+588x200 118200+600x399}
+    alert_rule_test:
+      - {alertname: KubeAPIErrorBudgetBurn, eval_time: 3h}
+      - alertname: KubeAPIErrorBudgetBurn
+        eval_time: 200m
+        exp_alerts:
+          - exp_labels: {severity: info}
+            exp_annotations: {summary: "2% of the API server's requests of the last 3 days failed or were slow"}
+      - {alertname: KubeAPIErrorBudgetBurn, eval_time: 10h}
   - name: KubeComponentDown
     input_series:
       - {series: 'up{job="etcd", instance="etcd-1"}', values: 1 0x14 1x9}
@@ -27,6 +39,28 @@ tests:
           - exp_labels: {job: etcd, severity: critical}
             exp_annotations: {summary: "All instances of etcd are down"}
       - {alertname: KubeComponentDown, eval_time: 25m}
+  - name: a component that is gone is missed for days
+    input_series:
+      - {series: 'up{job="coredns", instance="10.0.0.5:9153", pod="coredns-1"}', values: 1 stale}
+    alert_rule_test:
+      - alertname: KubeComponentDown
+        eval_time: 25h
+        exp_alerts:
+          - exp_labels: {job: coredns, severity: critical}
+            exp_annotations: {summary: "All instances of coredns are down"}
+  - name: KubeComponentInstanceDown
+    input_series:
+      - {series: 'up{job="etcd", instance="10.0.0.1:2381", node="node-1"}', values: 0x25 1x9}
+      - {series: 'up{job="etcd", instance="10.0.0.2:2381", node="node-2"}', values: 1x35}
+      - {series: 'up{job="kube-scheduler", instance="10.0.0.1:10259", node="node-1"}', values: 0x35}
+    alert_rule_test:
+      - {alertname: KubeComponentInstanceDown, eval_time: 14m}
+      - alertname: KubeComponentInstanceDown
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {instance: "10.0.0.1:2381", job: etcd, node: node-1, severity: warning}
+            exp_annotations: {summary: "etcd on 10.0.0.1:2381 does not answer scrapes"}
+      - {alertname: KubeComponentInstanceDown, eval_time: 35m}
   - name: KubeMetricsUnreachable
     input_series:
       - {series: 'up{job="etcd", instance="etcd-1"}', values: 0x25 1x9}
@@ -38,6 +72,32 @@ tests:
           - exp_labels: {job: etcd, severity: info}
             exp_annotations: {summary: "The metrics of etcd cannot be reached. kubeadm binds them to loopback by default"}
       - {alertname: KubeMetricsUnreachable, eval_time: 35m}
+  - name: KubeVersionMismatch
+    input_series:
+      - {series: 'kubernetes_build_info{git_version="v1.34.3", major="1", minor="34", job="apiserver", instance="10.0.0.1:6443"}', values: 1x80}
+      - {series: 'kubernetes_build_info{git_version="v1.33.5", major="1", minor="33", job="kubelet", metrics_path="/metrics", instance="node-1", node="node-1"}', values: 1x70 stale}
+      - {series: 'kubernetes_build_info{git_version="v1.34.1", major="1", minor="34", job="kubelet", metrics_path="/metrics", instance="node-1", node="node-1"}', values: _x71 1x9}
+    alert_rule_test:
+      - {alertname: KubeVersionMismatch, eval_time: 59m}
+      - alertname: KubeVersionMismatch
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: info}
+            exp_annotations: {summary: "The control plane and the kubelets run 2 minor versions of Kubernetes"}
+      - {alertname: KubeVersionMismatch, eval_time: 80m}
+  - name: KubeAPITerminatedRequests
+    input_series:
+      - {series: 'apiserver_request_terminations_total{code="429", resource="pods", verb="LIST", job="apiserver", instance="10.0.0.1:6443"}', values: 0+25x20 519+19x9}
+      - {series: 'apiserver_request_total{code="429", resource="pods", verb="LIST", job="apiserver", instance="10.0.0.1:6443"}', values: 0+25x20 519+19x9}
+      - {series: 'apiserver_request_total{code="200", resource="pods", verb="LIST", job="apiserver", instance="10.0.0.1:6443"}', values: 0+75x20 1581+81x9}
+    alert_rule_test:
+      - {alertname: KubeAPITerminatedRequests, eval_time: 9m}
+      - alertname: KubeAPITerminatedRequests
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "The API server rejects or aborts 25% of its requests to protect itself"}
+      - {alertname: KubeAPITerminatedRequests, eval_time: 30m}
   - name: KubeClientErrors
     input_series:
       - {series: 'rest_client_requests_total{job="kubelet", instance="node-1", code="503"}', values: 0+20x25 509+9x9}
@@ -75,6 +135,17 @@ tests:
           - exp_labels: {name: "v1beta1.metrics.k8s.io", severity: warning}
             exp_annotations: {summary: "The API v1beta1.metrics.k8s.io, which an extension server provides, is not available"}
       - {alertname: KubeAggregatedAPIDown, eval_time: 30m}
+  - name: KubeAggregatedAPIErrors
+    input_series:
+      - {series: 'aggregator_unavailable_apiservice{name="v1beta1.metrics.k8s.io", job="apiserver", instance="10.0.0.1:6443"}', values: 0x1 1x1 0x1 1x1 0x1 1x1 0x1 1x1 0x1 1x1 0x30}
+    alert_rule_test:
+      - {alertname: KubeAggregatedAPIErrors, eval_time: 19m}
+      - alertname: KubeAggregatedAPIErrors
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {name: "v1beta1.metrics.k8s.io", severity: warning}
+            exp_annotations: {summary: "The API v1beta1.metrics.k8s.io, which an extension server provides, keeps failing and returning"}
+      - {alertname: KubeAggregatedAPIErrors, eval_time: 50m}
   - name: EtcdNoLeader
     input_series:
       - {series: 'etcd_server_has_leader{job="etcd", instance="etcd-1"}', values: 0x11 1x9}
@@ -88,8 +159,8 @@ tests:
       - {alertname: EtcdNoLeader, eval_time: 21m}
   - name: EtcdSlowDisk
     input_series:
-      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="etcd-1", le="0.5"}', values: 0+0x20 60+60x9}
-      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="etcd-1", le="1.0"}', values: 0+60x30}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="etcd-1", le="0.256"}', values: 0+0x20 60+60x9}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="etcd-1", le="0.512"}', values: 0+60x30}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="etcd-1", le="+Inf"}', values: 0+60x30}
     alert_rule_test:
       - {alertname: EtcdSlowDisk, eval_time: 9m}
@@ -97,7 +168,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {instance: etcd-1, severity: warning}
-            exp_annotations: {summary: "Disk syncs of etcd on etcd-1 take 995ms"}
+            exp_annotations: {summary: "Disk syncs of etcd on etcd-1 take 509.4ms"}
       - {alertname: EtcdSlowDisk, eval_time: 30m}
   - name: EtcdDatabaseAlmostFull
     input_series:

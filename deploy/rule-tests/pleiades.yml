@@ -4,280 +4,354 @@ group_eval_order: [pleiades]
 tests:
   - name: PleiadesMemberDown
     input_series:
-      - {series: 'up{job="pleiades", pod="ingester-0", instance="10.0.0.1:9090"}', values: 0x15 1x9}
+      - {series: 'up{job="pleiades", namespace="pleiades", pod="ingester-0", instance="10.0.0.1:9090"}', values: 0x15 1x9}
     alert_rule_test:
       - {alertname: PleiadesMemberDown, eval_time: 4m}
       - alertname: PleiadesMemberDown
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {instance: "10.0.0.1:9090", job: pleiades, pod: ingester-0, severity: warning}
+          - exp_labels: {instance: "10.0.0.1:9090", job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ingester-0 of Pleiades does not answer scrapes"}
       - {alertname: PleiadesMemberDown, eval_time: 25m}
   - name: PleiadesIngesterMissing
     input_series:
-      - {series: 'pleiades_discoverer_missing_ingesters', values: 1x20 0x9}
+      - {series: 'pleiades_discoverer_missing_ingesters{job="pleiades", namespace="pleiades"}', values: 1x20 0x9}
     alert_rule_test:
       - {alertname: PleiadesIngesterMissing, eval_time: 9m}
       - alertname: PleiadesIngesterMissing
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {severity: critical}
+          - exp_labels: {namespace: pleiades, severity: critical}
             exp_annotations: {summary: "1 ingesters of Pleiades are unreachable and did not leave the cluster. They may have the only copy of some samples"}
       - {alertname: PleiadesIngesterMissing, eval_time: 30m}
+  - name: two clusters are told apart
+    input_series:
+      - {series: 'pleiades_discoverer_missing_ingesters{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 1x10}
+      - {series: 'pleiades_discoverer_missing_ingesters{job="pleiades", namespace="staging", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 2x10}
+      # A member of another cluster that has the annotation prometheus.io/scrape.
+      - {series: 'pleiades_discoverer_missing_ingesters{job="kubernetes-pods", namespace="test", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 3x10}
+    alert_rule_test:
+      - alertname: PleiadesIngesterMissing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: critical}
+            exp_annotations: {summary: "1 ingesters of Pleiades are unreachable and did not leave the cluster. They may have the only copy of some samples"}
+          - exp_labels: {namespace: staging, severity: critical}
+            exp_annotations: {summary: "2 ingesters of Pleiades are unreachable and did not leave the cluster. They may have the only copy of some samples"}
   - name: PleiadesNoLeader
     input_series:
-      - {series: 'pleiades_discoverer_leader{pod="discoverer-0"}', values: 0x11 1x9}
-      - {series: 'pleiades_discoverer_leader{pod="discoverer-1"}', values: 0x21}
+      - {series: 'pleiades_discoverer_leader{pod="discoverer-0", job="pleiades", namespace="pleiades"}', values: 0x11 1x9}
+      - {series: 'pleiades_discoverer_leader{pod="discoverer-1", job="pleiades", namespace="pleiades"}', values: 0x21}
     alert_rule_test:
       - {alertname: PleiadesNoLeader, eval_time: 0m}
       - alertname: PleiadesNoLeader
         eval_time: 11m
         exp_alerts:
-          - exp_labels: {severity: critical}
+          - exp_labels: {namespace: pleiades, severity: critical}
             exp_annotations: {summary: "The discoverers of Pleiades have no leader. Targets and configuration do not change"}
       - {alertname: PleiadesNoLeader, eval_time: 21m}
+  - name: all discoverers are down
+    input_series:
+      - {series: 'up{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 1x1 0x13 1x9}
+      - {series: 'pleiades_discoverer_leader{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 1x1 stale _x13 1x9}
+    alert_rule_test:
+      - {alertname: PleiadesNoLeader, eval_time: 2m}
+      - alertname: PleiadesNoLeader
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: critical}
+            exp_annotations: {summary: "The discoverers of Pleiades have no leader. Targets and configuration do not change"}
+      - {alertname: PleiadesNoLeader, eval_time: 23m}
   - name: PleiadesSamplesLackCopies
     input_series:
-      - {series: 'pleiades_ingester_lacking_shards{job="pleiades", pod="ingester-0"}', values: 7x40 0x9}
+      - {series: 'pleiades_ingester_lacking_shards{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 7x40 0x9}
     alert_rule_test:
       - {alertname: PleiadesSamplesLackCopies, eval_time: 29m}
       - alertname: PleiadesSamplesLackCopies
         eval_time: 40m
         exp_alerts:
-          - exp_labels: {job: pleiades, pod: ingester-0, severity: warning}
+          - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ingester-0 lacks samples of 7 shards. Do not stop another ingester"}
       - {alertname: PleiadesSamplesLackCopies, eval_time: 50m}
   - name: PleiadesCopiesShareZone
     input_series:
-      - {series: 'pleiades_discoverer_crowded_shards', values: 7x25 0x9}
+      - {series: 'pleiades_discoverer_crowded_shards{job="pleiades", namespace="pleiades"}', values: 7x25 0x9}
     alert_rule_test:
       - {alertname: PleiadesCopiesShareZone, eval_time: 14m}
       - alertname: PleiadesCopiesShareZone
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning}
+          - exp_labels: {namespace: pleiades, severity: warning}
             exp_annotations: {summary: "The copies of 7 shards of Pleiades share a zone, although there are enough zones"}
       - {alertname: PleiadesCopiesShareZone, eval_time: 35m}
+  - name: alerts of the leader survive an election
+    input_series:
+      - {series: 'pleiades_discoverer_crowded_shards{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 7x20 0x5}
+      - {series: 'pleiades_discoverer_crowded_shards{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-1", pod="discoverer-1"}', values: 0x21 7x4}
+      - {series: 'pleiades_discoverer_clock_offset_seconds{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0", member="ruler-1"}', values: -90x20 stale}
+      - {series: 'pleiades_discoverer_clock_offset_seconds{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-1", pod="discoverer-1", member="ruler-1"}', values: _x22 -90x4}
+    alert_rule_test:
+      - alertname: PleiadesCopiesShareZone
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "The copies of 7 shards of Pleiades share a zone, although there are enough zones"}
+      - alertname: PleiadesClockWrong
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {member: ruler-1, namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "The clock of ruler-1 differs from that of most members by 1m 30s"}
+  - name: PleiadesReplicationFactorDiffers
+    input_series:
+      # The leader changes while the alert is pending, and again while it fires.
+      - {series: 'pleiades_discoverer_declared_replication_factor{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 3x7 stale _x13 3x18}
+      - {series: 'pleiades_discoverer_declared_replication_factor{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-1", pod="discoverer-1"}', values: _x9 3x11 stale}
+      - {series: 'pleiades_discoverer_replication_factor{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 2x30 3x9}
+      - {series: 'pleiades_discoverer_replication_factor{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-1", pod="discoverer-1"}', values: 2x20 stale}
+      # Another cluster has the declared factor, and declares none itself.
+      - {series: 'pleiades_discoverer_replication_factor{job="pleiades", namespace="staging", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 3x40}
+    alert_rule_test:
+      - {alertname: PleiadesReplicationFactorDiffers, eval_time: 14m}
+      - alertname: PleiadesReplicationFactorDiffers
+        eval_time: 15m
+        exp_alerts: &PleiadesReplicationFactorDiffers
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "Pleiades does not use the declared replication factor 3"}
+      - {alertname: PleiadesReplicationFactorDiffers, eval_time: 21m, exp_alerts: *PleiadesReplicationFactorDiffers}
+      - {alertname: PleiadesReplicationFactorDiffers, eval_time: 30m, exp_alerts: *PleiadesReplicationFactorDiffers}
+      - {alertname: PleiadesReplicationFactorDiffers, eval_time: 31m}
+  - name: an invalid declaration is removed
+    input_series:
+      - {series: 'pleiades_discoverer_declared_replication_factor{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 0x25 stale}
+      - {series: 'pleiades_discoverer_replication_factor{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 2x35}
+    alert_rule_test:
+      - {alertname: PleiadesReplicationFactorDiffers, eval_time: 14m}
+      - alertname: PleiadesReplicationFactorDiffers
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "The declared replication factor of Pleiades is invalid"}
+      - {alertname: PleiadesReplicationFactorDiffers, eval_time: 35m}
   - name: PleiadesRepairFailing
     input_series:
-      - {series: 'pleiades_ingester_import_failures_total{job="pleiades", pod="ingester-0"}', values: 0+1x35}
-      - {series: 'pleiades_ingester_lacking_shards{job="pleiades", pod="ingester-0"}', values: 7x25 0x9}
+      - {series: 'pleiades_ingester_import_failures_total{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0+1x35}
+      - {series: 'pleiades_ingester_lacking_shards{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 7x25 0x9}
     alert_rule_test:
       - {alertname: PleiadesRepairFailing, eval_time: 14m}
       - alertname: PleiadesRepairFailing
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {job: pleiades, pod: ingester-0, severity: warning}
+          - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ingester-0 fails to copy the samples that it lacks"}
       - {alertname: PleiadesRepairFailing, eval_time: 35m}
   - name: PleiadesAppendFailures
     input_series:
-      - {series: 'pleiades_ingester_append_failures_total{job="pleiades", pod="ingester-0"}', values: 0+1x11 11+0x9}
+      - {series: 'pleiades_ingester_append_failures_total{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0+1x11 11+0x9}
     alert_rule_test:
       - {alertname: PleiadesAppendFailures, eval_time: 0m}
       - alertname: PleiadesAppendFailures
         eval_time: 11m
         exp_alerts:
-          - exp_labels: {job: pleiades, pod: ingester-0, severity: critical}
+          - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: critical}
             exp_annotations: {summary: "ingester-0 cannot store samples. Its disk may be full"}
       - {alertname: PleiadesAppendFailures, eval_time: 21m}
   - name: PleiadesStorageFailures
     input_series:
-      - {series: 'pleiades_ingester_storage_failures_total{job="pleiades", pod="ingester-0"}', values: 0+1x25 25+0x19}
-      - {series: 'pleiades_ingester_damaged{job="pleiades", pod="ingester-0"}', values: 0x45}
+      - {series: 'pleiades_ingester_storage_failures_total{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0+1x25 25+0x19}
+      - {series: 'pleiades_ingester_damaged{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0x45}
     alert_rule_test:
       - {alertname: PleiadesStorageFailures, eval_time: 14m}
       - alertname: PleiadesStorageFailures
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {job: pleiades, pod: ingester-0, severity: warning}
+          - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "The database of ingester-0 has errors"}
       - {alertname: PleiadesStorageFailures, eval_time: 45m}
   - name: PleiadesCertificateExpiring
     input_series:
-      - {series: 'pleiades_certificate_expiry_timestamp_seconds{purpose="web", subject="CN=a"}', values: 2505600+0x370 31536000}
+      - {series: 'pleiades_certificate_expiry_timestamp_seconds{purpose="web", subject="CN=a", job="pleiades", namespace="pleiades"}', values: 2505600+0x370 31536000}
     alert_rule_test:
       - {alertname: PleiadesCertificateExpiring, eval_time: 5h}
       - alertname: PleiadesCertificateExpiring
         eval_time: 370m
         exp_alerts:
-          - exp_labels: {purpose: web, subject: CN=a, severity: warning}
+          - exp_labels: {purpose: web, subject: CN=a, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "The web certificate CN=a expires at 1970-01-30 00:00:00 +0000 UTC"}
       - {alertname: PleiadesCertificateExpiring, eval_time: 371m}
   - name: PleiadesClockWrong
     input_series:
-      - {series: 'pleiades_discoverer_clock_offset_seconds{member="ruler-1"}', values: -90+0x10 -0.1+0x5}
+      - {series: 'pleiades_discoverer_clock_offset_seconds{member="ruler-1", job="pleiades", namespace="pleiades"}', values: -90+0x10 -0.1+0x5}
     alert_rule_test:
       - {alertname: PleiadesClockWrong, eval_time: 4m}
       - alertname: PleiadesClockWrong
         eval_time: 10m
         exp_alerts:
-          - exp_labels: {member: ruler-1, severity: warning}
+          - exp_labels: {member: ruler-1, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "The clock of ruler-1 differs from that of most members by 1m 30s"}
       - {alertname: PleiadesClockWrong, eval_time: 15m}
   - name: PleiadesDeletionDelayed
     input_series:
-      - {series: 'pleiades_ingester_retention_delayed_seconds{instance="a:9090", pod="ingester-0"}', values: 0 2592000+0x5 0}
-      - {series: 'pleiades_ingester_retention_deletion_timestamp_seconds{instance="a:9090", pod="ingester-0"}', values: 0 86460+0x5 0}
+      - {series: 'pleiades_ingester_retention_delayed_seconds{instance="a:9090", pod="ingester-0", job="pleiades", namespace="pleiades"}', values: 0 2592000+0x5 0}
+      - {series: 'pleiades_ingester_retention_deletion_timestamp_seconds{instance="a:9090", pod="ingester-0", job="pleiades", namespace="pleiades"}', values: 0 86460+0x5 0}
     alert_rule_test:
       - {alertname: PleiadesDeletionDelayed, eval_time: 1m}
       - alertname: PleiadesDeletionDelayed
         eval_time: 5m
         exp_alerts:
-          - exp_labels: {instance: "a:9090", pod: ingester-0, severity: warning}
+          - exp_labels: {instance: "a:9090", job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ingester-0 will delete its oldest 30d 0h 0m 0s of samples at 1970-01-02 00:01:00 +0000 UTC"}
       - {alertname: PleiadesDeletionDelayed, eval_time: 7m}
   - name: PleiadesSeriesRefused
     input_series:
-      - {series: 'pleiades_ingester_refused_series_total{job="pleiades", pod="ingester-0", reason="series"}', values: 0+1x20 20+0x9}
+      - {series: 'pleiades_ingester_refused_series_total{job="pleiades", namespace="pleiades", pod="ingester-0", reason="series"}', values: 0+1x20 20+0x9}
     alert_rule_test:
       - {alertname: PleiadesSeriesRefused, eval_time: 9m}
       - alertname: PleiadesSeriesRefused
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {pod: ingester-0, reason: series, severity: warning}
+          - exp_labels: {pod: ingester-0, reason: series, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ingester-0 rejects new series because of the limit series"}
       - {alertname: PleiadesSeriesRefused, eval_time: 30m}
   - name: PleiadesScrapesLate
     input_series:
-      - {series: 'pleiades_ingester_late_scrapes_total{job="pleiades", pod="ingester-0"}', values: 0+20x25 509+9x9}
-      - {series: 'pleiades_ingester_scrapes_total{job="pleiades", pod="ingester-0"}', values: 0+1000x35}
+      - {series: 'pleiades_ingester_late_scrapes_total{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0+20x25 509+9x9}
+      - {series: 'pleiades_ingester_scrapes_total{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0+1000x35}
     alert_rule_test:
       - {alertname: PleiadesScrapesLate, eval_time: 14m}
       - alertname: PleiadesScrapesLate
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {job: pleiades, pod: ingester-0, severity: warning}
+          - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ingester-0 starts 2% of its scrapes late. It may lack CPU time"}
       - {alertname: PleiadesScrapesLate, eval_time: 35m}
   - name: PleiadesUnbalanced
     input_series:
-      - {series: 'pleiades_ingester_active_series{pod="ingester-0"}', values: 400000x70 300000x9}
-      - {series: 'pleiades_ingester_active_series{pod="ingester-1"}', values: 100000x80}
+      - {series: 'pleiades_ingester_active_series{pod="ingester-0", job="pleiades", namespace="pleiades"}', values: 400000x70 300000x9}
+      - {series: 'pleiades_ingester_active_series{pod="ingester-1", job="pleiades", namespace="pleiades"}', values: 100000x80}
     alert_rule_test:
       - {alertname: PleiadesUnbalanced, eval_time: 59m}
       - alertname: PleiadesUnbalanced
         eval_time: 70m
         exp_alerts:
-          - exp_labels: {severity: info}
+          - exp_labels: {namespace: pleiades, severity: info}
             exp_annotations: {summary: "One ingester of Pleiades has 1.6 times as many series as the average"}
       - {alertname: PleiadesUnbalanced, eval_time: 80m}
   - name: PleiadesQueriesIncomplete
     input_series:
-      - {series: 'pleiades_querier_queries_total{outcome="Partial"}', values: 0+1x15 15+0x9}
-      - {series: 'pleiades_querier_queries_total{outcome="Success"}', values: 0+9x25}
+      - {series: 'pleiades_querier_queries_total{outcome="Partial", job="pleiades", namespace="pleiades"}', values: 0+1x15 15+0x9}
+      - {series: 'pleiades_querier_queries_total{outcome="Success", job="pleiades", namespace="pleiades"}', values: 0+9x25}
     alert_rule_test:
       - {alertname: PleiadesQueriesIncomplete, eval_time: 4m}
       - alertname: PleiadesQueriesIncomplete
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: warning}
+          - exp_labels: {namespace: pleiades, severity: warning}
             exp_annotations: {summary: "Query results of Pleiades are incomplete"}
       - {alertname: PleiadesQueriesIncomplete, eval_time: 25m}
   - name: PleiadesConfigReloadFailed
     input_series:
-      - {series: 'prometheus_config_last_reload_successful{job="pleiades", pod="ruler-0"}', values: 0x20 1x9}
+      - {series: 'prometheus_config_last_reload_successful{job="pleiades", namespace="pleiades", pod="ruler-0"}', values: 0x20 1x9}
     alert_rule_test:
       - {alertname: PleiadesConfigReloadFailed, eval_time: 9m}
       - alertname: PleiadesConfigReloadFailed
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {job: pleiades, pod: ruler-0, severity: warning}
+          - exp_labels: {job: pleiades, pod: ruler-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ruler-0 rejects the configuration of Pleiades and uses the last valid one"}
       - {alertname: PleiadesConfigReloadFailed, eval_time: 30m}
   - name: PleiadesRuleEvaluationFailures
     input_series:
-      - {series: 'prometheus_rule_evaluation_failures_total{job="pleiades", pod="ruler-0", instance="10.0.0.2:9090"}', values: 0+1x15 15+0x9}
+      - {series: 'prometheus_rule_evaluation_failures_total{job="pleiades", namespace="pleiades", pod="ruler-0", instance="10.0.0.2:9090"}', values: 0+1x15 15+0x9}
     alert_rule_test:
       - {alertname: PleiadesRuleEvaluationFailures, eval_time: 4m}
       - alertname: PleiadesRuleEvaluationFailures
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {instance: "10.0.0.2:9090", job: pleiades, pod: ruler-0, severity: warning}
+          - exp_labels: {instance: "10.0.0.2:9090", job: pleiades, pod: ruler-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ruler-0 failed to evaluate 5 rules"}
       - {alertname: PleiadesRuleEvaluationFailures, eval_time: 25m}
   - name: PleiadesRulesLate
     input_series:
-      - {series: 'prometheus_rule_group_iterations_missed_total{job="pleiades", pod="ruler-0"}', values: 0+1x25 25+0x9}
+      - {series: 'prometheus_rule_group_iterations_missed_total{job="pleiades", namespace="pleiades", pod="ruler-0"}', values: 0+1x25 25+0x9}
     alert_rule_test:
       - {alertname: PleiadesRulesLate, eval_time: 14m}
       - alertname: PleiadesRulesLate
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {job: pleiades, pod: ruler-0, severity: warning}
+          - exp_labels: {job: pleiades, pod: ruler-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ruler-0 skips rule evaluations because they take too long"}
       - {alertname: PleiadesRulesLate, eval_time: 35m}
   - name: PleiadesNoAlertmanager
     input_series:
-      - {series: 'prometheus_notifications_alertmanagers_discovered{job="pleiades", pod="ruler-0"}', values: 0x20 1x9}
+      - {series: 'prometheus_notifications_alertmanagers_discovered{job="pleiades", namespace="pleiades", pod="ruler-0"}', values: 0x20 1x9}
     alert_rule_test:
       - {alertname: PleiadesNoAlertmanager, eval_time: 9m}
       - alertname: PleiadesNoAlertmanager
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {severity: warning}
+          - exp_labels: {namespace: pleiades, severity: warning}
             exp_annotations: {summary: "No Alertmanager is configured or discovered: nobody receives alerts"}
       - {alertname: PleiadesNoAlertmanager, eval_time: 30m}
   - name: PleiadesNotificationsFailing
     input_series:
-      - {series: 'prometheus_notifications_errors_total{job="pleiades", pod="ruler-0", alertmanager="http://alertmanager:9093"}', values: 0+20x25 509+9x9}
-      - {series: 'prometheus_notifications_sent_total{job="pleiades", pod="ruler-0", alertmanager="http://alertmanager:9093"}', values: 0+1000x35}
+      - {series: 'prometheus_notifications_errors_total{job="pleiades", namespace="pleiades", pod="ruler-0", alertmanager="http://alertmanager:9093"}', values: 0+20x25 509+9x9}
+      - {series: 'prometheus_notifications_sent_total{job="pleiades", namespace="pleiades", pod="ruler-0", alertmanager="http://alertmanager:9093"}', values: 0+1000x35}
     alert_rule_test:
       - {alertname: PleiadesNotificationsFailing, eval_time: 14m}
       - alertname: PleiadesNotificationsFailing
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {alertmanager: "http://alertmanager:9093", job: pleiades, pod: ruler-0, severity: warning}
+          - exp_labels: {alertmanager: "http://alertmanager:9093", job: pleiades, pod: ruler-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ruler-0 fails to send alerts to http://alertmanager:9093"}
       - {alertname: PleiadesNotificationsFailing, eval_time: 35m}
   - name: PleiadesHaPairSilent
     input_series:
       # The ingester forgets the pair after a restart, and another one holds the election later.
-      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="east", replica="a"}', values: 0+60x5 stale}
-      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-1", pair="east", replica="b"}', values: _x30 1800+60x5}
-      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="west", replica="a"}', values: 0x35}
-      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="west", replica="b"}', values: 0+60x35}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0", pair="east", replica="a"}', values: 0+60x5 stale}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-1", pair="east", replica="b"}', values: _x30 1800+60x5}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0", pair="west", replica="a"}', values: 0x35}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0", pair="west", replica="b"}', values: 0+60x35}
     alert_rule_test:
       - {alertname: PleiadesHaPairSilent, eval_time: 14m}
       - alertname: PleiadesHaPairSilent
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {pair: east, severity: warning}
+          - exp_labels: {pair: east, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "No replica of the HA pair east has pushed for 20m 0s"}
       - {alertname: PleiadesHaPairSilent, eval_time: 35m}
   - name: PleiadesHaPairThirdReplica
     input_series:
-      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="east", replica="a"}', values: 0+60x45}
-      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="east", replica="b"}', values: 0+60x45}
-      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", pod="ingester-0", pair="east", replica="c"}', values: 0+60x35 2100x9}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0", pair="east", replica="a"}', values: 0+60x45}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0", pair="east", replica="b"}', values: 0+60x45}
+      - {series: 'pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0", pair="east", replica="c"}', values: 0+60x35 2100x9}
     alert_rule_test:
       - {alertname: PleiadesHaPairThirdReplica, eval_time: 29m}
       - alertname: PleiadesHaPairThirdReplica
         eval_time: 35m
         exp_alerts:
-          - exp_labels: {pair: east, severity: warning}
+          - exp_labels: {pair: east, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "3 senders push as the HA pair east, and the samples of only one are stored"}
       - {alertname: PleiadesHaPairThirdReplica, eval_time: 45m}
   - name: PleiadesRemoteWriteBehind
     input_series:
-      - {series: 'prometheus_remote_storage_queue_highest_timestamp_seconds{job="pleiades", pod="ingester-0", remote_name="central", url="http://central/write"}', values: 1121x25 1120x9}
-      - {series: 'prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="pleiades", pod="ingester-0", remote_name="central", url="http://central/write"}', values: 1000x35}
+      - {series: 'prometheus_remote_storage_queue_highest_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0", remote_name="central", url="http://central/write"}', values: 1121x25 1120x9}
+      - {series: 'prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0", remote_name="central", url="http://central/write"}', values: 1000x35}
     alert_rule_test:
       - {alertname: PleiadesRemoteWriteBehind, eval_time: 14m}
       - alertname: PleiadesRemoteWriteBehind
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {remote_name: central, severity: warning, url: "http://central/write"}
+          - exp_labels: {remote_name: central, namespace: pleiades, severity: warning, url: "http://central/write"}
             exp_annotations: {summary: "Remote write to http://central/write is 2m 1s behind"}
       - {alertname: PleiadesRemoteWriteBehind, eval_time: 35m}
   - name: PleiadesRemoteWriteRefused
     input_series:
-      - {series: 'prometheus_remote_storage_samples_failed_total{job="pleiades", pod="ingester-0", remote_name="central", url="http://central/write"}', values: 0+60x25 1500+0x9}
+      - {series: 'prometheus_remote_storage_samples_failed_total{job="pleiades", namespace="pleiades", pod="ingester-0", remote_name="central", url="http://central/write"}', values: 0+60x25 1500+0x9}
     alert_rule_test:
       - {alertname: PleiadesRemoteWriteRefused, eval_time: 14m}
       - alertname: PleiadesRemoteWriteRefused
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {remote_name: central, severity: warning, url: "http://central/write"}
+          - exp_labels: {remote_name: central, namespace: pleiades, severity: warning, url: "http://central/write"}
             exp_annotations: {summary: "http://central/write refuses samples, which are not sent again"}
       - {alertname: PleiadesRemoteWriteRefused, eval_time: 35m}

@@ -8,7 +8,7 @@ groups:
         expr: sum by (code, resource) (rate(apiserver_request_total{job="apiserver", verb=~"GET|LIST"}[5m]))
       - record: code_resource:apiserver_request_total:rate5m
         labels: {verb: write}
-        expr: sum by (code, resource) (rate(apiserver_request_total{job="apiserver", verb=~"POST|PUT|PATCH|DELETE"}[5m]))
+        expr: sum by (code, resource) (rate(apiserver_request_total{job="apiserver", verb=~"POST|PUT|PATCH|APPLY|DELETE"}[5m]))
       - record: cluster_quantile:apiserver_request_sli_duration_seconds:histogram_quantile
         labels: {verb: read, quantile: "0.99"}
         expr: |
@@ -19,7 +19,7 @@ groups:
         labels: {verb: write, quantile: "0.99"}
         expr: |
           histogram_quantile(0.99, sum by (resource, le) (
-            rate(apiserver_request_sli_duration_seconds_bucket{job="apiserver", verb=~"POST|PUT|PATCH|DELETE"}[5m])
+            rate(apiserver_request_sli_duration_seconds_bucket{job="apiserver", verb=~"POST|PUT|PATCH|APPLY|DELETE"}[5m])
           ))
 
   # A request is bad if it fails with a server error or takes too long: more than 1 s for an object, 5 s for a list of a
@@ -32,7 +32,7 @@ groups:
         expr: sum(rate(apiserver_request_sli_duration_seconds_count{job="apiserver", verb=~"GET|LIST"}[5m]))
       - record: verb:apiserver_requests:rate5m
         labels: {verb: write}
-        expr: sum(rate(apiserver_request_sli_duration_seconds_count{job="apiserver", verb=~"POST|PUT|PATCH|DELETE"}[5m]))
+        expr: sum(rate(apiserver_request_sli_duration_seconds_count{job="apiserver", verb=~"POST|PUT|PATCH|APPLY|DELETE"}[5m]))
       - record: verb:apiserver_requests_bad:rate5m
         labels: {verb: read}
         expr: |
@@ -46,9 +46,9 @@ groups:
       - record: verb:apiserver_requests_bad:rate5m
         labels: {verb: write}
         expr: |
-          sum(rate(apiserver_request_sli_duration_seconds_count{job="apiserver", verb=~"POST|PUT|PATCH|DELETE"}[5m]))
-            - sum(rate(apiserver_request_sli_duration_seconds_bucket{job="apiserver", verb=~"POST|PUT|PATCH|DELETE", le=~"1(\\.0)?"}[5m]))
-            + (sum(rate(apiserver_request_total{job="apiserver", verb=~"POST|PUT|PATCH|DELETE", code=~"5.."}[5m])) or vector(0))
+          sum(rate(apiserver_request_sli_duration_seconds_count{job="apiserver", verb=~"POST|PUT|PATCH|APPLY|DELETE"}[5m]))
+            - sum(rate(apiserver_request_sli_duration_seconds_bucket{job="apiserver", verb=~"POST|PUT|PATCH|APPLY|DELETE", le=~"1(\\.0)?"}[5m]))
+            + (sum(rate(apiserver_request_total{job="apiserver", verb=~"POST|PUT|PATCH|APPLY|DELETE", code=~"5.."}[5m])) or vector(0))
       # The error budget is 1 % of the requests in 30 days. These alerts fire when it is used up much faster.
       - alert: KubeAPIErrorBudgetBurn
         expr: |
@@ -74,24 +74,64 @@ groups:
       - record: apiserver_request:availability30d
         labels: {verb: all}
         expr: 1 - sum(avg_over_time(verb:apiserver_requests_bad:rate5m[30d])) / sum(avg_over_time(verb:apiserver_requests:rate5m[30d]))
+      - alert: KubeAPIErrorBudgetBurn
+        expr: |
+          sum(avg_over_time(verb:apiserver_requests_bad:rate5m[3d])) / sum(avg_over_time(verb:apiserver_requests:rate5m[3d])) > 0.01
+            and sum(avg_over_time(verb:apiserver_requests_bad:rate5m[6h])) / sum(avg_over_time(verb:apiserver_requests:rate5m[6h])) > 0.01
+        for: 3h
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the API server's requests of the last 3 days failed or were slow"
 
   - name: control-plane
+    interval: 1m
     rules:
-      # Ignores components that have not been up within the last day.
+      # Ignores components that have not been up within the last week.
       - alert: KubeComponentDown
         expr: |
-          max by (job) (max_over_time(up{job=~"apiserver|kube-scheduler|kube-controller-manager|etcd|coredns"}[1d])) == 1
+          max by (job) (max_over_time(up{job=~"apiserver|kube-scheduler|kube-controller-manager|etcd|coredns"}[7d])) == 1
             unless max by (job) (up) == 1
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "All instances of {{ $labels.job }} are down"
+      - alert: KubeComponentInstanceDown
+        expr: |
+          max by (job, instance, node) (up{job=~"apiserver|kube-scheduler|kube-controller-manager|etcd|kubelet"} == 0)
+            and on (job) up == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} on {{ $labels.instance }} does not answer scrapes"
       - alert: KubeMetricsUnreachable
-        expr: max by (job) (max_over_time(up{job=~"kube-scheduler|kube-controller-manager|etcd"}[1d])) == 0
+        expr: |
+          max by (job) (max_over_time(up{job=~"kube-scheduler|kube-controller-manager|etcd"}[7d])) == 0
+            and on (job) up
         for: 15m
         labels: {severity: info}
         annotations:
           summary: "The metrics of {{ $labels.job }} cannot be reached. kubeadm binds them to loopback by default"
+      - alert: KubeVersionMismatch
+        expr: |
+          count(count by (release) (
+            label_replace(
+              kubernetes_build_info{job=~"apiserver|kube-scheduler|kube-controller-manager|kubelet"},
+              "release", "$1", "git_version", "v([0-9]+[.][0-9]+).*"
+            )
+          )) > 1
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "The control plane and the kubelets run {{ $value }} minor versions of Kubernetes"
+      - alert: KubeAPITerminatedRequests
+        expr: |
+          sum(rate(apiserver_request_terminations_total{job="apiserver"}[5m]))
+            / sum(rate(apiserver_request_total{job="apiserver"}[5m]))
+            > 0.2
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The API server rejects or aborts {{ $value | humanizePercentage }} of its requests to protect itself"
       - alert: KubeClientErrors
         expr: |
           sum by (job, instance) (rate(rest_client_requests_total{code=~"5.."}[5m]))
@@ -116,6 +156,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The API {{ $labels.name }}, which an extension server provides, is not available"
+      - alert: KubeAggregatedAPIErrors
+        expr: max by (name) (changes(aggregator_unavailable_apiservice[30m])) > 4
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The API {{ $labels.name }}, which an extension server provides, keeps failing and returning"
 
   - name: scheduler
     rules:

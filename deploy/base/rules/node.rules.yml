@@ -1,5 +1,8 @@
 # Machines, by node exporter. The names of the recorded series are those of kube-prometheus. docs/guides/alerts.md describes what
 # to do about each alert.
+#
+# Alerts and sums leave out the exporter's pod, since it is replaced at times and a node may have two. `keep_firing_for` bridges
+# the time without it.
 groups:
   - name: node-usage
     rules:
@@ -43,101 +46,124 @@ groups:
   - name: node-kubernetes
     rules:
       - record: node:node_num_cpu:sum
-        expr: count by (node) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
+        expr: max by (node) (instance:node_num_cpu:sum)
       - record: node:node_cpu_utilization:ratio_rate5m
         expr: avg by (node) (instance:node_cpu_utilisation:rate5m)
       - record: cluster:node_cpu:sum_rate5m
-        expr: sum(rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal"}[5m]))
+        expr: sum(max by (instance) (instance:node_cpu_utilisation:rate5m * instance:node_num_cpu:sum))
       - record: cluster:node_cpu:ratio_rate5m
-        expr: cluster:node_cpu:sum_rate5m / sum(instance:node_num_cpu:sum)
+        expr: cluster:node_cpu:sum_rate5m / sum(max by (instance) (instance:node_num_cpu:sum))
       - record: cluster:node_cpu:ratio
-        expr: cluster:node_cpu:sum_rate5m / sum(instance:node_num_cpu:sum)
+        expr: cluster:node_cpu:sum_rate5m / sum(max by (instance) (instance:node_num_cpu:sum))
       - record: ":node_memory_MemAvailable_bytes:sum"
-        expr: sum(node_memory_MemAvailable_bytes{job="node-exporter"})
+        expr: sum(max by (instance) (node_memory_MemAvailable_bytes{job="node-exporter"}))
 
   - name: node-alerts
     rules:
       - alert: NodeFilesystemAlmostOutOfSpace
         expr: |
-          node_filesystem_avail_bytes{job="node-exporter", fstype!~"tmpfs|ramfs|squashfs|iso9660", mountpoint!~"/var/lib/kubelet/.+"}
-            / (node_filesystem_size_bytes > 0) < 0.05
-            and node_filesystem_readonly == 0
+          max without (namespace, pod) (
+            node_filesystem_avail_bytes{job="node-exporter", fstype!~"tmpfs|ramfs|squashfs|iso9660", mountpoint!~"/var/lib/kubelet/.+"}
+              / (node_filesystem_size_bytes > 0) < 0.05
+              and node_filesystem_readonly == 0
+          )
         for: 30m
+        keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $labels.mountpoint }} has {{ $value | humanizePercentage }} of its space left"
       - alert: NodeFilesystemAlmostOutOfSpace
         expr: |
-          node_filesystem_avail_bytes{job="node-exporter", fstype!~"tmpfs|ramfs|squashfs|iso9660", mountpoint!~"/var/lib/kubelet/.+"}
-            / (node_filesystem_size_bytes > 0) < 0.03
-            and node_filesystem_readonly == 0
+          max without (namespace, pod) (
+            node_filesystem_avail_bytes{job="node-exporter", fstype!~"tmpfs|ramfs|squashfs|iso9660", mountpoint!~"/var/lib/kubelet/.+"}
+              / (node_filesystem_size_bytes > 0) < 0.03
+              and node_filesystem_readonly == 0
+          )
         for: 5m
+        keep_firing_for: 10m
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $labels.mountpoint }} has {{ $value | humanizePercentage }} of its space left"
       - alert: NodeFilesystemSpaceFillingUp
         expr: |
-          node_filesystem_avail_bytes{job="node-exporter", fstype!~"tmpfs|ramfs|squashfs|iso9660", mountpoint!~"/var/lib/kubelet/.+"}
-            / (node_filesystem_size_bytes > 0) < 0.2
-            and predict_linear(node_filesystem_avail_bytes[6h], 24 * 3600) < 0
-            and node_filesystem_readonly == 0
+          max without (namespace, pod) (
+            node_filesystem_avail_bytes{job="node-exporter", fstype!~"tmpfs|ramfs|squashfs|iso9660", mountpoint!~"/var/lib/kubelet/.+"}
+              / (node_filesystem_size_bytes > 0) < 0.2
+              and ignoring (namespace, pod) predict_linear(node_filesystem_avail_bytes[6h], 24 * 3600) < 0
+              and node_filesystem_readonly == 0
+          )
         for: 1h
+        keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $labels.mountpoint }} will be full within a day"
       - alert: NodeFilesystemAlmostOutOfFiles
         expr: |
-          node_filesystem_files_free{job="node-exporter", fstype!~"tmpfs|ramfs|squashfs|iso9660", mountpoint!~"/var/lib/kubelet/.+"}
-            / (node_filesystem_files > 0) < 0.05
-            and node_filesystem_readonly == 0
+          max without (namespace, pod) (
+            node_filesystem_files_free{job="node-exporter", fstype!~"tmpfs|ramfs|squashfs|iso9660", mountpoint!~"/var/lib/kubelet/.+"}
+              / (node_filesystem_files > 0) < 0.05
+              and node_filesystem_readonly == 0
+          )
         for: 30m
+        keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $labels.mountpoint }} has {{ $value | humanizePercentage }} of its inodes left"
       - alert: NodeMemoryHighUtilization
-        expr: instance:node_memory_utilisation:ratio > 0.9
+        expr: max without (namespace, pod) (instance:node_memory_utilisation:ratio > 0.9)
         for: 15m
+        keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"
       - alert: NodeSystemSaturation
-        expr: instance:node_load1_per_cpu:ratio > 2
+        expr: max without (namespace, pod) (instance:node_load1_per_cpu:ratio > 2)
         for: 15m
+        keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }} has a load of {{ $value | humanize }} for each CPU"
       - alert: NodeDiskIOSaturation
-        expr: instance_device:node_disk_io_time_weighted_seconds:rate5m > 10
+        expr: max without (namespace, pod) (instance_device:node_disk_io_time_weighted_seconds:rate5m > 10)
         for: 30m
+        keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $value | humanize }} requests wait for disk {{ $labels.device }} on average"
       - alert: NodeNetworkErrors
         expr: |
-          (rate(node_network_receive_errs_total{job="node-exporter"}[5m]) + rate(node_network_transmit_errs_total[5m]))
-            / (rate(node_network_receive_packets_total[5m]) + rate(node_network_transmit_packets_total[5m]))
-            > 0.01
+          max without (namespace, pod) (
+            (rate(node_network_receive_errs_total{job="node-exporter"}[5m]) + rate(node_network_transmit_errs_total[5m]))
+              / (rate(node_network_receive_packets_total[5m]) + rate(node_network_transmit_packets_total[5m]))
+              > 0.01
+          )
         for: 1h
+        keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $value | humanizePercentage }} of the packets of {{ $labels.device }} have errors"
       - alert: NodeClockNotSynchronising
         expr: |
-          min_over_time(node_timex_sync_status{job="node-exporter"}[5m]) == 0
-            and node_timex_maxerror_seconds >= 16
+          max without (namespace, pod) (
+            min_over_time(node_timex_sync_status{job="node-exporter"}[5m]) == 0
+              and node_timex_maxerror_seconds >= 16
+          )
         for: 10m
+        keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The clock of node {{ $labels.instance }} is not synchronised"
       - alert: NodeHighNumberConntrackEntriesUsed
-        expr: node_nf_conntrack_entries{job="node-exporter"} / node_nf_conntrack_entries_limit > 0.75
+        expr: max without (namespace, pod) (node_nf_conntrack_entries{job="node-exporter"} / node_nf_conntrack_entries_limit > 0.75)
         for: 5m
+        keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connection tracking entries"
       - alert: NodeFileDescriptorLimit
-        expr: node_filefd_allocated{job="node-exporter"} / node_filefd_maximum > 0.9
+        expr: max without (namespace, pod) (node_filefd_allocated{job="node-exporter"} / node_filefd_maximum > 0.9)
         for: 15m
+        keep_firing_for: 10m
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
