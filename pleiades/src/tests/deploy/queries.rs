@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fs, num::NonZeroU64, sync::Arc};
 
 use config::{Config, RuleKind};
-use model::{Matcher, Sample, Series, Steps, TimeRange, Timestamp};
+use model::{Labels, Matcher, Sample, Series, Steps, TimeRange, Timestamp};
 use promql::{
     QueryOptions,
     script::{Command, SeriesValue, Value, answer, read},
@@ -13,9 +13,9 @@ use promql::{
 use super::{configuration, deploy_dir};
 
 /// The pages in `testdata/kubernetes/metrics` and the labels of their targets.
-const PAGES: [(&str, &str); 14] = [
+const PAGES: [(&str, &str); 15] = [
     // What rulers write.
-    ("alerts", "namespace=shop"),
+    ("alerts", "job=shop namespace=shop"),
     (
         "alertmanager",
         "job=kubernetes-pods namespace=pleiades pod=alertmanager-0",
@@ -29,6 +29,10 @@ const PAGES: [(&str, &str); 14] = [
     ),
     ("kube-scheduler", "job=kube-scheduler node=node-1"),
     ("kube-state-metrics", "job=kube-state-metrics"),
+    (
+        "kube-state-metrics-telemetry",
+        "job=kube-state-metrics-telemetry",
+    ),
     ("kubelet", "job=kubelet metrics_path=/metrics node=node-1"),
     (
         "kubelet-cadvisor",
@@ -46,6 +50,19 @@ const PAGES: [(&str, &str); 14] = [
     ("down", "job=shop namespace=shop"),
 ];
 
+/// What the default configuration also scrapes if a second release runs in the namespace `staging`.
+const SECOND_RELEASE: [(&str, &str); 3] = [
+    ("kube-state-metrics", "job=kube-state-metrics instance=b"),
+    (
+        "node-exporter",
+        "job=node-exporter namespace=staging node=node-1 pod=b",
+    ),
+    (
+        "pleiades",
+        "job=kubernetes-pods namespace=staging pod=ingester-0",
+    ),
+];
+
 /// The time of the queries: two hours after the first samples.
 const NOW: Timestamp = Timestamp::from_millis(7_200_000);
 const STEP: u64 = 60_000;
@@ -55,10 +72,10 @@ const STEP: u64 = 60_000;
 struct Storage(Vec<Arc<Series>>);
 
 impl Storage {
-    /// Reads all pages, each as if it had been scraped every minute. Counters increase by 1.
-    fn recorded() -> Self {
+    /// Reads `pages`, each as if it had been scraped every minute. Counters increase by 1.
+    fn scraped(pages: &[(&str, &str)]) -> Self {
         let mut storage = Self::default();
-        for (name, labels) in PAGES {
+        for &(name, labels) in pages {
             let path = testdata::own("kubernetes/metrics")
                 .join(name)
                 .with_extension("txt");
@@ -140,6 +157,25 @@ impl Storage {
             .value
     }
 
+    /// Reads `pages`, and records the series of the shipped rules.
+    fn with_rules(pages: &[(&str, &str)]) -> Self {
+        let mut storage = Self::scraped(pages);
+        storage.record(&configuration("base/prometheus.yml"));
+        storage
+    }
+
+    /// Returns the labels and values that `query` has now.
+    fn rows(&self, query: &str) -> Vec<(Labels, f64)> {
+        let range = TimeRange::new(NOW, NOW).unwrap();
+        let step = NonZeroU64::new(STEP).unwrap();
+        let Value::Matrix(result) = self.query(query, Steps::Range { range, step }) else {
+            panic!("{query} is no vector");
+        };
+        let rows = result.into_iter();
+        rows.map(|series| (series.labels, series.samples[0].value))
+            .collect()
+    }
+
     /// Evaluates recording rules as rulers would have done, and stores their series.
     fn record(&mut self, config: &Config) -> Vec<String> {
         let range = TimeRange::new(Timestamp::from_millis(600_000), NOW).unwrap();
@@ -173,7 +209,7 @@ impl Storage {
 
 #[test]
 fn recording_rules_and_dashboards_return_data() {
-    let mut storage = Storage::recorded();
+    let mut storage = Storage::scraped(&PAGES);
     assert_eq!(
         storage.record(&configuration("base/prometheus.yml")),
         Vec::<String>::new()
@@ -190,10 +226,70 @@ fn recording_rules_and_dashboards_return_data() {
 }
 
 #[test]
+fn rows_and_lines_have_names() {
+    let storage = Storage::with_rules(&PAGES);
+    let mut nameless = Vec::new();
+    for (place, query) in dashboard_queries() {
+        // The labels of the outermost aggregation.
+        let grouping = query
+            .split_once(" by (")
+            .filter(|(operator, _)| !operator.contains('('));
+        let Some((names, _)) = grouping.and_then(|(_, rest)| rest.split_once(')')) else {
+            continue;
+        };
+        for (labels, _) in storage.rows(&query) {
+            if names.split(", ").any(|name| labels.value(name).is_empty()) {
+                nameless.push(format!("{place}: {labels:?}"));
+            }
+        }
+    }
+    assert_eq!(nameless, Vec::<String>::new());
+}
+
+#[test]
+fn a_second_release_changes_no_panel() {
+    let one = Storage::with_rules(&PAGES);
+    let two = Storage::with_rules(&[&PAGES[..], &SECOND_RELEASE[..]].concat());
+    let mut changed = Vec::new();
+    for (place, query) in dashboard_queries() {
+        // Variables list only distinct values, and the targets do differ.
+        let may_differ =
+            query.contains("unless on (instance) vector(0)") || query.contains("(up ==");
+        let text = |storage: &Storage| format!("{:?}", storage.rows(&query));
+        if !may_differ && text(&one) != text(&two) {
+            changed.push(format!("{place}: {query}"));
+        }
+    }
+    assert_eq!(changed, Vec::<String>::new());
+}
+
+#[test]
+fn panels_show_the_right_objects() {
+    let storage = Storage::with_rules(&PAGES);
+    let queries = dashboard_queries();
+    let rows = |title: &str| {
+        let mut found = queries.iter().filter(|(place, _)| place.contains(title));
+        storage.rows(&found.next().unwrap().1)
+    };
+    let has = |title: &str, label: &str, value: &str| {
+        let rows = rows(title);
+        rows.iter().any(|(labels, _)| labels.value(label) == value)
+    };
+    // One crashes, one lacks its image, and one has no node.
+    assert_eq!(rows("Pods not ready")[0].1, 3.0);
+    // cAdvisor reports all traffic of the node for a pod in the host's network.
+    assert!(has("Received by pod", "pod", "web-0"));
+    assert!(!has("Received by pod", "pod", "hostnet"));
+    // The second claim is in the namespace `staging`.
+    let claim = "persistentvolumeclaim";
+    assert!(has("Volume usage", claim, "data-ingester-0"));
+    assert!(!has("Volume usage", claim, "data-ingester-1"));
+}
+
+#[test]
 fn alerts_select_existing_series() {
     let config = configuration("base/prometheus.yml");
-    let mut storage = Storage::recorded();
-    storage.record(&config);
+    let storage = Storage::with_rules(&PAGES);
     let mut missing = Vec::new();
     for rule in config.rule_groups.iter().flat_map(|group| &group.rules) {
         let expr = promql::parse(&rule.expr).unwrap();
