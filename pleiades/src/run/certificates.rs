@@ -44,6 +44,9 @@ pub(crate) struct Certificates {
     /// pleiades-ingester-tls.
     #[arg(long, conflicts_with = "directory")]
     kubernetes: bool,
+    /// What the names of these Secrets begin with.
+    #[arg(long, default_value = "pleiades", conflicts_with = "directory")]
+    secret_prefix: String,
     /// Check the certificates every day until SIGTERM, instead of once.
     #[arg(long)]
     watch: bool,
@@ -69,7 +72,7 @@ pub(crate) async fn run(args: Certificates) -> anyhow::Result<()> {
 async fn renew(args: &Certificates) -> anyhow::Result<()> {
     let written = match &args.directory {
         Some(directory) => renew_in(directory)?,
-        None => renew_secrets().await?,
+        None => renew_secrets(&args.secret_prefix).await?,
     };
     match written.as_slice() {
         [] => crate::print("all certificates are valid"),
@@ -214,9 +217,9 @@ fn replace_files(directory: &Path, files: &PemFiles) -> io::Result<()> {
 }
 
 /// Creates and renews the certificates in Secrets. Returns the owners of new ones.
-async fn renew_secrets() -> anyhow::Result<Vec<&'static str>> {
+async fn renew_secrets(prefix: &str) -> anyhow::Result<Vec<&'static str>> {
     let secrets = TlsSecrets::connect().await?;
-    let name = |owner: &str| format!("pleiades-{owner}-tls");
+    let name = |owner: &str| format!("{prefix}-{owner}-tls");
     let mut existing = BTreeMap::new();
     for (owner, _) in owners() {
         existing.insert(owner, secrets.read(&name(owner)).await?);
