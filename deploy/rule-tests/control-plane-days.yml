@@ -4,6 +4,7 @@ group_eval_order: [apiserver, apiserver-availability, apiserver-availability-30d
 evaluation_interval: 20m
 tests:
   - name: server-side applies use up the error budget slowly
+    interval: 1m
     input_series:
       - {series: 'apiserver_request_sli_duration_seconds_count{component="apiserver", group="apps", resource="deployments", scope="resource", subresource="", verb="APPLY", version="v1", job="apiserver", instance="10.0.0.1:6443"}', values: 0+600x600}
       - {series: 'apiserver_request_sli_duration_seconds_bucket{component="apiserver", group="apps", resource="deployments", scope="resource", subresource="", verb="APPLY", version="v1", le="1.0", job="apiserver", instance="10.0.0.1:6443"}', values: 0+588x200 118200+600x399}
@@ -16,6 +17,7 @@ tests:
             exp_annotations: {summary: "2% of the API server's requests of the last 3 days failed or were slow"}
       - {alertname: KubeAPIErrorBudgetBurn, eval_time: 10h}
   - name: a component that is gone is missed for days
+    interval: 1m
     input_series:
       - {series: 'up{job="coredns", instance="10.0.0.5:9153", pod="coredns-1"}', values: 1 stale}
     alert_rule_test:
