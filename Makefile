@@ -17,7 +17,8 @@
 # sim           Simulate clusters with faults: every scenario, and random ones. SEEDS=n, FIRST_SEED=n
 # mutations     Break each rule of the replication protocol in the code, and check that the simulation notices.
 # fuzz          Run each fuzz target. Failing inputs stay in the cache directory. FUZZ_SECONDS=n, FUZZ_SEED=n
-# chart         Generate the Helm chart in deploy/chart from the kustomize manifests.
+# chart         Copy the rules, dashboards and configurations of the kustomize manifests into the Helm chart.
+# test-chart    Install, upgrade and roll back the Helm chart in a local Kubernetes API server. HELM=binary
 # manifests     Validate the kustomize manifests against the schemas of Kubernetes.
 # image         Build the container image. IMAGE=name:tag
 # test-image    Start the container image and query it. IMAGE=name:tag
@@ -26,7 +27,7 @@
 # screenshots   Take screenshots of every page of the web UI into ui/screenshots.
 # verify        Check formatting, lints and types, and run cargo-deny if it is installed.
 # fix           Format the code and apply clippy's suggestions.
-.PHONY: setup build package run test long-test conformance kills soak chaos age twin upgrade attack differential bench sim mutations fuzz chart manifests image test-image ui ui-test screenshots verify fix clean
+.PHONY: setup build package run test long-test conformance kills soak chaos age twin upgrade attack differential bench sim mutations fuzz chart test-chart manifests image test-image ui ui-test screenshots verify fix clean
 
 PROFILE ?= release
 DATA ?= data
@@ -66,6 +67,7 @@ run: build
 test: ui
 	@scripts/setup $(TEST_PACKAGES) $(BROWSER_PACKAGES)
 	@scripts/kubectl
+	@scripts/helm
 	@scripts/test
 
 long-test:
@@ -125,9 +127,14 @@ mutations: setup
 fuzz: setup
 	@scripts/fuzz $(FUZZ_SECONDS)
 
-chart: setup
+chart:
+	@scripts/chart-files
+
+test-chart:
 	@scripts/kubectl
-	UPDATE_CHART=1 cargo test -p pleiades --locked --bin pleiades deploy::chart
+	@scripts/helm
+	@scripts/conda-programs kubernetes-1.34.3 kubernetes-server=1.34.3 etcd -- kube-apiserver kube-controller-manager etcd
+	@PATH="$$PWD/bin:$$PATH" scripts/test-chart.py
 
 manifests:
 	@scripts/validate-manifests

@@ -20,6 +20,9 @@ jobs:
       - uses: azure/setup-kubectl@v4
         with:
           version: v1.34.3
+      - uses: azure/setup-helm@v4
+        with:
+          version: v4.2.0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: make verify

@@ -1,309 +1,182 @@
-# Generated from the kustomize manifests by `make chart`.
-image: pleiades:0.2.0
+# README.md describes all values, and values.schema.json checks them.
 
-# Resources for 400,000 series. `pleiades size` prints those for other numbers.
+# Names. By default, objects are named by their role, such as ingester. Set these two only for a new release.
+fullnameOverride: ""
+nameOverride: ""
+commonLabels: {}
+commonAnnotations: {}
+extraObjects: []
+
+# An image may also be one string, such as registry.example.com/pleiades:1.
+image:
+  registry: ""
+  repository: pleiades
+  # The default is the version of the chart.
+  tag: ""
+  digest: ""
+  pullPolicy: ""
+imagePullSecrets: []
+global:
+  imageRegistry: ""
+  imagePullSecrets: []
+
+# Ingesters for 400,000 series. `pleiades size` prints the figures for other numbers.
 ingesters: 3
 cpu: 100m
 memory: 384Mi
 memoryLimit: 1536Mi
 storage: 50Gi
+storageClassName: ""
 retention: 15d
+retentionSize: ""
 # Copies of each sample. There must be at least as many ingesters.
 replicationFactor: 2
+autoscaling:
+  enabled: false
+  minReplicas: 3
+  maxReplicas: 12
+  targetMemoryUtilizationPercentage: 100
+
+# All pods. Each role and add-on takes these values too, as in ingester.tolerations.
+nodeSelector: {}
+tolerations: []
+affinity: {}
+topologySpreadConstraints: []
+priorityClassName: ""
+podLabels: {}
+podAnnotations: {}
+podSecurityContext: {}
+containerSecurityContext: {}
 # Whether pods name their user and group. OpenShift needs false.
 fixedUsers: true
+
+# The four roles. Each role and add-on takes these values too, as in querier.extraArgs.
+resources: {}
+extraArgs: {}
+env: []
+envFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+initContainers: []
+serviceAccount:
+  annotations: {}
+# The number of queriers, and of rulers.
+replicas: 2
+
+discoverer:
+  replicas: 3
+  persistentVolume:
+    size: 1Gi
+# Its replicas, resources and persistentVolume take precedence over the values above.
+ingester: {}
+querier: {}
+ruler: {}
+certificates: {}
+# Runs in upgrades that Helm cannot apply alone, such as that to larger volumes.
+upgradeJob:
+  image:
+    registry: registry.k8s.io
+    repository: kubectl
+    tag: v1.34.3
+
+# Access to the queriers.
+service:
+  type: ClusterIP
+  annotations: {}
+ingress:
+  enabled: false
+  ingressClassName: ""
+  annotations: {}
+  hosts: []
+  paths: [/]
+  tls: []
+httpRoute:
+  enabled: false
+  annotations: {}
+  parentRefs: []
+  hostnames: []
+  paths: [/]
+externalUrl: ""
+web:
+  tlsSecret: ""
+  tlsServerName: ""
+  basicAuthUsers: {}
+  basicAuthSecret: ""
+  config: {}
+networkPolicy:
+  enabled: true
+  querierFrom: []
+  extraIngress: []
+
+# Your own prometheus.yml. The default is files/prometheus.yml.
+config: null
+# Whether the default has jobs and rules for Kubernetes and for annotated pods.
+kubernetesJobs: true
+# Additions to prometheus.yml, in its syntax.
+additionalScrapeConfigs: []
+additionalAlertManagerConfigs: []
+externalLabels: {}
+remoteWrite: []
+extraConfig: {}
 # Rule files of your own, by name: --set-file ruleFiles.shop=shop.yml
 ruleFiles: {}
+# Mounted at /etc/prometheus/secrets/NAME and /etc/prometheus/configmaps/NAME.
+secrets: []
+configMaps: []
 
-# Components. Disable those that the cluster already has.
-alertmanager: true
-grafana: true
-kubeStateMetrics: true
-nodeExporter: true
+enableAdminAPI: false
+enableRemoteWriteReceiver: false
+enableOTLPReceiver: false
+enableFeatures: []
+# Send no alerts and no samples, while Prometheus still does.
+shadow: false
 
-# The configuration of Alertmanager, alertmanager.yml.
-alertmanagerConfig: |
-  # Alertmanager shows the alerts, but sends no notifications. Add a receiver, and set it in `route`.
-  route:
-    receiver: nobody
-    group_by: [alertname, namespace]
-    group_wait: 30s
-    group_interval: 5m
-    repeat_interval: 12h
-    routes:
-      - matchers: [alertname = "Watchdog"]
-        receiver: nobody
-  receivers:
-    - name: nobody
-  inhibit_rules:
-    # A critical alert hides the warnings of the same name.
-    - source_matchers: [severity = "critical"]
-      target_matchers: [severity =~ "warning|info"]
-      equal: [alertname, namespace]
+# The resources of Prometheus Operator. By default, all are selected: see serviceMonitorSelector and the other selectors in README.md.
+operator:
+  enabled: false
+  name: k8s
+  namespace: ""
+  spec:
+    scrapeInterval: 30s
+    serviceDiscoveryRole: EndpointSlice
 
-# The configuration of Pleiades, prometheus.yml.
-config: |
-  # An ordinary prometheus.yml that monitors Pleiades, the Kubernetes cluster and its applications. The labels are those of
-  # kube-prometheus, so that its dashboards work. A job whose targets the cluster does not have stays empty.
-  global:
-    scrape_interval: 15s
-    scrape_timeout: 10s
-    evaluation_interval: 15s
+# A Job that imports the history of Prometheus.
+import:
+  enabled: false
+  source: ""
+  existingClaim: ""
+  podName: ""
+  namespace: ""
 
-  # For rules of your own, add files that end in .rules.yml to the ConfigMap pleiades-config, or replace its rules.yml.
-  rule_files:
-    - "*.rules.yml"
-    - rules.yml
-
-  # The Alertmanagers of components/alertmanager, if they run. For others, replace kubernetes_sd_configs by static_configs.
-  alerting:
-    alertmanagers:
-      - kubernetes_sd_configs:
-          - role: pod
-            namespaces: {own_namespace: true}
-            selectors: [{role: pod, label: app.kubernetes.io/name=alertmanager}]
-        relabel_configs:
-          - source_labels: [__meta_kubernetes_pod_container_port_name]
-            regex: http
-            action: keep
-
-  scrape_configs:
-    - job_name: pleiades
-      kubernetes_sd_configs:
-        - role: pod
-          namespaces: {own_namespace: true}
-      relabel_configs:
-        - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_part_of, __meta_kubernetes_pod_container_port_name]
-          regex: pleiades;http
-          action: keep
-        - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_component]
-          target_label: component
-        - source_labels: [__meta_kubernetes_namespace]
-          target_label: namespace
-        - source_labels: [__meta_kubernetes_pod_name]
-          target_label: pod
-        - source_labels: [__meta_kubernetes_pod_name]
-          target_label: instance
-
-    # The kubelet of each node, and cAdvisor in it: CPU, memory, disk and network of each container.
-    - job_name: kubelet
-      scheme: https
-      authorization: &service_account
-        credentials_file: /var/run/secrets/kubernetes.io/serviceaccount/token
-      # Kubelets sign their certificates themselves, unless serverTLSBootstrap is set.
-      tls_config: &self_signed
-        insecure_skip_verify: true
-      kubernetes_sd_configs: &nodes
-        - role: node
-      relabel_configs: &kubelet
-        - target_label: job
-          replacement: kubelet
-        - source_labels: [__metrics_path__]
-          target_label: metrics_path
-        - source_labels: [__meta_kubernetes_node_name]
-          target_label: node
-    - job_name: kubelet-cadvisor
-      scheme: https
-      metrics_path: /metrics/cadvisor
-      # cAdvisor's timestamps are up to half a minute old.
-      honor_timestamps: false
-      authorization: *service_account
-      tls_config: *self_signed
-      kubernetes_sd_configs: *nodes
-      relabel_configs: *kubelet
-    - job_name: kubelet-probes
-      scheme: https
-      metrics_path: /metrics/probes
-      authorization: *service_account
-      tls_config: *self_signed
-      kubernetes_sd_configs: *nodes
-      relabel_configs: *kubelet
-
-    - job_name: apiserver
-      scheme: https
-      authorization: *service_account
-      tls_config:
-        ca_file: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt
-        server_name: kubernetes
-      kubernetes_sd_configs:
-        - role: endpointslice
-          namespaces: {names: [default]}
-      relabel_configs:
-        - source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name]
-          regex: kubernetes;https
-          action: keep
-
-    # The control plane's static pods. Managed clusters hide them. kubeadm binds their metrics to loopback:
-    # docs/guides/monitoring.md has the flags to change.
-    - job_name: kube-scheduler
-      scheme: https
-      authorization: *service_account
-      tls_config: *self_signed
-      kubernetes_sd_configs: &control_plane
-        - role: pod
-          namespaces: {names: [kube-system]}
-          selectors: [{role: pod, label: "component in (etcd, kube-controller-manager, kube-scheduler)"}]
-      relabel_configs:
-        - source_labels: [__meta_kubernetes_pod_label_component]
-          regex: kube-scheduler
-          action: keep
-        - source_labels: [__meta_kubernetes_pod_ip]
-          regex: ([^:]+)
-          replacement: $1:10259
-          target_label: __address__
-        # IPv6 addresses need brackets.
-        - source_labels: [__meta_kubernetes_pod_ip]
-          regex: (.+:.+)
-          replacement: "[$1]:10259"
-          target_label: __address__
-        - &node
-          source_labels: [__meta_kubernetes_pod_node_name]
-          target_label: node
-    - job_name: kube-controller-manager
-      scheme: https
-      authorization: *service_account
-      tls_config: *self_signed
-      kubernetes_sd_configs: *control_plane
-      relabel_configs:
-        - source_labels: [__meta_kubernetes_pod_label_component]
-          regex: kube-controller-manager
-          action: keep
-        - source_labels: [__meta_kubernetes_pod_ip]
-          regex: ([^:]+)
-          replacement: $1:10257
-          target_label: __address__
-        - source_labels: [__meta_kubernetes_pod_ip]
-          regex: (.+:.+)
-          replacement: "[$1]:10257"
-          target_label: __address__
-        - *node
-    - job_name: etcd
-      kubernetes_sd_configs: *control_plane
-      relabel_configs:
-        - source_labels: [__meta_kubernetes_pod_label_component]
-          regex: etcd
-          action: keep
-        - source_labels: [__meta_kubernetes_pod_ip]
-          regex: ([^:]+)
-          replacement: $1:2381
-          target_label: __address__
-        - source_labels: [__meta_kubernetes_pod_ip]
-          regex: (.+:.+)
-          replacement: "[$1]:2381"
-          target_label: __address__
-        - *node
-
-    # CoreDNS behind the service kube-dns. The port of its metrics is found even if the service does not have it.
-    - job_name: coredns
-      kubernetes_sd_configs:
-        - role: endpointslice
-          namespaces: {names: [kube-system]}
-      relabel_configs:
-        - source_labels: [__meta_kubernetes_service_label_k8s_app, __address__]
-          regex: kube-dns;.+:9153
-          action: keep
-        - &pod
-          source_labels: [__meta_kubernetes_pod_name]
-          target_label: pod
-
-    # The state of Kubernetes objects. honor_labels keeps the labels of the objects that the metrics describe.
-    - job_name: kube-state-metrics
-      honor_labels: true
-      kubernetes_sd_configs: &exporters
-        - role: pod
-          selectors:
-            - role: pod
-              label: "app.kubernetes.io/name in (kube-state-metrics, node-exporter, prometheus-node-exporter)"
-      relabel_configs:
-        - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name, __meta_kubernetes_pod_container_port_name]
-          regex: kube-state-metrics;http(-metrics)?
-          action: keep
-    - job_name: node-exporter
-      kubernetes_sd_configs: *exporters
-      relabel_configs:
-        - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name, __meta_kubernetes_pod_container_port_name]
-          regex: (prometheus-)?node-exporter;(http-)?metrics
-          action: keep
-        - &namespace
-          source_labels: [__meta_kubernetes_namespace]
-          target_label: namespace
-        - *pod
-        - *node
-        - source_labels: [__meta_kubernetes_pod_node_name]
-          target_label: instance
-
-    # Applications: each pod with the annotation prometheus.io/scrape: "true". The annotations prometheus.io/port,
-    # prometheus.io/path and prometheus.io/scheme are optional.
-    - job_name: kubernetes-pods
-      kubernetes_sd_configs:
-        - role: pod
-      relabel_configs:
-        - source_labels: [__meta_kubernetes_pod_annotation_prometheus_io_scrape]
-          regex: "true"
-          action: keep
-        # Pods that have terminated.
-        - &terminated
-          source_labels: [__meta_kubernetes_pod_phase]
-          regex: Succeeded|Failed
-          action: drop
-        # Other jobs scrape these.
-        - &exporter
-          source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name]
-          regex: kube-state-metrics|(prometheus-)?node-exporter
-          action: drop
-        - source_labels: [__meta_kubernetes_pod_annotation_prometheus_io_scheme]
-          regex: (https?)
-          target_label: __scheme__
-        - source_labels: [__meta_kubernetes_pod_annotation_prometheus_io_path]
-          regex: (.+)
-          target_label: __metrics_path__
-        # Scrape only the annotated port of the pod.
-        - source_labels: [__address__, __meta_kubernetes_pod_annotation_prometheus_io_port]
-          regex: ([^:]+)(?::\d+)?;(\d+)
-          replacement: $1:$2
-          target_label: __address__
-        - source_labels: [__meta_kubernetes_pod_ip, __meta_kubernetes_pod_annotation_prometheus_io_port]
-          regex: (.+:.+);(\d+)
-          replacement: "[$1]:$2"
-          target_label: __address__
-        - *namespace
-        - *pod
-        - *node
-
-    # The same for each pod behind a service with these annotations.
-    - job_name: kubernetes-services
-      kubernetes_sd_configs:
-        - role: endpointslice
-      relabel_configs:
-        - source_labels: [__meta_kubernetes_service_annotation_prometheus_io_scrape]
-          regex: "true"
-          action: keep
-        - *terminated
-        - *exporter
-        - source_labels: [__meta_kubernetes_pod_annotation_prometheus_io_scrape]
-          regex: "true"
-          action: drop
-        - source_labels: [__meta_kubernetes_service_label_k8s_app]
-          regex: kube-dns
-          action: drop
-        # Without an annotated port, scrape the ports of the service, but no other ports of its pods.
-        - source_labels:
-            - __meta_kubernetes_service_annotation_prometheus_io_port
-            - __meta_kubernetes_endpointslice_port
-          regex: ;
-          action: drop
-        - source_labels: [__meta_kubernetes_service_annotation_prometheus_io_scheme]
-          regex: (https?)
-          target_label: __scheme__
-        - source_labels: [__meta_kubernetes_service_annotation_prometheus_io_path]
-          regex: (.+)
-          target_label: __metrics_path__
-        - source_labels: [__address__, __meta_kubernetes_service_annotation_prometheus_io_port]
-          regex: (.+):\d+;(\d+)
-          replacement: $1:$2
-          target_label: __address__
-        - *namespace
-        - source_labels: [__meta_kubernetes_service_name]
-          target_label: service
-        - *pod
-        - *node
+# Add-ons. Disable those that the cluster already has. `grafana: false` is short for `grafana.enabled: false`.
+alertmanager:
+  enabled: true
+  replicas: 2
+  image:
+    registry: quay.io
+    repository: prometheus/alertmanager
+    tag: v0.33.1
+# Your own alertmanager.yml. The default is files/alertmanager.yml, which sends no notifications.
+alertmanagerConfig: null
+dashboards:
+  enabled: true
+grafana:
+  enabled: true
+  replicas: 1
+  image:
+    repository: grafana/grafana
+    tag: 13.1.3
+kubeStateMetrics:
+  enabled: true
+  image:
+    registry: registry.k8s.io
+    repository: kube-state-metrics/kube-state-metrics
+    tag: v2.19.1
+nodeExporter:
+  enabled: true
+  namespace: ""
+  image:
+    registry: quay.io
+    repository: prometheus/node-exporter
+    tag: v1.12.1

@@ -1,0 +1,181 @@
+# Pleiades itself. docs/guides/alerts.md describes what to do about each alert.
+#
+# The job `pleiades` has the members of this cluster alone. The namespace tells the alerts of two clusters apart in Alertmanager.
+groups:
+  - name: pleiades
+    # Evaluates these rules on incomplete data, too, since they report missing ingesters.
+    partial_response_strategy: warn
+    rules:
+      - alert: PleiadesMemberDown
+        expr: up{job="pleiades"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pod }} of Pleiades does not answer scrapes"
+      - alert: PleiadesIngesterMissing
+        expr: max by (namespace) (pleiades_discoverer_missing_ingesters{job="pleiades"}) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} ingesters of Pleiades are unreachable and did not leave the cluster. They may have the only copy of some samples"
+      # Discoverers that are down have only `up`.
+      - alert: PleiadesNoLeader
+        expr: |
+          group by (namespace) (up{job="pleiades", component="discoverer"} or pleiades_discoverer_leader{job="pleiades"})
+            unless on (namespace) pleiades_discoverer_leader{job="pleiades"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The discoverers of Pleiades have no leader. Targets and configuration do not change"
+      # Only the leader reports this, so keep_firing_for bridges an election.
+      - alert: PleiadesClockWrong
+        expr: max by (namespace, member) (abs(pleiades_discoverer_clock_offset_seconds{job="pleiades"})) > 0.5
+        for: 5m
+        keep_firing_for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.member }} differs from that of most members by {{ $value | humanizeDuration }}"
+      - alert: PleiadesCertificateExpiring
+        expr: min by (namespace, purpose, subject) (pleiades_certificate_expiry_timestamp_seconds{job="pleiades"}) < time() + 30 * 86400
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.purpose }} certificate {{ $labels.subject }} expires at {{ $value | humanizeTimestamp }}"
+      - alert: PleiadesSamplesLackCopies
+        expr: pleiades_ingester_lacking_shards{job="pleiades"} > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pod }} lacks samples of {{ $value }} shards. Do not stop another ingester"
+      - alert: PleiadesCopiesShareZone
+        expr: max by (namespace) (pleiades_discoverer_crowded_shards{job="pleiades"}) > 0
+        for: 15m
+        keep_firing_for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copies of {{ $value }} shards of Pleiades share a zone, although there are enough zones"
+      # Only the leader reports the declared factor. The range bridges an election.
+      - alert: PleiadesReplicationFactorDiffers
+        expr: |
+          max by (namespace) (
+            last_over_time(pleiades_discoverer_declared_replication_factor{job="pleiades"}[3m])
+              != last_over_time(pleiades_discoverer_replication_factor{job="pleiades"}[3m])
+          )
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ if eq $value 0.0 }}The declared replication factor of Pleiades is invalid{{ else }}Pleiades does not use the declared replication factor {{ $value }}{{ end }}"
+      - alert: PleiadesRepairFailing
+        expr: increase(pleiades_ingester_import_failures_total{job="pleiades"}[15m]) > 0 and pleiades_ingester_lacking_shards{job="pleiades"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pod }} fails to copy the samples that it lacks"
+      - alert: PleiadesAppendFailures
+        expr: increase(pleiades_ingester_append_failures_total{job="pleiades"}[5m]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.pod }} cannot store samples. Its disk may be full"
+      - alert: PleiadesStorageFailures
+        expr: increase(pleiades_ingester_storage_failures_total{job="pleiades"}[15m]) > 0 or pleiades_ingester_damaged{job="pleiades"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The database of {{ $labels.pod }} has errors"
+      - alert: PleiadesDeletionDelayed
+        expr: pleiades_ingester_retention_delayed_seconds{job="pleiades"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.pod }} will delete its oldest {{ $value | humanizeDuration }} of samples at
+            {{ range printf "pleiades_ingester_retention_deletion_timestamp_seconds{namespace=%q, instance=%q}" $labels.namespace $labels.instance | query }}{{ .Value | humanizeTimestamp }}{{ end }}
+      - alert: PleiadesSeriesRefused
+        expr: sum by (namespace, pod, reason) (increase(pleiades_ingester_refused_series_total{job="pleiades"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pod }} rejects new series because of the limit {{ $labels.reason }}"
+      - alert: PleiadesScrapesLate
+        expr: rate(pleiades_ingester_late_scrapes_total{job="pleiades"}[5m]) / rate(pleiades_ingester_scrapes_total{job="pleiades"}[5m]) > 0.01
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pod }} starts {{ $value | humanizePercentage }} of its scrapes late. It may lack CPU time"
+      - alert: PleiadesUnbalanced
+        expr: |
+          max by (namespace) (pleiades_ingester_active_series{job="pleiades"})
+            / avg by (namespace) (pleiades_ingester_active_series{job="pleiades"}) > 1.5
+            and max by (namespace) (pleiades_ingester_active_series{job="pleiades"}) > 100000
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "One ingester of Pleiades has {{ $value | humanize }} times as many series as the average"
+      - alert: PleiadesQueriesIncomplete
+        expr: sum by (namespace) (increase(pleiades_querier_queries_total{job="pleiades", outcome=~"Partial|Unavailable"}[5m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Query results of Pleiades are incomplete"
+      - alert: PleiadesConfigReloadFailed
+        expr: prometheus_config_last_reload_successful{job="pleiades"} == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pod }} rejects the configuration of Pleiades and uses the last valid one"
+      - alert: PleiadesRuleEvaluationFailures
+        expr: increase(prometheus_rule_evaluation_failures_total{job="pleiades"}[5m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pod }} failed to evaluate {{ $value | humanize }} rules"
+      - alert: PleiadesRulesLate
+        expr: increase(prometheus_rule_group_iterations_missed_total{job="pleiades"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pod }} skips rule evaluations because they take too long"
+      - alert: PleiadesNoAlertmanager
+        expr: max by (namespace) (prometheus_notifications_alertmanagers_discovered{job="pleiades"}) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "No Alertmanager is configured or discovered: nobody receives alerts"
+      - alert: PleiadesNotificationsFailing
+        expr: |
+          rate(prometheus_notifications_errors_total{job="pleiades"}[5m])
+            / rate(prometheus_notifications_sent_total{job="pleiades"}[5m])
+            > 0.01
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pod }} fails to send alerts to {{ $labels.alertmanager }}"
+      - alert: PleiadesHaPairSilent
+        expr: time() - max by (namespace, pair) (max_over_time(pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades"}[1d])) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No replica of the HA pair {{ $labels.pair }} has pushed for {{ $value | humanizeDuration }}"
+      - alert: PleiadesHaPairThirdReplica
+        expr: count by (namespace, pair) (time() - max by (namespace, pair, replica) (pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades"}) < 180) > 2
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} senders push as the HA pair {{ $labels.pair }}, and the samples of only one are stored"
+      - alert: PleiadesRemoteWriteBehind
+        expr: |
+          max by (namespace, remote_name, url) (
+            prometheus_remote_storage_queue_highest_timestamp_seconds{job="pleiades"}
+              - prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="pleiades"}
+          ) > 120
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Remote write to {{ $labels.url }} is {{ $value | humanizeDuration }} behind"
+      - alert: PleiadesRemoteWriteRefused
+        expr: sum by (namespace, remote_name, url) (rate(prometheus_remote_storage_samples_failed_total{job="pleiades"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.url }} refuses samples, which are not sent again"

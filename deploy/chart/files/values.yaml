@@ -1,0 +1,182 @@
+# README.md describes all values, and values.schema.json checks them.
+
+# Names. By default, objects are named by their role, such as ingester. Set these two only for a new release.
+fullnameOverride: ""
+nameOverride: ""
+commonLabels: {}
+commonAnnotations: {}
+extraObjects: []
+
+# An image may also be one string, such as registry.example.com/pleiades:1.
+image:
+  registry: ""
+  repository: pleiades
+  # The default is the version of the chart.
+  tag: ""
+  digest: ""
+  pullPolicy: ""
+imagePullSecrets: []
+global:
+  imageRegistry: ""
+  imagePullSecrets: []
+
+# Ingesters for 400,000 series. `pleiades size` prints the figures for other numbers.
+ingesters: 3
+cpu: 100m
+memory: 384Mi
+memoryLimit: 1536Mi
+storage: 50Gi
+storageClassName: ""
+retention: 15d
+retentionSize: ""
+# Copies of each sample. There must be at least as many ingesters.
+replicationFactor: 2
+autoscaling:
+  enabled: false
+  minReplicas: 3
+  maxReplicas: 12
+  targetMemoryUtilizationPercentage: 100
+
+# All pods. Each role and add-on takes these values too, as in ingester.tolerations.
+nodeSelector: {}
+tolerations: []
+affinity: {}
+topologySpreadConstraints: []
+priorityClassName: ""
+podLabels: {}
+podAnnotations: {}
+podSecurityContext: {}
+containerSecurityContext: {}
+# Whether pods name their user and group. OpenShift needs false.
+fixedUsers: true
+
+# The four roles. Each role and add-on takes these values too, as in querier.extraArgs.
+resources: {}
+extraArgs: {}
+env: []
+envFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+initContainers: []
+serviceAccount:
+  annotations: {}
+# The number of queriers, and of rulers.
+replicas: 2
+
+discoverer:
+  replicas: 3
+  persistentVolume:
+    size: 1Gi
+# Its replicas, resources and persistentVolume take precedence over the values above.
+ingester: {}
+querier: {}
+ruler: {}
+certificates: {}
+# Runs in upgrades that Helm cannot apply alone, such as that to larger volumes.
+upgradeJob:
+  image:
+    registry: registry.k8s.io
+    repository: kubectl
+    tag: v1.34.3
+
+# Access to the queriers.
+service:
+  type: ClusterIP
+  annotations: {}
+ingress:
+  enabled: false
+  ingressClassName: ""
+  annotations: {}
+  hosts: []
+  paths: [/]
+  tls: []
+httpRoute:
+  enabled: false
+  annotations: {}
+  parentRefs: []
+  hostnames: []
+  paths: [/]
+externalUrl: ""
+web:
+  tlsSecret: ""
+  tlsServerName: ""
+  basicAuthUsers: {}
+  basicAuthSecret: ""
+  config: {}
+networkPolicy:
+  enabled: true
+  querierFrom: []
+  extraIngress: []
+
+# Your own prometheus.yml. The default is files/prometheus.yml.
+config: null
+# Whether the default has jobs and rules for Kubernetes and for annotated pods.
+kubernetesJobs: true
+# Additions to prometheus.yml, in its syntax.
+additionalScrapeConfigs: []
+additionalAlertManagerConfigs: []
+externalLabels: {}
+remoteWrite: []
+extraConfig: {}
+# Rule files of your own, by name: --set-file ruleFiles.shop=shop.yml
+ruleFiles: {}
+# Mounted at /etc/prometheus/secrets/NAME and /etc/prometheus/configmaps/NAME.
+secrets: []
+configMaps: []
+
+enableAdminAPI: false
+enableRemoteWriteReceiver: false
+enableOTLPReceiver: false
+enableFeatures: []
+# Send no alerts and no samples, while Prometheus still does.
+shadow: false
+
+# The resources of Prometheus Operator. By default, all are selected: see serviceMonitorSelector and the other selectors in README.md.
+operator:
+  enabled: false
+  name: k8s
+  namespace: ""
+  spec:
+    scrapeInterval: 30s
+    serviceDiscoveryRole: EndpointSlice
+
+# A Job that imports the history of Prometheus.
+import:
+  enabled: false
+  source: ""
+  existingClaim: ""
+  podName: ""
+  namespace: ""
+
+# Add-ons. Disable those that the cluster already has. `grafana: false` is short for `grafana.enabled: false`.
+alertmanager:
+  enabled: true
+  replicas: 2
+  image:
+    registry: quay.io
+    repository: prometheus/alertmanager
+    tag: v0.33.1
+# Your own alertmanager.yml. The default is files/alertmanager.yml, which sends no notifications.
+alertmanagerConfig: null
+dashboards:
+  enabled: true
+grafana:
+  enabled: true
+  replicas: 1
+  image:
+    repository: grafana/grafana
+    tag: 13.1.3
+kubeStateMetrics:
+  enabled: true
+  image:
+    registry: registry.k8s.io
+    repository: kube-state-metrics/kube-state-metrics
+    tag: v2.19.1
+nodeExporter:
+  enabled: true
+  namespace: ""
+  image:
+    registry: quay.io
+    repository: prometheus/node-exporter
+    tag: v1.12.1

@@ -1,0 +1,44 @@
+{{/*
+Every template begins with this. It completes .Values, and adds:
+
+  .Prefix      begins the names of roles and add-ons, such as ingester
+  .Fullname    begins the other names, such as pleiades-config
+  .Suffix      ends the names of cluster-wide objects, so that releases in two namespaces do not collide
+  .Selectors   the labels that select the pods of each workload, and those of all `members`
+  .QuerierUrl  the address of the queriers in the cluster
+*/}}
+{{- define "pleiades.init" }}
+{{- if not .Selectors }}
+  {{- $defaults := .Files.Get "files/values.yaml" | fromYaml }}
+  {{- $values := toJson .Values | fromJson }}
+  {{- range $name := list "alertmanager" "grafana" "kubeStateMetrics" "nodeExporter" }}
+    {{- if kindIs "bool" (get $values $name) }}
+      {{- $_ := set $values $name (set (get $defaults $name) "enabled" (get $values $name)) }}
+    {{- end }}
+  {{- end }}
+  {{- /* `helm upgrade --reuse-values` passes the defaults of the installed chart in place of ours. */}}
+  {{- $values = mergeOverwrite $defaults $values }}
+  {{- $_ := set . "Values" $values }}
+
+  {{- $fullname := $values.fullnameOverride }}
+  {{- $_ = set . "Prefix" (ternary "" (print $fullname "-") (empty $fullname)) }}
+  {{- $_ = set . "Fullname" ($fullname | default "pleiades") }}
+  {{- $_ = set . "Suffix" (ternary "" (print "-" .Release.Namespace) (eq .Release.Namespace "pleiades")) }}
+  {{- $_ = set . "QuerierUrl" (printf "%s://%squerier.%s:9090" (ternary "http" "https" (empty $values.web.tlsSecret)) .Prefix .Release.Namespace) }}
+
+  {{- $name := $values.nameOverride | default "pleiades" }}
+  {{- $selectors := dict }}
+  {{- range $key, $app := dict "members" $name "certificates" (print $name "-certificates") "import" (print $name "-import") "upgradeJob" (print $name "-upgrade") "test" (print $name "-test") "alertmanager" "alertmanager" "grafana" "grafana" "kubeStateMetrics" "kube-state-metrics" "nodeExporter" "node-exporter" }}
+    {{- $_ = set $selectors $key (dict "app.kubernetes.io/name" $app) }}
+  {{- end }}
+  {{- range $role := list "discoverer" "ingester" "querier" "ruler" }}
+    {{- $_ = set $selectors $role (dict "app.kubernetes.io/name" $name "app.kubernetes.io/component" $role) }}
+  {{- end }}
+  {{- if $fullname }}
+    {{- range $selectors }}
+      {{- $_ = set . "app.kubernetes.io/instance" $fullname }}
+    {{- end }}
+  {{- end }}
+  {{- $_ = set . "Selectors" $selectors }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,5 @@
+{{- include "pleiades.init" . }}
+{{- range .Values.extraObjects }}
+---
+{{ include "pleiades.file" . }}
+{{- end }}

@@ -1,0 +1,52 @@
+{{- /* Refuses the combinations of values that the schema cannot express, or not with a useful message. */}}
+{{- include "pleiades.init" . }}
+{{- $values := .Values }}
+{{- $field := ternary "ingesters" "ingester.replicas" (empty $values.ingester.replicas) }}
+{{- $least := int ($values.ingester.replicas | default $values.ingesters) }}
+{{- if $values.autoscaling.enabled }}
+  {{- $field = "autoscaling.minReplicas" }}
+  {{- $least = int $values.autoscaling.minReplicas }}
+  {{- if gt $least (int $values.autoscaling.maxReplicas) }}
+    {{- fail "autoscaling.minReplicas is above autoscaling.maxReplicas: lower the first or raise the second" }}
+  {{- end }}
+{{- end }}
+{{- if lt $least (int $values.replicationFactor) }}
+  {{- fail (printf "%s is %d, but each of the %d copies of a sample needs an ingester: raise it, or lower replicationFactor" $field $least (int $values.replicationFactor)) }}
+{{- end }}
+{{- if and $values.grafana.enabled (not $values.dashboards.enabled) }}
+  {{- fail "dashboards.enabled is false, but Grafana gets its data source with the dashboards: enable them, or set grafana.enabled=false" }}
+{{- end }}
+{{- if and $values.config (not $values.kubernetesJobs) }}
+  {{- fail "kubernetesJobs=false has no effect on your own config: remove the jobs from config, or set config to the empty string" }}
+{{- end }}
+{{- if and (eq $values.service.type "ClusterIP") $values.service.nodePort }}
+  {{- fail "service.nodePort has no effect on a service of type ClusterIP: set service.type to NodePort or LoadBalancer" }}
+{{- end }}
+{{- if and (ne $values.service.type "LoadBalancer") (or $values.service.loadBalancerClass $values.service.loadBalancerSourceRanges) }}
+  {{- fail "service.loadBalancerClass and service.loadBalancerSourceRanges need a load balancer: set service.type=LoadBalancer" }}
+{{- end }}
+{{- if and (not $values.networkPolicy.enabled) (or $values.networkPolicy.querierFrom $values.networkPolicy.extraIngress) }}
+  {{- fail "networkPolicy.querierFrom and networkPolicy.extraIngress have no effect without the policies: set networkPolicy.enabled=true" }}
+{{- end }}
+{{- with $values.web }}
+  {{- if ne (empty .basicAuthUsers) (empty .basicAuthSecret) }}
+    {{- fail "web.basicAuthUsers and web.basicAuthSecret need each other: the Secret has the username and password of one of the users, with which Pleiades scrapes itself" }}
+  {{- end }}
+  {{- if and (not .tlsSecret) (or .tlsServerName (dig "config" "tls_server_config" "" .)) }}
+    {{- fail "web.tlsServerName and web.config.tls_server_config need a certificate: set web.tlsSecret" }}
+  {{- end }}
+  {{- if or (dig "config" "basic_auth_users" "" .) (dig "config" "tls_server_config" "client_auth_type" "" .) }}
+    {{- fail "web.config must not require a login or a client certificate, or Pleiades cannot scrape itself: use web.basicAuthUsers" }}
+  {{- end }}
+{{- end }}
+{{- with $values.import }}
+  {{- if and .enabled (not $values.enableAdminAPI) }}
+    {{- fail "import.enabled needs the admin API of the queriers: set enableAdminAPI=true for the time of the import" }}
+  {{- end }}
+  {{- if and .enabled (not .source) }}
+    {{- fail "import.source is empty: set it to the URL of Prometheus, a bucket, or a directory of import.existingClaim" }}
+  {{- end }}
+  {{- if and .enabled (ne (.namespace | default $.Release.Namespace) $.Release.Namespace) (include "pleiades.web.isSet" $) }}
+    {{- fail "a Job in import.namespace cannot read the Secrets of web: remove import.namespace, and set import.source to the URL of Prometheus" }}
+  {{- end }}
+{{- end }}
