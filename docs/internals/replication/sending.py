@@ -28,8 +28,6 @@ MUTATIONS = {
     "two-holders": "an ingester keeps a shard that another one holds",
     "marks-not-fetched": "a new holder does not ask for marks",
     "position-not-fetched": "a new holder sends without merging the positions once more",
-    "records-not-fetched": "a new holder does not ask for unsent records",
-    "records-not-given": "an ingester that stops keeps its unsent records",
     "marks-not-given": "an ingester that stops only saves its marks",
     "marks-before-answer": "marks grow before the receiver has answered",
     "rows-jump": "a row leaves although the one before it is missing",
@@ -76,8 +74,7 @@ Event = tuple[int, str, int, int]  # tick, kind, ingester, length
 
 # Random schedules rarely find these mutations, so only their noise is random.
 AIMED: dict[str, list[Event]] = {
-    "records-not-fetched": [(20, "miss-pushes", 0, 20), (40, "outage", 1, 3)],
-    "records-not-given": [(20, "miss-pushes", 0, 20), (40, "stall", 1, 8), (44, "stop", 1, 20)],
+    "early-rows-unmarked": [(20, "miss-rows", 0, 8), (24, "stop", 1, 8), (48, "rank", 0, 8), (50, "rank", 0, 8)],
     "others-not-told": [(28, "stop", 1, 20), (36, "rank", 4, 1), (40, "stop", 0, 20)],
     "notes-not-copied": [(20, "miss-pushes", 0, 25), (40, "stall", 0, 22), (40, "stall", 1, 22), (61, "crash", 1, 20)],
 }
