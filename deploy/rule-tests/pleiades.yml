@@ -27,9 +27,8 @@ tests:
   - name: two clusters are told apart
     input_series:
       - {series: 'pleiades_discoverer_missing_ingesters{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 1x10}
-      - {series: 'pleiades_discoverer_missing_ingesters{job="pleiades", namespace="staging", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 2x10}
-      # A member of another cluster that has the annotation prometheus.io/scrape.
-      - {series: 'pleiades_discoverer_missing_ingesters{job="kubernetes-pods", namespace="test", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 3x10}
+      # A configuration of one's own may give the job another name.
+      - {series: 'pleiades_discoverer_missing_ingesters{job="monitoring", namespace="staging", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 2x10}
     alert_rule_test:
       - alertname: PleiadesIngesterMissing
         eval_time: 10m

@@ -1,6 +1,6 @@
 # Pleiades itself. docs/guides/alerts.md describes what to do about each alert.
 #
-# The job `pleiades` has the members of this cluster alone. The namespace tells the alerts of two clusters apart in Alertmanager.
+# The namespace tells the alerts of two clusters apart in Alertmanager.
 groups:
   - name: pleiades
     # Evaluates these rules on incomplete data, too, since they report missing ingesters.
@@ -13,7 +13,7 @@ groups:
         annotations:
           summary: "{{ $labels.pod }} of Pleiades does not answer scrapes"
       - alert: PleiadesIngesterMissing
-        expr: max by (namespace) (pleiades_discoverer_missing_ingesters{job="pleiades"}) > 0
+        expr: max by (namespace) (pleiades_discoverer_missing_ingesters) > 0
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -21,34 +21,34 @@ groups:
       # Discoverers that are down have only `up`.
       - alert: PleiadesNoLeader
         expr: |
-          group by (namespace) (up{job="pleiades", component="discoverer"} or pleiades_discoverer_leader{job="pleiades"})
-            unless on (namespace) pleiades_discoverer_leader{job="pleiades"} == 1
+          group by (namespace) (up{job="pleiades", component="discoverer"} or pleiades_discoverer_leader)
+            unless on (namespace) pleiades_discoverer_leader == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The discoverers of Pleiades have no leader. Targets and configuration do not change"
       # Only the leader reports this, so keep_firing_for bridges an election.
       - alert: PleiadesClockWrong
-        expr: max by (namespace, member) (abs(pleiades_discoverer_clock_offset_seconds{job="pleiades"})) > 0.5
+        expr: max by (namespace, member) (abs(pleiades_discoverer_clock_offset_seconds)) > 0.5
         for: 5m
         keep_firing_for: 2m
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.member }} differs from that of most members by {{ $value | humanizeDuration }}"
       - alert: PleiadesCertificateExpiring
-        expr: min by (namespace, purpose, subject) (pleiades_certificate_expiry_timestamp_seconds{job="pleiades"}) < time() + 30 * 86400
+        expr: min by (namespace, purpose, subject) (pleiades_certificate_expiry_timestamp_seconds) < time() + 30 * 86400
         for: 6h
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.purpose }} certificate {{ $labels.subject }} expires at {{ $value | humanizeTimestamp }}"
       - alert: PleiadesSamplesLackCopies
-        expr: pleiades_ingester_lacking_shards{job="pleiades"} > 0
+        expr: pleiades_ingester_lacking_shards > 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} lacks samples of {{ $value }} shards. Do not stop another ingester"
       - alert: PleiadesCopiesShareZone
-        expr: max by (namespace) (pleiades_discoverer_crowded_shards{job="pleiades"}) > 0
+        expr: max by (namespace) (pleiades_discoverer_crowded_shards) > 0
         for: 15m
         keep_firing_for: 2m
         labels: {severity: warning}
@@ -66,25 +66,25 @@ groups:
         annotations:
           summary: "{{ if eq $value 0.0 }}The declared replication factor of Pleiades is invalid{{ else }}Pleiades does not use the declared replication factor {{ $value }}{{ end }}"
       - alert: PleiadesRepairFailing
-        expr: increase(pleiades_ingester_import_failures_total{job="pleiades"}[15m]) > 0 and pleiades_ingester_lacking_shards{job="pleiades"} > 0
+        expr: increase(pleiades_ingester_import_failures_total[15m]) > 0 and pleiades_ingester_lacking_shards > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} fails to copy the samples that it lacks"
       - alert: PleiadesAppendFailures
-        expr: increase(pleiades_ingester_append_failures_total{job="pleiades"}[5m]) > 0
+        expr: increase(pleiades_ingester_append_failures_total[5m]) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.pod }} cannot store samples. Its disk may be full"
       - alert: PleiadesStorageFailures
-        expr: increase(pleiades_ingester_storage_failures_total{job="pleiades"}[15m]) > 0 or pleiades_ingester_damaged{job="pleiades"} > 0
+        expr: increase(pleiades_ingester_storage_failures_total[15m]) > 0 or pleiades_ingester_damaged > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The database of {{ $labels.pod }} has errors"
       - alert: PleiadesDeletionDelayed
-        expr: pleiades_ingester_retention_delayed_seconds{job="pleiades"} > 0
+        expr: pleiades_ingester_retention_delayed_seconds > 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -92,28 +92,28 @@ groups:
             {{ $labels.pod }} will delete its oldest {{ $value | humanizeDuration }} of samples at
             {{ range printf "pleiades_ingester_retention_deletion_timestamp_seconds{namespace=%q, instance=%q}" $labels.namespace $labels.instance | query }}{{ .Value | humanizeTimestamp }}{{ end }}
       - alert: PleiadesSeriesRefused
-        expr: sum by (namespace, pod, reason) (increase(pleiades_ingester_refused_series_total{job="pleiades"}[5m])) > 0
+        expr: sum by (namespace, pod, reason) (increase(pleiades_ingester_refused_series_total[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} rejects new series because of the limit {{ $labels.reason }}"
       - alert: PleiadesScrapesLate
-        expr: rate(pleiades_ingester_late_scrapes_total{job="pleiades"}[5m]) / rate(pleiades_ingester_scrapes_total{job="pleiades"}[5m]) > 0.01
+        expr: rate(pleiades_ingester_late_scrapes_total[5m]) / rate(pleiades_ingester_scrapes_total[5m]) > 0.01
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} starts {{ $value | humanizePercentage }} of its scrapes late. It may lack CPU time"
       - alert: PleiadesUnbalanced
         expr: |
-          max by (namespace) (pleiades_ingester_active_series{job="pleiades"})
-            / avg by (namespace) (pleiades_ingester_active_series{job="pleiades"}) > 1.5
-            and max by (namespace) (pleiades_ingester_active_series{job="pleiades"}) > 100000
+          max by (namespace) (pleiades_ingester_active_series)
+            / avg by (namespace) (pleiades_ingester_active_series) > 1.5
+            and max by (namespace) (pleiades_ingester_active_series) > 100000
         for: 1h
         labels: {severity: info}
         annotations:
           summary: "One ingester of Pleiades has {{ $value | humanize }} times as many series as the average"
       - alert: PleiadesQueriesIncomplete
-        expr: sum by (namespace) (increase(pleiades_querier_queries_total{job="pleiades", outcome=~"Partial|Unavailable"}[5m])) > 0
+        expr: sum by (namespace) (increase(pleiades_querier_queries_total{outcome=~"Partial|Unavailable"}[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -15,6 +15,10 @@ scrape_configs:
       - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_part_of, __meta_kubernetes_pod_container_port_name]
         regex: pleiades;http
         action: keep
+      # Pods that have terminated, such as evicted ones, keep their address.
+      - source_labels: [__meta_kubernetes_pod_phase]
+        regex: Succeeded|Failed
+        action: drop
       - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_component]
         target_label: component
       - source_labels: [__meta_kubernetes_namespace]
