@@ -1,5 +1,5 @@
 # Checks advisories and manifests, builds and tests the image on amd64 and arm64, and publishes it for tags such as v0.2.0.
-# The tag of the image has no "v", as in deploy/.
+# The tag of the image has no "v", as in deploy/. The Helm chart is published beside the image, as charts/pleiades, and names that image.
 # To publish, set the variable IMAGE of the repository to the image's name with its registry, and the secrets REGISTRY_USER
 # and REGISTRY_PASSWORD.
 name: image
@@ -28,6 +28,22 @@ jobs:
       - uses: actions/checkout@v5
       - run: make manifests
 
+  chart:
+    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        helm: [v3.19.0, v4.2.0]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The test upgrades from the chart of an earlier commit.
+          fetch-depth: 0
+      - uses: azure/setup-helm@v4
+        with:
+          version: ${{ matrix.helm }}
+      - uses: mamba-org/setup-micromamba@v2
+      - run: make test-chart
+
   build:
     strategy:
       matrix:
@@ -49,10 +65,14 @@ jobs:
           docker push "$IMAGE-${{ matrix.arch }}"
 
   publish:
-    needs: [advisories, manifests, build]
+    needs: [advisories, manifests, chart, build]
     if: github.ref_type == 'tag' && vars.IMAGE
     runs-on: ubuntu-24.04
     steps:
+      - uses: actions/checkout@v5
+      - uses: azure/setup-helm@v4
+        with:
+          version: v4.2.0
       - run: echo "IMAGE=${IMAGE/:v/:}" >> "$GITHUB_ENV"
       - env:
           USER: ${{ secrets.REGISTRY_USER }}
@@ -60,3 +80,6 @@ jobs:
         run: |
           echo "$PASSWORD" | docker login --username "$USER" --password-stdin "${IMAGE%%/*}"
           docker buildx imagetools create --tag "$IMAGE" "$IMAGE-amd64" "$IMAGE-arm64"
+          echo "$PASSWORD" | helm registry login --username "$USER" --password-stdin "${IMAGE%%/*}"
+          scripts/package-chart "$IMAGE"
+          helm push dist/pleiades-*.tgz "oci://${IMAGE%/*}/charts"
