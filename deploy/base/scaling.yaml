@@ -26,17 +26,15 @@ subjects:
     name: pleiades-discoverer
     namespace: pleiades
 ---
-# Refuses fewer ingesters than there are copies of each sample. The factor is the annotation of the StatefulSet, or else 2.
+# Refuses fewer ingesters than there are copies of each sample. The factor is the annotation of the StatefulSet, or else the 2 below.
+# `kubectl scale` sends no annotations, so it always meets that number. A parameter could bring the stored StatefulSet, but the API server
+# ignores such a policy once it was deleted and created again (kubernetes/kubernetes#130887).
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: pleiades-ingesters
 spec:
   failurePolicy: Fail
-  # A request to scale has only the number. The annotation then comes from the stored StatefulSet.
-  paramKind:
-    apiVersion: apps/v1
-    kind: StatefulSet
   matchConstraints:
     resourceRules:
       - apiGroups: [apps]
@@ -47,7 +45,7 @@ spec:
   variables:
     - name: factor
       expression: >-
-        (request.?subResource.orValue('') == 'scale' ? params.metadata : object.metadata).?annotations[?'pleiades.io/replication-factor'].orValue('2')
+        object.metadata.?annotations[?'pleiades.io/replication-factor'].orValue('2')
   validations:
     - expression: "!variables.factor.matches('^[1-9][0-9]{0,2}$') || has(object.spec.replicas) && object.spec.replicas >= int(variables.factor)"
       message: Pleiades needs at least as many ingesters as the replication factor
@@ -61,9 +59,6 @@ metadata:
   name: pleiades-ingesters
 spec:
   policyName: pleiades-ingesters
-  paramRef:
-    name: ingester
-    parameterNotFoundAction: Allow
   validationActions: [Deny]
   matchResources:
     namespaceSelector:

@@ -26,15 +26,12 @@ subjects:
     name: {{ .Fullname }}-discoverer
     namespace: {{ quote .Release.Namespace }}
 ---
-# Refuses fewer ingesters than there are copies of each sample.
+# Refuses fewer ingesters than there are copies of each sample. `kubectl scale` sends no annotations.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 {{ include "pleiades.metadata" (list . $policy (dict "namespace" "")) }}
 spec:
   failurePolicy: Fail
-  paramKind:
-    apiVersion: apps/v1
-    kind: StatefulSet
   matchConstraints:
     resourceRules:
       - apiGroups: [apps]
@@ -45,7 +42,7 @@ spec:
   variables:
     - name: factor
       expression: >-
-        (request.?subResource.orValue('') == 'scale' ? params.metadata : object.metadata).?annotations[?'pleiades.io/replication-factor'].orValue('2')
+        object.metadata.?annotations[?'pleiades.io/replication-factor'].orValue('{{ int .Values.replicationFactor }}')
   validations:
     - expression: "!variables.factor.matches('^[1-9][0-9]{0,2}$') || has(object.spec.replicas) && object.spec.replicas >= int(variables.factor)"
       message: Pleiades needs at least as many ingesters as the replication factor
@@ -58,9 +55,6 @@ kind: ValidatingAdmissionPolicyBinding
 {{ include "pleiades.metadata" (list . $policy (dict "namespace" "")) }}
 spec:
   policyName: {{ $policy }}
-  paramRef:
-    name: {{ $ingester }}
-    parameterNotFoundAction: Allow
   validationActions: [Deny]
   matchResources:
     namespaceSelector:
