@@ -1,10 +1,10 @@
-//! Queries give the same results from hourly summaries, thinned blocks and last rows as from all samples.
+//! Queries give the same results from hourly summaries, thinned blocks, packs and last rows as from all samples.
 use std::{borrow::Cow, collections::BTreeMap, num::NonZeroU64, sync::Arc};
 
 use merge::{Merged, Slices};
 use model::{
     Deletion, GroupKey, GroupSlice, Labels, Matcher, NodeId, Outcome, RowHeader, STALE_NAN, Sample,
-    Series, Stamp, Steps, TimeRange, Timestamp, TimestampRules,
+    Series, Shard, Stamp, Steps, TimeRange, Timestamp, TimestampRules,
 };
 use promql::{
     EvalError, QueryOptions, QueryValue,
@@ -12,7 +12,10 @@ use promql::{
 };
 use proptest::{prelude::*, test_runner::TestRng};
 use store::{Batch, KeyRange, MemoryStore, Store};
-use tsdb::{Options, PushedSamples, RowValues, Tsdb, TsdbError};
+use tsdb::{
+    Options, PushedSamples, RowValues, Tsdb, TsdbError,
+    pack::{PackRead, Scope},
+};
 
 const MINUTE: i64 = 60_000;
 const HOUR: i64 = 60 * MINUTE;
@@ -199,13 +202,57 @@ fn evaluate(
             }
         }
     }
+    Ok(evaluate_slices(&plan, slices))
+}
+
+/// Returns the packs between `bounds`.
+fn packs(db: &Tsdb, bounds: &[i64]) -> Vec<Vec<u8>> {
+    let pack = |span: &[i64]| {
+        let (slots, mut bytes) = (TimeRange::between(at(span[0]), at(span[1] - 1)), Vec::new());
+        let scope = Scope {
+            slots,
+            shards: Shard(0)..=Shard(u16::MAX),
+        };
+        db.pack(&scope, Vec::new(), &MemoryStore::new(), &mut bytes)
+            .unwrap();
+        bytes
+    };
+    bounds.windows(2).map(pack).collect()
+}
+
+/// Returns the result of `query` from `packs`, and the number of samples that were left out for it.
+fn evaluate_packs(packs: &[Vec<u8>], query: &str, steps: Steps) -> (Vec<Series>, u64) {
+    let plan = promql::plan(
+        &promql::parse(query).unwrap(),
+        steps,
+        &QueryOptions::default(),
+    )
+    .unwrap();
+    let (selection, mut slices) = (&plan.selections[0], Vec::new());
+    let sizes = Vec::from_iter(packs.iter().map(|pack| pack.len() as u64));
+    PackRead::new(
+        &sizes,
+        &selection.matchers,
+        selection.range,
+        selection.windows,
+    )
+    .visit_all(
+        |pack, range| packs[pack][range.start as usize..range.end as usize].to_vec(),
+        |slice| slices.push(slice),
+    )
+    .unwrap();
+    let n_omitted = slices.iter().map(merge::n_omitted).sum();
+    (evaluate_slices(&plan, slices), n_omitted)
+}
+
+fn evaluate_slices(plan: &promql::Plan, slices: Vec<GroupSlice>) -> Vec<Series> {
     let mut all = Vec::from_iter(
         slices
             .into_iter()
-            .flat_map(|slice| evaluate_slice(&plan, slice)),
+            .flat_map(|slice| evaluate_slice(plan, slice)),
     );
     all.sort_by(|a, b| a.labels.cmp(&b.labels));
-    Ok(all)
+    all
 }
 
 fn evaluate_slice(plan: &promql::Plan, slice: GroupSlice) -> Vec<Series> {
@@ -293,6 +340,55 @@ proptest! {
             });
             assert_same(query, &found, &expected);
         }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    #[test]
+    fn packs_give_the_results_of_all_samples(
+        seed: [u8; 32],
+        rarity in prop::sample::select(vec![30, 150, 1000]),
+        bounds in prop::sample::select(vec![&[0, 24, 48][..], &[0, 48], &[20, 21, 22, 23, 24, 25, 26, 27, 28]]),
+        first in prop::sample::select(vec![START, START, START + 3 * HOUR, START + 1_234_567]),
+        step in prop::sample::select(vec![HOUR, HOUR, 2 * HOUR, 47 * MINUTE]),
+        width in prop::sample::select(vec!["1m", "5m", "1h", "1h15s", "2h", "1d", "100m"]),
+    ) {
+        let db = open(&MemoryStore::new(), END);
+        store(&db, &history(&mut rng(seed), rarity));
+        let packs = packs(&db, &Vec::from_iter(bounds.iter().map(|hour| hour * HOUR)));
+        let queries = FUNCTIONS.map(|function| format!("{function}(x[{width}])"));
+        for query in queries.iter().map(String::as_str).chain(["x", "timestamp(x)"]) {
+            let expected = evaluate(&db, query, steps(first, step), None).unwrap();
+            assert_same(query, &evaluate_packs(&packs, query, steps(first, step)).0, &expected);
+        }
+    }
+}
+
+#[test]
+fn aligned_queries_need_only_the_summaries_of_packs() {
+    let db = open(&MemoryStore::new(), END);
+    let mut rows = history(&mut rng([1; 32]), 1000);
+    for (header, _) in &mut rows {
+        header.stamp.timestamps.allows_out_of_order = false;
+    }
+    store(&db, &rows);
+    let mut packs = packs(&db, &[0, 24 * HOUR, 48 * HOUR]);
+    // The only page of chunks comes first.
+    packs.iter_mut().for_each(|pack| pack[10] ^= 1);
+    for query in [
+        "x",
+        "sum_over_time(x[2h])",
+        r#"rate(x{kind=~"counter|stamped"}[2h15s])"#,
+    ] {
+        let (found, n_omitted) = evaluate_packs(&packs, query, steps(START, HOUR));
+        assert_same(
+            query,
+            &found,
+            &evaluate(&db, query, steps(START, HOUR), None).unwrap(),
+        );
+        assert!(n_omitted > 0, "{query}");
     }
 }
 

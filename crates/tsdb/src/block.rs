@@ -22,16 +22,16 @@ use column::Values;
 use model::{Presence, RowHeader, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 
+use self::{builder::encode_chunk, chain::Chain, explicit_times::TimesReader};
 pub(crate) use self::{
-    builder::BlockBuilder,
-    explicit_times::{EncodedColumns, LoadColumns},
+    builder::{BlockBuilder, Loose},
+    explicit_times::{Lender, LoadColumns},
     order::compacted_order,
     ordinal_set::OrdinalSet,
     rows::PackedRows,
     sealed::SealedHead,
     weight::Weight,
 };
-use self::{builder::encode_chunk, chain::Chain, explicit_times::TimesReader};
 use crate::{
     codec::{DecodeError, Reader, extras, open_any, presence, times},
     record::MAX_ORDINALS,
@@ -331,8 +331,8 @@ impl BlockHead {
     }
 
     /// Checks a stored `chunk` that lends timestamps.
-    pub(crate) fn encoded_columns(&self, chunk: &[u8]) -> Result<EncodedColumns, DecodeError> {
-        Ok(EncodedColumns {
+    pub(crate) fn encoded_columns(&self, chunk: &[u8]) -> Result<Lender, DecodeError> {
+        Ok(Lender::Columns {
             n_rows: self.n_rows(),
             bytes: open(chunk)?.1.rest().to_vec(),
         })
@@ -347,8 +347,19 @@ impl BlockHead {
         load: LoadColumns<'_>,
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
-        let (_, reader) = open(chunk)?;
-        self.read_columns(reader, self.chunk_ordinals(number), wanted, load, dst)
+        self.loose_columns(chunk, self.chunk_ordinals(number), wanted, load, dst)
+    }
+
+    /// Like [`Self::chunk_columns`], for a chunk whose columns have `ordinals`.
+    pub(crate) fn loose_columns(
+        &self,
+        chunk: &[u8],
+        ordinals: &[u32],
+        wanted: &OrdinalSet,
+        load: LoadColumns<'_>,
+        dst: &mut Vec<Column>,
+    ) -> Result<(), DecodeError> {
+        self.read_columns(open(chunk)?.1, ordinals, wanted, load, dst)
     }
 
     fn read_columns(

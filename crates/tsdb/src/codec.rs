@@ -15,7 +15,7 @@ pub use column::DecodeError;
 pub(crate) use column::{
     Reader, floats, put_bytes, put_uvarint, put_varint, times, unzigzag, zigzag,
 };
-pub(crate) use frame::{open, open_any, seal};
+pub(crate) use frame::{open, open_any, seal, unsealed};
 
 /// Appends in which of `n_rows` rows a series is present; `rows` ascend and are below `n_rows`.
 pub fn encode_presence(dst: &mut Vec<u8>, rows: &Presence, n_rows: usize) {

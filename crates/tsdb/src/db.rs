@@ -29,6 +29,7 @@ use model::{GroupKey, Millis, TimeRange, Timestamp};
 use parking_lot::{Mutex, ReentrantMutex};
 use store::{Batch, Store};
 
+pub(crate) use self::state::families::slots_around;
 pub use self::{
     read::{
         group::Needs,

@@ -87,6 +87,9 @@ pub enum TsdbError {
         /// A description of the corrupt entry.
         what: String,
     },
+    /// The destination of a pack does not take it.
+    #[error("write the pack")]
+    Pack(#[source] std::io::Error),
     /// A stored entry does not decode.
     #[error("decode {what} in the family {family}")]
     Corrupt {
@@ -112,7 +115,7 @@ impl TsdbError {
                 | StoreErrorKind::Unusable
                 | StoreErrorKind::Unavailable => ErrorKind::Unavailable,
             },
-            Self::NewerFormat { .. } => ErrorKind::Unavailable,
+            Self::NewerFormat { .. } | Self::Pack(_) => ErrorKind::Unavailable,
             Self::OutOfOrder { .. }
             | Self::OutOfBounds { .. }
             | Self::UnknownSeries { .. }

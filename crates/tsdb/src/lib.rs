@@ -15,6 +15,8 @@
 //! [`Tsdb::export`] returns all rows of some shards, and [`Tsdb::receive`] stores them in another database. A new row
 //! gets there as an [`OutgoingRow`].
 //!
+//! [`Tsdb::pack`] writes rows as an object for a bucket, which [`pack`] reads.
+//!
 //! The crate has no clock, no async runtime and no file access: callers pass `now` and the store.
 mod block;
 pub mod codec;
@@ -25,6 +27,7 @@ mod exemplars;
 mod group;
 mod index;
 mod keys;
+pub mod pack;
 mod pushed;
 mod record;
 mod row;

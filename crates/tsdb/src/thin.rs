@@ -4,8 +4,11 @@
 //!
 //! Thinning is exact. It omits only ordinary samples that no edge of a window separates, and only from a block that no other
 //! data of its group overlaps.
+mod blocks;
+
 use model::{GroupKey, KahanSum, Omitted, Presence, SparseColumn, Statistic};
 
+pub(crate) use self::blocks::{MIN_ROWS_PER_EDGE, is_alone, is_exact};
 use crate::{
     block::PackedRows,
     db::EXPLICIT_AFTER,

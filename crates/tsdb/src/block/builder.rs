@@ -34,6 +34,15 @@ struct Sealing {
     lifetimes: Vec<(i64, i64)>,
     summarizer: Option<Summarizer>,
     summaries: Vec<(u16, Vec<u8>)>,
+    /// The summaries whose timestamps later ones can borrow.
+    lenders: Lenders,
+}
+
+/// A chunk or a summary of a pack, and the timestamps that it borrows.
+#[derive(Debug)]
+pub(crate) struct Loose {
+    pub(crate) bytes: Vec<u8>,
+    pub(crate) times: Vec<Vec<u8>>,
 }
 
 impl BlockBuilder {
@@ -67,6 +76,7 @@ impl BlockBuilder {
             head: SealedHead::new(packed, n_columns, n_timelines),
             lifetimes: Vec::new(),
             summaries: Vec::new(),
+            lenders: Lenders::default(),
         };
         Self {
             sealing: Some(sealing),
@@ -88,17 +98,45 @@ impl BlockBuilder {
     /// Appends a column, which must have a sample.
     pub(crate) fn push(&mut self, column: Column) {
         self.ordinals.push(i64::from(column.ordinal.0));
-        for time in column.times.iter().filter(|time| **time != OWN_TIME) {
-            let time = TimeRange::at(Timestamp::from_millis(*time));
-            self.bounds = self.bounds.union(time);
-            self.has_explicit_times = true;
-        }
+        self.extend_bounds(&column);
         self.pending.push(column);
-        if self.pending.len() > self.sealing.as_ref().map_or(CHUNK, |s| s.head.chunk_len) {
+        if self.pending.len() > self.chunk_len() {
             // There are more columns than the head can contain.
             let last = self.pending.pop();
             self.finish_chunk();
             self.pending.extend(last);
+        }
+    }
+
+    /// Returns the number of columns that fill a chunk.
+    pub(crate) fn chunk_len(&self) -> usize {
+        self.sealing.as_ref().map_or(CHUNK, |s| s.head.chunk_len)
+    }
+
+    /// Returns the chunk of `columns` and its summary. The head does not list them, and they depend on no other chunk.
+    pub(crate) fn encode_loose(&mut self, columns: &[Column]) -> (Loose, Option<Loose>) {
+        columns.iter().for_each(|column| self.extend_bounds(column));
+        let encode =
+            |lenders: &mut _| encode_chunk(columns, &self.rows, self.compression, Some(lenders));
+        let (bytes, times) = Lenders::apart(encode);
+        let summary = self.sealing.as_mut().and_then(|sealing| {
+            let (summarizer, rows) = (sealing.summarizer.as_mut()?, &sealing.head.rows);
+            let n_bytes = bytes.len() + times.iter().map(Vec::len).sum::<usize>();
+            let (bytes, times) =
+                Lenders::apart(|lenders| summarizer.encode(lenders, rows, columns, n_bytes));
+            Some(Loose {
+                bytes: bytes?,
+                times,
+            })
+        });
+        (Loose { bytes, times }, summary)
+    }
+
+    fn extend_bounds(&mut self, column: &Column) {
+        for time in column.times.iter().filter(|time| **time != OWN_TIME) {
+            let time = TimeRange::at(Timestamp::from_millis(*time));
+            self.bounds = self.bounds.union(time);
+            self.has_explicit_times = true;
         }
     }
 
@@ -120,8 +158,9 @@ impl BlockBuilder {
                 .map(|c| c.rows.len() as u64)
                 .sum::<u64>();
             let (summarizer, rows) = (sealing.summarizer.as_mut(), &sealing.head.rows);
-            let summary =
-                summarizer.and_then(|s| s.encode(number, rows, &self.pending, chunk.len()));
+            sealing.lenders.chunk = number;
+            let summary = summarizer
+                .and_then(|s| s.encode(&mut sealing.lenders, rows, &self.pending, chunk.len()));
 
             sealing
                 .summaries

@@ -2,6 +2,8 @@
 //!
 //! Columns are ordered by metric, so the series of one container lie in different chunks. The first of them has the timestamps, and the
 //! others **borrow** them: they name its chunk and its position there. Hourly summaries borrow from each other in the same way.
+//!
+//! A pack keeps them **apart** from all chunks. A column then names their number among those of its chunk, in place of a chunk.
 use std::collections::hash_map::Entry;
 
 use column::Values;
@@ -34,24 +36,37 @@ pub(super) struct Lenders {
     places: HashMap<u128, Place>,
     /// The number of the chunk that is being encoded.
     pub(super) chunk: u16,
+    /// The timestamps of that chunk, if they are kept apart.
+    apart: Option<Vec<Vec<u8>>>,
 }
 
-/// The columns of a chunk or of a summary, still encoded.
-pub(crate) struct EncodedColumns {
-    pub(super) n_rows: usize,
-    pub(super) bytes: Vec<u8>,
+/// What lends timestamps.
+pub(crate) enum Lender {
+    /// The columns of a chunk or of a summary, still encoded.
+    Columns { n_rows: usize, bytes: Vec<u8> },
+    /// The encoded timestamps alone.
+    Apart(Vec<u8>),
 }
 
 /// Loads the chunk or the summary with a number.
-pub(crate) type LoadColumns<'l> = &'l dyn Fn(u16) -> Result<EncodedColumns, DecodeError>;
+pub(crate) type LoadColumns<'l> = &'l dyn Fn(u16) -> Result<Lender, DecodeError>;
 
 /// Decodes timestamps, and loads each chunk that lends some only once.
 pub(super) struct TimesReader<'l> {
     load: LoadColumns<'l>,
-    loaded: HashMap<u16, EncodedColumns>,
+    loaded: HashMap<u16, Lender>,
 }
 
 impl Lenders {
+    /// Lets `encode` write one chunk, and returns that with the timestamps that were kept apart from it.
+    pub(super) fn apart<T>(encode: impl FnOnce(&mut Self) -> T) -> (T, Vec<Vec<u8>>) {
+        let mut lenders = Self {
+            apart: Some(Vec::new()),
+            ..Self::default()
+        };
+        (encode(&mut lenders), lenders.apart.unwrap_or_default())
+    }
+
     /// Forgets the columns of the current chunk, which is not stored.
     pub(super) fn discard_chunk(&mut self) {
         self.places.retain(|_, place| place.chunk != self.chunk);
@@ -78,21 +93,23 @@ pub(super) fn encode(
     let Some(lenders) = lenders.filter(|_| bytes.len() >= MIN_BORROWED_BYTES) else {
         return (TIMES_FOLLOW, bytes);
     };
-    match lenders.places.entry(xxh3_128(&bytes)) {
-        Entry::Vacant(first) => {
-            first.insert(Place {
-                chunk: lenders.chunk,
-                position,
-            });
-            (TIMES_FOLLOW, bytes)
+    let place = match (lenders.places.entry(xxh3_128(&bytes)), &mut lenders.apart) {
+        (Entry::Occupied(lender), _) => *lender.get(),
+        (Entry::Vacant(first), Some(apart)) => {
+            let chunk = apart.len() as u16;
+            apart.push(bytes);
+            *first.insert(Place { chunk, position: 0 })
         }
-        Entry::Occupied(lender) => {
-            bytes.clear();
-            put_uvarint(&mut bytes, lender.get().chunk.into());
-            put_uvarint(&mut bytes, lender.get().position as u64);
-            (TIMES_BORROWED, bytes)
+        (Entry::Vacant(first), None) => {
+            let chunk = lenders.chunk;
+            first.insert(Place { chunk, position });
+            return (TIMES_FOLLOW, bytes);
         }
-    }
+    };
+    let mut bytes = Vec::new();
+    put_uvarint(&mut bytes, place.chunk.into());
+    put_uvarint(&mut bytes, place.position as u64);
+    (TIMES_BORROWED, bytes)
 }
 
 impl<'l> TimesReader<'l> {
@@ -126,16 +143,19 @@ impl<'l> TimesReader<'l> {
     }
 }
 
-impl EncodedColumns {
+impl Lender {
     /// Returns the encoded timestamps of the column at `position`.
     fn times_at(&self, position: usize) -> Result<Reader<'_>, DecodeError> {
-        let mut columns = Reader::new(&self.bytes);
+        let (n_rows, mut columns) = match self {
+            Self::Columns { n_rows, bytes } => (*n_rows, Reader::new(bytes)),
+            Self::Apart(times) => return Ok(Reader::new(times)),
+        };
         for _ in 0..position {
             columns.bytes()?;
         }
         let mut reader = Reader::new(columns.bytes()?);
         let kind = reader.u8()?;
-        let n = presence::decode(&mut reader, self.n_rows)?.len();
+        let n = presence::decode(&mut reader, n_rows)?.len();
         if kind & !EXTRAS != TIMES_FOLLOW || n == 0 {
             return Err(reader.error("borrowed times are missing"));
         }

@@ -11,8 +11,8 @@
 use model::{GroupKey, KahanSum, Statistic};
 
 use super::{
-    BlockHead, Compression, EncodedColumns, LoadColumns, OrdinalSet, PackedRows,
-    builder::put_columns, explicit_times::Lenders,
+    BlockHead, Compression, Lender, LoadColumns, OrdinalSet, PackedRows, builder::put_columns,
+    explicit_times::Lenders,
 };
 use crate::{
     codec::{DecodeError, Reader, floats, open, presence, put_bytes, seal, times},
@@ -35,8 +35,10 @@ const SMALL_BYTES: usize = 192;
 const RESETS: u8 = 1;
 /// Some gaps have values that do not lie between those of their neighbors.
 const EXTREMES: u8 = 2;
-/// The values have both signs, so that a sum may consist of little more than the rounding errors of others.
+/// A sum may consist of little more than the rounding errors of others: the values have both signs, or those of another block may cancel the large ones.
 const COMPENSATIONS: u8 = 4;
+/// With a greater ratio between the largest and the smallest value, rounding a sum takes digits from the small ones that users see.
+const MAX_SPREAD: f64 = 1e10;
 
 /// Returns true if the summaries of a block may have all samples beside `edges`.
 pub(crate) fn may_serve(edges: &[i64], statistic: Statistic) -> bool {
@@ -48,7 +50,6 @@ pub(crate) fn may_serve(edges: &[i64], statistic: Statistic) -> bool {
 #[derive(Debug)]
 pub(super) struct Summarizer {
     thinner: Thinner,
-    lenders: Lenders,
 }
 
 impl Summarizer {
@@ -68,14 +69,13 @@ impl Summarizer {
         let is_in_tail = |at: i64| (HOUR - at.rem_euclid(HOUR)) % HOUR < TAIL;
         (rows.len() >= hours.len() * MIN_ROWS_PER_HOUR).then(|| Self {
             thinner: Thinner::new(group, edges, Some(is_in_tail)),
-            lenders: Lenders::default(),
         })
     }
 
-    /// Returns the summary of the chunk `number` with `columns`, unless it would save little against the `chunk_bytes` of the samples.
+    /// Returns the summary of a chunk with `columns`, unless it would save little against the `chunk_bytes` of the samples.
     pub(super) fn encode(
         &mut self,
-        number: u16,
+        lenders: &mut Lenders,
         rows: &PackedRows,
         columns: &[Column],
         chunk_bytes: usize,
@@ -96,17 +96,16 @@ impl Summarizer {
         presence::encode(&mut dst, &kept.iter().copied().collect(), rows.len());
         dst.extend(statistics);
         let headers = rows.headers(kept.iter().map(|row| *row as usize));
-        self.lenders.chunk = number;
         put_columns(
             &mut dst,
             &thinned,
             &headers,
             Compression::Small,
-            Some(&mut self.lenders),
+            Some(lenders),
         );
         let max_bytes = (chunk_bytes / 2).max(columns.len() * SMALL_BYTES);
         if thinned.is_empty() || dst.len() > max_bytes {
-            self.lenders.discard_chunk();
+            lenders.discard_chunk();
             return None;
         }
         Some(seal(dst))
@@ -144,12 +143,16 @@ impl Summarizer {
             mins[gap].sum < a.min(b) || maxes[gap].sum > a.max(b)
         });
         let has_both_signs = values.iter().any(|v| *v < 0.0) && values.iter().any(|v| *v > 0.0);
+        let magnitudes = || values.iter().map(|v| v.abs()).filter(|v| v.is_normal());
+        let is_spread = magnitudes().fold(0.0, f64::max)
+            > magnitudes().fold(f64::INFINITY, f64::min) * MAX_SPREAD;
+        let needs_compensations = has_both_signs || is_spread;
 
         let flag = |flag: u8, is_set: bool| flag * u8::from(is_set);
         dst.push(
             flag(RESETS, is_counter)
                 + flag(EXTREMES, has_extremes)
-                + flag(COMPENSATIONS, has_both_signs),
+                + flag(COMPENSATIONS, needs_compensations),
         );
         let distances = thinned.rows.iter().zip(thinned.rows.iter().skip(1));
         let absences = (distances.zip(pairs()))
@@ -168,7 +171,7 @@ impl Summarizer {
             put_list(dst, mins.iter().map(|min| min.sum));
             put_list(dst, maxes.iter().map(|max| max.sum));
         }
-        if has_both_signs {
+        if needs_compensations {
             let rest = |sum: &KahanSum| KahanSum::of(sum.sum).plus(sum.compensation).compensation;
             put_list(dst, sums.iter().map(rest));
         }
@@ -268,13 +271,13 @@ pub(crate) fn encoded_columns(
     summary: &[u8],
     rows: &PackedRows,
     n_columns: usize,
-) -> Result<EncodedColumns, DecodeError> {
+) -> Result<Lender, DecodeError> {
     let mut reader = Reader::new(open(summary, VERSION)?);
     let n_rows = presence::decode(&mut reader, rows.len())?.len();
     for _ in 0..n_columns {
         reader.bytes()?;
     }
-    Ok(EncodedColumns {
+    Ok(Lender::Columns {
         n_rows,
         bytes: reader.rest().to_vec(),
     })

@@ -62,10 +62,7 @@ fn read(
     Ok((head, columns))
 }
 
-fn loader(
-    head: &BlockHead,
-    encoded: &EncodedBlock,
-) -> impl Fn(u16) -> Result<EncodedColumns, DecodeError> {
+fn loader(head: &BlockHead, encoded: &EncodedBlock) -> impl Fn(u16) -> Result<Lender, DecodeError> {
     |number| {
         head.encoded_columns(
             encoded

@@ -8,6 +8,11 @@ pub(crate) fn seal(mut body: Vec<u8>) -> Vec<u8> {
     body
 }
 
+/// Returns `sealed` without its checksum, for a container that has one of its own.
+pub(crate) fn unsealed(sealed: &[u8]) -> &[u8] {
+    &sealed[..sealed.len() - 4]
+}
+
 /// Returns the body of `sealed` without its version byte if the checksum matches and the version is `version`.
 pub(crate) fn open(sealed: &[u8], version: u8) -> Result<&[u8], DecodeError> {
     match open_any(sealed)? {

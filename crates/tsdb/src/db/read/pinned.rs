@@ -7,8 +7,8 @@ mod stored_digest;
 use std::{borrow::Cow, collections::BTreeMap, sync::OnceLock};
 
 use model::{
-    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, Outcome,
-    SummaryOptions, TimeRange, Windows,
+    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, SummaryOptions,
+    TimeRange, Windows,
 };
 use roaring::RoaringBitmap;
 
@@ -19,7 +19,7 @@ use super::{
     small_queries::MAX_RANGE,
     store_reader::{ReadPurpose, StoreReader},
 };
-use crate::{db::Tsdb, error::TsdbError, pushed::digest};
+use crate::{db::Tsdb, error::TsdbError, pushed::digest, thin::is_exact};
 
 /// The series that a selection has found. Its groups can be read in any order, repeatedly and from any thread.
 ///
@@ -270,27 +270,4 @@ impl PinnedSelection {
         instances.dedup();
         Ok(instances)
     }
-}
-
-/// Returns false if a thinned series has samples elsewhere that may fall among its omitted ones, or need them one by one.
-fn is_exact(slice: &GroupSlice) -> bool {
-    let thinned = slice
-        .series
-        .iter()
-        .filter(|series| !series.omitted.is_empty());
-    let mut thinned = thinned.peekable();
-    let allows_disorder = thinned.peek().is_some()
-        && (slice.rows.iter()).any(|row| row.stamp.timestamps.allows_out_of_order);
-    let scrapes = slice
-        .rows
-        .iter()
-        .filter(|row| row.stamp.outcome != Outcome::End);
-    if allows_disorder && !scrapes.is_sorted_by_key(|row| row.at) {
-        return false;
-    }
-    thinned.all(|series| {
-        series.histograms.is_empty()
-            && series.starts.is_empty()
-            && (series.times.is_empty() || !allows_disorder)
-    })
 }

@@ -8,28 +8,23 @@ use crate::{
         OrdinalSet, PackedRows,
         summary::{self, HourlySummary},
     },
-    db::{
-        EXPLICIT_AFTER,
-        state::{
-            damage::{MISSING_CHUNK, unless_corrupt},
-            families::slots_around,
-            stored_block::{LABELS, StoredBlock},
-            volumes::OpenVolume,
-        },
+    db::state::{
+        damage::{MISSING_CHUNK, unless_corrupt},
+        families::slots_around,
+        stored_block::{LABELS, StoredBlock},
+        volumes::OpenVolume,
     },
     dictionary,
     error::TsdbError,
     keys::{DATA, Key},
     table::{Column, RowRange, Table},
-    thin::{self, Points, Thinner},
+    thin::{self, MIN_ROWS_PER_EDGE, Thinner, is_alone},
     volume::Volume,
 };
 
 /// The number of label sets in a dictionary chunk of a volume.
 pub(crate) const LABELS_PER_CHUNK: u32 = 1024;
-/// A block is thinned only if it has this many rows for each edge of a window.
-const MIN_ROWS_PER_EDGE: usize = 5;
-/// The same for more than [`FEW_COLUMNS`]. These share the cost of the rows, and each life of a series is thinned by itself.
+/// [`MIN_ROWS_PER_EDGE`] for more than [`FEW_COLUMNS`]. These share the cost of the rows, and each life of a series is thinned by itself.
 const MIN_ROWS_PER_EDGE_OF_MANY: usize = 20;
 const FEW_COLUMNS: usize = 32;
 
@@ -120,27 +115,14 @@ impl StoreReader<'_> {
                     .inspect_err(|error| self.db.damage.report(error))
                     .unwrap_or_default();
             }
-            for summary in summaries {
-                let ordinal = summary.column.ordinal;
-                if let Some(column) = thinner.thin(rows, summary.points(), statistic) {
-                    lacking.retain(|other| *other != ordinal.0);
-                    columns.push(Column { ordinal, ..column });
-                }
-            }
-            if lacking.is_empty() {
-                continue;
-            }
-            let lacking = OrdinalSet::from(&lacking.into_iter().collect());
-            let mut decoded = Vec::new();
-            if unless_corrupt(self.decode_chunk(block, number, &lacking, &mut decoded))?.is_err() {
-                return Ok(None);
-            }
-            for whole in decoded {
-                let (ordinal, points) = (whole.ordinal, Points::all(&whole, whole.values.tail()));
-                match thinner.thin(rows, points, statistic) {
-                    Some(column) if whole.is_plain() => columns.push(Column { ordinal, ..column }),
-                    _ => return Ok(None),
-                }
+            let decode = |lacking: &OrdinalSet| {
+                let mut decoded = Vec::new();
+                let read = unless_corrupt(self.decode_chunk(block, number, lacking, &mut decoded));
+                read.map(|intact| intact.ok().map(|()| decoded))
+            };
+            match thinner.thin_chunk(rows, statistic, lacking, summaries, decode)? {
+                Some(thinned) => columns.extend(thinned),
+                None => return Ok(None),
             }
         }
         Ok(Some(columns))
@@ -236,25 +218,4 @@ fn min_rows_per_edge(block: &StoredBlock, wanted: &RoaringBitmap) -> usize {
     } else {
         MIN_ROWS_PER_EDGE
     }
-}
-
-/// Returns true if none of `tables` has a row among the `rows` that thinning may omit.
-fn is_alone(group: GroupKey, rows: &PackedRows, tables: &[Table]) -> bool {
-    let slots = rows.slots_of(0, rows.len() - 1);
-    // The first rows of a scraped block are always kept.
-    let start = if group.is_pushed() {
-        slots.start()
-    } else {
-        slots.start() + EXPLICIT_AFTER
-    };
-    let is_apart = |table: &Table| {
-        let (Some(first), Some(last)) = (table.rows.first(), table.rows.last()) else {
-            return true;
-        };
-        slots.end() < first.slot || (last.slot < slots.start() && last.at <= start)
-    };
-    // Sealed blocks of a pushed group overlap only if they have different series.
-    tables
-        .iter()
-        .all(|table| (group.is_pushed() && table.is_sealed) || is_apart(table))
 }

@@ -8,8 +8,9 @@
 //! Callers hold the lock of maintenance.
 mod group;
 mod job;
+pub(crate) mod merged;
 mod plan;
-mod sources;
+pub(crate) mod sources;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -3,13 +3,14 @@ use std::borrow::Cow;
 
 use model::{GroupKey, GroupSlice, Windows};
 
-use super::{PinnedSelection, is_exact};
+use super::PinnedSelection;
 use crate::{
     db::read::{
         group::{GroupRead, Needs},
         select::GroupSelection,
     },
     error::TsdbError,
+    thin::is_exact,
 };
 
 /// A group whose parts have the same rows, however often they are read.

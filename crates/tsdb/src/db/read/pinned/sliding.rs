@@ -14,7 +14,7 @@ use column::Values;
 use model::{GroupKey, GroupSlice, KahanSum, Labels, Millis, Statistic, Timestamp, Windows};
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::{PinnedSelection, is_exact};
+use super::PinnedSelection;
 use crate::{
     block::PackedRows,
     db::{
@@ -37,6 +37,7 @@ use crate::{
     error::TsdbError,
     row::{DictionaryId, Ordinal},
     table::{self, Column, RowRange, Table, interleaved},
+    thin::is_exact,
     thin::{self, Points, Thinner},
 };
 

@@ -4,37 +4,22 @@ use model::{GroupKey, Labels, Timestamp};
 
 use super::{
     job::Output,
+    merged::{Load, PlannedBlock, max_rows, plan_blocks},
     sources::{Source, Sources},
 };
 use crate::{
     block::BlockBuilder,
     db::{
         Tsdb,
-        read::{
-            store_reader::ReadPurpose,
-            volume::{LABELS_PER_CHUNK, labels_key},
-        },
-        state::{stored_block::BlockId, tombstones::is_removable},
-        upkeep::compact::MAX_ROWS,
+        read::volume::{LABELS_PER_CHUNK, labels_key},
+        state::stored_block::BlockId,
     },
     dictionary,
     error::TsdbError,
-    keys::FamilyKind,
     pushed::digest,
     row::Ordinal,
-    table::RowRange,
     volume::{Volume, range_of_days},
 };
-
-/// The size of the decoded heads of sources that stay in memory. Further ones are read again when they are needed.
-const MAX_HEAD_BYTES: usize = if cfg!(test) { 1 << 10 } else { 32 << 20 };
-/// The number of samples that are decoded at once.
-const SAMPLES_AT_ONCE: usize = 2 << 20;
-/// The same if some are native histograms, which take dozens of times the memory of a float.
-const HISTOGRAMS_AT_ONCE: usize = 64 << 10;
-/// Blocks of a group with many series have fewer rows, since a block is in memory until it is complete.
-const SAMPLES_PER_BLOCK: usize = 128 << 20;
-const MIN_ROWS: usize = 512;
 
 /// A group that is being sealed.
 #[derive(Debug)]
@@ -44,17 +29,8 @@ pub(super) struct GroupSealer {
     since: Timestamp,
     /// The first day that is not written yet.
     next_day: i64,
-    /// Whether a source so far has native histograms.
-    has_histograms: bool,
     /// The dictionary so far.
     ordinals: HashMap<Labels, u32>,
-}
-
-/// A block that is still to be written.
-struct PlannedBlock<'p> {
-    slots: &'p [Timestamp],
-    /// Indexes into [`Sources::series`].
-    series: &'p [usize],
 }
 
 impl GroupSealer {
@@ -64,7 +40,6 @@ impl GroupSealer {
             group,
             since: since.unwrap_or(Timestamp::MIN),
             next_day: volume.first_day,
-            has_histograms: false,
             ordinals: HashMap::default(),
         }
     }
@@ -78,9 +53,11 @@ impl GroupSealer {
     ) -> Result<bool, TsdbError> {
         let (mut blocks, mut slots) = (Vec::<Source>::new(), Vec::new());
         let mut n_columns = 0;
-        let mut n_head_bytes = 0;
+        let mut load = Load::default();
         while self.volume.days().contains(&self.next_day) {
-            let (new, of_day) = self.sources_of_day(db, families, &mut n_head_bytes)?;
+            let day = range_of_days(&(self.next_day..self.next_day + 1));
+            let (new, mut of_day) = load.add(db, self.group, families, day)?;
+            of_day.retain(|slot| self.since <= *slot);
             n_columns = new
                 .iter()
                 .map(Source::n_columns)
@@ -95,7 +72,12 @@ impl GroupSealer {
         let n_series = Source::n_series(&blocks);
         let _turn = db.turns.for_group(n_series);
         if !slots.is_empty() {
-            self.write_blocks(&Sources::load(db, self.group, blocks)?, slots, output)?;
+            self.write_blocks(
+                &Sources::load(db, self.group, blocks)?,
+                &load,
+                slots,
+                output,
+            )?;
         }
         let has_more = self.volume.days().contains(&self.next_day);
         if !has_more {
@@ -104,68 +86,22 @@ impl GroupSealer {
         Ok(has_more)
     }
 
-    /// Returns the blocks with rows of the next day, and the distinct slots of these rows.
-    fn sources_of_day(
-        &mut self,
-        db: &Tsdb,
-        families: &[String],
-        n_head_bytes: &mut usize,
-    ) -> Result<(Vec<Source>, Vec<Timestamp>), TsdbError> {
-        let day = range_of_days(&(self.next_day..self.next_day + 1));
-        let reader = db.reader(ReadPurpose::Maintenance);
-        let (mut sources, mut slots) = (Vec::new(), Vec::new());
-        let families = families
-            .iter()
-            .filter(|family| FamilyKind::range_of(family).overlaps(day));
-        for block in reader
-            .cursor(self.group, RowRange::Slots(day))
-            .within(families)
-        {
-            let block = block?;
-            if block.head.slots().overlaps(day) {
-                let own = block.head.rows.iter().map(|row| row.slot);
-                slots.extend(own.filter(|slot| day.contains(*slot) && self.since <= *slot));
-                self.has_histograms = self.has_histograms || reader.weight(&block)?.has_histograms;
-                *n_head_bytes += block.head.n_bytes();
-                sources.push(Source::new(block, *n_head_bytes <= MAX_HEAD_BYTES));
-            }
-        }
-        reader.require_intact()?;
-        slots.sort();
-        slots.dedup();
-        Ok((sources, slots))
-    }
-
     /// Writes the rows with `slots`, which are not empty, as blocks for each timeline.
     fn write_blocks(
         &mut self,
         sources: &Sources<'_>,
+        load: &Load,
         slots: Vec<Timestamp>,
         output: &mut Output<'_>,
     ) -> Result<(), TsdbError> {
         let last_slot = slots[slots.len() - 1];
         let timelines = sources.timelines(slots)?;
-        let mut planned = Vec::new();
-        for timeline in &timelines {
-            let n_blocks = timeline
-                .slots
-                .len()
-                .div_ceil(max_rows(timeline.series.len()));
-            let parts = timeline
-                .slots
-                .chunks(timeline.slots.len().div_ceil(n_blocks));
-            planned.extend(parts.map(|slots| PlannedBlock {
-                slots,
-                series: &timeline.series,
-            }));
-        }
         // A scan ends at the first block that begins after its range. With a common end, the keys of all timelines ascend by their start.
-        planned.sort_by_key(|block| block.slots[0]);
         let mut position = i64::MIN;
-        for block in planned {
+        for block in plan_blocks(&timelines) {
             position = block.slots[0].as_millis().max(position + 1);
             let (own_end, encoded) = self
-                .build_block(sources, &block, timelines.len(), output)?
+                .build_block(sources, load, &block, timelines.len(), output)?
                 .finish();
             let id = BlockId {
                 group: self.group,
@@ -186,6 +122,7 @@ impl GroupSealer {
     fn build_block(
         &mut self,
         sources: &Sources<'_>,
+        load: &Load,
         block: &PlannedBlock<'_>,
         n_timelines: usize,
         output: &mut Output<'_>,
@@ -194,26 +131,16 @@ impl GroupSealer {
         let rows = sources.rows(block.slots, block.series)?;
         let mut builder =
             BlockBuilder::sealed(group, rows.clone(), block.series.len(), n_timelines);
-        let n_at_once = if self.has_histograms {
-            HISTOGRAMS_AT_ONCE
-        } else {
-            SAMPLES_AT_ONCE
-        };
-        for series in block.series.chunks(n_at_once / rows.len()) {
-            for mut column in sources.columns(&rows, series)? {
-                let labels = &sources.series[column.ordinal.0 as usize].labels;
-                if is_removable(&sources.tombstones, labels, rows[0].at, &column) {
-                    continue;
-                }
-                output.n_samples += column.values.numbers_mut().len();
-                if group.is_pushed() {
-                    builder.add_to_digest(digest::of_column(labels, &rows, &column));
-                }
-                let next = self.ordinals.len() as u32;
-                column.ordinal = Ordinal(*self.ordinals.entry(labels.clone()).or_insert(next));
-                builder.push(column);
+        load.visit_columns(sources, &rows, block.series, |labels, mut column| {
+            output.n_samples += column.values.numbers_mut().len();
+            if group.is_pushed() {
+                builder.add_to_digest(digest::of_column(labels, &rows, &column));
             }
-        }
+            let next = self.ordinals.len() as u32;
+            column.ordinal = Ordinal(*self.ordinals.entry(labels.clone()).or_insert(next));
+            builder.push(column);
+            Ok(())
+        })?;
         Ok(builder)
     }
 
@@ -228,9 +155,4 @@ impl GroupSealer {
         }
         Ok(())
     }
-}
-
-/// Returns the largest number of rows in a block with `n_columns`.
-fn max_rows(n_columns: usize) -> usize {
-    (SAMPLES_PER_BLOCK / n_columns.max(1)).clamp(MIN_ROWS, MAX_ROWS)
 }

@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// A segment or block whose head need not be in memory.
-pub(super) struct Source {
+pub(crate) struct Source {
     family: Arc<str>,
     id: BlockId,
     is_sealed: bool,
@@ -43,13 +43,13 @@ pub(super) struct Source {
 
 /// A series with its ordinals in the dictionaries of the sources.
 #[derive(Default)]
-pub(super) struct SourceSeries {
-    pub(super) labels: Labels,
+pub(crate) struct SourceSeries {
+    pub(crate) labels: Labels,
     places: Vec<(DictionaryId, u32)>,
 }
 
 /// The sources of some days, and the series in them.
-pub(super) struct Sources<'d> {
+pub(crate) struct Sources<'d> {
     reader: StoreReader<'d>,
     group: GroupKey,
     /// In the order in which their samples were stored.
@@ -57,15 +57,15 @@ pub(super) struct Sources<'d> {
     /// The indexes of the blocks of each dictionary.
     by_dictionary: HashMap<DictionaryId, Vec<usize>>,
     labels: SeriesLabels,
-    pub(super) tombstones: TombstoneSet,
+    pub(crate) tombstones: TombstoneSet,
     /// In the order of the new columns.
-    pub(super) series: Vec<SourceSeries>,
+    pub(crate) series: Vec<SourceSeries>,
     /// The index into `series` of each place.
     indexes: HashMap<(DictionaryId, u32), usize>,
 }
 
 impl Source {
-    pub(super) fn new(block: StoredBlock, keeps_head: bool) -> Self {
+    pub(crate) fn new(block: StoredBlock, keeps_head: bool) -> Self {
         Self {
             family: Arc::clone(&block.family),
             id: block.id,
@@ -76,12 +76,12 @@ impl Source {
         }
     }
 
-    pub(super) fn n_columns(&self) -> usize {
+    pub(crate) fn n_columns(&self) -> usize {
         self.ordinals.len() as usize
     }
 
     /// Returns the number of series in `all`. A series counts once for each of its dictionaries.
-    pub(super) fn n_series(all: &[Self]) -> usize {
+    pub(crate) fn n_series(all: &[Self]) -> usize {
         Self::selection(all)
             .values()
             .map(|ordinals| ordinals.len() as usize)
@@ -106,7 +106,7 @@ impl Source {
 
 impl<'d> Sources<'d> {
     /// Finds the series of `blocks`. Those whose labels were lost are left out.
-    pub(super) fn load(
+    pub(crate) fn load(
         db: &'d Tsdb,
         group: GroupKey,
         mut blocks: Vec<Source>,
@@ -148,7 +148,7 @@ impl<'d> Sources<'d> {
     }
 
     /// Divides the series and the ascending `slots`, which are all of their range. A scraped group has one timeline.
-    pub(super) fn timelines(&self, slots: Vec<Timestamp>) -> Result<Vec<Timeline>, TsdbError> {
+    pub(crate) fn timelines(&self, slots: Vec<Timestamp>) -> Result<Vec<Timeline>, TsdbError> {
         if !self.group.is_pushed() {
             return Ok(vec![Timeline {
                 series: (0..self.series.len()).collect(),
@@ -178,7 +178,7 @@ impl<'d> Sources<'d> {
     }
 
     /// Returns the header for each of `slots`, which belong to the timeline of `series`.
-    pub(super) fn rows(
+    pub(crate) fn rows(
         &self,
         slots: &[Timestamp],
         series: &[usize],
@@ -202,7 +202,7 @@ impl<'d> Sources<'d> {
     }
 
     /// Returns the merged columns of `series` in a result of [`Self::rows`]. Their ordinals are indexes into [`Self::series`].
-    pub(super) fn columns(
+    pub(crate) fn columns(
         &self,
         rows: &[RowHeader],
         series: &[usize],

@@ -1,0 +1,93 @@
+//! The downloaded bytes of a pack.
+use std::{cell::RefCell, collections::BTreeMap, ops::Range, sync::Arc};
+
+use super::{
+    Obstacle, damaged,
+    page::{Page, Section},
+};
+use crate::codec::Reader;
+
+/// Ranges that are closer than this are downloaded as one, since a request takes as long as about that many bytes.
+const MAX_GAP: u64 = if cfg!(test) { 100 } else { 1 << 20 };
+
+#[derive(Debug)]
+pub(super) struct Parts {
+    pub(super) size: u64,
+    /// By their offsets. None contains another one, so their ends ascend, too.
+    parts: BTreeMap<u64, Vec<u8>>,
+    /// The decoded pages by their offsets, and whether each was used since the last sweep.
+    pages: RefCell<BTreeMap<u64, (Arc<Page>, bool)>>,
+}
+
+impl Parts {
+    pub(super) fn new(size: u64) -> Self {
+        Self {
+            size,
+            parts: BTreeMap::new(),
+            pages: RefCell::default(),
+        }
+    }
+
+    pub(super) fn add(&mut self, offset: u64, bytes: Vec<u8>) {
+        let end = offset + bytes.len() as u64;
+        if self.downloaded(&(offset..end)).is_none() {
+            self.parts
+                .retain(|start, other| *start < offset || end < start + other.len() as u64);
+            self.parts.insert(offset, bytes);
+        }
+    }
+
+    fn downloaded(&self, range: &Range<u64>) -> Option<&[u8]> {
+        let (start, bytes) = self.parts.range(..=range.start).next_back()?;
+        bytes.get((range.start - start) as usize..range.end.checked_sub(*start)? as usize)
+    }
+
+    /// Fails unless all `ranges` are downloaded.
+    pub(super) fn require(&self, mut ranges: Vec<Range<u64>>) -> Result<(), Obstacle> {
+        if ranges
+            .iter()
+            .any(|range| range.is_empty() || range.end > self.size)
+        {
+            return Err(damaged("a range beyond the pack").into());
+        }
+        ranges.retain(|range| self.downloaded(range).is_none());
+        ranges.sort_by_key(|range| range.start);
+        ranges.dedup_by(|next, united| {
+            let is_near = next.start <= united.end.saturating_add(MAX_GAP);
+            if is_near {
+                united.end = united.end.max(next.end);
+            }
+            is_near
+        });
+        if ranges.is_empty() {
+            Ok(())
+        } else {
+            Err(Obstacle::Lacks(ranges))
+        }
+    }
+
+    pub(super) fn get(&self, range: Range<u64>) -> Result<&[u8], Obstacle> {
+        self.require(vec![range.clone()])?;
+        Ok(self.downloaded(&range).expect("it was just required"))
+    }
+
+    /// Returns the entry `number` of `section`.
+    pub(super) fn entry(&self, section: &Section, number: u64) -> Result<Vec<u8>, Obstacle> {
+        let (range, index) = section.find(number)?;
+        let (mut pages, offset) = (self.pages.borrow_mut(), range.start);
+        let page = match pages.get(&offset) {
+            Some((page, _)) => Arc::clone(page),
+            None => Arc::new(Page::decode(&mut Reader::new(self.get(range)?), offset)?),
+        };
+        let entry = page.get(index)?.to_vec();
+        pages.insert(offset, (page, true));
+        Ok(entry)
+    }
+
+    /// Forgets the decoded pages that were not used since the last call. A page often has entries of many groups.
+    pub(super) fn sweep(&self) {
+        self.pages
+            .borrow_mut()
+            .retain(|_, (_, is_used)| std::mem::take(is_used));
+    }
+}
