@@ -17,6 +17,7 @@ mod ingest;
 mod jitter;
 mod kubernetes;
 mod otlp;
+mod packs;
 mod push;
 mod query;
 mod receiver;
@@ -63,6 +64,8 @@ pub enum Command {
     Backtest(backtest::Args),
     /// Measure the time and the memory of compacting, copying and sealing a day of one large target.
     Upkeep(upkeep::Args),
+    /// Measure the packs of a stored day: size, CPU time, and the downloads of queries.
+    Packs(packs::Args),
 }
 
 /// The systems to measure.
@@ -149,6 +152,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Backtest(args) => backtest::run(args).await,
         Command::Otlp(args) => otlp::run(args).await,
         Command::Upkeep(args) => upkeep::run(args).await,
+        Command::Packs(args) => packs::run(&args),
         Command::Restart(args) => restart::run(args).await,
     }
 }
