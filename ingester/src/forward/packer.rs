@@ -124,7 +124,10 @@ impl Packer {
         Some(Route {
             lane: match self.lanes.len() as u64 {
                 1 => 0,
-                n_lanes => (series_hash(&labels) % n_lanes) as u16,
+                // Series that share a lane when all are in use share one with any number of lanes. A sender that repeats rows relies on that.
+                n_lanes => {
+                    (series_hash(&labels) % self.endpoint.settings.max_lanes() % n_lanes) as u16
+                }
             },
             is_report: name == "up" || name.starts_with("scrape_"),
             labels,

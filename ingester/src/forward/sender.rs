@@ -34,8 +34,6 @@ const TAKEOVER_DELAY: Duration = Duration::from_secs(15);
 const TAKEOVER_RETRY: Duration = Duration::from_secs(1);
 /// How long later rows wait for those that only an unreachable member may have.
 const MAX_WAIT: Duration = Duration::from_secs(120);
-/// Each lane has a request in memory.
-const MAX_LANES: i64 = 256;
 
 /// Sends the rows of one queue.
 pub(super) struct Sender {
@@ -51,7 +49,7 @@ pub(super) struct Sender {
     searched: ShardSet,
     /// … as long as the coverage has this version.
     searched_version: u64,
-    /// Whether shards were taken over since the last round.
+    /// Whether shards were taken over since the last round, also from the sender before an edit.
     has_gained: bool,
     /// When the last round began, if it has reached the present.
     current_since: Option<Instant>,
@@ -91,7 +89,7 @@ impl Sender {
             healthy_silent_since: None,
             searched: ShardSet::EMPTY,
             searched_version: 0,
-            has_gained: false,
+            has_gained: true,
             current_since: None,
             effort: Effort::default(),
         }
@@ -279,7 +277,10 @@ impl Sender {
     }
 
     /// Returns enough lanes for the requests of the last round to take half a period, and all of them for a backlog.
-    fn n_lanes(&self, is_current: bool) -> usize {
+    ///
+    /// A round that `may_repeat` has all of them, too. The lanes of the last sender have come differently far, and a receiver refuses
+    /// a whole row if it has newer samples of one series.
+    fn n_lanes(&self, is_current: bool, may_repeat: bool) -> usize {
         let settings = &self.endpoint.settings;
         let (min, max) = (
             settings.remote.queue.min_shards,
@@ -292,12 +293,12 @@ impl Sender {
                 .div_duration_f64(settings.period().to_std()))
         .ceil();
         let is_behind = !is_current || self.effort.n_requests > 0 && !self.is_punctual();
-        let n_lanes = if is_behind {
+        let n_lanes = if is_behind || may_repeat {
             max
         } else {
             (needed as i64).clamp(min, max)
         };
-        let n_lanes = n_lanes.clamp(1, MAX_LANES) as usize;
+        let n_lanes = n_lanes.clamp(1, settings.max_lanes() as i64) as usize;
         self.endpoint.metrics.set_lanes(n_lanes);
         n_lanes
     }
@@ -330,7 +331,7 @@ impl Sender {
             .chain(late.iter().map(|(_, time)| time.start()))
             .min();
         let (n_lanes, may_repeat) = (
-            self.n_lanes(plan.is_current),
+            self.n_lanes(plan.is_current, self.has_gained),
             std::mem::take(&mut self.has_gained),
         );
         let (plan, has_peers) = (Arc::clone(plan), !reports.peers.is_empty());

@@ -6,6 +6,9 @@ use model::{Labels, Millis, Timestamp, relabel};
 use remote::{Encoder, Version};
 use xxhash_rust::xxh3::xxh3_64;
 
+/// Each lane has a request in memory.
+const MAX_LANES: i64 = 256;
+
 /// All that a sender takes from the configuration.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct QueueSettings {
@@ -31,6 +34,10 @@ impl QueueSettings {
             );
         }
         queues
+    }
+
+    pub(super) fn max_lanes(&self) -> u64 {
+        self.remote.queue.max_shards.clamp(1, MAX_LANES) as u64
     }
 
     /// Returns the encoder of requests. It adds the external labels unless relabeling must see them, which saves building each set again.

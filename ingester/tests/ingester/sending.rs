@@ -28,6 +28,8 @@ struct Log {
     takes_any_order: bool,
     /// Requests with a series of this name are refused.
     unwanted: &'static str,
+    /// Requests with a series of this name fail, and are repeated.
+    stalled: &'static str,
     latency: Duration,
     samples: BTreeMap<Labels, Vec<Received>>,
     n_exemplars: usize,
@@ -59,12 +61,14 @@ impl Receiver {
         let (mut log, now) = (this.log.lock(), this.clock.now());
         log.n_busy -= 1;
         let (mut samples, mut n_exemplars, mut is_refused) = (log.samples.clone(), 0, false);
+        let mut is_stalled = false;
         remote::read(
             &request,
             &mut |_| true,
             |series: &mut remote::TimeSeries| {
                 let labels = remote::decode_labels(&request[series.labels.clone()]).unwrap();
                 is_refused |= labels.metric_name() == log.unwanted;
+                is_stalled |= labels.metric_name() == log.stalled;
                 n_exemplars += series.exemplars.len();
                 let all = samples.entry(labels).or_default();
                 for sample in &series.samples {
@@ -80,6 +84,9 @@ impl Receiver {
             },
         )
         .unwrap();
+        if is_stalled {
+            return (StatusCode::SERVICE_UNAVAILABLE, "stalled");
+        }
         if is_refused {
             log.n_refusals += 1;
             return (StatusCode::BAD_REQUEST, "out of order sample");
@@ -402,6 +409,34 @@ async fn the_backlog_of_one_target_uses_all_shards() {
     assert!(receiver.assert_complete(&harness, "m").await > 6000);
     let log = receiver.log.lock();
     assert_eq!((log.max_busy, log.n_refusals), (8, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn lanes_that_have_come_differently_far_lose_nothing_when_another_sender_continues() {
+    let (mut harness, receiver) = start("max_shards: 7", vec![target("a", "/metrics")]).await;
+    let page: String = (0..40).map(|i| format!("m{{i=\"{i}\"}} 1\n")).collect();
+    harness.exporter.page("/metrics", page);
+    seconds(30).await;
+    receiver.log.lock().is_down = true;
+    seconds(60).await;
+    // The round that has waited ends. The lane of `up` stalls in the next one, which has the backlog.
+    receiver.log.lock().latency = Duration::from_secs(3);
+    receiver.log.lock().is_down = false;
+    let n_before = receiver.of("up").len();
+    while receiver.of("up").len() == n_before {
+        seconds(1).await;
+    }
+    receiver.log.lock().stalled = "up";
+    seconds(10).await;
+    assert!(receiver.of("m").len() > 40 * (receiver.of("up").len() + 2));
+    harness.stop_ingester().await;
+    receiver.log.lock().stalled = "";
+    receiver.log.lock().latency = Duration::ZERO;
+    harness.start_ingester();
+    seconds(30).await;
+    for name in ["up", "m"] {
+        assert!(receiver.assert_complete(&harness, name).await >= 12);
+    }
 }
 
 #[tokio::test(start_paused = true)]
