@@ -20,6 +20,7 @@ use crate::{
     folder,
     group_commit::GroupCommit,
     guests::Prefix,
+    log,
     scan::Entries,
     tuning::Shared,
 };
@@ -75,6 +76,10 @@ impl Db {
             Ok(rocks) => rocks,
             Err(error) if tuning.salvage && error.kind() == rocksdb::ErrorKind::Corruption => {
                 // If the log is corrupt, its intact records are recovered. If anything else is, opening fails again.
+                log::void_broken_records(path).map_err(|source| {
+                    let attempt = format!("recover the log of the store at {}", path.display());
+                    StoreError::new(StoreErrorKind::Unavailable, attempt).because(source)
+                })?;
                 options.set_wal_recovery_mode(DBRecoveryMode::SkipAnyCorruptedRecord);
                 let descriptors = families.iter().map(descriptor);
                 let rocks = Rocks::open_cf_descriptors(&options, path, descriptors)

@@ -8,6 +8,7 @@ mod families;
 mod folder;
 mod group_commit;
 mod guests;
+mod log;
 mod scan;
 mod tuning;
 

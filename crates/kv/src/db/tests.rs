@@ -219,14 +219,14 @@ fn a_corrupt_block_is_reported_with_its_file_and_the_rest_is_read() {
     );
 }
 
-#[test]
-fn a_corrupt_log_record_is_reported_and_only_its_block_is_lost() {
+/// Returns a store as a killed process leaves it, and its log, which has `n_records` records with a value of `n_bytes`.
+fn killed(n_records: u32, n_bytes: usize) -> (tempfile::TempDir, PathBuf) {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
     db.create_family("f").unwrap();
-    for i in 0..500u32 {
+    for i in 0..n_records {
         let mut batch = Batch::new();
-        batch.put("f", i.to_be_bytes(), [7; 1000]);
+        batch.put("f", i.to_be_bytes(), vec![7; n_bytes]);
         db.write(batch).unwrap();
     }
     db.sync().unwrap();
@@ -248,6 +248,39 @@ fn a_corrupt_log_record_is_reported_and_only_its_block_is_lost() {
     let log = log
         .max_by_key(|log| fs::metadata(log).unwrap().len())
         .unwrap();
+    (copy, log)
+}
+
+#[test]
+fn records_that_span_blocks_of_the_log_are_recovered_beside_a_corrupt_one() {
+    const BLOCK: usize = 32 << 10;
+    for (n_bytes, block) in [20_000, 40_000, 100_000]
+        .into_iter()
+        .flat_map(|n_bytes| (1..5).map(move |block| (n_bytes, block)))
+    {
+        for is_zeroed in [false, true] {
+            let (folder, log) = killed(12, n_bytes);
+            if is_zeroed {
+                let mut bytes = fs::read(&log).unwrap();
+                bytes[block * BLOCK..][..BLOCK].fill(0);
+                fs::write(&log, bytes).unwrap();
+            } else {
+                flip(&log, block * BLOCK + 100);
+            }
+            let db = open(folder.path());
+            let entries = db.scan("f", KeyRange::ALL).unwrap().map(Result::unwrap);
+            let values: Vec<_> = entries.map(|(_, value)| value).collect();
+            // The block has parts of at most three records.
+            assert!((9..12).contains(&values.len()), "{n_bytes} {block}");
+            assert!(values.iter().all(|value| *value == vec![7; n_bytes]));
+            assert_eq!(db.take_damage().len(), 1);
+        }
+    }
+}
+
+#[test]
+fn a_corrupt_log_record_is_reported_and_only_its_block_is_lost() {
+    let (copy, log) = killed(500, 1000);
     flip(&log, fs::metadata(&log).unwrap().len() as usize / 2);
     let strict = Tuning {
         salvage: false,
