@@ -56,6 +56,11 @@ MUTATIONS = {
     "no-announcement": "new series are not announced to the others",
     "learn-in-rounds": "new series are not learned while a round waits for the receiver",
     "moving-ignored": "a row does not wait for a relative whose shard is between two holders",
+    "unannounced-ignored": "a round begins although a shard has no holder that has announced its series",
+    "only-holders-announce": "a replica announces no series of shards that it does not hold",
+    "ended-unannounced": "a target that has ended is announced only by the next round",
+    "sent-rows-unlearned": "a new holder announces only the targets that have unsent rows",
+    "relative-hole-ignored": "a row waits only for the rows of its relative that the holder has",
     "moving-needs-all": "a row waits for such a relative only while all members are up",
 }
 MUTATION = ""
@@ -117,7 +122,8 @@ class Ingester:
     held: dict[int, int] = field(default_factory=dict)  # shard: the oldest pushed timestamp that the next round reads
     searched: set[int] = field(default_factory=set)  # the held shards that need no look back
     scraped: set[str] = field(default_factory=set)  # the targets of which this process has stored a row
-    announced: set[str] = field(default_factory=set)  # the targets whose series it has announced since it took their shards
+    announced: set[str] = field(default_factory=set)  # the targets whose series it has announced since it started, or took their shards
+    introduced: set[int] = field(default_factory=set)  # the held shards of which it has announced all targets
     index: set[str] = field(default_factory=set)  # the targets whose series it has ever announced
     is_related: bool = False  # whether it knows that a and b are relatives
     rounds: Iterator[None] | None = None  # None while it is down
@@ -195,6 +201,7 @@ class Cluster:
             self.troubled.add(self.now)
             yield
         me.held[shard] = END
+        me.announced = {target for target in me.announced if SHARD[target] != shard}
         for other in self.up(me):
             yield
             if not other.rounds or (shard in other.held and MUTATION != "two-holders"):
@@ -202,15 +209,15 @@ class Cluster:
                 return
             me.add_page(other, shard, "fetched")
 
-    def is_visible(self, me: Ingester, target: str) -> bool:
-        """Whether `me` finds the series of `target` before a round reads its rows."""
-        is_running = self.now < self.slots[target].stop or any(other == target for other, _ in self.scrapes)
-        return SHARD[target] in me.held and target in me.scraped and is_running
+    def is_running(self, target: str) -> bool:
+        return self.now < self.slots[target].stop or any(other == target for other, _ in self.scrapes)
 
     def learn(self, me: Ingester, read: str = "") -> None:
-        """Rule 8: announces the series of the running targets, and of the one that is `read`."""
+        """Rule 8: announces the series of the targets that it has scraped, and of the one that is `read`."""
         for target, relative in RELATIVE.items():
-            if target not in me.announced and (target == read or self.is_visible(me, target)):
+            is_mine = SHARD[target] in me.held or MUTATION != "only-holders-announce"
+            is_new = is_mine and target in me.scraped and (self.is_running(target) or MUTATION != "ended-unannounced")
+            if target not in me.announced and (target == read or is_new):
                 me.announced.add(target)
                 me.index.add(target)
                 for node in [me] if MUTATION == "no-announcement" else self.up():
@@ -225,7 +232,8 @@ class Cluster:
         due = [slot for slot in self.slots[other] if slot > self.now or (other, slot) in self.scrapes]
         if me.is_related and holder:
             last = max(holder.marks.slots.get(other, (0, 0))[1], min(holder.sent))
-            bound = min([END, *(slot for slot in holder.stored[other] if slot > last), *due * (MUTATION != "due-slot-ignored")])
+            holes = holder.holes[SHARD[other]] if MUTATION != "relative-hole-ignored" else ()
+            bound = min([END, *(slot for slot in (*holder.stored[other], *holes) if slot > last), *due * (MUTATION != "due-slot-ignored")])
         elif me.is_related and MUTATION != "moving-ignored" and (MUTATION != "moving-needs-all" or self.up() == self.nodes):
             bound = 0
         slots = [slot for slot in slots if slot <= bound or MUTATION == "no-waiting"]
@@ -235,14 +243,6 @@ class Cluster:
             # A series is announced by its first row, which a slow scrape brings after the notice.
             notice = NOTICE * bool(self.up(me))
             self.excuse("S3", "slow first scrape", (row for row in earlier if self.scrapes.get(row, 0) > row[1] + 1 + notice))
-            # Series are known only in memory. After a restart or a move, nobody may know a target until its holder begins a round.
-            finders = (node for node in self.up() if SHARD[other] in node.searched)
-            is_found = any(self.is_visible(node, other) or (node is me and me.has_unsent_rows(other)) for node in finders)
-            if not is_found and not any(other in node.index for node in self.up()):
-                self.excuse("S3", "relative unknown", (row for row in earlier if row in self.accepted))
-        elif holder:
-            # The holder of the relative answers by the rows that it has, whatever its coverage is.
-            self.excuse("S3", "relative in a hole", (row for row in earlier if row[1] in holder.holes[SHARD[other]]))
         return slots
 
     def read_rows(self, me: Ingester, target: str, covered: int, settled: int, end: int) -> tuple[list[int], Marks, int]:
@@ -295,8 +295,14 @@ class Cluster:
         goals, left, requests = [0, 0], END, []
         for shard in me.held.keys() - me.searched:
             self.look_back(me, shard)
-        for target in filter(me.has_unsent_rows, RELATIVE):
-            self.learn(me, target)
+        for target in RELATIVE:
+            is_taken = SHARD[target] in me.held.keys() - me.introduced and MUTATION != "sent-rows-unlearned"
+            if me.has_unsent_rows(target) or (is_taken and me.stored[target] and self.is_running(target)):
+                self.learn(me, target)
+        me.introduced = set(me.held)
+        if MUTATION != "unannounced-ignored" and not all(any(shard in node.introduced for node in self.up()) for shard in SHARDS):
+            self.troubled.add(self.now)
+            return
         for group in (group for group in self.groups if SHARD[group] in me.held):
             shard = SHARD[group]
             whole = min(present, me.first_hole(shard, me.sent[shard]) - 1)
@@ -339,7 +345,7 @@ class Cluster:
             wanted = [shard for shard in SHARDS if self.turn(me, shard, self.now - began > SPREAD) is me]
             me.held = kept = {shard: since for shard, since in me.held.items() if shard in wanted}
             me.searched &= kept.keys()
-            me.announced = {target for target in me.announced if SHARD[target] in kept}
+            me.introduced &= kept.keys()
             new = [shard for shard in wanted if shard not in kept]
             for shard in new:
                 yield from self.take(me, shard)
@@ -371,7 +377,7 @@ class Cluster:
             else:
                 self.hand_over(me)
             me.held, me.rounds, me.until["down"] = {}, None, self.now + length
-            me.scraped, me.index, me.is_related = set(), set(), False
+            me.scraped, me.announced, me.index, me.introduced, me.is_related = set(), set(), set(), set(), False
             for shard in SHARDS:
                 me.lose(shard, range(self.watermark + 1, self.now + length + SPREAD))
 

@@ -6,8 +6,13 @@ use model::{GroupKey, MAX_END_DELAY, Outcome, TimeRange, Timestamp};
 use tsdb::{MAX_AHEAD, TsdbError};
 
 use super::{
-    Forwarding, arrivals::LOOKBACK, chunk::closed, journal::half_open, marks::MARK_LIFETIME,
-    plan::Window, queue::Queue,
+    Forwarding,
+    arrivals::LOOKBACK,
+    chunk::closed,
+    journal::half_open,
+    marks::MARK_LIFETIME,
+    plan::{MAX_LEAD, Window},
+    queue::Queue,
 };
 
 /// The end of a target is written some scrapes of its successor later, which may have ended a series meanwhile.
@@ -64,6 +69,23 @@ impl Forwarding {
             all.extend(groups.into_iter().map(|group| (group, *window)));
         }
         Ok(all)
+    }
+
+    /// Learns all targets that may have relatives in the rounds of other ingesters: also those whose rows in `windows` are still to come, or come later.
+    pub(super) fn learn_shards(
+        &self,
+        queue: &Queue,
+        windows: &[(ShardSet, Window)],
+        has_peers: bool,
+    ) -> Result<(), TsdbError> {
+        for (shards, window) in windows {
+            let end = window.end + MAX_LEAD;
+            let time = TimeRange::between(window.start - MARK_LIFETIME, end);
+            let groups = self.storage.db.groups(shards.iter(), time)?.into_iter();
+            let groups = groups.map(|group| (group, Window { end, ..*window }));
+            self.learn_targets(queue, &groups.collect(), has_peers)?;
+        }
+        Ok(())
     }
 
     /// Learns the series of the unknown targets among `groups` from their last rows, so that each finds its relatives before it is sent.

@@ -1,9 +1,12 @@
 //! Tells how far targets are sent, for their relatives to wait for.
+use std::cell::LazyCell;
+
+use coverage::{ShardTimes, missing};
 use model::{GroupKey, MAX_END_DELAY, Millis, Outcome, RowHeader, TimeRange, Timestamp};
 use proto::v1;
 use tsdb::TsdbError;
 
-use super::{Forwarding, queue::Queue, relatives::Relatives};
+use super::{Forwarding, plan::MAX_REPAIR, queue::Queue, relatives::Relatives};
 
 /// How far ahead the next row of a target is looked for.
 const HORIZON: Millis = Millis::from_seconds(3600);
@@ -17,6 +20,7 @@ impl Forwarding {
     ) -> Result<Vec<v1::TargetProgress>, TsdbError> {
         let (held, now) = (queue.held.lock().clone(), self.node.now());
         let sent = queue.position.lock().sent.clone();
+        let holes = LazyCell::new(|| self.holes(queue).difference(&sent));
         let progress = |group: GroupKey| {
             // Before the rows, so that none is stored in between.
             let target = self
@@ -34,7 +38,13 @@ impl Forwarding {
                 |row: &&RowHeader| row.slot >= start && !sent.at(row.slot).contains(group.shard());
             let unsent = rows.iter().find(is_unsent).map(Relatives::time_of);
             let beyond = Some(slots.end()).filter(|end| *end < now);
-            let sent_until = unsent.or(beyond).or(next_slot);
+            let hole = first_hole(&holes, group, start).filter(|at| now - *at < MAX_REPAIR);
+            let sent_until = unsent
+                .or(beyond)
+                .or(next_slot)
+                .into_iter()
+                .chain(hole)
+                .min();
             let is_end = |row: &RowHeader| row.stamp.outcome == Outcome::End;
             let scraped = rows.iter().rfind(|row| !is_end(row)).map(|row| row.at);
             Ok(v1::TargetProgress {
@@ -49,4 +59,20 @@ impl Forwarding {
             .map(progress)
             .collect()
     }
+
+    /// Returns the unsent time for which other ingesters may have rows that this one lacks.
+    fn holes(&self, queue: &Queue) -> ShardTimes {
+        let (report, cluster) = (self.report(queue), self.node.cluster.borrow().clone());
+        let unsent = report.position.first_unsent()..self.node.now();
+        let own = report.unconfirmed.unwrap_or(report.coverage);
+        let lacking = missing(unsent, &[(report.node, &own)], &cluster.lifetimes);
+        lacking.silent.union(&own.late_targets)
+    }
+}
+
+/// Returns the first time from `start` on at which `holes` has the shard of `group`.
+fn first_hole(holes: &ShardTimes, group: GroupKey, start: Timestamp) -> Option<Timestamp> {
+    let mut pieces = holes.pieces();
+    let found = pieces.find(|(time, shards)| time.end > start && shards.contains(group.shard()));
+    found.map(|(time, _)| time.start.max(start))
 }

@@ -50,6 +50,12 @@ pub(super) struct Queue {
 }
 
 impl Queue {
+    /// Returns the held shards of whose targets all series were announced.
+    pub(super) fn introduced(&self) -> ShardSet {
+        let held = self.held.lock().clone();
+        self.shared.lock().introduced.intersection(&held)
+    }
+
     /// Continues at the saved position, or begins `now`.
     pub(super) fn open(name: &str, storage: &Storage, now: Timestamp) -> Self {
         let saved = logged(storage.state.queue_position(name)).flatten();

@@ -3,10 +3,11 @@
 //! A row waits until its relatives have no earlier row left, and no scrape under way that could bring one.
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::Arc,
+    sync::{Arc, Weak},
     time::Duration,
 };
 
+use coverage::ShardSet;
 use foldhash::HashSet;
 use futures::future::join_all;
 use model::{GroupKey, Labels, Millis, RowHeader, TimeRange, Timestamp};
@@ -16,6 +17,7 @@ use tokio::time::{Instant, sleep};
 use tonic::Code;
 
 use super::{Forwarding, marks::series_hash, peers::Peer, queue::Queue};
+use crate::targets::TargetState;
 
 /// In a cluster, rows leave this long after their slots at the earliest. By then, all senders know the series of new targets.
 pub(super) const NOTICE: Millis = Millis::from_seconds(1);
@@ -62,10 +64,10 @@ pub(super) struct Relations {
     turns: Mutex<VecDeque<(Instant, Duration)>>,
 }
 
-/// The held targets that have no row yet.
+/// The targets that have no row yet. One that is removed may still get its first one.
 #[derive(Default)]
 struct NewTargets {
-    keys: Vec<GroupKey>,
+    states: BTreeMap<GroupKey, Weak<TargetState>>,
     /// The version of the set of targets in which they were looked for.
     version: Option<u64>,
 }
@@ -120,24 +122,25 @@ impl Relations {
     pub(super) async fn learn_continuously(&self) {
         loop {
             sleep(LEARNING_PERIOD).await;
-            self.learn(false).await;
+            self.learn().await;
         }
     }
 
-    /// Learns the series of the targets that have their first rows, and announces all new series. `is_changed` says that other shards are held.
-    pub(super) async fn learn(&self, is_changed: bool) {
+    /// Learns the series of the targets that have their first rows, and announces all new series.
+    ///
+    /// Every replica does, since the sender of a target may have missed these rows.
+    pub(super) async fn learn(&self) {
         let (mut new, targets) = (self.new_targets.lock().await, &self.forwarding.targets);
         let version = Some(targets.version());
-        if std::mem::replace(&mut new.version, version) != version || is_changed {
-            let held = self.queue.held.lock().clone();
-            let keys = targets.all().into_iter().map(|state| state.key);
-            new.keys = keys.filter(|key| held.contains(key.shard())).collect();
+        if std::mem::replace(&mut new.version, version) != version {
+            let all = targets.all().into_iter();
+            (new.states).extend(all.map(|state| (state.key, Arc::downgrade(&state))));
         }
         let mut scraped = Vec::new();
         {
             let shared = self.queue.shared.lock();
-            new.keys.retain(|key| {
-                let state = targets.get(*key).filter(|_| !shared.knows(*key));
+            new.states.retain(|key, state| {
+                let state = state.upgrade().filter(|_| !shared.knows(*key));
                 let slot = state.as_ref().and_then(|state| state.slots().last_row());
                 scraped.extend(slot.map(|slot| (*key, slot)));
                 state.is_some() && slot.is_none()
@@ -178,6 +181,18 @@ impl Relations {
         }
     }
 
+    /// Returns true if a shard is about to get a sender that has not announced its series yet, so that any target may have unknown relatives.
+    pub(super) async fn lacks_introductions(&self) -> bool {
+        if self.view.lock().peers.is_empty() {
+            return false;
+        }
+        let answers = self.ask(v1::RelativesRequest::default()).await;
+        let introduced = (answers.iter())
+            .filter_map(|answer| ShardSet::decode(&answer.introduced).ok())
+            .fold(self.queue.introduced(), |all, some| all.union(&some));
+        introduced != ShardSet::ALL && self.view.lock().is_complete
+    }
+
     /// Returns the answers of the peers. One that fails is not asked again until the next round.
     async fn ask(&self, mut request: v1::RelativesRequest) -> Vec<v1::RelativesResponse> {
         request.name.clone_from(&self.queue.name);
@@ -205,7 +220,7 @@ impl Relations {
 
     /// Announces the new series, and returns what other targets and replicas mean for a target now.
     pub(super) async fn answer(&self, question: Question) -> Relatives {
-        self.learn(false).await;
+        self.learn().await;
         let mut relatives = self.current(question.group).await;
         if let Some(slots) = question.before_first_row {
             let request = v1::RelativesRequest {

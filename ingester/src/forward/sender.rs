@@ -32,6 +32,8 @@ use super::{
 const TAKEOVER_DELAY: Duration = Duration::from_secs(15);
 /// How soon a shard is asked for again that another ingester still holds.
 const TAKEOVER_RETRY: Duration = Duration::from_secs(1);
+/// How long rounds wait for every shard to have a sender that has announced its series.
+const MAX_INTRODUCTION: Duration = Duration::from_secs(15);
 /// How long later rows wait for those that only an unreachable member may have.
 const MAX_WAIT: Duration = Duration::from_secs(120);
 
@@ -45,6 +47,8 @@ pub(super) struct Sender {
     any_silent_since: Option<Instant>,
     /// Since when a member with a lease has not answered.
     healthy_silent_since: Option<Instant>,
+    /// Since when a shard has had no sender that has announced its series.
+    unintroduced_since: Option<Instant>,
     /// The shards whose unsent pushed samples are all among the unread ones of the queue …
     searched: ShardSet,
     /// … as long as the coverage has this version.
@@ -87,6 +91,7 @@ impl Sender {
             ranks: Default::default(),
             any_silent_since: None,
             healthy_silent_since: None,
+            unintroduced_since: None,
             searched: ShardSet::EMPTY,
             searched_version: 0,
             has_gained: true,
@@ -181,7 +186,7 @@ impl Sender {
         let plan = Arc::new(forwarding.plan(turn, &planning).await);
         let Finished { effort, left } = match self.send_round(&plan, &reports, version).await {
             Ok(Some(finished)) => finished,
-            Ok(None) => return Pause::None,
+            Ok(None) => return Pause::Until(retry.min(next)),
             Err(error) => {
                 warn!(error = %Chain(&error), "reading samples for remote write failed");
                 self.searched = ShardSet::EMPTY;
@@ -250,7 +255,6 @@ impl Sender {
             (turn.backlogs.iter()).fold(ShardSet::EMPTY, |all, one| all.union(&one.shards));
         let kept = queue.held.lock().intersection(&wanted);
         queue.held.lock().clone_from(&kept);
-        queue.shared.lock().keep(&kept);
         self.searched = self.searched.intersection(&kept);
         for backlog in &mut turn.backlogs {
             backlog.shards = backlog.shards.intersection(&kept);
@@ -263,13 +267,12 @@ impl Sender {
         let must_wait = self
             .healthy_silent_since
             .is_some_and(|since| since.elapsed() < TAKEOVER_DELAY);
-        if must_wait
-            || self
-                .forwarding
-                .take_over(queue, &new, &reports.peers)
-                .await
-                .is_empty()
-        {
+        if must_wait {
+            return Held::NotAll;
+        }
+        queue.shared.lock().forget(&new);
+        let taken = self.forwarding.take_over(queue, &new, &reports.peers);
+        if taken.await.is_empty() {
             return Held::NotAll;
         }
         self.has_gained = true;
@@ -304,6 +307,7 @@ impl Sender {
     }
 
     /// Sends the windows of `plan`. The coverage had the `version` before the `reports` were asked for.
+    /// Returns `None` if the round has to wait for other senders, or was stopped.
     async fn send_round(
         &mut self,
         plan: &Arc<Plan>,
@@ -330,15 +334,17 @@ impl Sender {
         let oldest_marked = starts
             .chain(late.iter().map(|(_, time)| time.start()))
             .min();
-        let (n_lanes, may_repeat) = (
-            self.n_lanes(plan.is_current, self.has_gained),
-            std::mem::take(&mut self.has_gained),
-        );
+        let may_repeat = self.has_gained;
+        let n_lanes = self.n_lanes(plan.is_current, may_repeat);
+        let is_introduced = endpoint.queue.introduced() == held && plan.is_current;
         let (plan, has_peers) = (Arc::clone(plan), !reports.peers.is_empty());
         let prepare = move || {
             let queue = Arc::clone(&endpoint.queue);
             queue.unread.lock().keep(&held);
             forwarding.find_unread(&queue, &plan.windows, &unsearched, late)?;
+            if !is_introduced {
+                forwarding.learn_shards(&queue, &plan.windows, has_peers)?;
+            }
             let groups = forwarding.groups(&queue, &plan.windows)?;
             forwarding.learn_targets(&queue, &groups, has_peers)?;
             let oldest_marked = oldest_marked.unwrap_or(Timestamp::MIN);
@@ -354,7 +360,16 @@ impl Sender {
             })
         };
         let round = self.forwarding.compute(prepare).await?;
-        self.relations.learn(may_repeat).await;
+        self.relations.learn().await;
+        let held = self.endpoint.queue.held.lock().clone();
+        self.endpoint.queue.shared.lock().introduced = held;
+        let must_wait = self.relations.lacks_introductions().await;
+        let since = &mut self.unintroduced_since;
+        *since = must_wait.then(|| since.unwrap_or_else(Instant::now));
+        if since.is_some_and(|since| since.elapsed() < MAX_INTRODUCTION) {
+            return Ok(None);
+        }
+        self.has_gained = false;
         round
             .run(&self.forwarding, &self.endpoint, &self.relations, n_lanes)
             .await

@@ -96,6 +96,7 @@ impl forwarding_server::Forwarding for Service {
             });
             Ok(v1::RelativesResponse {
                 shared,
+                introduced: queue.introduced().encode(),
                 progress: forwarding.progress(&queue, groups)?,
                 has_earlier_row: earlier.transpose()?.is_some_and(|rows| !rows.is_empty()),
             })

@@ -13,7 +13,7 @@ const REFRESH: Millis = Millis::from_seconds(1800);
 /// A target keeps its order with at most this many others.
 const MAX_RELATIVES: usize = 8;
 
-/// The series of the targets that this ingester sends.
+/// The series of the targets that this ingester scrapes or sends.
 #[derive(Default)]
 pub(super) struct SharedSeries {
     /// The target that has last brought each series, by the hash of its labels.
@@ -24,6 +24,8 @@ pub(super) struct SharedSeries {
     relatives: BTreeMap<GroupKey, BTreeMap<GroupKey, Arc<HashSet<u64>>>>,
     /// The series that other ingesters have not heard of.
     news: Vec<v1::TargetSeries>,
+    /// The shards of whose targets all series were announced since they were last taken.
+    pub(super) introduced: ShardSet,
     swept_at: Timestamp,
 }
 
@@ -174,9 +176,11 @@ impl SharedSeries {
         }
     }
 
-    /// Makes the targets that are not in `shards` new again, should they return.
-    pub(super) fn keep(&mut self, shards: &ShardSet) {
-        self.known.retain(|group, _| shards.contains(group.shard()));
+    /// Makes the targets of `shards` new again, so that their next sender learns their relatives.
+    pub(super) fn forget(&mut self, shards: &ShardSet) {
+        self.known
+            .retain(|group, _| !shards.contains(group.shard()));
+        self.introduced = self.introduced.difference(shards);
     }
 
     /// Forgets the series that were last seen long before `sent_until`, or by a clock that has been set back.
