@@ -354,3 +354,71 @@ tests:
           - exp_labels: {remote_name: central, namespace: pleiades, severity: warning, url: "http://central/write"}
             exp_annotations: {summary: "http://central/write refuses samples, which are not sent again"}
       - {alertname: PleiadesRemoteWriteRefused, eval_time: 35m}
+  - name: PleiadesArchiveBehind
+    input_series:
+      - {series: 'pleiades_ingester_archive_end_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0x240 14400x9}
+      # This one restarts, and cannot list the bucket.
+      - {series: 'pleiades_ingester_archive_end_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-1"}', values: 0x199 12000x40 14400x9}
+    alert_rule_test:
+      - {alertname: PleiadesArchiveBehind, eval_time: 3h30m}
+      - alertname: PleiadesArchiveBehind
+        eval_time: 4h
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "The archive of Pleiades is 4h 0m 0s behind. Newer samples are only on the disks"}
+      - {alertname: PleiadesArchiveBehind, eval_time: 4h5m}
+  - name: PleiadesArchiveFailing
+    input_series:
+      - {series: 'pleiades_ingester_archive_errors{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 1x25 0x9}
+    alert_rule_test:
+      - {alertname: PleiadesArchiveFailing, eval_time: 14m}
+      - alertname: PleiadesArchiveFailing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "ingester-0 has errors with the archive. `pleiades archive status` shows them"}
+      - {alertname: PleiadesArchiveFailing, eval_time: 35m}
+  - name: PleiadesArchiveDamaged by an absent pack
+    input_series:
+      - {series: 'pleiades_ingester_archive_absent_packs{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 1x15 0x9}
+      - {series: 'pleiades_ingester_archive_absent_packs{job="pleiades", namespace="pleiades", pod="ingester-1"}', values: 1x15 0x9}
+    alert_rule_test:
+      - {alertname: PleiadesArchiveDamaged, eval_time: 4m}
+      - alertname: PleiadesArchiveDamaged
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "Packs in the archive of Pleiades are absent or damaged. Queries may lack their samples"}
+      - {alertname: PleiadesArchiveDamaged, eval_time: 25m}
+  - name: PleiadesArchiveDamaged by one read
+    input_series:
+      - {series: 'pleiades_ingester_archive_absent_packs{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0x80}
+      - {series: 'pleiades_ingester_archive_damaged_reads_total{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0x9 1x70}
+    alert_rule_test:
+      - {alertname: PleiadesArchiveDamaged, eval_time: 14m}
+      - alertname: PleiadesArchiveDamaged
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "Packs in the archive of Pleiades are absent or damaged. Queries may lack their samples"}
+      - {alertname: PleiadesArchiveDamaged, eval_time: 75m}
+  - name: PleiadesArchiveDaysPending
+    input_series:
+      - {series: 'pleiades_ingester_archive_pending_days{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 2x370 0x9}
+      - {series: 'pleiades_ingester_archive_pending_days{job="pleiades", namespace="pleiades", pod="ingester-1"}', values: 0x380}
+    alert_rule_test:
+      - {alertname: PleiadesArchiveDaysPending, eval_time: 5h59m}
+      - alertname: PleiadesArchiveDaysPending
+        eval_time: 6h10m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "2 days on the disks of Pleiades wait for their packs in the archive"}
+      - {alertname: PleiadesArchiveDaysPending, eval_time: 6h20m}
+  - name: no alert without an archive
+    input_series:
+      - {series: 'up{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 1x420}
+    alert_rule_test:
+      - {alertname: PleiadesArchiveBehind, eval_time: 7h}
+      - {alertname: PleiadesArchiveFailing, eval_time: 7h}
+      - {alertname: PleiadesArchiveDamaged, eval_time: 7h}
+      - {alertname: PleiadesArchiveDaysPending, eval_time: 7h}

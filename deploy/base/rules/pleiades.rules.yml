@@ -179,3 +179,30 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.url }} refuses samples, which are not sent again"
+      # An ingester reports the time of its start until it has listed the bucket, so the maximum would hide the lag.
+      - alert: PleiadesArchiveBehind
+        expr: time() - min by (namespace) (pleiades_ingester_archive_end_timestamp_seconds) > 3 * 3600
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of Pleiades is {{ $value | humanizeDuration }} behind. Newer samples are only on the disks"
+      - alert: PleiadesArchiveFailing
+        expr: pleiades_ingester_archive_errors > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pod }} has errors with the archive. `pleiades archive status` shows them"
+      - alert: PleiadesArchiveDamaged
+        expr: |
+          max by (namespace) (pleiades_ingester_archive_absent_packs) > 0
+            or sum by (namespace) (increase(pleiades_ingester_archive_damaged_reads_total[1h])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Packs in the archive of Pleiades are absent or damaged. Queries may lack their samples"
+      - alert: PleiadesArchiveDaysPending
+        expr: max by (namespace) (pleiades_ingester_archive_pending_days) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} days on the disks of Pleiades wait for their packs in the archive"
