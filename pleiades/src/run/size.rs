@@ -36,6 +36,13 @@ const UPKEEP_SHARE: f64 = 0.75;
 const DISK_RESERVE: f64 = 1.5;
 /// Maximum number of series of an ingester, so that a new one can import them within minutes.
 const MAX_SERIES: f64 = 5e6;
+/// The default of `--archive.cache-size`.
+const ARCHIVE_CACHE: f64 = 5.0 * GIB;
+/// Size of the largest pack. A day that is larger has several.
+const LARGEST_PACK: f64 = 2.0 * GIB;
+/// Disk space for writing a pack, as a multiple of its size.
+const SCRATCH_PER_PACK: f64 = 4.0;
+const SECONDS_PER_DAY: f64 = 86_400.0;
 
 /// Estimate the pods, CPU time, memory and volumes that a cluster needs.
 #[derive(Debug, Args)]
@@ -50,9 +57,12 @@ pub(crate) struct Size {
     /// Time between two scrapes of a target.
     #[arg(long, default_value = "15s", value_parser = interval)]
     interval: Millis,
-    /// Retention time.
+    /// Retention time of the volumes.
     #[arg(long, default_value = "15d", value_parser = parse_duration)]
     retention: Millis,
+    /// Time that an archive keeps samples in its bucket. Adds its cache and scratch space to the volumes, and prints the size of the bucket.
+    #[arg(long, value_parser = interval)]
+    archive: Option<Millis>,
     /// Number of copies of each sample.
     #[arg(long, default_value_t = 2, value_parser = value_parser!(u8).range(1..))]
     replication_factor: u8,
@@ -119,7 +129,7 @@ impl Size {
                 cpu_millis: round_up(cpu * 1000.0, 50),
                 memory_mib: round_up(memory / MIB, 128),
                 limit_mib: round_up(for_queries.max(for_upkeep) / MIB, 512),
-                volume_gib: Some(round_up(disk / GIB, 10)),
+                volume_gib: Some(round_up((disk + self.archive_disk()) / GIB, 10)),
             },
             // Queries may use half of the limit.
             Resources {
@@ -140,6 +150,27 @@ impl Size {
             },
         ]
     }
+
+    /// Returns the size of one copy of the samples of a day, on a disk or in a bucket.
+    fn day_bytes(&self) -> f64 {
+        self.series as f64 / self.interval.as_seconds() * SECONDS_PER_DAY * DISK_PER_SAMPLE
+    }
+
+    /// Returns the bytes that the archive needs on the volume of each ingester.
+    fn archive_disk(&self) -> f64 {
+        let scratch = SCRATCH_PER_PACK * self.day_bytes().min(LARGEST_PACK);
+        self.archive.map_or(0.0, |_| ARCHIVE_CACHE + scratch)
+    }
+
+    /// Returns the table of the resources, and the size of the bucket if there is an archive.
+    fn report(&self) -> String {
+        let pods = as_table(&self.resources());
+        let Some(kept) = self.archive else {
+            return pods;
+        };
+        let bucket = self.day_bytes() * kept.as_seconds() / SECONDS_PER_DAY;
+        format!("{pods}\nbucket: {} GiB", round_up(bucket / GIB, 1))
+    }
 }
 
 /// Returns the smallest multiple of `step` that is at least `value` and above zero.
@@ -154,7 +185,7 @@ pub(crate) fn run(args: &Size) -> anyhow::Result<()> {
         largest <= all,
         "--largest-target={largest} exceeds --series={all}, which must count the series of all targets"
     );
-    crate::print(&as_table(&args.resources()));
+    crate::print(&args.report());
     Ok(())
 }
 
@@ -206,7 +237,7 @@ mod tests {
     #[track_caller]
     fn check(line: &str, expected: Expect) {
         let line = Line::parse_from(["size"].into_iter().chain(line.split(' ')));
-        expected.assert_eq(&as_table(&line.size.resources()));
+        expected.assert_eq(&line.size.report());
     }
 
     #[test]
@@ -233,6 +264,29 @@ mod tests {
 
                 total: 8.2 CPUs, 54.0 GiB of memory, 31563 GiB of volumes"#]],
         );
+    }
+
+    #[test]
+    fn an_archive_adds_to_the_volumes_and_has_one_copy_in_its_bucket() {
+        check(
+            "--series 400000 --archive 1y",
+            expect![[r#"
+                ROLE        PODS  CPU REQUEST  MEMORY REQUEST  MEMORY LIMIT  VOLUME
+                discoverer     3          50m           128Mi         512Mi     1Gi
+                ingester       3         100m           512Mi        1536Mi    60Gi
+                querier        2         100m           128Mi        2560Mi       -
+                ruler          2          50m            64Mi         512Mi       -
+
+                total: 0.8 CPUs, 2.2 GiB of memory, 183 GiB of volumes
+                bucket: 1136 GiB"#]],
+        );
+    }
+
+    #[test]
+    fn small_days_need_less_scratch_space() {
+        let line = Line::parse_from(["size", "--series=20000", "--archive=1y"]);
+        let [_, ingester, ..] = line.size.resources();
+        assert_eq!(ingester.volume_gib, Some(10));
     }
 
     #[test]
