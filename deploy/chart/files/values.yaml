@@ -37,6 +37,23 @@ autoscaling:
   maxReplicas: 12
   targetMemoryUtilizationPercentage: 100
 
+# All history and the backup in a bucket. `retention` above then only says what stays on the volumes.
+archive:
+  # s3://bucket/prefix, gs://… or az://…
+  url: ""
+  # A Secret whose keys become environment variables of the ingesters, such as AWS_ACCESS_KEY_ID.
+  existingSecret: ""
+  # The default is 5GB of each ingester's volume.
+  cacheSize: ""
+  # Continue the archive of a cluster that is lost.
+  adopt: false
+  # Query the archive of another cluster, and write nothing to it.
+  readOnly: false
+  retention:
+    default: forever
+    # The first one that matches counts, such as {match: '{job="kubelet"}', keep: 90d}.
+    rules: []
+
 # All pods. Each role and add-on takes these values too, as in ingester.tolerations.
 nodeSelector: {}
 tolerations: []

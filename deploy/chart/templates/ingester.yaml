@@ -33,6 +33,7 @@ spec:
         {{- include "pleiades.claim" (list . "ingester") | nindent 8 }}
 
 {{- define "pleiades.ingester.pod" }}
+{{- $archive := .Values.archive }}
 serviceAccountName: {{ .Fullname }}-ingester
 terminationGracePeriodSeconds: 3600
 topologySpreadConstraints:
@@ -49,7 +50,27 @@ container:
     {{- if .Values.shadow }}
     - --shadow
     {{- end }}
+    {{- if $archive.url }}
+    - --archive.retention-file=/etc/pleiades-archive/retention.yml
+    {{- end }}
+    {{- with $archive.cacheSize }}
+    - {{ print "--archive.cache-size=" . | quote }}
+    {{- end }}
+    {{- if $archive.adopt }}
+    - --archive.adopt
+    {{- end }}
+    {{- if $archive.readOnly }}
+    - --archive.read-only
+    {{- end }}
+  {{- with $archive.existingSecret }}
+  envFrom:
+    - secretRef: {name: {{ quote . }}}
+  {{- end }}
   env:
+    {{- with $archive.url }}
+    - name: PLEIADES_ARCHIVE_URL
+      value: {{ quote . }}
+    {{- end }}
     - name: PLEIADES_WEB_ADVERTISE_ADDRESS
       value: $(PLEIADES_ID).{{ .Prefix }}ingester.$(NAMESPACE):9090
     - name: PLEIADES_GRPC_ADVERTISE_ADDRESS
@@ -70,4 +91,10 @@ container:
     {{- end }}
   volumeMounts:
     - {name: data, mountPath: /data}
+{{- if $archive.url }}
+    - {name: archive, mountPath: /etc/pleiades-archive}
+volumes:
+  - name: archive
+    configMap: {name: {{ .Fullname }}-archive}
+{{- end }}
 {{- end }}

@@ -28,6 +28,20 @@
 {{- if and (not $values.networkPolicy.enabled) (or $values.networkPolicy.querierFrom $values.networkPolicy.extraIngress) }}
   {{- fail "networkPolicy.querierFrom and networkPolicy.extraIngress have no effect without the policies: set networkPolicy.enabled=true" }}
 {{- end }}
+{{- with $values.archive }}
+  {{- $expires := or .retention.rules (ne .retention.default "forever") }}
+  {{- range $name, $value := set (pick . "existingSecret" "cacheSize" "adopt" "readOnly") "retention" $expires }}
+    {{- if and $value (not $values.archive.url) }}
+      {{- fail (printf "archive.%s has no effect without an archive: set archive.url" $name) }}
+    {{- end }}
+  {{- end }}
+  {{- if and .adopt .readOnly }}
+    {{- fail "archive.adopt and archive.readOnly exclude each other: adopt the archive of a lost cluster, or read that of a running one" }}
+  {{- end }}
+  {{- if and .readOnly $expires }}
+    {{- fail "archive.retention has no effect with archive.readOnly: set it in the cluster that writes the archive" }}
+  {{- end }}
+{{- end }}
 {{- with $values.web }}
   {{- if ne (empty .basicAuthUsers) (empty .basicAuthSecret) }}
     {{- fail "web.basicAuthUsers and web.basicAuthSecret need each other: the Secret has the username and password of one of the users, with which Pleiades scrapes itself" }}

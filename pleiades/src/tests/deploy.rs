@@ -442,3 +442,24 @@ fn the_documented_overlay_renders() {
     let image = &container(named(&objects, "StatefulSet", "ingester"))["image"];
     assert_eq!(*image, format!("registry.example.com/pleiades:{VERSION}"));
 }
+
+#[test]
+fn the_documented_overlay_sets_up_an_archive() {
+    if !has_kubectl() {
+        return;
+    }
+    let page =
+        std::fs::read_to_string(deploy_dir().join("../docs/getting-started/install.md")).unwrap();
+    let mut examples = page
+        .split("```yaml\n")
+        .filter_map(|text| text.split("```").next());
+    let example = examples.find(|text| text.contains("- deploy/components/archive"));
+    let objects = render_overlay(example.unwrap(), &[("bucket.env", "AWS_REGION=a")]);
+    let config = named(&objects, "ConfigMap", "pleiades-archive");
+    assert_eq!(config["data"]["retention.yml"], "default: 2y");
+    let ingester = container(named(&objects, "StatefulSet", "ingester"));
+    let url = json!({"name": "PLEIADES_ARCHIVE_URL", "value": "s3://metrics/prod"});
+    assert!(ingester["env"].as_array().unwrap().contains(&url));
+    let secret = ingester["envFrom"][0]["secretRef"]["name"].as_str();
+    assert!(named(&objects, "Secret", secret.unwrap())["data"]["AWS_REGION"].is_string());
+}

@@ -38,8 +38,13 @@ fn comparable(objects: Vec<Value>) -> BTreeMap<String, Value> {
         match key.as_str() {
             // Helm creates the namespace, and runs the test.
             "Namespace pleiades" | "Pod pleiades-test" => continue,
-            // Only the chart declares the replication factor.
-            "StatefulSet ingester" => remove(&mut object, "/metadata", "annotations"),
+            "StatefulSet ingester" => {
+                // Only the chart declares the replication factor.
+                remove(&mut object, "/metadata", "annotations");
+                // Only the chart knows whether the archive has a Secret.
+                let secret = "/spec/template/spec/containers/0/envFrom/0/secretRef";
+                remove(&mut object, secret, "optional");
+            }
             // This takes the place of the hash in the name of the Secret.
             "StatefulSet alertmanager" => {
                 let annotations = "/spec/template/metadata/annotations";
@@ -63,7 +68,9 @@ fn comparable(objects: Vec<Value>) -> BTreeMap<String, Value> {
                 // kustomize wraps the lines of base64.
                 "alertmanager.yml" => *file = text(file).replace('\n', "").into(),
                 // The chart formats these files anew.
-                "prometheus.yml" | "prometheus.yaml" | "datasource.yaml" => *file = parse(file),
+                "prometheus.yml" | "prometheus.yaml" | "datasource.yaml" | "retention.yml" => {
+                    *file = parse(file);
+                }
                 _ => {}
             }
             // A release scrapes only its own exporters.
@@ -108,9 +115,13 @@ fn each_switch_equals_a_component() {
     }
     let alertmanagers =
         json!([{"namespace": "monitoring", "name": "alertmanager-main", "port": "web"}]);
+    let archive = json!({"url": "s3://YOUR_BUCKET/pleiades", "existingSecret": "pleiades-archive"});
     let switches = json!({
         "components/admin-api": {"enableAdminAPI": true},
         "components/alertmanager": {"alertmanager.enabled": true},
+        "components/archive": {"archive": archive},
+        "components/archive components/archive-adopt": {"archive": archive, "archive.adopt": true},
+        "components/archive components/archive-read-only": {"archive": archive, "archive.readOnly": true},
         "components/autoscaling": {"autoscaling.enabled": true},
         "components/grafana": {"grafana.enabled": true},
         "components/http-route": {

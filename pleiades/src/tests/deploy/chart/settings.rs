@@ -47,7 +47,7 @@ fn command_lines_and_files_are_valid_with_all_values() {
     if !has_helm() {
         return;
     }
-    let values = examples(&["config", "import.namespace"]);
+    let values = examples(&["archive.readOnly", "config", "import.namespace"]);
     let objects = render(&values);
     let mut commands = BTreeSet::new();
     let jobs = objects.iter().filter(|object| object["kind"] == "Job");
@@ -57,7 +57,8 @@ fn command_lines_and_files_are_valid_with_all_values() {
         // Members get their required flags from the environment.
         match line[1] {
             "discoverer" => line.push("--id=a"),
-            "ingester" | "querier" | "ruler" => line.extend(["--id=a", "--discoverers=a:1"]),
+            "ingester" => line.extend(["--id=a", "--discoverers=a:1", "--archive.url=s3://a"]),
+            "querier" | "ruler" => line.extend(["--id=a", "--discoverers=a:1"]),
             "certificates" | "import" => {}
             _ => continue,
         }
@@ -135,6 +136,25 @@ fn values_of_a_workload_apply_after_those_for_all_pods() {
     let volumes = list(&grafana["spec"]["template"]["spec"]["volumes"]);
     let data = Vec::from_iter(volumes.iter().filter(|volume| volume["name"] == "data"));
     assert!(matches!(data[..], [volume] if volume["emptyDir"].is_null()));
+}
+
+#[test]
+fn the_retention_of_the_archive_is_valid_and_restarts_no_pod() {
+    if !has_helm() {
+        return;
+    }
+    let values = json!({"archive": {"url": "s3://a/b: #c"}});
+    let rules = json!([{"match": r#"{job=~"a: #b|\\d{2}'"}"#, "keep": "90d"}]);
+    let retention = json!({"default": "2y", "rules": rules});
+    let before = render(&values);
+    let after = render(&with(&values, "archive.retention", retention.clone()));
+    let file = &named(&after, "ConfigMap", "pleiades-archive")["data"]["retention.yml"];
+    assert_eq!(parse(file), retention);
+    archive::Policy::parse(file.as_str().unwrap()).unwrap();
+    let ingester = named(&after, "StatefulSet", "ingester");
+    assert_eq!(ingester, named(&before, "StatefulSet", "ingester"));
+    let url = json!({"name": "PLEIADES_ARCHIVE_URL", "value": values["archive"]["url"]});
+    assert!(list(&container(ingester)["env"]).contains(&url));
 }
 
 #[test]

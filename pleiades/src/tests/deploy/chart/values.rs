@@ -24,7 +24,7 @@ fn every_value_changes_what_is_rendered() {
             "web": {"tlsSecret": "a", "basicAuthSecret": "a", "basicAuthUsers": {"a": format!("$2y$10${:053}", 0)}},
         }),
         json!({"import": {"enabled": true, "source": "a"}, "enableAdminAPI": true}),
-        json!({"autoscaling": {"enabled": true}, "grafana": {"enabled": false}}),
+        json!({"autoscaling": {"enabled": true}, "grafana": {"enabled": false}, "archive": {"url": "s3://a"}}),
     ];
     let bases = bases.map(|values| (template("pleiades", &values).unwrap(), values));
     let has_effect = |path: &str, schema: &Value| {
@@ -109,6 +109,17 @@ fn wrong_values_are_refused_by_name() {
         [{"web": {"basicAuthSecret": "a"}}, "web.basicAuthUsers and web.basicAuthSecret need each other"],
         [{"web": {"tlsServerName": "a"}}, "set web.tlsSecret"],
         [{"web": {"config": {"basic_auth_users": {"a": "b"}}}}, "use web.basicAuthUsers"],
+        [{"archive": {"url": "bucket/prefix"}}, "url"],
+        [{"archive": {"url": "s3://a", "cacheSize": "5Gi"}}, "cacheSize"],
+        [{"archive": {"url": "s3://a", "retention": {"default": "6m"}}}, "default"],
+        [{"archive": {"url": "s3://a", "retention": {"rules": [{"match": "up"}]}}}, "keep"],
+        [{"archive": {"adopt": true}}, "archive.adopt has no effect without an archive"],
+        [{"archive": {"readOnly": true}}, "archive.readOnly has no effect without an archive"],
+        [{"archive": {"cacheSize": "1GB"}}, "archive.cacheSize has no effect without an archive"],
+        [{"archive": {"existingSecret": "a"}}, "archive.existingSecret has no effect without an archive"],
+        [{"archive": {"retention": {"default": "1y"}}}, "archive.retention has no effect without an archive"],
+        [{"archive": {"url": "s3://a", "adopt": true, "readOnly": true}}, "exclude each other"],
+        [{"archive": {"url": "s3://a", "readOnly": true, "retention": {"default": "1y"}}}, "no effect with archive.readOnly"],
         [{"import": import}, "set enableAdminAPI=true"],
         [{"import": {"enabled": true}, "enableAdminAPI": true}, "import.source is empty"],
         [{"import": import, "enableAdminAPI": true, "web": {"tlsSecret": "a"}}, "remove import.namespace"],
