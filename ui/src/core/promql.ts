@@ -36,6 +36,8 @@ export interface Explanation {
   /** The number of ingesters that have none of the selected metrics or jobs, and were not asked. */
   /** The number of targets by how their samples were read. */
   groups: { handling: string; count: number }[];
+  /** What was read of the archive, if anything. */
+  archive?: { packs: number; downloadedBytes: number };
   /** Why the query was repeated with less work in the ingesters. */
   fallbacks: string[];
   /** The times for which data is missing, with the share of all series. */

@@ -70,6 +70,27 @@ export const essentials = {
     await page.getByRole("row", { name: /east a elected, .* behind <b> standby, silent for / }).waitFor();
   },
 
+  async "the archive is shown with its trouble, if there is one"({ page, open, sees, assertAccessible }) {
+    const time = { from: "2024-03-01T00:00:00Z", until: "2024-03-02T00:00:00Z" };
+    const removals = [{ ...time, selector: '{job="<b>"}', keep: "90d", bytes: 2 ** 30, notBefore: "2025-06-02T10:00:00Z" }];
+    const contents = { from: time.from, until: "2025-06-01T05:00:00Z", lagSeconds: 18_000, packs: 480, bytes: 2 ** 40, samples: 8e11, absentPacks: ["packs/lost"], holes: [{ ...time, share: 0.25 }], removals };
+    let data = { url: "", readOnly: false, pendingDays: 0, errors: [] };
+    await page.route("**/status/archive", (route) => route.fulfill({ json: { status: "success", data } }));
+    const panel = page.getByRole("region", { name: "Archive" });
+    await open("/cluster");
+    await sees("Epochs");
+    await page.waitForLoadState("networkidle");
+    assert.equal(await panel.count(), 0);
+    data = { ...data, url: "s3://metrics/prod", readOnly: true };
+    await page.reload();
+    for (const text of ["s3://metrics/prod", "read-only", "no packs yet"]) await sees(text);
+    data = { ...data, readOnly: false, contents, pendingDays: 2, errors: [{ ingester: "ingester-1", error: "access denied" }] };
+    await page.reload();
+    const rows = [/2024-03-01 00:00 to 2025-06-01 05:00 5\sh behind/, /TiB in 480 packs/, /Error ingester-1: access denied/, /Absent packs\/lost/, /Pending two days/i, /Hole .* 25\s%/, /Removal {job="<b>"} .*90d.* not before 2025-06-02 10:00/];
+    for (const name of rows) await panel.getByRole("row", { name }).waitFor();
+    await assertAccessible();
+  },
+
   async "missing targets are explained"({ page, open, click }) {
     await open("/targets");
     const panel = page.getByRole("complementary", { name: "Why missing?" });

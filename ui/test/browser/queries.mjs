@@ -21,6 +21,16 @@ export const queries = {
     for (const text of ["1234567.891", "+Inf", /^1 \d\d:\d\d:\d\d\.\d{3}$/]) await sees(text);
   },
 
+  async "the explanation says what was read of the archive"({ page, open, sees }) {
+    await page.route("**/api/v1/query*", async (route) => {
+      const json = await (await route.fetch()).json();
+      if (json.data?.explanation) json.data.explanation.archive = { packs: 12, downloadedBytes: 3 * 2 ** 20 };
+      await route.fulfill({ json });
+    });
+    await open(queryPath("up"));
+    await sees(/12 packs of the archive, 3.*MiB downloaded/);
+  },
+
   async "native histograms are a heat map"({ page, open }) {
     await open(`${queryPath("sum(http_request_duration_seconds)")}&range=10s`);
     await page.getByRole("img", { name: /Distribution of/ }).hover({ position: { x: 850, y: 120 } });

@@ -7,6 +7,7 @@ import { list, percent, short, whole } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { now } from "../../core/range";
 import { Answer, Note, Panel, Skeleton } from "../../parts/basics";
+import { Archive } from "./Archive";
 import { HaPairs } from "./HaPairs";
 import { Ingesters } from "./Ingesters";
 import { Others } from "./Others";
@@ -25,6 +26,7 @@ export function Cluster() {
       <Sentence state={state} />
       <div class="evidence">
         <Ingesters members={of("ingester")} copies={state.replicationFactor} figures={figures} hasUsage={hasUsage} />
+        <Archive />
         <RemoteWrite />
         <HaPairs />
         <div class="roles">

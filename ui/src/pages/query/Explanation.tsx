@@ -3,7 +3,7 @@ import type { Explanation as Data, Part } from "../../core/promql";
 import { bytes, count, duration, short } from "../../core/format";
 
 export function Explanation({ label, explanation, expression }: { label: string; explanation: Data; expression: string }) {
-  const { parts, ingesters, groups, fallbacks, totalSeconds, fetchSeconds } = explanation;
+  const { parts, ingesters, groups, archive, fallbacks, totalSeconds, fetchSeconds } = explanation;
   const most = parts.reduce((a, { seconds }) => Math.max(a, seconds), 0);
   const answered = ingesters.filter(({ error }) => !error);
   const summarized = ingesters.reduce((sum, { summarizedSamples = 0 }) => sum + summarizedSamples, 0);
@@ -53,6 +53,11 @@ export function Explanation({ label, explanation, expression }: { label: string;
             ))}
           </ol>
           {summarized > 0 && <p class="quiet">{count(summarized, "sample")} from exact summaries</p>}
+          {archive && (
+            <p class="quiet">
+              {count(archive.packs, "pack")} of the archive, {archive.downloadedBytes > 0 ? bytes(archive.downloadedBytes) : "nothing"} downloaded
+            </p>
+          )}
           {groups.map((group) => (
             <p key={group.handling} class="quiet">
               {count(group.count, "group")} {group.handling}
