@@ -61,7 +61,6 @@ MUTATIONS = {
     "ended-unannounced": "a target that has ended is announced only by the next round",
     "sent-rows-unlearned": "a new holder announces only the targets that have unsent rows",
     "relative-hole-ignored": "a row waits only for the rows of its relative that the holder has",
-    "moving-needs-all": "a row waits for such a relative only while all members are up",
 }
 MUTATION = ""
 NOTICE, SPREAD, LOOKBACK, RESERVE = 1, 3, 8, 10  # 1 s, 6 s, 45 s, and the 60 s for which a late note outlasts its arrival
@@ -80,6 +79,8 @@ Event = tuple[int, str, int, int]  # tick, kind, ingester, length
 # Random schedules rarely find these mutations, so only their noise is random.
 AIMED: dict[str, list[Event]] = {
     "early-rows-unmarked": [(20, "miss-rows", 0, 8), (24, "stop", 1, 8), (48, "rank", 0, 8), (50, "rank", 0, 8)],
+    "unannounced-ignored": [(13, "rank", 2, 20), (25, "stop", 0, 1), (28, "stop", 1, 1), (30, "stop", 2, 1), (36, "rank", 1, 8)],
+    "sent-rows-unlearned": [(12, "rank", 0, 1), (33, "stop", 0, 1), (35, "stop", 1, 1)],
     "others-not-told": [(28, "stop", 1, 20), (36, "rank", 4, 1), (40, "stop", 0, 20)],
     "notes-not-copied": [(20, "miss-pushes", 0, 25), (40, "stall", 0, 22), (40, "stall", 1, 22), (61, "crash", 1, 20)],
 }
@@ -234,15 +235,18 @@ class Cluster:
             last = max(holder.marks.slots.get(other, (0, 0))[1], min(holder.sent))
             holes = holder.holes[SHARD[other]] if MUTATION != "relative-hole-ignored" else ()
             bound = min([END, *(slot for slot in (*holder.stored[other], *holes) if slot > last), *due * (MUTATION != "due-slot-ignored")])
-        elif me.is_related and MUTATION != "moving-ignored" and (MUTATION != "moving-needs-all" or self.up() == self.nodes):
+        elif me.is_related and MUTATION != "moving-ignored":
             bound = 0
         slots = [slot for slot in slots if slot <= bound or MUTATION == "no-waiting"]
 
         earlier = [(other, slot) for slot in self.slots[other] if slot < max(slots, default=0)]
+        # A target is announced by its first row, which a slow scrape brings after the notice.
         if not me.is_related:
-            # A series is announced by its first row, which a slow scrape brings after the notice.
             notice = NOTICE * bool(self.up(me))
-            self.excuse("S3", "slow first scrape", (row for row in earlier if self.scrapes.get(row, 0) > row[1] + 1 + notice))
+            if not holder or not holder.stored[other]:
+                self.excuse("S3", "slow first scrape", (row for row in earlier if self.scrapes.get(row, 0) > row[1] + 1 + notice))
+            if not any(node.stored[other] for node in self.up()):
+                self.excuse("S3", "first rows away", (row for row in earlier if row in self.accepted))
         return slots
 
     def read_rows(self, me: Ingester, target: str, covered: int, settled: int, end: int) -> tuple[list[int], Marks, int]:

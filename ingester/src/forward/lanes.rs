@@ -1,18 +1,20 @@
 //! The lanes of a round, which Prometheus calls shards. Each sends its requests one after the other.
 use std::{
-    collections::VecDeque,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
-    },
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
     time::Duration,
 };
 
-use model::GroupKey;
+use model::{GroupKey, Labels, Timestamp};
+use parking_lot::Mutex;
 use tokio::{sync::mpsc, task::JoinSet, time::Instant};
 use tracing::Instrument as _;
 
-use super::{batch::Batch, endpoint::Endpoint, marks::Mark};
+use super::{
+    batch::Batch,
+    endpoint::Endpoint,
+    marks::{Mark, series_hash},
+};
 
 /// The next request of a lane.
 pub(super) struct Parcel {
@@ -21,6 +23,25 @@ pub(super) struct Parcel {
     pub(super) batch: Option<Batch>,
     /// The number of parts of which the lane has nothing left after this request.
     pub(super) n_parts: usize,
+    pub(super) samples: Vec<SentSample>,
+}
+
+/// A sample in a request. It gets a mark of its own if its round ends before the receiver has all of its part.
+pub(super) struct SentSample {
+    /// The number of the part in the round.
+    pub(super) part: usize,
+    pub(super) series: Labels,
+    /// The slot of its row.
+    pub(super) slot: Timestamp,
+}
+
+/// What the receiver has answered in one lane.
+#[derive(Default)]
+struct Answered {
+    /// The last [`Parcel::n_parts`].
+    n_parts: usize,
+    /// The samples of the requests whose parts may have no marks yet.
+    samples: VecDeque<Vec<SentSample>>,
 }
 
 /// However a round ends, dropping its lanes adds the marks of all that the receiver has got to the queue.
@@ -28,8 +49,7 @@ pub(super) struct Lanes {
     endpoint: Endpoint,
     inputs: Vec<mpsc::Sender<Parcel>>,
     tasks: JoinSet<Effort>,
-    /// For each lane, the last [`Parcel::n_parts`] that the receiver has answered.
-    answered: Arc<[AtomicUsize]>,
+    answered: Arc<[Mutex<Answered>]>,
     /// The marks of the parts after the first `n_marked`.
     marks: VecDeque<(GroupKey, Mark)>,
     n_marked: usize,
@@ -47,7 +67,7 @@ impl Lanes {
     pub(super) fn start(endpoint: &Endpoint, n_lanes: usize) -> Self {
         let queue = &endpoint.settings.remote.queue;
         let capacity = (queue.capacity / queue.max_samples_per_send).clamp(1, 1000) as usize;
-        let answered: Arc<[AtomicUsize]> = (0..n_lanes).map(|_| AtomicUsize::new(0)).collect();
+        let answered: Arc<[Mutex<Answered>]> = (0..n_lanes).map(|_| Mutex::default()).collect();
         let mut tasks = JoinSet::new();
         let start = |_| {
             let (input, parcels) = mpsc::channel(capacity);
@@ -96,26 +116,54 @@ impl Lanes {
     }
 
     fn add_marks(&mut self) {
-        let n_answered = self.answered.iter().map(|n| n.load(Relaxed)).min();
+        let n_answered = self.answered.iter().map(|lane| lane.lock().n_parts).min();
         let n_new = n_answered.unwrap_or(0).saturating_sub(self.n_marked);
         let (mut marks, now) = (self.endpoint.queue.marks.lock(), self.endpoint.now());
         for (group, mark) in self.marks.drain(..n_new) {
             marks.add(group, mark, now);
         }
         self.n_marked += n_new;
+        let is_marked =
+            |samples: &mut Vec<SentSample>| samples.iter().all(|one| one.part < self.n_marked);
+        for lane in &*self.answered {
+            while lane.lock().samples.pop_front_if(is_marked).is_some() {}
+        }
+    }
+
+    /// Marks the series of which the receiver has samples from unfinished parts.
+    fn add_partial_marks(&mut self) {
+        let mut partial: BTreeMap<usize, Mark> = BTreeMap::new();
+        for lane in &*self.answered {
+            for SentSample { part, series, slot } in lane.lock().samples.drain(..).flatten() {
+                if let Some(index) = part.checked_sub(self.n_marked) {
+                    partial
+                        .entry(index)
+                        .or_default()
+                        .series
+                        .insert(series_hash(&series), slot);
+                }
+            }
+        }
+        let (mut marks, now) = (self.endpoint.queue.marks.lock(), self.endpoint.now());
+        for (index, mut mark) in partial {
+            let (group, whole) = &self.marks[index];
+            (mark.since, mark.until) = (whole.since, whole.since);
+            marks.add(*group, mark, now);
+        }
     }
 }
 
 impl Drop for Lanes {
     fn drop(&mut self) {
         self.add_marks();
+        self.add_partial_marks();
     }
 }
 
 async fn run(
     endpoint: Endpoint,
     mut parcels: mpsc::Receiver<Parcel>,
-    answered: Arc<[AtomicUsize]>,
+    answered: Arc<[Mutex<Answered>]>,
 ) -> Effort {
     let mut effort = Effort::default();
     while let Some(parcel) = parcels.recv().await {
@@ -128,7 +176,9 @@ async fn run(
             effort.n_requests += 1;
             effort.busy += begun.elapsed();
         }
-        answered[parcel.lane].store(parcel.n_parts, Relaxed);
+        let mut answered = answered[parcel.lane].lock();
+        answered.n_parts = parcel.n_parts;
+        answered.samples.push_back(parcel.samples);
     }
     effort
 }

@@ -25,7 +25,7 @@ pub(super) struct Mark {
     pub(super) since: Timestamp,
     /// The end of these slots, exclusive.
     pub(super) until: Timestamp,
-    /// The newest sample of each pushed series.
+    /// The newest sample of each pushed series. For a target, the last slot of each series that an unfinished round has sent beyond `until`.
     pub(super) series: HashMap<u64, Timestamp>,
     /// The records of the journal, each with the time at which it is due.
     pub(super) records: HashMap<u64, Timestamp>,

@@ -10,7 +10,7 @@ use super::{
     batch::{Batch, BatchBuilder},
     chunk::{Part, Point},
     endpoint::Endpoint,
-    lanes::Parcel,
+    lanes::{Parcel, SentSample},
     marks::{Mark, series_hash},
     metadata::MetadataIndex,
 };
@@ -22,6 +22,8 @@ pub(super) struct Packer {
     pushed_metadata: Option<Arc<MetadataIndex>>,
     may_repeat: bool,
     lanes: Vec<BatchBuilder>,
+    /// The samples in the open request of each lane.
+    samples: Vec<Vec<SentSample>>,
     sources: Vec<Source>,
     points: std::vec::IntoIter<Point>,
     /// The number of parts that are in requests.
@@ -69,6 +71,7 @@ impl Packer {
             forwarding,
             endpoint,
             may_repeat,
+            samples: std::iter::repeat_with(Vec::new).take(n_lanes).collect(),
             sources: Vec::new(),
             points: Vec::new().into_iter(),
             n_packed: 0,
@@ -197,6 +200,19 @@ impl Packer {
         self.row += u64::from(std::mem::replace(&mut self.last_row, row) != row);
         let lane = usize::from(route.lane);
         self.lanes[lane].add(&entry, true, self.row);
+        let header = &source.slice.rows[point.row as usize];
+        // Merged with overflow, such rows may not leave in the order of their slots.
+        if !header.stamp.timestamps.allows_out_of_order || source.slice.group.is_pushed() {
+            self.samples[lane].push(SentSample {
+                part: self.n_packed + usize::from(point.part),
+                series: series.labels.clone(),
+                slot: if source.slice.group.is_pushed() {
+                    point.sample.at
+                } else {
+                    header.slot
+                },
+            });
+        }
         Some(lane)
     }
 
@@ -238,6 +254,7 @@ impl Packer {
             lane,
             batch,
             n_parts: self.n_packed,
+            samples: std::mem::take(&mut self.samples[lane]),
         });
     }
 

@@ -76,3 +76,18 @@ fn first_hole(holes: &ShardTimes, group: GroupKey, start: Timestamp) -> Option<T
     let found = pieces.find(|(time, shards)| time.end > start && shards.contains(group.shard()));
     found.map(|(time, _)| time.start.max(start))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_hole_of_the_own_shard_that_is_not_sent_yet_counts() {
+        let (at, group) = (Timestamp::from_millis, GroupKey(7 << 48));
+        let mut holes = ShardTimes::of(model::Shard(8).into(), at(0)..at(100));
+        holes.insert(&group.shard().into(), at(10)..at(20));
+        holes.insert(&group.shard().into(), at(40)..at(50));
+        let found = [0, 15, 20, 50].map(|start| first_hole(&holes, group, at(start)));
+        assert_eq!(found, [Some(at(10)), Some(at(15)), Some(at(40)), None]);
+    }
+}

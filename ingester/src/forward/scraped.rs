@@ -11,7 +11,7 @@ use tsdb::TsdbError;
 use super::{
     Forwarding,
     chunk::{Part, Point, closed, pieces},
-    marks::Mark,
+    marks::{Mark, series_hash},
     plan::Window,
     queue::Queue,
     relatives::Relatives,
@@ -132,7 +132,25 @@ impl ScrapedRows {
             };
         }
         let is_continued = |labels: &Labels, at| relatives.continue_after(labels, at);
-        let points = points(&slice, first as u32..end as u32, is_continued);
+        let mut points = points(&slice, first as u32..end as u32, is_continued);
+        if let Some(sent) = queue
+            .marks
+            .lock()
+            .get(self.group)
+            .filter(|sent| !sent.series.is_empty())
+        {
+            points.retain(|point| {
+                let (slot, labels) = (
+                    slice.rows[point.row as usize].slot,
+                    &slice.series[point.series as usize].labels,
+                );
+                slot < sent.until
+                    || sent
+                        .series
+                        .get(&series_hash(labels))
+                        .is_none_or(|last| *last < slot)
+            });
+        }
         let mut part = Part::new(slice, points, mark);
         for record in queue.journal.read(self.group, &slots)? {
             part.add_exemplars(&record);

@@ -440,6 +440,27 @@ async fn lanes_that_have_come_differently_far_lose_nothing_when_another_sender_c
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_sender_that_stops_in_the_middle_of_a_row_repeats_none_of_it() {
+    for queue in ["max_shards: 1, max_samples_per_send: 7", "min_shards: 5"] {
+        let (mut harness, receiver) = start(queue, vec![target("a", "/metrics")]).await;
+        let page: String = (0..40).map(|i| format!("m{{i=\"{i}\"}} 1\n")).collect();
+        harness.exporter.page("/metrics", page + "n 1\n");
+        seconds(30).await;
+        receiver.log.lock().stalled = "n";
+        seconds(20).await;
+        assert!(receiver.of("m").len() > 40 * receiver.of("n").len());
+        harness.stop_ingester().await;
+        receiver.log.lock().stalled = "";
+        harness.start_ingester();
+        seconds(30).await;
+        for name in ["n", "m"] {
+            assert!(receiver.assert_complete(&harness, name).await >= 6);
+        }
+        assert_eq!(receiver.log.lock().n_refusals, 0, "{queue}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_refused_series_takes_no_other_with_it() {
     let (harness, receiver) = start("", vec![target("a", "/metrics")]).await;
     let page = String::from_iter(
