@@ -1,23 +1,22 @@
 #!/usr/bin/env python3
-"""Executable model of the rules by which packs in a bucket replace each other, and by which disks may drop a day.
+"""Executable model of the rules in archive.md by which packs in a bucket replace each other, and by which disks may drop a day.
 
     python3 archive.py --seeds 0:3000       runs random schedules, and stops at the first violation
     python3 archive.py --mutations          checks that each rule is needed
 
 The bucket needs no conditional writes and no lock. Any number of packers may run, and crash at any step.
 
-    1  An object appears whole, under a name that is never used again. It may be damaged on the way.
-    2  A pack has the rows of the disks and of its inputs, which are the intact packs that its packer has listed and read.
+    1  A pack appears whole, under a name that is never used again. It may be damaged on the way, so it counts only when its packer has read it back.
+    2  A pack has the rows of the disks and of its inputs, which are the packs that its packer has listed and read.
        It notes how many writes of each disk it includes, which the packer asks before it reads the rows.
-    3  A pack is replaced when intact packs that name it as an input cover all its shards. Packs that overlap are merged.
-    4  A replaced pack is deleted by someone who has read these successors whole, when they are older than GRACE by the bucket's clock.
-    5  A disk drops a day when it has read packs whole that include all its writes, has then waited for two LISTING_AGEs, and got no other write.
+    3  A pack is replaced when packs that name it as an input cover all its shards. Packs that overlap are merged.
+    4  A replaced pack is deleted when these successors are older than GRACE by the bucket's clock.
+    5  A disk drops a day when it has listed packs that include all its writes, has then waited for two LISTING_AGEs, and got no other write.
     6  A query asks the disks first, and then uses a listing that began less than LISTING_AGE ago. It lists again if a pack is gone.
-    7  A damaged pack is deleted by the one who finds it, unless it was intact once. Until then, queries warn.
 
     A1  every sample is on a disk or in an intact pack
     A2  a query without a warning has every sample that was written before it began
-    A3  no query finds a pack gone, unless it was paused for long or the pack was damaged
+    A3  no query finds a pack gone, unless it was paused for long
     A4  when the faults have ended, the disks are empty, and one pack has each shard
 
 There is one day with two shards. Waits count the ticks that a process has seen; only the clocks of the calendar are wrong.
@@ -32,10 +31,9 @@ from dataclasses import dataclass, field
 MUTATIONS = {
     "count-after-rows": "a packer asks for the number of writes after it has read the rows",
     "one-successor": "a pack counts as replaced by a successor that has some of its shards",
-    "successor-unread": "a pack is deleted although nobody has read its successor",
+    "unverified": "a pack counts although its packer has not read it back",
     "overlap-replaces": "a newer pack replaces those that it overlaps, named or not",
     "own-clock": "the age of a successor is judged by the clock of the ingester",
-    "drop-unread": "a disk drops a day for a pack that it has not read",
     "drop-at-once": "a disk drops a day as soon as it has read the packs",
     "drop-despite-write": "a disk drops a day that was written while it waited",
     "list-first": "a query takes its listing before it asks the disks",
@@ -75,7 +73,7 @@ def covered(packs: list[Pack]) -> frozenset[int]:
 
 
 def successors(name: int, listing: dict[int, Pack]) -> dict[int, Pack]:
-    """Rule 3, for packs of which only the directory is known. Returns none unless they cover the pack `name`."""
+    """Rule 3. Returns none unless they cover the pack `name`."""
     own = listing[name].shards
     found = {other: pack for other, pack in listing.items() if name in pack.inputs or (MUTATION == "overlap-replaces" and other > name)}
     return found if own <= covered(list(found.values())) or MUTATION == "one-successor" else {}
@@ -106,7 +104,7 @@ class World:
         return self.cached
 
     def pack(self) -> Steps:
-        """Rule 2. Partitions split and join while there are faults."""
+        """Rules 1 and 2. Partitions split and join while there are faults."""
         shards = self.rng.choice((SHARDS, frozenset((0,)), frozenset((1,)))) if self.now < DISTURBED else SHARDS
         listing = yield from self.list_packs()
         listed = {name: pack for name, pack in listing.items() if pack.shards & shards}
@@ -131,16 +129,16 @@ class World:
         self.n_packs += 1
         is_intact = self.now >= DISTURBED or self.rng.random() < 0.85
         own = frozenset(sample for sample in samples if sample[0] in shards)
-        self.bucket[self.n_packs] = Pack(shards, own, frozenset(inputs), n_writes, is_intact, self.now)
+        if is_intact or MUTATION == "unverified":
+            self.bucket[self.n_packs] = Pack(shards, own, frozenset(inputs), n_writes, is_intact, self.now)
 
     def clean(self) -> Steps:
-        """Rules 4 and 7."""
+        """Rule 4."""
         listing = yield from self.list_packs()
-        for name, pack in listing.items():
+        for name in listing:
             now = self.now + self.clock_error * (MUTATION == "own-clock")
             old = {other: one for other, one in listing.items() if other == name or one.created + GRACE < now}
-            read = {other: one for other, one in old.items() if other == name or one.is_intact or MUTATION == "successor-unread"}
-            if not pack.is_intact or successors(name, read):
+            if successors(name, old):
                 yield
                 self.bucket.pop(name, None)
 
@@ -149,7 +147,7 @@ class World:
         disk = self.disks[index]
         listing = yield from self.list_packs()
         n_writes = disk.n_writes
-        packs = [pack for pack in listing.values() if pack.n_writes[index] == n_writes and (pack.is_intact or MUTATION == "drop-unread")]
+        packs = [pack for pack in listing.values() if pack.n_writes[index] == n_writes]
         if covered(packs) == SHARDS:
             until = self.now + 2 * LISTING_AGE * (MUTATION != "drop-at-once")
             while self.now < until:
