@@ -6,7 +6,7 @@ use proto::v1::Role;
 
 use crate::{
     limits::Limits,
-    settings::{ScrapeLimits, Settings, StorageSettings},
+    settings::{ArchiveArgs, OpenStore, ScrapeLimits, Settings, StorageSettings},
 };
 
 /// Flags of the role `ingester`.
@@ -30,6 +30,9 @@ pub struct Args {
     /// How long samples are kept, and when they are synced to disk.
     #[command(flatten)]
     pub storage: StorageSettings,
+    /// The bucket for history and backup.
+    #[command(flatten)]
+    pub archive: ArchiveArgs,
     /// Limits for pages.
     #[command(flatten)]
     pub scrape: ScrapeLimits,
@@ -41,9 +44,11 @@ pub struct Args {
     pub features: FeatureArgs,
 }
 
-impl From<Args> for Settings {
-    fn from(args: Args) -> Self {
+impl Settings {
+    /// Returns the settings of `args`. `open_store` makes the stores in which packs for the archive are prepared.
+    pub fn new(args: Args, open_store: OpenStore) -> Self {
         Self {
+            archive: args.archive.settings(&args.data_dir, open_store),
             member: args.member.settings(Role::Ingester),
             storage: args.storage,
             scrape: args.scrape,
@@ -77,7 +82,9 @@ mod tests {
         use clap::CommandFactory as _;
         Cli::command().debug_assert();
         let line = "ingester --id ingester-0 --discoverers a:1,b:1 --storage.tsdb.retention.size 1GB --storage.tsdb.retention.time 0s";
-        let settings = Settings::from(Cli::parse_from(line.split(' ')).args);
+        let settings = Settings::new(Cli::parse_from(line.split(' ')).args, |_| {
+            Ok(std::sync::Arc::new(store::MemoryStore::new()))
+        });
         assert_eq!(settings.member.discoverers, ["a:1", "b:1"]);
         assert_eq!(settings.member.identity.grpc, "0.0.0.0:9095");
         assert_eq!(settings.storage.retention().time, None);

@@ -8,10 +8,12 @@
 //! Targets and configuration come from the leading discoverer and are saved in the store, so that an ingester scrapes
 //! right after a restart, even while no discoverer is reachable.
 //!
-//! Four wings stand on `storage`, `targets` and `node`: `scrape` makes rows, `replication` keeps their copies, `forward` sends them out, and `serve` answers calls.
+//! Five wings stand on `storage`, `targets` and `node`: `scrape` makes rows, `replication` keeps their copies, `forward` sends them out, `archive` keeps them in a bucket, and `serve` answers calls.
 //! [`run`] connects them; the clock, the network, the threads and the store are its arguments.
 
+mod archive;
 mod args;
+mod batches;
 mod ending;
 mod error;
 mod forward;
@@ -39,10 +41,14 @@ use tracing::info;
 pub use args::Args;
 pub use error::Error;
 pub use limits::Limits;
-pub use settings::{ScrapeFeatures, ScrapeLimits, Settings, StorageSettings};
+pub use settings::{
+    ArchiveArgs, ArchiveSettings, OpenStore, ScrapeFeatures, ScrapeLimits, Settings,
+    StorageSettings,
+};
 pub use storage::state::FAMILY as STORE_FAMILY;
 
 use crate::{
+    archive::{Archive, ArchiveMetrics},
     ending::Ending,
     forward::{ForwardMetrics, Forwarding},
     limits::SeriesLimiter,
@@ -81,6 +87,7 @@ pub fn run(
         let (shipping_metrics, repair_metrics) = (ShippingMetrics::new(r), RepairMetrics::new(r));
         let limiter = Arc::new(SeriesLimiter::new(settings.limits, r));
         let forward_metrics = ForwardMetrics::new(r);
+        let archive = (settings.archive.clone()).map(|archive| (archive, ArchiveMetrics::new(r)));
         let pairs = Pairs::new(components.clone());
         registrar.0.register_collector(Box::new(pairs.clone()));
         let _exposed = components.exposed.add(registrar.0);
@@ -147,7 +154,10 @@ pub fn run(
             forwarding: Arc::clone(&forwarding),
             metrics: repair_metrics,
         };
+        let archive =
+            archive.map(|(settings, metrics)| Archive::new(settings, &node, &storage, metrics));
         let serving = Arc::new(Serving {
+            archive: archive.clone(),
             forwarding: Arc::clone(&forwarding),
             node: Arc::clone(&node),
             storage: Arc::clone(&storage),
@@ -185,6 +195,7 @@ pub fn run(
             previous,
         );
         storage::start(&mut tasks, &storage, disk_versions);
+        archive.iter().for_each(|archive| archive.start(&mut tasks));
         tasks.spawn_until_stopped("shipping", ship::run(shipping));
         tasks.spawn("remote write", |stop| forwarding.run(stop));
         tasks.spawn_until_stopped("load", refresh);

@@ -24,6 +24,7 @@ use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 use runtime::{Readiness, Tasks};
 
 use self::repair::Repairer;
+pub(crate) use self::transfer::inventory_message;
 use crate::{
     forward::Forwarding, metrics::Registrar, node::Node, settings::Settings, storage::Storage,
     targets::Targets,

@@ -1,5 +1,5 @@
 //! Answers the calls of other members: reads, pushes, shipped rows and exports, and the pages of the HTTP server.
-mod batches;
+mod archived;
 mod chunks;
 mod exemplars;
 mod export;
@@ -9,6 +9,7 @@ mod pinned;
 mod pushdown;
 mod sample_messages;
 mod scrapes;
+mod selected;
 mod senders;
 mod service;
 mod stats;
@@ -34,6 +35,7 @@ use tonic::{Request, Status, service::interceptor::InterceptedService};
 use self::{local::Local, service::Service, write::Declined};
 pub(crate) use self::{pinned::QueryResources, senders::Pairs, status::StatusPages};
 use crate::{
+    archive::{self, Archive},
     forward::{self, Forwarding},
     limits::SeriesLimiter,
     metrics::{ByReason, Registrar},
@@ -45,6 +47,7 @@ use crate::{
 
 /// The state that the handlers of all calls share.
 pub(crate) struct Serving {
+    pub(crate) archive: Option<Arc<Archive>>,
     pub(crate) forwarding: Arc<Forwarding>,
     pub(crate) node: Arc<Node>,
     pub(crate) storage: Arc<Storage>,
@@ -137,18 +140,24 @@ pub(crate) fn start(
         serving.pairs.clone(),
     ))
     .max_decoding_message_size(MAX_MESSAGE_BYTES);
+    let memory = serving.resources.memory();
+    let archive = (serving.archive.as_ref()).map(|archive| archive::server(archive, memory));
     let serving = Arc::clone(serving);
     let check_number = move |request| check_number(serving.node.id(), request);
     let scrapes = InterceptedService::new(scrapes, check_number.clone());
     let pushdown = InterceptedService::new(pushdown, check_number.clone());
     let forwarding = InterceptedService::new(forwarding, check_number.clone());
+    let archive = archive.map(|archive| InterceptedService::new(archive, check_number.clone()));
     let service = InterceptedService::new(service, check_number);
-    let routes = tonic::service::Routes::new(service)
+    let mut routes = tonic::service::Routes::new(service)
         .add_service(pushdown)
         .add_service(scrapes)
         .add_service(senders)
         .add_service(forwarding)
         .add_service(cache.server());
+    if let Some(archive) = archive {
+        routes = routes.add_service(archive);
+    }
     tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));
 }
 

@@ -1,4 +1,6 @@
 //! The settings of an ingester.
+mod archive;
+
 use std::path::PathBuf;
 
 use cluster::{Feature, FeatureArgs, MemberSettings};
@@ -6,6 +8,7 @@ use config::parse_size;
 use model::{Millis, parse_duration};
 use tsdb::Retention;
 
+pub use self::archive::{ArchiveArgs, ArchiveSettings, OpenStore};
 use crate::limits::Limits;
 
 /// The settings of an ingester.
@@ -21,6 +24,8 @@ pub struct Settings {
     pub holds_remote_write: bool,
     /// How long samples are kept, and when they are synced to disk.
     pub storage: StorageSettings,
+    /// The bucket for history and backup, if there is one.
+    pub archive: Option<ArchiveSettings>,
     /// The limits for pages.
     pub scrape: ScrapeLimits,
     /// The limits for new series.

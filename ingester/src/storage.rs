@@ -1,4 +1,5 @@
 //! Everything that an ingester keeps in its store.
+mod border;
 pub(crate) mod disk;
 mod maintenance;
 pub(crate) mod metadata;
@@ -17,7 +18,7 @@ use std::{
 };
 
 use cluster::Cluster;
-use coverage::{Beginning, Tick, Tracker};
+use coverage::{Archived, Beginning, Tick, Tracker};
 use model::{Exemplar, GroupKey, Labels, Millis, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge, histogram::Histogram};
@@ -56,6 +57,8 @@ pub(crate) struct Storage {
     sync_interval: Duration,
     components: Components,
     coverage: Mutex<Tracker>,
+    /// What is known of the archive, without the pending days.
+    border: Mutex<Option<Archived>>,
     /// Keeps an older coverage from being written after a newer one.
     saving_coverage: tokio::sync::Mutex<()>,
     /// True while rows cannot be stored.
@@ -167,6 +170,10 @@ impl Storage {
             // Nothing is deleted until the configuration is known, which may keep more than the flags do.
             retention: None,
             retention_delay: settings.storage.retention_delay,
+            is_archived: settings
+                .archive
+                .as_ref()
+                .is_some_and(|one| !one.is_read_only),
             ..Options::default()
         };
         let db = Tsdb::open(Arc::clone(&store), options, now).map_err(Error::Open)?;
@@ -182,6 +189,8 @@ impl Storage {
             .map(Cluster::lifetimes_in)
             .unwrap_or_default();
         saved.delay_targets(components.clock.now());
+        let border = (settings.archive.as_ref())
+            .map(|one| border::initial(one, coverage.beginning.archived));
         let tracker = Tracker::new(
             coverage,
             saved.checkpoint,
@@ -204,6 +213,7 @@ impl Storage {
             sync_interval: settings.storage.sync_interval.to_std(),
             components,
             coverage: Mutex::new(tracker),
+            border: Mutex::new(border),
             saving_coverage: tokio::sync::Mutex::default(),
             appends_fail: AtomicBool::new(false),
         };
@@ -302,6 +312,7 @@ impl Storage {
             first_day: self.db.first_day(),
             dropped_until: self.db.dropped_until(),
             first_kept: self.first_kept(),
+            archived: self.archived(),
         };
         coverage.set_beginning(beginning, self.components.clock.now());
     }

@@ -120,6 +120,15 @@ impl DataDir {
     }
 }
 
+/// Opens a store for the rows of a pack. They are written once and read once, so that it needs little memory.
+pub(crate) fn open_scratch(path: &Path) -> Result<Arc<dyn Store>, store::StoreError> {
+    let tuning = kv::Tuning {
+        block_cache_bytes: 8 << 20,
+        ..kv::Tuning::default()
+    };
+    Ok(Arc::new(kv::Db::open(path, tuning)?))
+}
+
 /// Returns true if `path` is the directory of a store. Every RocksDB database has this file.
 pub(crate) fn has_store(path: &Path) -> bool {
     path.join("CURRENT").is_file()

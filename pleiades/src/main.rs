@@ -27,7 +27,8 @@ use crate::{
         backfill, backtest, check, debug, expression, promqltest, push, query, rule_tests, tsdb,
     },
     run::{
-        all, certificates, flags, local, memory::WithMemory, ring, roles, scale, size, test_alert,
+        all, archive, certificates, flags, local, memory::WithMemory, ring, roles, scale, size,
+        test_alert,
     },
 };
 
@@ -69,6 +70,9 @@ enum Command {
     Export(export::Export),
     /// Say whether Pleiades and a Prometheus that run side by side give the same results.
     Compare(compare::Compare),
+    /// Show or check the archive in a bucket.
+    #[command(subcommand)]
+    Archive(archive::Command),
     /// Show the members of a cluster and their shares of shards, targets and series.
     Ring(ring::Ring),
     /// Add or remove ingesters of a cluster in Kubernetes, from a discoverer's pod. In any cluster, give up an ingester or change the replication factor.
@@ -175,6 +179,7 @@ async fn main() -> ExitCode {
         Command::Import(args) => import::run(args).await,
         Command::Export(args) => export::run(args).await,
         Command::Compare(args) => return compare::run(args).await,
+        Command::Archive(command) => archive::run(command).await,
         Command::Ring(args) => ring::run(args).await,
         Command::Scale(args) => scale::run(args).await,
         Command::Size(args) => size::run(&args),

@@ -1,5 +1,6 @@
 //! The commands that run and operate a cluster.
 pub(crate) mod all;
+pub(crate) mod archive;
 pub(crate) mod certificates;
 pub(crate) mod clock;
 pub(crate) mod drain;

@@ -19,6 +19,7 @@ const LAYERS: &[&[&str]] = &[
     &["otlp", "runtime", "rules"],
     &["harness", "web"],
     &["cluster", "fetch", "operator"],
+    &["archive"],
     &["discoverer", "ingester", "querier", "ruler"],
     &["pleiades", "loadtest", "sim"],
 ];
@@ -30,8 +31,11 @@ const HEAVY: &[(&str, &[&str])] = &[
     ("k8s-openapi", &["discoverer"]),
     ("openraft", &["discoverer"]),
     ("consistent_hash", &["hashring"]),
-    ("serde-saphyr", &["config", "loadtest", "operator"]),
-    ("object_store", &["pleiades"]),
+    (
+        "serde-saphyr",
+        &["archive", "config", "loadtest", "operator"],
+    ),
+    ("object_store", &["archive"]),
     ("rcgen", &["pki"]),
     ("reqsign-aws-v4", &["fetch"]),
     ("opentelemetry", &["runtime"]),

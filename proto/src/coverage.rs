@@ -1,6 +1,6 @@
 //! Converts the coverage of an ingester to and from its message.
-use coverage::{Beginning, Coverage, DecodeError, ShardSet, ShardTimes};
-use model::{NodeId, Timestamp};
+use coverage::{Archived, Beginning, Coverage, DecodeError, ShardSet, ShardTimes};
+use model::{NodeId, TimeRange, Timestamp};
 
 use crate::v1;
 
@@ -18,6 +18,7 @@ impl From<&Coverage> for v1::Coverage {
             first_day_millis: coverage.beginning.first_day.map(Timestamp::as_millis),
             first_kept_millis: coverage.beginning.first_kept.map(Timestamp::as_millis),
             dropped_until_millis: coverage.beginning.dropped_until.as_millis(),
+            archived: coverage.beginning.archived.map(Into::into),
         }
     }
 }
@@ -33,6 +34,7 @@ impl TryFrom<v1::Coverage> for Coverage {
             first_day: message.first_day_millis.map(Timestamp::from_millis),
             first_kept: message.first_kept_millis.map(Timestamp::from_millis),
             dropped_until: Timestamp::from_millis(message.dropped_until_millis),
+            archived: message.archived.map(Into::into),
         };
         Ok(Self {
             rows: ShardTimes::decode(&message.rows)?.difference(&expired(beginning)),
@@ -45,11 +47,40 @@ impl TryFrom<v1::Coverage> for Coverage {
     }
 }
 
-/// An empty set is an absent field.
+impl From<Archived> for v1::Archived {
+    fn from(archived: Archived) -> Self {
+        Self {
+            first_millis: archived.first.as_millis(),
+            until_millis: archived.until.as_millis(),
+            early_pending: archived.early_pending.map(Into::into),
+            pending_since_millis: archived.pending_since.as_millis(),
+            n_partitions: archived.n_partitions,
+            is_full: archived.is_full,
+            is_read_only: archived.is_read_only,
+        }
+    }
+}
+
+impl From<v1::Archived> for Archived {
+    fn from(message: v1::Archived) -> Self {
+        Self {
+            first: Timestamp::from_millis(message.first_millis),
+            until: Timestamp::from_millis(message.until_millis),
+            early_pending: (message.early_pending)
+                .map(|range| range.try_into().unwrap_or(TimeRange::ALL)),
+            pending_since: Timestamp::from_millis(message.pending_since_millis),
+            n_partitions: message.n_partitions,
+            is_full: message.is_full,
+            is_read_only: message.is_read_only,
+        }
+    }
+}
+
 fn expired(beginning: Beginning) -> ShardTimes {
     ShardTimes::of(ShardSet::ALL, beginning.expired())
 }
 
+/// An empty set is an absent field.
 fn encode_optional(pairs: &ShardTimes) -> Vec<u8> {
     if pairs.is_empty() {
         Vec::new()
@@ -81,6 +112,15 @@ mod tests {
                 first_kept: Some(Timestamp::from_millis(-5)),
                 first_day: Some(Timestamp::from_millis(-1)),
                 dropped_until: Timestamp::from_millis(2),
+                archived: Some(Archived {
+                    first: Timestamp::MIN,
+                    until: Timestamp::from_millis(3),
+                    early_pending: Some(TimeRange::at(Timestamp::from_millis(1))),
+                    pending_since: Timestamp::from_millis(4),
+                    n_partitions: 8,
+                    is_full: true,
+                    is_read_only: false,
+                }),
             },
             rows: since(ShardSet::ALL, 5),
             missed_slots: since(Shard(4).into(), 2),

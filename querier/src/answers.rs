@@ -4,6 +4,7 @@
     missing_docs,
     reason = "a field has a comment if its name does not say enough"
 )]
+mod archive;
 mod cluster;
 mod history;
 mod senders;
@@ -14,7 +15,7 @@ use model::{Labels, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-pub use self::{cluster::*, history::*, senders::*};
+pub use self::{archive::*, cluster::*, history::*, senders::*};
 
 // A whole number is written without a fraction, since clients may read it as an integer.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]

@@ -2,6 +2,7 @@
 //!
 //! Source: Prometheus, `web/api/v1/api.go`.
 mod admin;
+mod archive;
 mod backfill;
 mod backtest;
 mod body;

@@ -91,24 +91,24 @@ impl Entry {
             starts: Vec::new(),
             omitted: Vec::new(),
         };
-        let mut all: Vec<Series> = self
-            .series
-            .iter()
-            .map(in_range)
-            .filter(|series| !series.is_empty())
-            .chain(later)
-            .collect();
-        all.sort_by(|a, b| a.labels.cmp(&b.labels));
-        all.dedup_by(|later, earlier| {
-            let is_same = later.labels == earlier.labels;
-            if is_same {
-                earlier.samples.append(&mut later.samples);
-                earlier.histograms.append(&mut later.histograms);
-            }
-            is_same
-        });
-        all
+        let cached = self.series.iter().map(in_range);
+        join(cached.filter(|series| !series.is_empty()).chain(later))
     }
+}
+
+/// Sorts `all` by labels, and appends each series to an earlier one with the same labels.
+pub(crate) fn join(all: impl Iterator<Item = Series>) -> Vec<Series> {
+    let mut all = Vec::from_iter(all);
+    all.sort_by(|a, b| a.labels.cmp(&b.labels));
+    all.dedup_by(|later, earlier| {
+        let is_same = later.labels == earlier.labels;
+        if is_same {
+            earlier.samples.append(&mut later.samples);
+            earlier.histograms.append(&mut later.histograms);
+        }
+        is_same
+    });
+    all
 }
 
 fn within<S: Clone>(samples: &[S], range: TimeRange, at: fn(&S) -> Timestamp) -> Vec<S> {

@@ -9,6 +9,7 @@ pub(crate) mod evaluate;
 mod execution;
 pub(crate) mod history;
 pub(crate) mod log;
+mod pieces;
 mod queue;
 mod select;
 

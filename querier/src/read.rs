@@ -1,10 +1,11 @@
 //! The place through which every read passes: selections in; series, states of aggregations and gaps out.
 //!
 //! ```text
-//! Request -> distribute: who reads what -> fanout: calls to all ingesters -> fetch: the data so far -> Response
+//! Request -> archive: the disks, packs or both -> distribute: who reads what -> fanout: calls to all ingesters -> fetch: the data so far -> Response
 //! ```
 //!
 //! A read needs no PromQL. A [`Request::aggregation`] only allows the source to send states in place of samples.
+mod archive;
 mod completeness;
 mod damage;
 mod distribute;
@@ -14,13 +15,14 @@ mod fanout;
 mod fetch;
 mod gaps;
 mod sources;
+mod tiers;
 
 use std::{
     collections::BTreeMap,
     sync::{Arc, atomic::Ordering},
 };
 
-use cluster::{Aggregation, Cluster, IngesterClient, IngesterError};
+use cluster::{Aggregation, ArchiveReport, Cluster, IngesterClient, IngesterError};
 use coverage::Coverage;
 use futures::TryFutureExt as _;
 use merge::Slices;
@@ -33,17 +35,21 @@ use runtime::{Components, MemoryLimits, RequestMemory};
 use tokio::{sync::watch, time::Instant};
 use tracing::{Instrument as _, field};
 
+use self::{
+    archive::Packs, distribute::Distribution, explain::Explanation, fanout::Scope, fetch::Fetch,
+};
 pub(crate) use self::{
     completeness::Gap,
     error::{ReadError, Retry},
     fanout::{Answers, Ingesters},
     gaps::Gaps,
     sources::{Foreign, Source},
+    tiers::{PIECE, Tiers},
 };
-use self::{distribute::Distribution, explain::Explanation, fanout::Scope, fetch::Fetch};
 use crate::{QuerySettings, Strategy, metrics::Metrics};
 
 /// What to read.
+#[derive(Clone)]
 pub(crate) struct Request<'a> {
     pub(crate) selections: &'a [Selection],
     /// The query whose selections these are, if its aggregations may be computed where the samples are.
@@ -98,6 +104,8 @@ pub(crate) struct Response {
     /// The state of the ingesters all of whose data counts, from before the read. `None` if one of them has not reported it.
     pub(crate) sources: Option<DataState>,
     pub(crate) explanation: Explanation,
+    /// What the packs have, if only those were read.
+    archived: Option<ArchiveReport>,
 }
 
 /// The state of the data in a cluster.
@@ -157,7 +165,39 @@ impl Reader {
     ///
     /// # Errors
     /// A limit, the deadline, or [`ReadError::NoCluster`].
-    pub(crate) async fn read(&self, mut request: Request<'_>) -> Result<Response, ReadError> {
+    pub(crate) async fn read(&self, request: Request<'_>) -> Result<Response, ReadError> {
+        let Some(range) = range_of(request.selections) else {
+            return Ok(self.empty_response());
+        };
+        if self
+            .last_tiers()
+            .is_none_or(|tiers| !tiers.needs_archive(range))
+        {
+            let response = self.read_from(request.clone(), None).await?;
+            if (response.gaps.iter()).all(|gaps| self.tiers_for(&gaps.answers, range).is_none()) {
+                return Ok(response);
+            }
+        }
+        Box::pin(self.read_with_archive(request, range)).await
+    }
+
+    fn empty_response(&self) -> Response {
+        Response {
+            data: Data::default(),
+            memory: self.new_request(),
+            gaps: None,
+            sources: None,
+            explanation: Explanation::default(),
+            archived: None,
+        }
+    }
+
+    /// Reads from `packs`, or else from the disks.
+    async fn read_from(
+        &self,
+        mut request: Request<'_>,
+        packs: Option<&Packs>,
+    ) -> Result<Response, ReadError> {
         request.strategy = request.strategy.max(self.settings.strategy);
         // Any stored series may continue a foreign one.
         request.aggregation.take_if(|_| !request.foreign.is_empty());
@@ -165,7 +205,7 @@ impl Reader {
         let mut shortcuts = Shortcuts {
             running_digests: true,
             instances_suffice: true,
-            thinned_samples: request.foreign.is_empty(),
+            thinned_samples: request.foreign.is_empty() && packs.is_none_or(|packs| packs.is_alone),
         };
         loop {
             let span = tracing::info_span!(
@@ -174,7 +214,7 @@ impl Reader {
                 groups = field::Empty,
                 fallback = field::Empty
             );
-            let attempt = self.attempt(&request, shortcuts);
+            let attempt = self.attempt(&request, shortcuts, packs);
             let retry = match attempt.instrument(span.clone()).await {
                 Ok(mut response) => {
                     response.explanation.fallbacks = fallbacks;
@@ -202,17 +242,12 @@ impl Reader {
         &self,
         request: &Request<'_>,
         shortcuts: Shortcuts,
+        packs: Option<&Packs>,
     ) -> Result<Response, ReadError> {
-        let memory = self.new_request();
-        let Some(range) = range_of(request.selections) else {
-            return Ok(Response {
-                data: Data::default(),
-                memory,
-                gaps: None,
-                sources: None,
-                explanation: Explanation::default(),
-            });
-        };
+        let (memory, range) = (
+            self.new_request(),
+            range_of(request.selections).unwrap_or(TimeRange::ALL),
+        );
         let fetch = Arc::new(Fetch::new(
             request.selections.len(),
             self.settings.max_samples,
@@ -233,7 +268,10 @@ impl Reader {
             has_priority: self.memory.has_priority(),
             max_memory: max_memory.min(self.max_total_memory),
         };
-        let response = distribution.run().await;
+        let response = match packs {
+            Some(packs) => Box::pin(distribution.run_archived(packs)).await,
+            None => distribution.run().await,
+        };
         self.metrics
             .fetched_samples
             .inc_by(fetch.n_fetched.load(Ordering::Relaxed));

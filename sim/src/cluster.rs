@@ -438,6 +438,7 @@ fn ingester_settings(host: Host) -> ingester::Settings {
         snapshot_dir: "snapshots".into(),
         snapshot_subdir: "",
         is_only_ingester: false,
+        archive: None,
         adopt_disk: false,
         holds_remote_write: false,
     }

@@ -1,4 +1,5 @@
 //! A client of one ingester, in this process or in another.
+mod archive;
 mod samples;
 
 use std::sync::{
@@ -12,6 +13,7 @@ use proto::{DELETION_KEY, MAX_MESSAGE_BYTES, NODE_KEY, v1};
 use runtime::{Components, TracedChannel};
 use tonic::{Code, Request, Response, Status, Streaming};
 
+pub use self::archive::Listed;
 use crate::{CoverageCache, LocalIngester};
 
 /// The generated gRPC client.

@@ -7,6 +7,7 @@
 //!      └─Join, Heartbeat────┴── Membership       write ──> every replica of a shard
 //! ```
 mod alertmanagers;
+mod archived;
 mod args;
 mod cache;
 mod configuration;
@@ -28,6 +29,7 @@ mod watch;
 mod write;
 
 pub use alertmanagers::{current_alertmanagers, follow_alertmanagers};
+pub use archived::{ARCHIVE_TOO_LARGE, ArchiveReport, ArchiveShare};
 pub use args::{FallbackArgs, IdentityArgs, MemberArgs};
 pub use cache::ClusterCache;
 pub use configuration::{
@@ -39,7 +41,7 @@ pub use discoverers::{DiscovererClient, Discoverers};
 pub use disk::{Disk, Past};
 pub use features::{Feature, FeatureArgs};
 pub use identity::{Identity, Listeners, MemberSettings};
-pub use ingester_client::{IngesterClient, IngesterError, IngesterRpc, request_for};
+pub use ingester_client::{IngesterClient, IngesterError, IngesterRpc, Listed, request_for};
 pub use local_ingester::LocalIngester;
 pub use membership::{Load, Membership};
 pub use reads::{Aggregation, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest};

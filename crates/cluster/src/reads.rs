@@ -11,6 +11,8 @@ use promql::{Plan, partial::Partial, source::Selection};
 use proto::{WireError, v1};
 use tonic::Status;
 
+use crate::{ArchiveReport, ArchiveShare};
+
 /// The first call of a query to an ingester.
 #[derive(Clone, Debug)]
 pub struct SummaryRequest {
@@ -24,6 +26,8 @@ pub struct SummaryRequest {
     pub accepts_thinned: bool,
     /// A selection of a short range with at most this many series is answered with its samples, which saves the second call.
     pub max_small_series: u64,
+    /// Asks for this part of the archive in place of the disk.
+    pub archived: Option<ArchiveShare>,
 }
 
 /// A query whose aggregations ingesters may compute over their groups.
@@ -58,6 +62,8 @@ pub struct ReadBatch {
     pub selection: usize,
     /// In the first batch that answers a [`SummaryRequest`]: the version of the data before it was read.
     pub changes: Option<Changes>,
+    /// The same for a request to the archive: what that has.
+    pub archived: Option<ArchiveReport>,
     /// The groups that can be read from the [`Pin`].
     pub summaries: Vec<GroupSummary>,
     /// The samples of groups.
@@ -112,6 +118,7 @@ impl From<&SummaryRequest> for v1::SummarizeRequest {
             has_priority: request.has_priority,
             accepts_thinned: request.accepts_thinned,
             max_small_series: request.max_small_series,
+            archived: request.archived.as_ref().map(Into::into),
         }
     }
 }
@@ -143,6 +150,7 @@ impl TryFrom<v1::SummarizeRequest> for SummaryRequest {
             has_priority: request.has_priority,
             accepts_thinned: request.accepts_thinned,
             max_small_series: request.max_small_series,
+            archived: request.archived.map(TryInto::try_into).transpose()?,
         })
     }
 }

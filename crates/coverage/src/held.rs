@@ -57,6 +57,8 @@ pub struct Beginning {
     pub dropped_until: Timestamp,
     /// The start of the first day that its retention by time keeps at the moment. It covers no earlier time, and wants none.
     pub first_kept: Option<Timestamp>,
+    /// Where its archive ends, if it has one.
+    pub archived: Option<crate::Archived>,
 }
 
 impl Beginning {
@@ -178,6 +180,7 @@ impl Coverage {
                     .dropped_until
                     .max(other.beginning.dropped_until),
                 first_kept: self.beginning.first_kept.max(other.beginning.first_kept),
+                archived: other.beginning.archived,
             },
         }
     }

@@ -11,6 +11,7 @@
 //! [`missing`] from an answer, when a gained shard is covered ([`Handovers`]), what it should copy and when ([`Repair`], [`CatchUp`]),
 //! and when it may leave ([`Leave`]).
 //! `docs/internals/replication` describes the protocol.
+mod archived;
 mod catch_up;
 mod codec;
 mod forward;
@@ -24,6 +25,7 @@ mod shard_times;
 mod tracker;
 mod transfer_size;
 
+pub use archived::Archived;
 pub use catch_up::{CatchUp, Check, Holdings, Peers};
 pub use codec::DecodeError;
 pub use forward::{Backlog, Forward, Turn};

@@ -196,6 +196,7 @@ impl Tracker {
         self.update(now, |own| {
             own.keep_from(beginning.first_kept, &lifetimes);
             own.beginning.first_day = beginning.first_day;
+            own.beginning.archived = beginning.archived;
             own.beginning.dropped_until = own.beginning.dropped_until.max(beginning.dropped_until);
         });
     }

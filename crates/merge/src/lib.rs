@@ -130,6 +130,11 @@ impl Slices {
         self.groups.values().flatten()
     }
 
+    /// Takes all slices.
+    pub fn into_slices(self) -> impl Iterator<Item = GroupSlice> {
+        self.groups.into_values().flatten()
+    }
+
     /// Returns the group and the labels of each series, once for each replica.
     pub fn series(&self) -> impl Iterator<Item = (GroupKey, &Labels)> {
         let slices = self.groups.values().flatten();

@@ -12,7 +12,7 @@
 //! 5. one of the other locks of the head, such as the index;
 //! 6. the replacement of an index, the written days of the [`Families`], their names, and then one of their caches.
 //!
-//! Damage, arrivals, changes, volumes, open transfers and grafted groups have locks under which no other one is taken.
+//! Damage, archiving, arrivals, changes, volumes, open transfers and grafted groups have locks under which no other one is taken.
 mod read;
 mod state;
 mod transfer;
@@ -36,7 +36,9 @@ pub use self::{
         pinned::{OpenGroup, PinnedSelection},
         select::Selection,
     },
-    state::{arrivals::Arrival, horizon::DelayedDeletion, turns::OpenTransfer},
+    state::{
+        archiving::NumberedDay, arrivals::Arrival, horizon::DelayedDeletion, turns::OpenTransfer,
+    },
     transfer::{
         export::Export, graft::Grafter, history::RejectedHistory, inventory::InventoryEntry,
         receive::TransferOutcome, repair::DamagedRange, sealed_part::SealedPart,
@@ -56,6 +58,7 @@ pub use self::{
 };
 use self::{
     state::{
+        archiving::Archiving,
         arrivals::Arrivals,
         changes::ChangeLog,
         counters::Counters,
@@ -109,6 +112,8 @@ pub struct Options {
     pub rows_per_segment: usize,
     /// See [`Tsdb::set_out_of_order_window`].
     pub out_of_order_window: Millis,
+    /// Whether retention by time keeps each day until [`Tsdb::set_archived`], and history of any age is stored.
+    pub is_archived: bool,
 }
 
 impl Default for Options {
@@ -120,6 +125,7 @@ impl Default for Options {
             retention_delay: Millis::ZERO,
             rows_per_segment: 32,
             out_of_order_window: Millis::ZERO,
+            is_archived: false,
         }
     }
 }
@@ -155,6 +161,7 @@ pub struct Database {
     times: TimeBounds,
     damage: Damage,
     tombstones: Tombstones,
+    archiving: Option<Archiving>,
     arrivals: Arrivals,
     changes: Mutex<ChangeLog>,
     counters: Counters,
@@ -186,6 +193,11 @@ impl Tsdb {
         let families = Families::open(Arc::clone(&store))?;
         let damage = Damage::new(Arc::clone(&store));
         let horizon = Horizon::load(&*store)?;
+        let archiving = if options.is_archived {
+            Some(Archiving::load(Arc::clone(&store), horizon.first_kept())?)
+        } else {
+            Archiving::forget(&*store).map(|()| None)?
+        };
         let db = Self(Arc::new(Database {
             head: Head::new(dictionary_ids, options.rows_per_segment, now),
             families,
@@ -196,13 +208,14 @@ impl Tsdb {
             counters: Counters::default(),
             damage,
             tombstones,
+            archiving,
             arrivals,
             transfers: ReentrantMutex::default(),
             turns: Turns::default(),
             grafted: Mutex::default(),
             maintenance: Mutex::new(Maintenance::new(horizon, options.retention_delay)),
         }));
-        db.times.set_horizon(&horizon);
+        db.set_horizon(&horizon);
         errors.iter().for_each(|error| db.damage.report(error));
         load_head(&db)?;
         db.prepare_sealing()?;
@@ -221,6 +234,20 @@ impl Tsdb {
             db.head.hide_until(stored.end());
         }
         Ok(db)
+    }
+
+    /// Sets the first day that is kept.
+    fn set_horizon(&self, horizon: &Horizon) {
+        let expired_until = horizon.first_kept();
+        let held = |all: &Archiving| all.first_kept(expired_until, &self.pending_days());
+        let first_kept = self.archiving.as_ref().map_or(expired_until, held);
+        self.times.set_horizon(first_kept, horizon.writable_since());
+    }
+
+    /// Records that the archive lacks rows with `slots`. A write calls it before it stores them, and again when they are visible.
+    fn end_numbers(&self, slots: impl Iterator<Item = Timestamp>) -> Result<(), TsdbError> {
+        let days = slots.map(|slot| FamilyKind::Blocks.span_at(slot));
+        (self.archiving.as_ref()).map_or(Ok(()), |all| all.end_numbers(days))
     }
 
     /// Returns true if pushed samples may be older than the newest of their series.

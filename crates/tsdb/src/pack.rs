@@ -7,7 +7,9 @@
 //!
 //! [`Tsdb::pack`](crate::Tsdb::pack) writes one. [`PackRead`] reads from several without any IO: it names the ranges that it lacks.
 //! `docs/internals/packs.md` has the format.
+mod copy;
 mod directory;
+mod gathered;
 mod index;
 mod page;
 mod parts;

@@ -184,6 +184,7 @@ async fn open(
         accepts_borrowed_times: true,
         offers_inventory: true,
         inventory: Vec::new(),
+        by_slots: false,
     };
     loop {
         let answer = rpc(&replica.node, address)?
@@ -211,17 +212,20 @@ async fn open(
             .storage
             .in_background(move |db| db.inventory(shards.iter(), range, &arrivals))
             .await;
-        let message = |entry: tsdb::InventoryEntry| v1::InventoryEntry {
-            group: entry.group.0,
-            slots: Some(entry.slots.into()),
-            digest: entry.digest,
-        };
         request.inventory = entries
             .map_err(|error| status(&error))?
             .into_iter()
-            .map(message)
+            .map(inventory_message)
             .collect();
         request.offers_inventory = false;
+    }
+}
+
+pub(crate) fn inventory_message(entry: tsdb::InventoryEntry) -> v1::InventoryEntry {
+    v1::InventoryEntry {
+        group: entry.group.0,
+        slots: Some(entry.slots.into()),
+        digest: entry.digest,
     }
 }
 

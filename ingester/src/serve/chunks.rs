@@ -7,7 +7,7 @@ use std::ops::Range;
 use column::Values;
 use model::{GroupSlice, Omitted, RowHeader, SeriesSlice, SparseColumn};
 
-use super::batches::batches;
+use crate::batches::batches;
 
 /// The estimated size of the index of a sample in bytes.
 const INDEX_BYTES: usize = 8;

@@ -9,14 +9,14 @@ use proto::{WireError, v1};
 use runtime::Chain;
 use tonic::Status;
 use tracing::warn;
-use tsdb::{ErrorKind, Export, InventoryEntry, SealedPart, TsdbError};
+use tsdb::{ErrorKind, Export, InventoryEntry, SealedPart, Tsdb, TsdbError};
 
 use super::{
-    batches::BATCH_BYTES,
     chunks::{CHUNK_BYTES, chunks},
     time_range,
 };
 use crate::{
+    batches::BATCH_BYTES,
     error::status,
     serve::Serving,
     storage::pieces::{PieceKind, Reservation},
@@ -39,7 +39,11 @@ pub(super) async fn export(
     let open = move || {
         // The receiver may become the only one that has these rows: they must not be lost here before they are sent.
         db.sync()?;
-        db.export(shards.iter(), range)
+        if request.by_slots {
+            db.export_slots(shards.iter(), range)
+        } else {
+            db.export(shards.iter(), range)
+        }
     };
     let mut groups = offload.run(open).await.map_err(|error| status(&error))?;
     if request.offers_inventory && groups.is_worth_comparing() {
@@ -58,6 +62,8 @@ pub(super) async fn export(
             .collect::<Result<_, _>>()?,
     );
     let rest = Rest {
+        db: serving.storage.db.clone(),
+        damaged: ShardSet::EMPTY,
         groups,
         chunks: VecDeque::new(),
         accepts_parts: request.accepts_parts,
@@ -82,6 +88,9 @@ pub(super) async fn export(
 
 /// What was not sent yet.
 struct Rest {
+    db: Tsdb,
+    /// The shards of which corrupt data was left out.
+    damaged: ShardSet,
     groups: Export,
     /// The remaining [`chunks`] of a group.
     chunks: VecDeque<(GroupSlice, bool)>,
@@ -132,6 +141,10 @@ impl Rest {
                 None => {
                     message.coverage = Some((&self.coverage).into());
                     message.arrivals = self.groups.arrivals().iter().map(arrival).collect();
+                    message.last_deletion = self.db.last_deletion();
+                    if !self.damaged.is_empty() {
+                        message.damaged_shards = self.damaged.encode();
+                    }
                     return (Ok(message), None);
                 }
             }
@@ -150,6 +163,7 @@ impl Rest {
             .map_or(ShardSet::ALL, |group| group.shard().into());
         let all = Timestamp::MIN..Timestamp::MAX;
         self.coverage.rows.remove(&shards, all);
+        self.damaged = self.damaged.union(&shards);
     }
 }
 

@@ -24,6 +24,7 @@ impl LocalIngester for Local {
     }
 
     fn changes_since(&self, version: DataVersion) -> Changes {
+        self.0.storage.record_pending_days();
         self.0.storage.db.changes_since(version)
     }
 

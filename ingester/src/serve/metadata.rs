@@ -4,7 +4,7 @@ use std::{collections::HashSet, sync::Arc};
 use prost::Message as _;
 use proto::v1;
 
-use super::batches::{self, BATCH_BYTES, Messages};
+use crate::batches::{self, BATCH_BYTES, Messages};
 use crate::{
     storage::metadata::{MetricMetadata, to_message},
     targets::Targets,

@@ -1,9 +1,9 @@
 //! Reads or aggregates the groups that a query has pinned.
-use std::{borrow::Cow, num::NonZeroUsize, sync::Arc, time::Duration};
+use std::{num::NonZeroUsize, sync::Arc, time::Duration};
 
 use cluster::{Aggregation, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest};
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
-use merge::{Groups, Parts, SliceVisitor};
+use merge::Groups;
 use model::{Damage, GroupKey, GroupSlice, Windows};
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
@@ -14,10 +14,10 @@ use tokio::{
     time::{Instant, timeout},
 };
 use tonic::Status;
-use tsdb::{ErrorKind, Needs, PinnedSelection, TsdbError};
+use tsdb::{ErrorKind, Needs, TsdbError};
 
-use super::batches::Messages;
-use crate::{error::status, node::Node};
+use super::selected::{Selected, Unreadable};
+use crate::{batches::Messages, error::status, node::Node};
 
 /// Queries may take one of this many parts of the memory.
 const MEMORY_PARTS: u64 = 4;
@@ -29,8 +29,6 @@ const MAX_QUEUED: Duration = Duration::from_secs(1);
 const BATCH_BYTES: usize = 1 << 20;
 /// The number of series that justify another thread.
 const SERIES_PER_THREAD: u64 = 256;
-/// An aggregation holds about this many sealed days of series per thread: 47 million samples at 15 s, which stay encoded.
-const SERIES_DAYS_PER_PART: u64 = 8192;
 /// The maximum number of damaged entries that a batch describes.
 const MAX_DAMAGE: usize = 100;
 
@@ -43,6 +41,8 @@ pub(crate) struct QueryResources {
     pub(super) threads: NonZeroUsize,
     of_rules: Allowance,
     of_others: Allowance,
+    /// Reads of the archive take long, and must not keep those of the disk waiting.
+    archived_aggregations: Arc<Semaphore>,
 }
 
 /// What one class of queries may use at once.
@@ -64,18 +64,25 @@ impl QueryResources {
             threads: node.offload().n_threads(),
             of_rules: allowance(memory.with_priority()),
             of_others: allowance(memory),
+            archived_aggregations: Arc::new(Semaphore::new(MAX_AGGREGATIONS)),
         })
+    }
+
+    /// Returns the memory of the queries that are no rules.
+    pub(super) const fn memory(&self) -> &Arc<MemoryLimits> {
+        &self.of_others.memory
     }
 }
 
 /// The selections of one query.
 pub(super) struct PinnedQuery {
-    pub(super) selections: Vec<PinnedSelection>,
+    pub(super) selections: Vec<Selected>,
     /// The windows of each selection, if its series may be thinned.
     pub(super) windows: Vec<Option<Windows>>,
     pub(super) resources: Arc<QueryResources>,
-    memory: RequestMemory,
+    pub(super) memory: Arc<RequestMemory>,
     aggregations: Arc<Semaphore>,
+    max_queued: Duration,
     /// The limit of the querier.
     max_memory: u64,
     n_open: Gauge,
@@ -118,13 +125,18 @@ impl PinnedQuery {
         } else {
             &resources.of_others
         };
+        let (aggregations, max_queued) = match request.archived {
+            Some(_) if !request.has_priority => (&resources.archived_aggregations, Duration::MAX),
+            _ => (&allowance.aggregations, MAX_QUEUED),
+        };
         n_open.inc();
         Self {
             selections: Vec::new(),
             windows: Vec::new(),
             resources: Arc::clone(resources),
-            memory: allowance.memory.new_request(),
-            aggregations: Arc::clone(&allowance.aggregations),
+            memory: Arc::new(allowance.memory.new_request()),
+            aggregations: Arc::clone(aggregations),
+            max_queued,
             max_memory: request.max_memory,
             n_open: n_open.clone(),
         }
@@ -164,19 +176,39 @@ impl PinnedQuery {
         let keys = Arc::new(Mutex::new(keys));
         let next_batch = move || {
             let (query, keys) = (Arc::clone(&self), Arc::clone(&keys));
-            let (offload, has_more) = (query.resources.offload, !keys.lock().is_empty());
-            let read = move || {
-                query
-                    .batch(selection, || keys.lock().pop(), options)
-                    .map(encode)
-            };
-            has_more.then(|| offload.run(read))
+            let has_more = !keys.lock().is_empty();
+            has_more.then_some(async move {
+                let read = || {
+                    let (query, keys) = (Arc::clone(&query), Arc::clone(&keys));
+                    query
+                        .resources
+                        .offload
+                        .run(move || query.batch_of(selection, &keys, options).map(encode))
+                };
+                query.selections[selection].with_downloads(read).await
+            })
         };
         let batches = stream::iter(std::iter::from_fn(next_batch)).buffer_unordered(n_threads);
         batches
             .map_ok(|messages| stream::iter(messages).map(Ok))
             .try_flatten()
             .boxed()
+    }
+
+    /// Reads a batch of the last of `keys`. They are put back if that fails.
+    fn batch_of(
+        &self,
+        selection: usize,
+        keys: &Mutex<Vec<GroupKey>>,
+        options: SampleOptions,
+    ) -> Result<ReadBatch, Status> {
+        let mut taken = Vec::new();
+        let batch = self.batch(
+            selection,
+            || keys.lock().pop().inspect(|key| taken.push(*key)),
+            options,
+        );
+        batch.inspect_err(|_| keys.lock().extend(taken))
     }
 
     /// Reads groups until the batch is complete or `next_key` has no more.
@@ -194,16 +226,13 @@ impl PinnedQuery {
         while n_bytes < BATCH_BYTES
             && let Some(key) = next_key()
         {
-            let slices = match (
-                self.group(selection, key, options.is_thinned),
-                options.on_damage,
-            ) {
+            let selected = &self.selections[selection];
+            let slices = match (self.group(selection, key, options.is_thinned), selected) {
                 (Ok(slices), _) => slices,
-                (Err(error), OnDamage::Fail) => return Err(status(&error)),
-                (Err(_), OnDamage::Report) => self.selections[selection]
-                    .read_intact(key, &mut errors)
-                    .into_iter()
-                    .collect(),
+                (Err(_), Selected::Stored(pinned)) if options.on_damage == OnDamage::Report => {
+                    pinned.read_intact(key, &mut errors).into_iter().collect()
+                }
+                (Err(error), _) => return Err(error.into()),
             };
             if slices.is_empty() {
                 batch.empty.push(key);
@@ -226,12 +255,12 @@ impl PinnedQuery {
         selection: usize,
         key: GroupKey,
         is_thinned: bool,
-    ) -> Result<Vec<GroupSlice>, TsdbError> {
+    ) -> Result<Vec<GroupSlice>, Unreadable> {
         let pinned = &self.selections[selection];
         if is_thinned {
             return pinned.read_only_copy(key, self.windows[selection]);
         }
-        Ok(pinned.read(key)?.into_iter().map(Cow::into_owned).collect())
+        pinned.read(key)
     }
 
     /// Returns the states of the cuts over the groups `keys`. After any error, the querier evaluates the query itself, and so finds the
@@ -241,23 +270,30 @@ impl PinnedQuery {
         selection: usize,
         keys: Vec<GroupKey>,
         bundle_sizes: Vec<u32>,
-        query: impl FnOnce() -> Result<Aggregation, Status> + Send + 'static,
+        query: impl Fn() -> Result<Aggregation, Status> + Send + Sync + 'static,
         encode: Encode<M>,
     ) -> Messages<M> {
+        let job = Arc::new((keys, bundle_sizes, query));
         let messages = async move {
-            let queue = Arc::clone(&self.aggregations);
-            let permit = timeout(MAX_QUEUED, queue.acquire_owned()).await;
-            let permit = permit.map_err(|_| decline("it is busy with other queries"))?;
-            let (canceled, offload) = (Canceled::default(), self.resources.offload);
-            let _guard = canceled.on_drop();
-            let work = move || {
-                // Released when the work ends, even if the caller is gone.
-                let _permit = permit;
-                self.limit(&canceled, |check| {
-                    self.aggregate(selection, &keys, &bundle_sizes, &query()?, check)
-                })
+            let evaluate = || {
+                let (this, job) = (Arc::clone(&self), Arc::clone(&job));
+                async move {
+                    let queue = Arc::clone(&this.aggregations);
+                    let permit = timeout(this.max_queued, queue.acquire_owned()).await;
+                    let permit = permit.map_err(|_| decline("it is busy with other queries"))?;
+                    let (canceled, offload) = (Canceled::default(), this.resources.offload);
+                    let _guard = canceled.on_drop();
+                    let work = move || {
+                        // Released when the work ends, even if the caller is gone.
+                        let (_permit, (keys, bundle_sizes, query)) = (permit, &*job);
+                        this.limit(&canceled, |check| {
+                            this.aggregate(selection, keys, bundle_sizes, &query()?, check)
+                        })
+                    };
+                    offload.run(work).await
+                }
             };
-            let batches = offload.run(work).await?;
+            let batches = self.selections[selection].with_downloads(evaluate).await?;
             Ok(stream::iter(batches.into_iter().flat_map(encode)).map(Ok))
         };
         messages.try_flatten_stream().boxed()
@@ -281,22 +317,13 @@ impl PinnedQuery {
             windows: self.windows[selection],
             labels: labels.as_deref(),
         };
-        let unreadable = |_| EvalError::Indivisible("a group cannot be read");
         let groups = Groups {
             selection,
             keys,
             bundle_sizes,
-            read_whole: &|key, windows| pinned.read_only_copy(key, windows).map_err(unreadable),
+            read_whole: &|key, windows| Ok(pinned.read_only_copy(key, windows)?),
             n_series: keys.iter().map(|key| pinned.n_series(*key) as usize).sum(),
-            read: |key| {
-                let group = pinned.open(key, needs, SERIES_DAYS_PER_PART);
-                let group = group.map_err(unreadable)?;
-                let parts = move |visit: &mut SliceVisitor<'_>| {
-                    let mut parts = group.parts();
-                    parts.try_for_each(|part| visit(&*part.map_err(unreadable)?))
-                };
-                Ok(Box::new(parts) as Parts<'_>)
-            },
+            read: |key| pinned.open(key, needs),
         };
         let begun = Instant::now();
         let clock = || begun.elapsed();
@@ -329,7 +356,13 @@ impl Pin for PinnedQuery {
             bundle_sizes,
         } = mode
         {
-            return self.aggregates(selection, groups, bundle_sizes, || Ok(query), unencoded);
+            return self.aggregates(
+                selection,
+                groups,
+                bundle_sizes,
+                move || Ok(query.clone()),
+                unencoded,
+            );
         }
         let options = SampleOptions::of_read(matches!(mode, ReadMode::Thinned));
         self.samples(selection, groups, options, unencoded)

@@ -21,12 +21,11 @@ use proto::{
 use tonic::{Request, Response, Status};
 
 use super::{
-    batches::Messages,
     pinned::{PinnedQuery, SampleOptions, decline},
     sample_messages,
     service::Service,
 };
-use crate::{error::status, serve::Serving};
+use crate::{batches::Messages, error::status, serve::Serving};
 
 pub(super) struct PushdownService {
     service: Service,
@@ -111,7 +110,7 @@ impl Pushdown for PushdownService {
                 let query = move || {
                     Ok(Aggregation {
                         plan: Arc::new(partial::plan(&query, threads).map_err(decline)?),
-                        text: query.text.into(),
+                        text: query.text.as_str().into(),
                     })
                 };
                 pinned.aggregates(selection, keys, request.bundle_sizes, query, encode)
@@ -131,6 +130,7 @@ impl Pushdown for PushdownService {
         let serving = self.serving();
         serving.metrics.count_call("Changes");
         self.service.wait_for_deletion(request.metadata()).await?;
+        serving.storage.record_pending_days();
         let version = serving.coverage_version();
         let changes = serving
             .storage

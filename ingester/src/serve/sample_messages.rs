@@ -5,10 +5,10 @@ use prost::Message;
 use proto::{LabelFormat, v1};
 
 use super::{
-    batches::{BATCH_BYTES, batches},
     chunks::{CHUNK_BYTES, chunks},
     pinned::Encode,
 };
+use crate::batches::{BATCH_BYTES, batches};
 
 /// Returns the encoder of the messages that answer `request`.
 pub(super) fn for_summarize(request: &v1::SummarizeRequest) -> Encode<v1::SummarizeResponse> {
@@ -53,8 +53,13 @@ fn summarize(batch: ReadBatch, format: LabelFormat) -> Vec<v1::SummarizeResponse
         changes: Some(changes.into()),
         ..empty()
     });
+    let archived = batch.archived.map(|report| v1::SummarizeResponse {
+        archived: Some(report.into()),
+        ..empty()
+    });
     changes
         .into_iter()
+        .chain(archived)
         .chain(summaries)
         .chain(slices)
         .chain(damage)

@@ -14,9 +14,7 @@ use tonic::{Request, Response, Status, metadata::MetadataMap};
 use tsdb::Tsdb;
 
 use super::{
-    Serving,
-    batches::{self, Messages},
-    exemplars, export, is_plain, metadata,
+    Serving, exemplars, export, is_plain, metadata,
     pinned::Encode,
     sample_messages, stats,
     summarize::{Summarized, summarize},
@@ -24,6 +22,7 @@ use super::{
     write::write,
 };
 use crate::{
+    batches::{self, Messages},
     error::status,
     replication::scrub,
     targets::{Health, TargetState},

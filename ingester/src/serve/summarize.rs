@@ -10,10 +10,10 @@ use tonic::Status;
 
 use super::{
     Serving,
-    batches::Messages,
     pinned::{Encode, OnDamage, PinnedQuery, SampleOptions, damage, decline},
+    selected::Selected,
 };
-use crate::error::status;
+use crate::{batches::Messages, error::status};
 
 /// A request with at most this many selections, and series in all of them, is answered on the thread that has received it.
 const MAX_QUICK_SELECTIONS: usize = 4;
@@ -33,6 +33,9 @@ pub(super) async fn summarize<M: Send + 'static>(
     request: Arc<SummaryRequest>,
     encode: Encode<M>,
 ) -> Result<Summarized<M>, Status> {
+    if let Some(share) = &request.archived {
+        return super::archived::summarize(serving, &request, share, encode).await;
+    }
     let (db, n_open) = (serving.storage.db.clone(), &serving.metrics.open_selects);
     let mut query = PinnedQuery::new(&serving.resources, &request, n_open);
     let max_quick_series =
@@ -66,16 +69,16 @@ pub(super) async fn summarize<M: Send + 'static>(
                     ..ReadBatch::default()
                 });
             }
-            query
-                .selections
-                .push(selected.pin().map_err(|error| status(&error))?);
+            let pinned = selected.pin().map_err(|error| status(&error))?;
+            let is_small = pinned.is_small(request.max_small_series);
+            query.selections.push(Selected::Stored(pinned));
             query.windows.push(selection.windows);
             let samples = SampleOptions {
                 on_damage,
                 is_thinned: request.accepts_thinned,
             };
-            if query.selections[index].is_small(request.max_small_series) {
-                let mut keys = query.selections[index].groups().peekable();
+            if is_small {
+                let mut keys = query.selections[index].groups().into_iter().peekable();
                 while keys.peek().is_some() {
                     batches.push(query.batch(index, || keys.next(), samples)?);
                 }
@@ -92,7 +95,7 @@ pub(super) async fn summarize<M: Send + 'static>(
         let query = Arc::new(query);
         let pinned = Arc::clone(&query);
         let samples = stream::iter(later).flat_map(move |(index, options)| {
-            let keys = pinned.selections[index].groups().collect();
+            let keys = pinned.selections[index].groups();
             Arc::clone(&pinned).samples(index, keys, options, encode)
         });
         Ok(Summarized {
@@ -104,7 +107,7 @@ pub(super) async fn summarize<M: Send + 'static>(
     serving.resources.offload.unless(is_quick).run(work).await
 }
 
-fn summaries(
+pub(super) fn summaries(
     query: &PinnedQuery,
     selection: usize,
     options: SummaryOptions,

@@ -179,6 +179,7 @@ async fn write_history(
             .map(|push| db.store_history(push.series.into_iter().map(series).collect()))
     };
     let rejected = check_disk(serving, serving.storage.in_background(store).await?)?;
+    serving.storage.record_pending_days();
     let left_out = rejected.by_group.iter().map(|(group, counts)| v1::LeftOut {
         group: group.0,
         n_expired: counts.n_expired,

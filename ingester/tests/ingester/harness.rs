@@ -201,6 +201,7 @@ impl Harness {
             snapshot_dir: "snapshots".into(),
             snapshot_subdir: "",
             is_only_ingester: false,
+            archive: None,
             adopt_disk: false,
             holds_remote_write: false,
         };

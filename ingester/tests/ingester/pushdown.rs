@@ -35,6 +35,7 @@ async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, 
     .unwrap();
     let request = Arc::new(SummaryRequest {
         max_small_series: 0,
+        archived: None,
         selections: Vec::from_iter(
             plan.selections
                 .iter()

@@ -203,12 +203,13 @@ impl Import {
     }
 }
 
-/// Returns the shortest retention of the ingesters.
+/// Returns the shortest retention of the ingesters, unless an archive keeps what is older.
 pub(super) fn retention(cluster: &querier::answers::Cluster) -> Option<Millis> {
     cluster
         .members
         .iter()
         .filter_map(|member| member.usage.as_ref()?.retention_seconds)
         .min()
+        .filter(|_| cluster.archived.is_none())
         .map(Millis::from_seconds)
 }

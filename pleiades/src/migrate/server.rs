@@ -145,7 +145,9 @@ impl<'a> Server<'a> {
         let midnight = |day: i64| Timestamp::from_millis(day * DAY.as_millis());
         let has_samples_before = async |day: i64| {
             let last = (midnight(day) - Millis::new(1)).min(end);
-            let path = format!("labels?end={}", last.as_seconds());
+            // Pleiades looks into its archive only for a list with a start, and finds the names of metrics there soonest.
+            let start = if day > 0 { "start=0&" } else { "" };
+            let path = format!("label/__name__/values?{start}end={}", last.as_seconds());
             let names = self.list(&path, TimeRange::between(Timestamp::MIN, last));
             anyhow::Ok(!names.await?.is_empty())
         };

@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use crate::{
-    data_dir::{DataDir, Kind},
+    data_dir::{DataDir, Kind, open_scratch},
     run::{memory::MemoryArgs, roles},
 };
 
@@ -36,6 +36,8 @@ pub(crate) struct All {
     storage_path: PathBuf,
     #[command(flatten)]
     storage: ingester::StorageSettings,
+    #[command(flatten)]
+    archive: ingester::ArchiveArgs,
     #[command(flatten)]
     scrape: ingester::ScrapeLimits,
     /// Where the API, the UI and /metrics are served. May be repeated.
@@ -107,6 +109,7 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
     let ingester = ingester::Settings {
         member: member("ingester", Role::Ingester),
         storage: args.storage,
+        archive: args.archive.settings(&args.storage_path, open_scratch),
         scrape: args.scrape,
         limits: args.limits,
         features: (&args.query.features).into(),

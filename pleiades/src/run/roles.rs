@@ -5,7 +5,7 @@ use cluster::Discoverers;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    data_dir::{DataDir, Kind},
+    data_dir::{DataDir, Kind, open_scratch},
     run::{clock::without_jumps, drain, memory::MemoryArgs, shutdown},
 };
 
@@ -33,7 +33,8 @@ pub(crate) async fn ingester(args: ingester::Args, memory: MemoryArgs) -> anyhow
     });
     let data = DataDir::new("--data-dir", &args.data_dir);
     let store = data.open(Kind::Ingester)?;
-    let result = ingester::run(args.into(), components, store, stop).await;
+    let settings = ingester::Settings::new(args, open_scratch);
+    let result = ingester::run(settings, components, store, stop).await;
     result.map_err(|error| restart_if_needed(data.explain(error)))
 }
 

@@ -14,6 +14,9 @@ pub struct Cluster {
     pub unavailable_shards: i64,
     pub underreplicated_shards: usize,
     pub leader: String,
+    /// True if an archive takes what is beyond the retention. Otherwise absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub archived: Option<bool>,
     pub members: Vec<Member>,
     /// The last assignments of shards, newest first.
     pub epochs: Vec<Epoch>,

@@ -51,6 +51,8 @@ pub(super) async fn cluster(State(api): State<Arc<Api>>) -> Answered {
         unavailable_shards: n_unavailable,
         underreplicated_shards: n_short,
         leader: state.leader.clone(),
+        archived: (api.engine.reader.last_tiers())
+            .and_then(|tiers| tiers.keeps_all.then_some(true)),
         members: members.collect(),
         epochs: epochs.into_iter().rev().collect(),
     }))

@@ -44,6 +44,13 @@ pub(super) fn write(fields: &mut Fields<'_>, explanation: &Explanation, text: &s
             .string("handling", handling.as_str())
             .integer("count", *n as i64);
     });
+    if let Some((n_packs, n_bytes)) = explanation.archive {
+        fields.key("archive").object(|fields| {
+            fields
+                .integer("packs", n_packs as i64)
+                .integer("downloadedBytes", n_bytes as i64);
+        });
+    }
     fields.objects("missing", &explanation.gaps, |fields, gap| {
         fields
             .number("start", gap.range.start().as_seconds())

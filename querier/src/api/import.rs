@@ -53,6 +53,15 @@ pub(super) async fn import(State(api): State<Arc<Api>>, body: Body) -> Result<Re
         })
         .await;
     if let Some((selectors, range)) = selection {
+        let own = TimeRange::between(range.start() + REACH, range.end() - REACH);
+        if engine
+            .reader
+            .last_tiers()
+            .is_some_and(|tiers| tiers.is_full_for(own))
+        {
+            let waiting = "older days wait on the disks for the archive; if this lasts, see `pleiades archive status`";
+            return Err(ApiError::unavailable(waiting).into());
+        }
         let (stored, _) =
             engine
                 .read_whole(selectors, range)

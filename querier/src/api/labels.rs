@@ -3,10 +3,10 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use axum::extract::{Path, State};
-use cluster::{IngesterClient, IngesterError};
+use cluster::{IngesterClient, IngesterError, Listed};
 use coverage::Coverage;
 use futures::TryFutureExt as _;
-use model::{Labels, SeriesQuery};
+use model::{Labels, SeriesQuery, Timestamp};
 use promql::source::Selection;
 use runtime::RequestMemory;
 use tokio::time::Instant;
@@ -20,11 +20,8 @@ use crate::{
 
 /// `/api/v1/labels`
 pub(super) async fn names(State(api): State<Arc<Api>>, params: Params) -> Answered {
-    let names = |ingester: IngesterClient, query, union: Arc<Union<String>>| {
-        ingester.labels(None, query, move |batch| union.add(batch))
-    };
     let query = series_query(&api, &params, ApiError::bad_data).await?;
-    union(&api, query, names, |json, name| json.string(&name)).await
+    texts(&api, query, Listed::Names).await
 }
 
 /// `/api/v1/label/<name>/values`
@@ -37,11 +34,8 @@ pub(super) async fn values(
     if name.is_empty() {
         return Err(ApiError::bad_data("invalid label name: \"\""));
     }
-    let values = |ingester: IngesterClient, query, union: Arc<Union<String>>| {
-        ingester.labels(Some(name.clone()), query, move |batch| union.add(batch))
-    };
     let query = series_query(&api, &params, ApiError::bad_data).await?;
-    union(&api, query, values, |json, value| json.string(&value)).await
+    texts(&api, query, Listed::Values(name)).await
 }
 
 /// `/api/v1/series`
@@ -52,9 +46,6 @@ pub(super) async fn series(State(api): State<Arc<Api>>, params: Params) -> Answe
     // Prometheus names the parameter in this error, but not in those of the calls where it is optional.
     let invalid = |why| ApiError::bad_parameter("match[]", why);
     let query = series_query(&api, &params, invalid).await?;
-    let series = |ingester: IngesterClient, query, union: Arc<Union<Labels>>| {
-        ingester.series(query, move |batch| union.add(batch))
-    };
     let (engine, limit, memory) = (&api.engine, query.limit, api.engine.new_request());
     let selections = Vec::from_iter(query.selectors.iter().map(|matchers| Selection {
         matchers: matchers.clone(),
@@ -69,7 +60,7 @@ pub(super) async fn series(State(api): State<Arc<Api>>, params: Params) -> Answe
         .reader
         .read_sources(sources, selections.into_iter(), deadline)
         .await?;
-    let (mut all, mut warnings) = collect(&api, query, series, &memory).await?;
+    let (mut all, mut warnings) = collect::<Labels>(&api, query, Listed::Series, &memory).await?;
     if let Some(foreign) = foreign {
         let found = foreign
             .slices
@@ -91,33 +82,67 @@ pub(super) async fn series(State(api): State<Arc<Api>>, params: Params) -> Answe
     )
 }
 
-/// Merges the sorted items that `read` requests from every ingester. Responds with them up to the limit of `query`.
-async fn union<T, F>(
-    api: &Api,
-    query: SeriesQuery,
-    read: impl Fn(IngesterClient, SeriesQuery, Arc<Union<T>>) -> F,
-    write: fn(&mut Json, T),
-) -> Answered
-where
-    T: Item + Send + 'static,
-    F: Future<Output = Result<Arc<Coverage>, IngesterError>> + Send + 'static,
-{
+/// An item of a list.
+pub(super) trait Entry: Item + Sized + Send + 'static {
+    /// Adds what is `listed` on the disk of `ingester` to `union`, and returns its coverage.
+    fn read(
+        ingester: IngesterClient,
+        listed: Listed,
+        query: SeriesQuery,
+        union: Arc<Union<Self>>,
+    ) -> impl Future<Output = Result<Arc<Coverage>, IngesterError>> + Send + 'static;
+
+    /// Reads an item of a list of the archive.
+    fn of_text(text: String) -> Option<Self>;
+}
+
+impl Entry for String {
+    fn read(
+        ingester: IngesterClient,
+        listed: Listed,
+        query: SeriesQuery,
+        union: Arc<Union<Self>>,
+    ) -> impl Future<Output = Result<Arc<Coverage>, IngesterError>> + Send + 'static {
+        ingester.labels(listed.into_label(), query, move |batch| union.add(batch))
+    }
+
+    fn of_text(text: String) -> Option<Self> {
+        Some(text)
+    }
+}
+
+impl Entry for Labels {
+    fn read(
+        ingester: IngesterClient,
+        _: Listed,
+        query: SeriesQuery,
+        union: Arc<Union<Self>>,
+    ) -> impl Future<Output = Result<Arc<Coverage>, IngesterError>> + Send + 'static {
+        ingester.series(query, move |batch| union.add(batch))
+    }
+
+    fn of_text(text: String) -> Option<Self> {
+        Self::from_encoded(&text)
+    }
+}
+
+/// Responds with the names or values that are `listed`, up to the limit of `query`.
+async fn texts(api: &Api, query: SeriesQuery, listed: Listed) -> Answered {
     let memory = api.engine.new_request();
-    let (items, warnings) = collect(api, query, read, &memory).await?;
+    let (items, warnings) = collect::<String>(api, query, listed, &memory).await?;
+    let write = |json: &mut Json, text: String| json.string(&text);
     Ok(Reply::streamed(["[", "]"], items.into_iter(), memory, write).with_warnings(warnings))
 }
 
-/// Returns the union of what `read` gets from each ingester, and the warnings about it.
-pub(super) async fn collect<T, F>(
+/// Returns the union of what is `listed` on each ingester and in the archive, and the warnings about it.
+///
+/// A query without a start stays on the disks, or else each completion of a name would read years.
+pub(super) async fn collect<T: Entry>(
     api: &Api,
     query: SeriesQuery,
-    read: impl Fn(IngesterClient, SeriesQuery, Arc<Union<T>>) -> F,
+    listed: Listed,
     memory: &Arc<RequestMemory>,
-) -> Result<(BTreeSet<T>, Vec<String>), ApiError>
-where
-    T: Item + Send + 'static,
-    F: Future<Output = Result<Arc<Coverage>, IngesterError>> + Send + 'static,
-{
+) -> Result<(BTreeSet<T>, Vec<String>), ApiError> {
     let union = Arc::new(Union::new(query.limit, Arc::clone(memory)));
     // One item above the limit shows that the result is truncated.
     let one_more = SeriesQuery {
@@ -125,7 +150,12 @@ where
         ..query
     };
     let ask = |ingester| {
-        let answer = read(ingester, one_more.clone(), Arc::clone(&union));
+        let answer = T::read(
+            ingester,
+            listed.clone(),
+            one_more.clone(),
+            Arc::clone(&union),
+        );
         answer.map_ok(|coverage| (coverage, ()))
     };
     let _permit = api.engine.permit().await?;
@@ -134,12 +164,30 @@ where
         .reader
         .ask(one_more.range, Purpose::Query, ask)
         .await?;
+    let (reader, range, mut warnings) = (
+        &api.engine.reader,
+        one_more.range,
+        Vec::from_iter(asked.warning()),
+    );
+    if let Some(tiers) = reader
+        .tiers_for(&asked, range)
+        .filter(|_| range.start() > Timestamp::MIN)
+    {
+        let take = |texts: Vec<String>| {
+            let mut batch = Vec::from_iter(texts.into_iter().filter_map(T::of_text));
+            batch.sort_unstable();
+            union.add(batch);
+        };
+        warnings.extend(
+            reader
+                .list_archived(&tiers, &listed, &one_more, &take)
+                .await?
+                .warning(range),
+        );
+    }
     let (items, is_truncated) = union.take()?;
-    let truncated = is_truncated.then(|| TRUNCATED.to_owned());
-    Ok((
-        items,
-        asked.warning().into_iter().chain(truncated).collect(),
-    ))
+    warnings.extend(is_truncated.then(|| TRUNCATED.to_owned()));
+    Ok((items, warnings))
 }
 
 /// Parses `match[]`, `start`, `end` and `limit`; `invalid` makes the error of an invalid selector.

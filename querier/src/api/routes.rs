@@ -8,10 +8,10 @@ use axum::{
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::{
-    Api, admin, backfill, backtest, cardinality, cluster, exemplars, features, federate, import,
-    labels, lifecycle, metadata, notifications, openapi, otlp, query, relabelling, remote_read,
-    routing, rule_check, rules, search, self_metrics, senders, status, storage, targets, trace,
-    tree, tsdb, write,
+    Api, admin, archive, backfill, backtest, cardinality, cluster, exemplars, features, federate,
+    import, labels, lifecycle, metadata, notifications, openapi, otlp, query, relabelling,
+    remote_read, routing, rule_check, rules, search, self_metrics, senders, status, storage,
+    targets, trace, tree, tsdb, write,
 };
 use crate::answers;
 
@@ -144,6 +144,7 @@ pub(super) fn all() -> Vec<Route> {
         route(GET, "/api/v1/status/runtimeinfo", status::runtime_info, "Describes the process."),
         route(GET, "/api/v1/status/self_metrics", self_metrics::self_metrics, "Returns the metrics of the process.")
             .takes("metric_name_pattern"),
+        route(GET, "/api/v1/status/archive", archive::status, "Shows what the archive in a bucket has, and what keeps it from working.").answers::<answers::Archive>(),
         route(GET, "/api/v1/status/senders", senders::senders, "Lists the HA pairs that push, with their replicas.").answers::<answers::Senders>(),
         route(GET, "/api/v1/status/tsdb", tsdb::tsdb, "Counts the active series.")
             .takes("limit"),

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use axum::{extract::State, response::Response};
-use cluster::IngesterClient;
+use cluster::Listed;
 use model::{Matcher, Millis, SeriesQuery, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use rules::{
@@ -18,7 +18,6 @@ use super::{
 use crate::{
     answers::{self, Check, CheckedRule},
     query::{Completeness, history::StoredHistory},
-    union::Union,
 };
 
 /// The result for the loaded rules is kept for this time, and for a tenth of their age while they are new.
@@ -64,12 +63,11 @@ fn of_stored(api: &Api, params: &Params, history: &StoredHistory) -> Result<Stri
             range,
             limit: Some(limit),
         };
-        let read = |ingester: IngesterClient, query, union: Arc<Union<String>>| {
-            ingester.labels(name.map(str::to_owned), query, move |batch| {
-                union.add(batch)
-            })
-        };
-        let found = history.wait(labels::collect(api, query, read, &api.engine.new_request()))?;
+        let (listed, memory) = (
+            Listed::of_label(name.map(str::to_owned)),
+            api.engine.new_request(),
+        );
+        let found = history.wait(labels::collect::<String>(api, query, listed, &memory))?;
         let (all, warnings) = found.map_err(|error| ReplayError::Stopped(error.message))?;
         match warnings.into_iter().find(|warning| warning != TRUNCATED) {
             Some(missing) if all.is_empty() => Err(ReplayError::Stopped(missing)),

@@ -10,13 +10,13 @@ use axum::{
     http::header,
     response::{IntoResponse as _, Response},
 };
-use cluster::IngesterClient;
+use cluster::Listed;
 use model::{METRIC_NAME, Metadata, Millis, SeriesQuery, TimeRange, quote::quote};
 use runtime::Canceled;
 
 use self::score::Scorer;
 use super::{Api, ApiError, Params, body, labels, metadata, routes::NDJSON};
-use crate::{json::Json, query::QueryError, union::Union};
+use crate::{json::Json, query::QueryError};
 
 const MAX_TERMS: usize = 32;
 
@@ -241,12 +241,13 @@ async fn search(
         selectors: params.selectors(&api.engine, ApiError::bad_data).await?,
         limit: None,
     };
-    let read = |ingester: IngesterClient, query, union: Arc<Union<String>>| {
-        ingester.labels(label.map(str::to_owned), query, move |batch| {
-            union.add(batch)
-        })
-    };
-    let (texts, warnings) = labels::collect(api, query, read, &memory).await?;
+    let (texts, warnings) = labels::collect::<String>(
+        api,
+        query,
+        Listed::of_label(label.map(str::to_owned)),
+        &memory,
+    )
+    .await?;
     let metadata = if has_metadata {
         metadata::by_metric(api, &memory).await?
     } else {

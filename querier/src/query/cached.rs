@@ -2,7 +2,7 @@
 use std::{sync::Arc, time::Duration};
 
 use model::{Steps, TimeRange};
-use promql::{EvalError, Plan, QueryValue, SampleCounts, ast::Expr};
+use promql::{EvalError, Plan, QueryOptions, QueryValue, SampleCounts, ast::Expr};
 
 use super::{Answer, Costs, QueryError, execution::Execution};
 use crate::{
@@ -17,12 +17,11 @@ impl Execution<'_> {
         plan: Plan,
         expr: Expr,
     ) -> Result<Answer, QueryError> {
-        let (cache, steps) = (&self.engine.cache, plan.steps);
+        let (cache, steps, expr) = (&self.engine.cache, plan.steps, Arc::new(expr));
         let key = Key::of(&self.query.text, &plan)
             .filter(|_| self.query.may_use_cache && self.foreign.is_none() && cache.is_enabled());
         let Some(key) = key else {
-            drop(expr);
-            return self.run(plan).await;
+            return self.run_in_pieces(plan, expr).await;
         };
         let entry = cache.get(&key);
         let state = match &entry {
@@ -38,13 +37,16 @@ impl Execution<'_> {
         let cached = times().take(n_cached).reduce(TimeRange::union);
         let rest = times().skip(n_cached).reduce(TimeRange::union);
         let mut answer = match rest {
-            Some(_) if cached.is_none() => self.run(plan).await?,
+            Some(_) if cached.is_none() => self.run_in_pieces(plan, expr).await?,
             Some(range) => {
                 let steps = Steps::Range {
                     range,
                     step: key.step,
                 };
-                self.run(self.plan_for(steps, plan, expr).await?).await?
+                let options = plan.options;
+                drop(plan);
+                let plan = self.plan_for(steps, &options, Arc::clone(&expr)).await?;
+                self.run_in_pieces(plan, expr).await?
             }
             None => self.empty_answer(),
         };
@@ -80,10 +82,14 @@ impl Execution<'_> {
             .await
     }
 
-    /// Plans `expr` for other steps than those of its `plan`.
-    async fn plan_for(&self, steps: Steps, plan: Plan, expr: Expr) -> Result<Plan, EvalError> {
-        let (options, permit) = (plan.options, Arc::clone(&self.permit));
-        drop(plan);
+    /// Plans `expr` for some of the steps of the query.
+    pub(super) async fn plan_for(
+        &self,
+        steps: Steps,
+        options: &QueryOptions,
+        expr: Arc<Expr>,
+    ) -> Result<Plan, EvalError> {
+        let (options, permit) = (*options, Arc::clone(&self.permit));
         let offload = self
             .engine
             .components

@@ -85,6 +85,7 @@ impl Execution<'_> {
             gaps,
             sources,
             mut explanation,
+            ..
         } = self.engine.reader.read(request).await?;
         let fetching = begun.elapsed();
         let incomplete = gaps.and_then(|gaps| gaps.of(&plan.selections, || self.inputs(plan)));

@@ -151,6 +151,7 @@ mod tests {
                 rows: ShardTimes::of(ShardSet::ALL, Timestamp::MIN..Timestamp::MAX),
                 beginning: Beginning {
                     first_kept: None,
+                    archived: None,
                     first_day: Some(at(first * HOUR)),
                     dropped_until: at(dropped * HOUR),
                 },

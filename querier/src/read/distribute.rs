@@ -6,6 +6,7 @@
 //! ```
 //!
 //! `docs/internals/queries.md` explains why the result is that of merging all replicas.
+mod archived;
 mod assign;
 mod dispatch;
 mod jobs;
@@ -191,6 +192,24 @@ impl Distribution<'_> {
                 without_content: is_alone,
             })
         };
+        let reports = self.reports(
+            options,
+            is_alone && !is_last_strategy && self.shortcuts.thinned_samples,
+        );
+        let ask = |node, client| Arc::clone(&reports).add_from(node, client);
+        let answers = self
+            .ingesters
+            .ask(self.cluster, self.scope, || reports.hedge(), ask);
+        Ok((answers.await?, reports))
+    }
+
+    /// Returns empty reports, with a request that has the `options` of each selection.
+    fn reports(
+        &self,
+        options: impl Fn(usize) -> Option<SummaryOptions>,
+        accepts_thinned: bool,
+    ) -> Arc<Reports> {
+        let is_last_strategy = self.request.strategy == Strategy::AllReplicas;
         let selections = self.request.selections.iter().enumerate();
         let request = SummaryRequest {
             selections: selections
@@ -199,22 +218,18 @@ impl Distribution<'_> {
             max_memory: self.max_memory,
             has_priority: self.has_priority,
             max_small_series: self.max_small_series,
-            accepts_thinned: is_alone && !is_last_strategy && self.shortcuts.thinned_samples,
+            accepts_thinned,
+            archived: None,
         };
         let survey = |(_, options): &(_, Option<_>)| Mutex::new(options.map(Survey::new));
-        let reports = Arc::new(Reports {
+        Arc::new(Reports {
             surveys: request.selections.iter().map(survey).collect(),
             request: Arc::new(request),
             is_last_strategy,
             cluster: Arc::clone(self.cluster),
             fetch: Arc::clone(self.fetch),
             hedge: Mutex::new(self.scope.hedge.filter(|_| !is_last_strategy)),
-        });
-        let ask = |node, client| Arc::clone(&reports).add_from(node, client);
-        let answers = self
-            .ingesters
-            .ask(self.cluster, self.scope, || reports.hedge(), ask);
-        Ok((answers.await?, reports))
+        })
     }
 
     /// Turns the failure of a job that no replica could repeat into the reason for another strategy.
@@ -256,6 +271,7 @@ impl Distribution<'_> {
         let gaps = Gaps {
             cluster: Arc::clone(self.cluster),
             damage: damage::warning(self.cluster, needed.range, &answers),
+            archive: None,
             answers: answers.map(drop),
             catalogs,
             now: self.ingesters.now(),
@@ -266,6 +282,7 @@ impl Distribution<'_> {
             gaps: Some(gaps),
             sources,
             explanation,
+            archived: None,
         }
     }
 }

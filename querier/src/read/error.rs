@@ -1,5 +1,6 @@
 //! Why a read has no result.
 use cluster::IngesterError;
+use model::NodeId;
 
 use crate::Strategy;
 
@@ -9,6 +10,9 @@ pub(crate) enum ReadError {
     /// One ingester has failed. The read goes on, since replicas may have its data.
     #[error(transparent)]
     Ingester(#[from] IngesterError),
+    /// This ingester has failed to read the archive. Another one may succeed.
+    #[error("{1}")]
+    Archive(NodeId, IngesterError),
     /// The ingesters are not known.
     #[error("no discoverer has reported the members of the cluster yet")]
     NoCluster,

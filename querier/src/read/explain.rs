@@ -28,6 +28,8 @@ pub(crate) struct Explanation {
     pub(crate) ingesters: Vec<AskedIngester>,
     /// The times for which data is missing.
     pub(crate) gaps: Vec<Gap>,
+    /// If the archive was read: the number of packs, and the bytes that were in no cache.
+    pub(crate) archive: Option<(u64, u64)>,
 }
 
 /// Whether a group is aggregated by an ingester, or why its samples are sent.
@@ -81,6 +83,16 @@ pub(crate) struct Work {
 }
 
 impl Work {
+    /// Adds the work for other steps, which has run at the same time.
+    fn join(&mut self, other: Self) {
+        self.add(&[], other.n_series, other.n_samples, other.n_omitted);
+        self.shards.extend(other.shards);
+        self.n_bytes += other.n_bytes;
+        self.time = self.time.max(other.time);
+        self.is_hedged |= other.is_hedged;
+        self.error = self.error.take().or(other.error);
+    }
+
     pub(crate) fn add(
         &mut self,
         groups: &[GroupKey],
@@ -96,6 +108,31 @@ impl Work {
 }
 
 impl Explanation {
+    /// Adds the explanation of other steps of the same query.
+    pub(crate) fn add(&mut self, other: Self) {
+        for ((_, cost), (_, more)) in self.parts.iter_mut().zip(other.parts) {
+            cost.n_series = cost.n_series.max(more.n_series);
+            cost.n_samples += more.n_samples;
+            cost.time += more.time;
+        }
+        self.cuts.extend(other.cuts);
+        self.strategy = self.strategy.max(other.strategy);
+        self.fallbacks.extend(other.fallbacks);
+        self.fallbacks.dedup();
+        for (handling, n_groups) in other.groups {
+            *self.groups.entry(handling).or_default() += n_groups;
+        }
+        for AskedIngester { id, work } in other.ingesters {
+            match self.ingesters.binary_search_by(|one| one.id.cmp(&id)) {
+                Ok(index) => self.ingesters[index].work.join(work),
+                Err(index) => self.ingesters.insert(index, AskedIngester { id, work }),
+            }
+        }
+        self.gaps.extend(other.gaps);
+        let archives = self.archive.into_iter().chain(other.archive);
+        self.archive = archives.reduce(|a, b| (a.0 + b.0, a.1 + b.1));
+    }
+
     /// Returns the explanation of the `answers` to a query.
     pub(crate) fn of_answers<T>(
         cluster: &Cluster,

@@ -239,6 +239,34 @@ impl Ingesters {
         answers.into_iter().collect()
     }
 
+    /// Returns the coverage that each ingester of `cluster` has last named.
+    pub(super) fn last_coverages(&self, cluster: &Cluster) -> Vec<(NodeId, Arc<Coverage>)> {
+        let last = |member: &v1::Member| {
+            let local = self
+                .components
+                .local
+                .get::<dyn cluster::LocalIngester>(&member.grpc);
+            let coverage = local.map(|local| local.coverage());
+            Some((
+                NodeId(member.node),
+                coverage.or_else(|| self.coverages.last_known(&member.grpc))?,
+            ))
+        };
+        cluster
+            .members_of(v1::Role::Ingester)
+            .filter_map(last)
+            .collect()
+    }
+
+    pub(super) fn client_of(
+        &self,
+        cluster: &Cluster,
+        node: NodeId,
+    ) -> Result<IngesterClient, IngesterError> {
+        let gone = || IngesterError::Failed("it is no member".to_owned());
+        self.client(cluster, cluster.member(node).ok_or_else(gone)?)
+    }
+
     fn client(
         &self,
         cluster: &Cluster,

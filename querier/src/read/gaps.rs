@@ -3,12 +3,13 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use cluster::Cluster;
 use coverage::{ShardSet, ShardTimes};
-use model::{Labels, NodeId, Timestamp};
+use model::{Labels, Millis, NodeId, Timestamp};
 use promql::source::Selection;
 use proto::v1;
 
 use super::{
     Answers, Data,
+    archive::FromArchive,
     completeness::{Missing, Needed},
     fanout::LastCatalog,
     range_of,
@@ -20,6 +21,8 @@ pub(crate) struct Gaps {
     pub(super) answers: Answers<()>,
     /// The warning for corrupt data that no replica has intact.
     pub(super) damage: Option<String>,
+    /// `None` if the archive was not needed.
+    pub(super) archive: Option<FromArchive>,
     /// The ingesters that are gone. Each counts as having answered a selection that its last catalog excludes.
     pub(super) catalogs: Vec<(NodeId, LastCatalog)>,
     pub(super) now: Timestamp,
@@ -60,6 +63,33 @@ impl Gaps {
     /// `inputs` returns the selections of the recording rules whose results they select. Those results are stored completely, but end
     /// while the rules lack data.
     pub(crate) fn of(
+        &self,
+        selections: &[Selection],
+        inputs: impl FnOnce() -> Vec<Vec<Selection>>,
+    ) -> Option<Incomplete> {
+        let of_disks = self.of_disks(selections, inputs);
+        let archive = self.archive.as_ref().zip(range_of(selections));
+        let Some((text, archive)) =
+            archive.and_then(|(one, range)| Some((one.warning(range)?, one)))
+        else {
+            return of_disks;
+        };
+        let is_lost = archive.failure.is_none();
+        Some(match of_disks {
+            Some(other) => Incomplete {
+                text: format!("{}; {text}", other.text),
+                is_lost: is_lost && other.is_lost,
+                shards: if is_lost { other.shards } else { ShardSet::ALL },
+            },
+            None => Incomplete {
+                text,
+                is_lost,
+                shards: ShardSet::ALL,
+            },
+        })
+    }
+
+    fn of_disks(
         &self,
         selections: &[Selection],
         inputs: impl FnOnce() -> Vec<Vec<Selection>>,
@@ -108,7 +138,18 @@ impl Gaps {
                 range: *range,
                 now: self.now,
             };
-            let pairs = needed.missing_pairs(&coverages);
+            let mut pairs = needed.missing_pairs(&coverages);
+            if let Some(FromArchive {
+                report,
+                failure: None,
+            }) = &self.archive
+            {
+                let time = range.start()..range.end() + Millis::new(1);
+                pairs.lost = pairs
+                    .lost
+                    .within(time)
+                    .difference(&report.complete.union(&report.lacking));
+            }
             (silent, lost) = (silent.union(&pairs.silent), lost.union(&pairs.lost));
         }
         let shards = silent.shards();

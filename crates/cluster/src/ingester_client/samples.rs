@@ -90,6 +90,7 @@ impl IngesterClient {
             let batch = ReadBatch {
                 selection: message.selection as usize,
                 changes: message.changes.map(Into::into),
+                archived: message.archived.map(TryInto::try_into).transpose()?,
                 slices: joiner.packed(&message.slices).map_err(invalid)?,
                 summaries: message.summaries.into_iter().map(Into::into).collect(),
                 damage: message.damage.into_iter().map(Into::into).collect(),
@@ -151,7 +152,9 @@ impl IngesterClient {
         version: DataVersion,
     ) -> Result<(Arc<Coverage>, Changes), IngesterError> {
         if let Some(local) = self.local().await? {
-            return Ok((local.coverage(), local.changes_since(version)));
+            // It also brings the pending days of the archive up to date.
+            let changes = local.changes_since(version);
+            return Ok((local.coverage(), changes));
         }
         let request = self.request(v1::DataVersion::from(version));
         let answer = self

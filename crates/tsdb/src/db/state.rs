@@ -1,4 +1,5 @@
 //! What an open database knows: the head, the column families, the times, the damage and the tombstones.
+pub(super) mod archiving;
 pub(super) mod arrivals;
 pub(super) mod changes;
 pub(super) mod counters;

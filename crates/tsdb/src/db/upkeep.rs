@@ -1,4 +1,5 @@
 //! Compacts, seals, indexes and drops what is stored, and describes it.
+mod archived;
 pub(super) mod compact;
 pub(super) mod days;
 pub(super) mod evict;

@@ -41,7 +41,7 @@ pub struct Directory {
     pub notes: Vec<u8>,
     /// The number of its samples, including staleness markers and those that a deletion hides.
     pub n_samples: u64,
-    /// By [`Shared`].
+    /// In the order of [`Shared::ALL`].
     pub(super) sections: [Section; 3],
     /// Ascending, each with the numbers of its entries in these sections.
     pub(super) groups: Vec<(GroupKey, [Range<u64>; 3])>,

@@ -46,7 +46,8 @@ impl IndexEntry {
         dst
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<(Self, Vec<Labels>), DecodeError> {
+    /// Also returns the rest, for [`Self::series`].
+    pub(super) fn decode(bytes: &[u8]) -> Result<(Self, &[u8]), DecodeError> {
         let reader = &mut Reader::new(bytes);
         let list = |reader: &mut Reader<'_>, n: usize| {
             (0..n)
@@ -68,6 +69,10 @@ impl IndexEntry {
             times,
             summary_times: n_summary_times.map(|n| list(reader, n)).transpose()?,
         };
-        Ok((entry, dictionary::decode(&seal(reader.rest().to_vec()))?))
+        Ok((entry, reader.rest()))
+    }
+
+    pub(super) fn series(rest: &[u8]) -> Result<Vec<Labels>, DecodeError> {
+        dictionary::decode(&seal(rest.to_vec()))
     }
 }

@@ -11,7 +11,7 @@ use std::{
 use super::damaged;
 use crate::codec::{DecodeError, Reader, put_bytes, put_uvarint};
 
-/// A page ends with the entry by which it reaches this size.
+/// A page takes no more entries once it has this size.
 const PAGE_BYTES: usize = if cfg!(test) { 200 } else { 64 << 10 };
 /// No page is decompressed to more. Only a chunk of large native histograms makes one exceed a few hundred KiB.
 const MAX_PAGE_BYTES: usize = 1 << 30;

@@ -1,5 +1,7 @@
 //! The downloaded bytes of a pack.
-use std::{cell::RefCell, collections::BTreeMap, ops::Range, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
+
+use parking_lot::Mutex;
 
 use super::{
     Obstacle, damaged,
@@ -13,18 +15,21 @@ const MAX_GAP: u64 = if cfg!(test) { 100 } else { 1 << 20 };
 #[derive(Debug)]
 pub(super) struct Parts {
     pub(super) size: u64,
+    /// Whether a request costs so little that only the needed bytes are asked for.
+    pub(super) is_local: bool,
     /// By their offsets. None contains another one, so their ends ascend, too.
     parts: BTreeMap<u64, Vec<u8>>,
     /// The decoded pages by their offsets, and whether each was used since the last sweep.
-    pages: RefCell<BTreeMap<u64, (Arc<Page>, bool)>>,
+    pages: Mutex<BTreeMap<u64, (Arc<Page>, bool)>>,
 }
 
 impl Parts {
     pub(super) fn new(size: u64) -> Self {
         Self {
             size,
+            is_local: false,
             parts: BTreeMap::new(),
-            pages: RefCell::default(),
+            pages: Mutex::default(),
         }
     }
 
@@ -52,8 +57,9 @@ impl Parts {
         }
         ranges.retain(|range| self.downloaded(range).is_none());
         ranges.sort_by_key(|range| range.start);
+        let max_gap = if self.is_local { 0 } else { MAX_GAP };
         ranges.dedup_by(|next, united| {
-            let is_near = next.start <= united.end.saturating_add(MAX_GAP);
+            let is_near = next.start <= united.end.saturating_add(max_gap);
             if is_near {
                 united.end = united.end.max(next.end);
             }
@@ -74,20 +80,25 @@ impl Parts {
     /// Returns the entry `number` of `section`.
     pub(super) fn entry(&self, section: &Section, number: u64) -> Result<Vec<u8>, Obstacle> {
         let (range, index) = section.find(number)?;
-        let (mut pages, offset) = (self.pages.borrow_mut(), range.start);
-        let page = match pages.get(&offset) {
-            Some((page, _)) => Arc::clone(page),
+        let offset = range.start;
+        let known = self
+            .pages
+            .lock()
+            .get(&offset)
+            .map(|(page, _)| Arc::clone(page));
+        let page = match known {
+            Some(page) => page,
             None => Arc::new(Page::decode(&mut Reader::new(self.get(range)?), offset)?),
         };
         let entry = page.get(index)?.to_vec();
-        pages.insert(offset, (page, true));
+        self.pages.lock().insert(offset, (page, true));
         Ok(entry)
     }
 
     /// Forgets the decoded pages that were not used since the last call. A page often has entries of many groups.
     pub(super) fn sweep(&self) {
         self.pages
-            .borrow_mut()
+            .lock()
             .retain(|_, (_, is_used)| std::mem::take(is_used));
     }
 }

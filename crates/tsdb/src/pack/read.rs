@@ -1,20 +1,12 @@
 //! Reads one selector from several packs, group by group.
 use std::{collections::BTreeSet, ops::Range};
 
-use model::{GroupKey, GroupSlice, Labels, Matcher, TimeRange, Windows};
+use model::{Deletion, GroupKey, GroupSlice, Labels, Matcher, Shard, TimeRange, Windows};
 
 use super::{
-    Directory, Obstacle, Obstacles, damaged,
-    parts::Parts,
-    selected::{Chunk, PackedGroup, Selected},
+    Directory, Obstacle, Obstacles, damaged, gathered::Gathered, parts::Parts, selected::Selected,
 };
-use crate::{
-    block::{BlockHead, OrdinalSet, PackedRows, summary},
-    db::slots_around,
-    row::{DictionaryId, Ordinal},
-    table::{Column, RowRange, Table, interleaved, slice, union},
-    thin::{self, MIN_ROWS_PER_EDGE, Thinner},
-};
+use crate::{block::summary, table::RowRange, thin};
 
 /// With more edges of windows in a pack, no summary serves.
 const MAX_EDGES: usize = 1 << 12;
@@ -24,20 +16,31 @@ const MAX_EDGES: usize = 1 << 12;
 /// Packs may overlap, and are then merged like replicas. The caller should include those that have the slots just around the range.
 #[derive(Debug)]
 pub struct PackRead {
-    matchers: Vec<Matcher>,
-    range: TimeRange,
+    wanted: Wanted,
+    pub(super) range: TimeRange,
     windows: Option<Windows>,
     packs: Vec<(Parts, Option<Selected>)>,
+    /// For each pack, the deletions that it lacks.
+    deletions: Vec<Vec<Deletion>>,
 }
 
-/// The tables of one group so far.
-struct Gathered<'p> {
-    key: GroupKey,
-    range: TimeRange,
-    windows: Option<Windows>,
-    tables: Vec<Table>,
-    /// By the ordinals of the columns.
-    labels: Vec<&'p Labels>,
+/// The series of a read.
+#[derive(Debug)]
+pub(super) struct Wanted {
+    pub(super) matchers: Vec<Matcher>,
+    /// Sorted. `None` stands for all.
+    shards: Option<Vec<Shard>>,
+    pub(super) with_samples: bool,
+}
+
+impl Wanted {
+    pub(super) fn has_group(&self, key: GroupKey) -> bool {
+        (self.shards.as_ref()).is_none_or(|all| all.binary_search(&key.shard()).is_ok())
+    }
+
+    pub(super) fn has_series(&self, labels: &Labels) -> bool {
+        Matcher::all_match(&self.matchers, labels)
+    }
 }
 
 impl PackRead {
@@ -50,11 +53,42 @@ impl PackRead {
     ) -> Self {
         let packs = sizes.iter().map(|size| (Parts::new(*size), None));
         Self {
-            matchers: matchers.to_vec(),
+            wanted: Wanted {
+                matchers: matchers.to_vec(),
+                shards: None,
+                with_samples: true,
+            },
             range,
             windows,
             packs: packs.collect(),
+            deletions: vec![Vec::new(); sizes.len()],
         }
+    }
+
+    /// Leaves out the groups that are not in the ascending `shards`.
+    #[must_use]
+    pub fn within(mut self, shards: impl Iterator<Item = Shard>) -> Self {
+        self.wanted.shards = Some(shards.collect());
+        self
+    }
+
+    /// Asks for no byte that it does not need, however many requests that takes.
+    #[must_use]
+    pub fn of_local_files(mut self) -> Self {
+        (self.packs.iter_mut()).for_each(|(parts, _)| parts.is_local = true);
+        self
+    }
+
+    /// Makes [`Self::groups`] download only what [`Self::series`] needs.
+    #[must_use]
+    pub fn without_samples(mut self) -> Self {
+        self.wanted.with_samples = false;
+        self
+    }
+
+    /// Hides the samples of a pack that `deletions` cover.
+    pub fn set_deletions(&mut self, pack: usize, deletions: Vec<Deletion>) {
+        self.deletions[pack] = deletions;
     }
 
     /// Adds downloaded `bytes` of a pack, which begin at `offset`.
@@ -79,7 +113,7 @@ impl PackRead {
             .enumerate()
             .filter(|(_, (_, found))| found.is_none())
         {
-            match Selected::find(parts, &self.matchers) {
+            match Selected::find(parts, &self.wanted) {
                 Ok(found) => *selected = Some(found),
                 Err(obstacle) => obstacles.push((index, obstacle)),
             }
@@ -87,22 +121,30 @@ impl PackRead {
         if !obstacles.is_empty() {
             return Err(obstacles);
         }
-        if self.has_overlaps() {
+        if self.has_overlaps() || self.has_deleted_series() {
             self.windows = None;
         }
         self.require(self.windows)
     }
 
-    /// Returns the selected series of one of the [groups](Self::groups). Pushed series with times of their own get a slice each.
+    /// Iterates over the labels of the selected series of one of the [groups](Self::groups), once for each block that has them.
+    pub fn series(&self, key: GroupKey) -> impl Iterator<Item = &Labels> {
+        let chunks = (self.searched()).filter_map(move |(.., selected)| selected.groups.get(&key));
+        chunks.flatten().flat_map(|chunk| &chunk.series).flatten()
+    }
+
+    /// Returns the selected series of one of the [groups](Self::groups), with all samples unless it `may_thin`. Pushed series with times of
+    /// their own get a slice each.
     ///
     /// # Errors
     /// [`Obstacles`]. Where summaries turn out not to serve, the packs lack the samples of all groups.
-    pub fn read(&self, key: GroupKey) -> Result<Vec<GroupSlice>, Obstacles> {
-        let read = match self.read_for(key, self.windows) {
-            Ok(slices) if !slices.iter().all(thin::is_exact) => self.read_for(key, None),
+    pub fn read(&self, key: GroupKey, may_thin: bool) -> Result<Vec<GroupSlice>, Obstacles> {
+        let wanted = RowRange::Times(self.range);
+        let read = match self.gather(key, wanted, self.windows.filter(|_| may_thin)) {
+            Ok(slices) if !slices.iter().all(thin::is_exact) => self.gather(key, wanted, None),
             read => read,
         };
-        self.packs.iter().for_each(|(parts, _)| parts.sweep());
+        self.sweep();
         read.map_err(|obstacle| match obstacle {
             (_, Obstacle::Lacks(_)) if let Err(all) = self.require(None) => all,
             obstacle => vec![obstacle],
@@ -119,14 +161,14 @@ impl PackRead {
         mut visit: impl FnMut(GroupSlice),
     ) -> Result<(), (usize, Obstacle)> {
         for key in self.complete(&mut download, Self::groups)? {
-            let slices = self.complete(&mut download, |read| read.read(key))?;
+            let slices = self.complete(&mut download, |read| read.read(key, true))?;
             slices.into_iter().for_each(&mut visit);
         }
         Ok(())
     }
 
     /// Repeats `call` until it lacks nothing.
-    fn complete<T>(
+    pub(super) fn complete<T>(
         &mut self,
         download: &mut dyn FnMut(usize, Range<u64>) -> Vec<u8>,
         call: impl Fn(&mut Self) -> Result<T, Obstacles>,
@@ -152,7 +194,7 @@ impl PackRead {
     }
 
     /// Iterates over the packs with their indexes, once all are searched.
-    fn searched(&self) -> impl Iterator<Item = (usize, &Parts, &Selected)> {
+    pub(super) fn searched(&self) -> impl Iterator<Item = (usize, &Parts, &Selected)> {
         let packs = self.packs.iter().enumerate();
         packs.map(|(index, (parts, selected))| {
             (
@@ -160,6 +202,26 @@ impl PackRead {
                 parts,
                 selected.as_ref().expect("`groups` has succeeded"),
             )
+        })
+    }
+
+    /// Returns the wanted groups of all packs, also those without a series.
+    pub(super) fn all_groups(&self) -> BTreeSet<GroupKey> {
+        let groups = self.searched().flat_map(|(.., one)| &one.directory.groups);
+        let keys = groups.map(|(key, _)| *key);
+        keys.filter(|key| self.wanted.has_group(*key)).collect()
+    }
+
+    pub(super) fn sweep(&self) {
+        self.packs.iter().for_each(|(parts, _)| parts.sweep());
+    }
+
+    fn has_deleted_series(&self) -> bool {
+        self.searched().any(|(index, _, selected)| {
+            let chunks = selected.groups.values().flatten();
+            let series = chunks.flat_map(|chunk| &chunk.series).flatten();
+            let mut deletions = self.deletions[index].iter();
+            deletions.any(|deletion| series.clone().any(|labels| deletion.selects(labels)))
         })
     }
 
@@ -184,6 +246,9 @@ impl PackRead {
             .searched()
             .flat_map(|(.., selected)| selected.groups.keys().copied())
             .collect();
+        if !self.wanted.with_samples {
+            return Ok(keys);
+        }
         let require = |parts: &Parts, selected: &Selected| {
             let prefers_summaries = windows.is_some_and(|windows| {
                 let edges = windows.edges(selected.directory.scope.slots, MAX_EDGES);
@@ -206,139 +271,19 @@ impl PackRead {
         }
     }
 
-    fn read_for(
+    pub(super) fn gather(
         &self,
         key: GroupKey,
+        wanted: RowRange,
         windows: Option<Windows>,
     ) -> Result<Vec<GroupSlice>, (usize, Obstacle)> {
-        let mut gathered = Gathered {
-            key,
-            range: self.range,
-            windows,
-            tables: Vec::new(),
-            labels: Vec::new(),
-        };
+        let mut gathered = Gathered::new(key, wanted, windows);
         for (index, parts, selected) in self.searched() {
             if let Some(group) = selected.group(parts, key) {
-                gathered.add(group).map_err(|obstacle| (index, obstacle))?;
+                let added = gathered.add(group, &self.deletions[index]);
+                added.map_err(|obstacle| (index, obstacle))?;
             }
         }
         Ok(gathered.merge())
-    }
-}
-
-impl<'p> Gathered<'p> {
-    /// Adds a table for each block of `group` that reaches into the range.
-    fn add(&mut self, group: PackedGroup<'p>) -> Result<(), Obstacle> {
-        for (place, chunks) in group.blocks()? {
-            let mut head = group.head(place)?;
-            let sealed = head
-                .sealed
-                .clone()
-                .ok_or(damaged("a head of another kind"))?;
-            if !head.bounds.overlaps(self.range) {
-                continue;
-            }
-            let rows = &sealed.rows;
-            let near = rows.with_slots_in(if self.key.is_pushed() {
-                self.range
-            } else {
-                slots_around(self.range)
-            });
-            let table = match self.thinned(group, &head, rows, near.len(), &chunks)? {
-                Some(columns) => thin::table(self.key, rows, columns),
-                None => {
-                    head.narrow_to(near.clone());
-                    let mut columns = Vec::new();
-                    for chunk in chunks {
-                        let wanted = OrdinalSet::from(&chunk.wanted().into_iter().collect());
-                        columns.extend(self.named(chunk, group.columns(&head, chunk, &wanted)?));
-                    }
-                    Table::cropped(rows.headers_in(near.clone()), near.start as u32, columns)
-                }
-            };
-            // Each block numbers its series anew.
-            let dictionary = DictionaryId(self.tables.len() as u32);
-            self.tables.push(Table {
-                dictionary,
-                is_sealed: true,
-                ..table
-            });
-        }
-        Ok(())
-    }
-
-    /// Returns the selected columns of `chunks`, if they can be thinned. `n_rows` of the block are near the range.
-    fn thinned(
-        &mut self,
-        group: PackedGroup<'p>,
-        head: &BlockHead,
-        rows: &PackedRows,
-        n_rows: usize,
-        chunks: &[&'p Chunk],
-    ) -> Result<Option<Vec<Column>>, Obstacle> {
-        let windows = self
-            .windows
-            .filter(|_| thin::is_alone(self.key, rows, &self.tables));
-        let edges =
-            windows.and_then(|windows| windows.edges(head.bounds, n_rows / MIN_ROWS_PER_EDGE));
-        let Some((Windows { statistic, .. }, edges)) = windows.zip(edges) else {
-            return Ok(None);
-        };
-        let may_have_summaries = summary::may_serve(&edges, statistic);
-        let (mut thinner, mut columns) = (Thinner::new(self.key, edges, None), Vec::new());
-        for chunk in chunks {
-            let summaries =
-                match may_have_summaries.then(|| group.summaries(rows, chunk, statistic)) {
-                    // The samples were downloaded in their place.
-                    None | Some(Err(Obstacle::Lacks(_))) => Vec::new(),
-                    Some(summaries) => summaries?,
-                };
-            let decode = |lacking: &OrdinalSet| group.columns(head, chunk, lacking).map(Some);
-            match thinner.thin_chunk(rows, statistic, chunk.wanted(), summaries, decode)? {
-                Some(thinned) => columns.extend(self.named(chunk, thinned)),
-                None => return Ok(None),
-            }
-        }
-        Ok(Some(columns))
-    }
-
-    /// Replaces the ordinals of `columns`, which are their positions in `chunk`, by indexes into the labels.
-    fn named(&mut self, chunk: &'p Chunk, mut columns: Vec<Column>) -> Vec<Column> {
-        for column in &mut columns {
-            let position =
-                std::mem::replace(&mut column.ordinal, Ordinal(self.labels.len() as u32));
-            self.labels.push(
-                chunk.series[position.0 as usize]
-                    .as_ref()
-                    .expect("only selected columns are read"),
-            );
-        }
-        columns
-    }
-
-    fn merge(self) -> Vec<GroupSlice> {
-        let Self {
-            key,
-            range,
-            tables,
-            labels,
-            ..
-        } = self;
-        let labels = |_, ordinal: Ordinal| labels.get(ordinal.0 as usize).copied();
-        let mut slices = if !key.is_pushed() {
-            vec![slice(key, tables, RowRange::Times(range), labels)]
-        } else if interleaved::are_interleaved(&tables) {
-            let all = interleaved::by_series(tables, labels).into_iter();
-            all.filter_map(|tables| union::slice(key, tables, range, labels))
-                .collect()
-        } else {
-            Vec::from_iter(union::slice(key, tables, range, labels))
-        };
-        slices.retain(|slice| !slice.series.is_empty());
-        for slice in &mut slices {
-            slice.series.sort_by(|a, b| a.labels.cmp(&b.labels));
-        }
-        slices
     }
 }

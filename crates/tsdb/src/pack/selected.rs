@@ -1,7 +1,7 @@
 //! The chunks of one pack that have selected series.
 use std::{cell::Cell, collections::BTreeMap, ops::Range};
 
-use model::{GroupKey, Labels, METRIC_NAME, Matcher, Statistic};
+use model::{GroupKey, Labels, METRIC_NAME, Statistic};
 
 use super::{
     Directory, Obstacle, damaged,
@@ -9,6 +9,7 @@ use super::{
     index::{HeadPlace, IndexEntry},
     page::{Page, Section},
     parts::Parts,
+    read::Wanted,
 };
 use crate::{
     block::{
@@ -47,22 +48,27 @@ pub(super) struct PackedGroup<'p> {
     selected: &'p Selected,
     parts: &'p Parts,
     key: GroupKey,
-    /// By [`Shared`].
+    /// The numbers of its entries in the sections of [`Shared::ALL`].
     entries: &'p [Range<u64>; 3],
 }
 
 impl Selected {
-    /// Finds the series in the indexes of the metrics that `matchers` allow.
-    pub(super) fn find(parts: &Parts, matchers: &[Matcher]) -> Result<Self, Obstacle> {
+    /// Finds the series in the indexes of the metrics that are `wanted`.
+    pub(super) fn find(parts: &Parts, wanted: &Wanted) -> Result<Self, Obstacle> {
         let directory = Directory::read(parts)?;
-        let of_name = Vec::from_iter(matchers.iter().filter(|one| one.name() == METRIC_NAME));
+        let of_name = Vec::from_iter(
+            wanted
+                .matchers
+                .iter()
+                .filter(|one| one.name() == METRIC_NAME),
+        );
         let matching = directory
             .metrics
             .iter()
             .filter(|(name, _)| of_name.iter().all(|one| one.matches(name)));
         let places = Vec::from_iter(matching.map(|(_, place)| place.clone()));
         let first_download = |MetricPlace { start, index }: &MetricPlace| match index.end - start {
-            ..=SMALL_METRIC_BYTES => *start..index.end,
+            ..=SMALL_METRIC_BYTES if wanted.with_samples && !parts.is_local => *start..index.end,
             _ => index.clone(),
         };
         parts.require(places.iter().map(first_download).collect())?;
@@ -72,18 +78,13 @@ impl Selected {
             groups: BTreeMap::new(),
         };
         for MetricPlace { index, .. } in places {
-            selected.search(parts.get(index.clone())?, index.start, matchers)?;
+            selected.search(parts.get(index.clone())?, index.start, wanted)?;
         }
         Ok(selected)
     }
 
     /// Adds the chunks of the `index` at `offset` that have matching series.
-    fn search(
-        &mut self,
-        index: &[u8],
-        offset: u64,
-        matchers: &[Matcher],
-    ) -> Result<(), DecodeError> {
+    fn search(&mut self, index: &[u8], offset: u64, wanted: &Wanted) -> Result<(), DecodeError> {
         let (metric, mut group, mut number) = (self.metrics.len(), 0_u64, 0);
         for page in Page::decode_all(index, offset) {
             for bytes in page?.entries() {
@@ -100,11 +101,12 @@ impl Selected {
                     .groups
                     .get(group as usize)
                     .ok_or(damaged("a chunk of an unknown group"))?;
-                let series = Vec::from_iter(
-                    series
-                        .into_iter()
-                        .map(|labels| Matcher::all_match(matchers, &labels).then_some(labels)),
-                );
+                let series = if wanted.has_group(*key) {
+                    let all = IndexEntry::series(series)?.into_iter();
+                    Vec::from_iter(all.map(|labels| wanted.has_series(&labels).then_some(labels)))
+                } else {
+                    Vec::new()
+                };
                 if series.iter().any(Option::is_some) {
                     self.groups.entry(*key).or_default().push(Chunk {
                         metric,
@@ -162,6 +164,17 @@ impl<'p> PackedGroup<'p> {
             blocks.entry(chunk.entry.head).or_default().push(chunk);
         }
         Ok(blocks)
+    }
+
+    /// Returns an upper bound of the number of its selected samples.
+    pub(super) fn max_samples(self) -> Result<u64, Obstacle> {
+        let mut n_samples = 0;
+        for (place, chunks) in self.blocks()? {
+            let n_rows = self.head(place)?.sealed.map_or(0, |head| head.rows.len());
+            let n_series: usize = chunks.iter().map(|chunk| chunk.series.len()).sum();
+            n_samples += n_rows as u64 * n_series as u64;
+        }
+        Ok(n_samples)
     }
 
     /// Appends the pages that a read needs to `dst`: those of the summaries that exist if it `prefers_summaries`, and else of the chunks.

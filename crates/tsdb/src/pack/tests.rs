@@ -400,3 +400,33 @@ fn the_first_format_gives_the_same_samples_and_summaries() {
     );
     assert_eq!(old, new);
 }
+
+#[test]
+fn the_rows_of_a_pack_make_the_same_pack_again() {
+    let whole = scope(START, END);
+    let bytes = pack(&database(1), &whole);
+    let options = Options {
+        retention: None,
+        ..Options::default()
+    };
+    let copy = Tsdb::open(Arc::new(MemoryStore::new()), options, at(END)).unwrap();
+    let mut n_slices = 0;
+    for shards in [0..=1, 2..=u16::MAX] {
+        let read = PackRead::new(&[bytes.len() as u64], &[], whole.slots, None);
+        let download =
+            |_, range: Range<u64>| bytes[range.start as usize..range.end as usize].to_vec();
+        let store = |slice| {
+            n_slices += 1;
+            copy.receive(vec![slice], &[], 0).is_ok()
+        };
+        (read
+            .within(shards.map(Shard))
+            .of_local_files()
+            .visit_rows(download, store))
+        .unwrap();
+    }
+    let [old, new] =
+        [bytes, pack(&copy, &whole)].map(|bytes| read(&[bytes], &[], TimeRange::ALL).unwrap().0);
+    assert!(n_slices > 2 * old.len(), "{n_slices}");
+    assert_eq!(lines(&new, TimeRange::ALL), lines(&old, TimeRange::ALL));
+}

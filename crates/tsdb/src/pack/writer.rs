@@ -22,7 +22,7 @@ use crate::{
 const FAMILY: &str = "pack";
 /// The size at which the entries in memory become a file.
 const FILE_BYTES: usize = if cfg!(test) { 1 << 10 } else { 32 << 20 };
-/// The memory of an entry beside its value.
+/// The memory of the key of an entry, and of its place in the list.
 const ENTRY_BYTES: usize = 80;
 /// Slots that take no more bytes are regular, so that their head costs other queries little.
 const MAX_REGULAR_BYTES: usize = 256;

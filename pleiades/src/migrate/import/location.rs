@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::Context as _;
 
-use super::{bucket::Bucket, wait};
+use super::bucket::Bucket;
 
 /// A tree of files.
 pub(super) enum Location {
@@ -19,7 +19,7 @@ impl Location {
     /// Returns the sorted names of the files and folders in `folder`, or none if it does not exist.
     pub(super) fn list(&self, folder: &str) -> anyhow::Result<Vec<String>> {
         let mut names = match self {
-            Self::Bucket(bucket) => wait(bucket.list(folder))?,
+            Self::Bucket(bucket) => bucket.list(folder)?,
             Self::Folder(root) => match fs::read_dir(root.join(folder)) {
                 Err(error)
                     if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) =>
@@ -38,7 +38,7 @@ impl Location {
     /// Opens a file. That of a bucket is a copy, which takes space until it is closed.
     pub(super) fn open(&self, folder: &str, name: &str) -> anyhow::Result<File> {
         let file = match self {
-            Self::Bucket(bucket) => wait(bucket.download(&format!("{folder}/{name}"))),
+            Self::Bucket(bucket) => bucket.download(&format!("{folder}/{name}")),
             Self::Folder(root) => File::open(root.join(folder).join(name)).map_err(Into::into),
         };
         file.with_context(|| name.to_owned())

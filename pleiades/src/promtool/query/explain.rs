@@ -24,6 +24,12 @@ pub(super) fn text(expr: &str, explanation: &Value) -> String {
             .iter()
             .map(|groups| format!("{} groups {}", groups["count"], string(&groups["handling"]))),
     );
+    if let Some(archive) = explanation.get("archive") {
+        let (n_packs, n_bytes) = (&archive["packs"], &archive["downloadedBytes"]);
+        lines.push(format!(
+            "{n_packs} packs of the archive, of which {n_bytes} bytes were downloaded"
+        ));
+    }
     [
         parts(expr, list("parts")),
         ingesters(list("ingesters")),

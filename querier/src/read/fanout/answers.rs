@@ -36,6 +36,19 @@ pub(crate) struct Failure {
 }
 
 impl<T> Answers<T> {
+    /// Returns the answers before the first one.
+    pub(crate) const fn none() -> Self {
+        Self {
+            answers: Vec::new(),
+            coverages: Vec::new(),
+            failures: Vec::new(),
+            times: Vec::new(),
+            missing: None,
+            is_outdated: false,
+            gaps: Vec::new(),
+        }
+    }
+
     /// Converts each answer.
     pub(crate) fn map<U>(self, convert: impl Fn(T) -> U) -> Answers<U> {
         let answers = self.answers.into_iter();

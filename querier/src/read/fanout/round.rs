@@ -41,15 +41,7 @@ struct Pending {
 
 impl<'a, T: Send + 'static> Round<'a, T> {
     pub(super) fn new(ingesters: &'a Ingesters, needed: Needed<'a>, scope: Scope) -> Self {
-        let answers = Answers {
-            answers: Vec::new(),
-            coverages: Vec::new(),
-            failures: Vec::new(),
-            times: Vec::new(),
-            missing: None,
-            is_outdated: false,
-            gaps: Vec::new(),
-        };
+        let answers = Answers::none();
         let members = needed.cluster.members_of(v1::Role::Ingester);
         let (skipped, next) = members.partition(|member| ingesters.has_just_failed(member));
         Self {

@@ -8,7 +8,7 @@ use model::{GroupKey, Millis, RowHeader, TimeRange, Timestamp};
 use parking_lot::{Mutex, RwLock};
 use store::{Batch, Store};
 
-use super::{damage::Damage, horizon::Horizon};
+use super::damage::Damage;
 use crate::{
     codec::{DecodeError, Reader, open, put_varint, seal},
     db::{MAX_AHEAD, MAX_SLOT_DISTANCE, Options, Retention},
@@ -40,9 +40,9 @@ pub(crate) struct TimeBounds {
     inactive_until: AtomicI64,
     /// See [`super::Tsdb::dropped_until`].
     pub(crate) dropped_until: AtomicI64,
-    /// See [`Horizon::first_kept`].
+    /// See [`Self::first_kept`].
     first_kept: AtomicI64,
-    /// See [`Horizon::writable_since`].
+    /// See [`super::horizon::Horizon::writable_since`].
     writable_since: AtomicI64,
     /// Keeps an earlier range from being saved over a later one.
     saving: Mutex<()>,
@@ -116,11 +116,10 @@ impl TimeBounds {
         Millis::new(self.out_of_order_window.load(Relaxed))
     }
 
-    pub(crate) fn set_horizon(&self, horizon: &Horizon) {
-        self.first_kept
-            .store(horizon.first_kept().as_millis(), Relaxed);
+    pub(crate) fn set_horizon(&self, first_kept: Timestamp, writable_since: Timestamp) {
+        self.first_kept.store(first_kept.as_millis(), Relaxed);
         self.writable_since
-            .store(horizon.writable_since().as_millis(), Relaxed);
+            .store(writable_since.as_millis(), Relaxed);
     }
 
     /// Returns the start of the first day that retention by time keeps.

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use model::{GroupSlice, Shard, TimeRange, Timestamp, is_deleted_nan};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::{export::Export, scope::Scope};
 use crate::{
     db::Tsdb,
     error::{ErrorKind, TsdbError},
@@ -46,7 +45,7 @@ impl Tsdb {
         range: TimeRange,
     ) -> Result<BTreeMap<Shard, u64>, TsdbError> {
         let mut digests = BTreeMap::new();
-        for slice in Export::new(self, Scope::of_slots(shards, range), Vec::new())? {
+        for slice in self.export_slots(shards, range)? {
             match slice {
                 Ok(slice) => *digests.entry(slice.group.shard()).or_default() ^= digest(&slice),
                 Err(error) if error.kind() == ErrorKind::Corrupt => {}

@@ -227,4 +227,16 @@ impl Tsdb {
         let arrivals = self.arrivals.in_range(with_spread(range));
         Export::new(self, Scope::of_arrivals(shards, range, &arrivals), arrivals)
     }
+
+    /// Like [`Self::export`], with only those pushed samples whose timestamps are in `range`.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn export_slots(
+        &self,
+        shards: impl IntoIterator<Item = Shard>,
+        range: TimeRange,
+    ) -> Result<Export, TsdbError> {
+        Export::new(self, Scope::of_slots(shards, range), Vec::new())
+    }
 }

@@ -30,6 +30,7 @@ use crate::{
     },
     error::TsdbError,
     index::PresentSeries,
+    keys::FamilyKind,
     volume::{IndexId, Volume, range_of_days},
 };
 
@@ -254,6 +255,8 @@ fn publish(
     let (key, value) = groups_entry(&listed);
     batch.put(&family, key, value);
     db.times.save_range(&*db.store)?;
+    let days = || volume.days().map(|day| FamilyKind::Blocks.start(day));
+    db.end_numbers(days())?;
     db.families.write(batch)?;
     db.families.day_lookups.invalidate(index);
     db.families.volumes.publish(volume);
@@ -261,7 +264,7 @@ fn publish(
     db.changes
         .lock()
         .record(volume.range().start() - EXPLICIT_BEFORE);
-    Ok(())
+    db.end_numbers(days())
 }
 
 /// Returns the volume of `days`, which is created if no other one has any of them. Returns `None` if it cannot take groups that were

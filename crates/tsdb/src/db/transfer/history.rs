@@ -109,7 +109,11 @@ impl Tsdb {
     /// An error of the store. The call can be repeated.
     pub fn store_history(&self, all: Vec<Series>) -> Result<RejectedHistory, TsdbError> {
         let times = &self.times;
-        let accepted = times.retention_start()..=times.now() + MAX_AHEAD;
+        let oldest = match self.archiving {
+            Some(_) => Timestamp::default(),
+            None => times.retention_start(),
+        };
+        let accepted = oldest..=times.now() + MAX_AHEAD;
         let mut rejected = RejectedHistory::default();
         let mut by_labels: BTreeMap<Labels, Series> = BTreeMap::new();
         for series in all {

@@ -132,6 +132,22 @@ impl Tsdb {
         Ok(entries)
     }
 
+    /// Like [`Self::inventory`], for [`Self::export_slots`] of at most a day.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn inventory_of_slots(
+        &self,
+        shards: impl IntoIterator<Item = Shard>,
+        range: TimeRange,
+    ) -> Result<Vec<InventoryEntry>, TsdbError> {
+        let mut entries = Vec::new();
+        for group in self.groups(shards, range)?.into_iter().take(MAX_ENTRIES) {
+            entries.extend(self.describe(group, &[range], Trust::Heads)?);
+        }
+        Ok(entries)
+    }
+
     /// Returns the ranges of `theirs`, the inventory of `group` elsewhere, for which this database has the same rows.
     pub(super) fn equal_ranges(
         &self,

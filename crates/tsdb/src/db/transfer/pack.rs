@@ -23,6 +23,7 @@ impl Tsdb {
     /// Writes all rows of `scope` to `sink`, with the `notes` of the caller. Returns the directory of the pack.
     ///
     /// The rows are sorted by metric in a family of `scratch`, which needs as much space as the pack. Maintenance waits meanwhile.
+    /// `sink` is flushed before each group, and can end the work by failing.
     ///
     /// # Errors
     /// An error of a store or of `sink`, or damaged data.
@@ -38,6 +39,7 @@ impl Tsdb {
         self.flush_all_pushed(|_| true)?;
         let mut packer = Packer::new(scratch)?;
         for (group, families) in self.families_by_group(scope)? {
+            sink.flush().map_err(TsdbError::Pack)?;
             self.pack_group(group, &families, scope.slots, &mut packer)?;
         }
         packer.finish(scope.clone(), notes, sink)

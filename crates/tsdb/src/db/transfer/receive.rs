@@ -188,7 +188,15 @@ impl Tsdb {
             // Before the rows, so that a crash leaves none outside of the range.
             self.times.save_range(&*self.store)?;
         }
+        let days = || {
+            transfer
+                .series
+                .keys()
+                .map(|day| FamilyKind::Blocks.start(*day))
+        };
+        self.end_numbers(days())?;
         self.families.write(transfer.batch)?;
+        self.end_numbers(days())?;
         self.arrivals.confirm(staged);
         Ok(transfer.outcome)
     }

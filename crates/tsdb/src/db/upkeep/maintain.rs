@@ -172,18 +172,21 @@ impl Tsdb {
             ..
         } = maintenance;
         match self.observe() {
+            // A first import brings days beyond the retention on purpose, and they are dropped only once they are archived.
+            Some(seen) if self.archiving.is_some() && horizon.first_kept() == Timestamp::MIN => {
+                horizon.follow(seen, Millis::ZERO);
+            }
             Some(seen) => horizon.follow(seen, *retention_delay),
             None => *horizon = Horizon::default(),
         }
-        if horizon.first_kept() > self.times.first_kept()
-            && self
-                .times
-                .range()
-                .is_some_and(|stored| stored.start() < horizon.first_kept())
-        {
+        let before = self.times.first_kept();
+        self.set_horizon(horizon);
+        let first_kept = self.times.first_kept();
+        let has_expired = first_kept > before
+            && (self.times.range()).is_some_and(|stored| stored.start() < first_kept);
+        if has_expired || self.archiving.iter().any(|all| all.take_has_droppable()) {
             maintenance.last_round = None;
         }
-        self.times.set_horizon(horizon);
         // A full disk must not keep retention from making room. The next call saves again.
         if horizon.differs_from(saved_horizon) && horizon.save(&*self.store).is_ok() {
             *saved_horizon = *horizon;

@@ -42,9 +42,14 @@ impl Tsdb {
         let oldest = self.times.first_kept();
         self.damage.forget_losses(oldest)?;
         self.arrivals.forget(&*self.store, oldest)?;
-        let mut n_dropped = 0;
+        let (mut n_dropped, mut oldest_stored) = (0, oldest);
         for (days, volume) in self.families.stored_days() {
-            if range_of_days(&days).end() < oldest {
+            let is_archived = self.archiving.iter().all(|all| all.has_all(days.clone()));
+            if range_of_days(&days).end() >= oldest {
+                break;
+            } else if !is_archived {
+                oldest_stored = oldest_stored.min(range_of_days(&days).start());
+            } else {
                 // The saved horizon tells the next process that these days are gone. A full disk may fail until they are.
                 let synced = self.store.sync();
                 n_dropped += self.drop_days(sealing, &days, volume)?;
@@ -57,7 +62,7 @@ impl Tsdb {
         }
         let shelf = self.families.volumes.shelf();
         self.tombstones.forget(&self.families, |_, tombstone| {
-            tombstone.end(MAX_AHEAD) < oldest && !shelf.iter().any(|v| tombstone.concerns(v))
+            tombstone.end(MAX_AHEAD) < oldest_stored && !shelf.iter().any(|v| tombstone.concerns(v))
         })?;
         let families = self.families.with_slots_in(&shelf, TimeRange::ALL);
         let starts = families.map(|family| FamilyKind::range_of(&family).start());
@@ -176,6 +181,7 @@ impl Tsdb {
         }
         volume.map_or(Ok(()), |volume| self.families.remove_volume(volume))?;
         self.changes.lock().record(Timestamp::MIN);
+        self.end_numbers(days.clone().map(|day| FamilyKind::Blocks.start(day)))?;
         Ok(unsealed.len() + 2 * usize::from(volume.is_some()))
     }
 }

@@ -172,6 +172,7 @@ impl Tsdb {
         values: PackedRow,
     ) -> Result<AppendOutcome, TsdbError> {
         self.leave_future(group, &header)?;
+        self.end_numbers([header.slot].into_iter())?;
         let mut batch = Batch::new();
         let staged = self.stage_row(group, header, values, &mut batch);
         let staged = staged.inspect_err(|_| {
@@ -187,7 +188,9 @@ impl Tsdb {
                 .remove(staged.row.generation, 1);
             return Err(error);
         }
-        Ok(self.insert_row(group, staged))
+        let outcome = self.insert_row(group, staged);
+        self.end_numbers([header.slot].into_iter())
+            .map(|()| outcome)
     }
 
     /// Checks a row and puts its record into `batch`. Returns `None` if the existing row of its slot is as good or

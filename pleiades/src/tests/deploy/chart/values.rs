@@ -109,6 +109,11 @@ fn wrong_values_are_refused_by_name() {
         [{"web": {"basicAuthSecret": "a"}}, "web.basicAuthUsers and web.basicAuthSecret need each other"],
         [{"web": {"tlsServerName": "a"}}, "set web.tlsSecret"],
         [{"web": {"config": {"basic_auth_users": {"a": "b"}}}}, "use web.basicAuthUsers"],
+        [{"import": import}, "set enableAdminAPI=true"],
+        [{"import": {"enabled": true}, "enableAdminAPI": true}, "import.source is empty"],
+        [{"import": import, "enableAdminAPI": true, "web": {"tlsSecret": "a"}}, "remove import.namespace"],
+    ]);
+    let of_archive = json!([
         [{"archive": {"url": "bucket/prefix"}}, "url"],
         [{"archive": {"url": "s3://a", "cacheSize": "5Gi"}}, "cacheSize"],
         [{"archive": {"url": "s3://a", "retention": {"default": "6m"}}}, "default"],
@@ -120,11 +125,11 @@ fn wrong_values_are_refused_by_name() {
         [{"archive": {"retention": {"default": "1y"}}}, "archive.retention has no effect without an archive"],
         [{"archive": {"url": "s3://a", "adopt": true, "readOnly": true}}, "exclude each other"],
         [{"archive": {"url": "s3://a", "readOnly": true, "retention": {"default": "1y"}}}, "no effect with archive.readOnly"],
-        [{"import": import}, "set enableAdminAPI=true"],
-        [{"import": {"enabled": true}, "enableAdminAPI": true}, "import.source is empty"],
-        [{"import": import, "enableAdminAPI": true, "web": {"tlsSecret": "a"}}, "remove import.namespace"],
     ]);
-    for case in cases.as_array().unwrap() {
+    for case in [&cases, &of_archive]
+        .into_iter()
+        .flat_map(|all| all.as_array().unwrap())
+    {
         let error = template("pleiades", &case[0]).err().unwrap_or_default();
         assert!(error.contains(case[1].as_str().unwrap()), "{case}: {error}");
     }

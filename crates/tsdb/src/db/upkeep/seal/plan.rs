@@ -63,6 +63,11 @@ impl Tsdb {
         }
         let mut candidates: BTreeSet<i64> = shelf.iter().map(|volume| volume.first_day).collect();
         candidates.extend(&unsealed);
+        if self.archiving.is_some() {
+            // Earlier days only wait for the archive, but a volume may reach into the retention.
+            let first = FamilyKind::Blocks.span_at(self.times.first_kept());
+            candidates.retain(|day| *day >= first || shelf.of_day(*day).is_some());
+        }
         while let Some(day) = candidates.pop_last() {
             let volume = shelf.of_day(day);
             let days = self.longest_span(day, volume, state)?;

@@ -217,13 +217,14 @@ impl Tsdb {
         if n_records == 0 && arrival.is_none() {
             return Ok(());
         }
+        let noted = self.end_numbers(slots_of(batches));
         let generation = self.head.generations.lock().add(n_records);
         let mut stored: Vec<(usize, usize, PendingLabels)> = Vec::new();
         for (b, batch) in batches.iter_mut().enumerate() {
             let labels = batch.encode(generation, &mut writes);
             stored.extend(labels.into_iter().map(|(page, labels)| (b, page, labels)));
         }
-        if let Err(error) = self.families.write(writes) {
+        if let Err(error) = noted.and_then(|()| self.families.write(writes)) {
             self.head.generations.lock().remove(generation, n_records);
             batches.iter_mut().for_each(GroupBatch::undo);
             return Err(error);
@@ -233,10 +234,10 @@ impl Tsdb {
             let dictionary = &mut batches[b].group.pages[page].dictionary;
             dictionary.confirm_stored(labels);
         }
-        for batch in batches {
+        for batch in &mut *batches {
             self.insert_pushed(batch, generation);
         }
-        Ok(())
+        self.end_numbers(slots_of(batches))
     }
 
     /// Inserts samples into the head after their records were written.
@@ -449,4 +450,10 @@ fn sort_into_rows(points: &mut Vec<Point>) {
         *points = transposed;
     }
     points.sort_by_key(|point| (point.at, point.ordinal));
+}
+
+/// Iterates over the times of all new samples.
+fn slots_of<'b>(batches: &'b [GroupBatch<'_>]) -> impl Iterator<Item = Timestamp> + 'b {
+    let pages = batches.iter().flat_map(|batch| batch.pages.values());
+    pages.flat_map(|page| &page.points).map(|point| point.at)
 }

@@ -11,6 +11,8 @@ use object_store::{
 };
 use runtime::Components;
 
+use super::Access;
+
 pub(super) async fn s3() -> AmazonS3Builder {
     let builder = AmazonS3Builder::from_env();
     let auth = |region: &str| {
@@ -38,7 +40,7 @@ pub(super) async fn s3() -> AmazonS3Builder {
     }))
 }
 
-pub(super) fn google() -> GoogleCloudStorageBuilder {
+pub(super) fn google(access: Access) -> GoogleCloudStorageBuilder {
     let builder = GoogleCloudStorageBuilder::from_env();
     if is_any_set(&[
         "GOOGLE_SERVICE_ACCOUNT",
@@ -49,7 +51,10 @@ pub(super) fn google() -> GoogleCloudStorageBuilder {
     }
     let auth = GoogleAuth {
         credentials_file: String::new(),
-        scope: "https://www.googleapis.com/auth/devstorage.read_only",
+        scope: match access {
+            Access::Read => "https://www.googleapis.com/auth/devstorage.read_only",
+            Access::Write => "https://www.googleapis.com/auth/devstorage.read_write",
+        },
     };
     builder.with_credentials(provider(Auth::Google(auth), |credential| {
         bearer(credential).map(|bearer| GcpCredential { bearer })

@@ -6,19 +6,19 @@ use proto::v1;
 use tonic::Status;
 
 /// A message is complete when its items reach this size. The last item can exceed it.
-pub(super) const BATCH_BYTES: usize = 1 << 20;
+pub(crate) const BATCH_BYTES: usize = 1 << 20;
 
 /// A stream of messages.
-pub(super) type Messages<M> = BoxStream<'static, Result<M, Status>>;
+pub(crate) type Messages<M> = BoxStream<'static, Result<M, Status>>;
 
 /// Returns `values` in messages.
-pub(super) fn strings(values: Vec<String>) -> Messages<v1::StringsResponse> {
+pub(crate) fn strings(values: Vec<String>) -> Messages<v1::StringsResponse> {
     let batches = batches(values, BATCH_BYTES, String::len);
     stream::iter(batches.map(|values| Ok(v1::StringsResponse { values }))).boxed()
 }
 
 /// Returns `items` in messages, which are built when the client is ready for them.
-pub(super) fn messages<T: Message + 'static, M: 'static>(
+pub(crate) fn messages<T: Message + 'static, M: 'static>(
     items: impl Iterator<Item = T> + Send + 'static,
     message: fn(Vec<T>) -> M,
 ) -> Messages<M> {
@@ -27,7 +27,7 @@ pub(super) fn messages<T: Message + 'static, M: 'static>(
 }
 
 /// Returns `series` in messages.
-pub(super) fn series(series: Vec<Labels>, accepts_encoded: bool) -> Messages<v1::SeriesResponse> {
+pub(crate) fn series(series: Vec<Labels>, accepts_encoded: bool) -> Messages<v1::SeriesResponse> {
     let message = move |batch: Vec<Labels>| {
         let mut message = v1::SeriesResponse::default();
         if accepts_encoded {
@@ -44,7 +44,7 @@ pub(super) fn series(series: Vec<Labels>, accepts_encoded: bool) -> Messages<v1:
 }
 
 /// Splits `items` into batches. A batch ends with the item with which it reaches `min_bytes`.
-pub(super) fn batches<T>(
+pub(crate) fn batches<T>(
     items: impl IntoIterator<Item = T>,
     min_bytes: usize,
     n_bytes: impl Fn(&T) -> usize,

@@ -1,0 +1,281 @@
+//! What a listing of the archive says: which packs count, what they have, and what they lack.
+mod summary;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+};
+
+use coverage::{ShardSet, ShardTimes};
+use model::{Deletion, Millis, TimeRange, Timestamp};
+
+pub use self::summary::{Removal, Summary};
+use crate::{
+    DAY, DeletionId, Expiry, HOUR, PackName, Partition, Policy, Receipt, Span, day_of, day_start,
+};
+
+/// For how long a policy stays in force beside the next one.
+const POLICY_DELAY: Millis = Millis::from_seconds(3 * 86_400);
+
+/// A cluster that writes, or has written, to the archive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Owner {
+    /// Counts the owners from 1 on.
+    pub number: u32,
+    /// The identity of the cluster.
+    pub cluster: i64,
+    /// Its disks stand for the time from here on.
+    pub since: Timestamp,
+}
+
+/// A pack with a receipt.
+#[derive(Clone, Debug)]
+pub struct Pack {
+    /// Its name.
+    pub name: PackName,
+    /// Its receipt; the default if that is damaged.
+    pub receipt: Arc<Receipt>,
+    /// False if the pack is gone or has another size, or if its receipt is damaged.
+    pub is_present: bool,
+    /// When its receipt was written, by the clock of the bucket.
+    pub(crate) written: Timestamp,
+    /// When the last of the packs that replace it was written.
+    pub(crate) replaced: Option<Timestamp>,
+}
+
+/// The contents of an archive.
+#[derive(Clone, Debug, Default)]
+pub struct Catalog {
+    /// By day, and then by name.
+    pub(crate) days: BTreeMap<i64, Vec<Pack>>,
+    /// The packs without a receipt, and when they were written.
+    pub(crate) unverified: Vec<(PackName, Timestamp)>,
+    /// Ascending. The last one may write.
+    pub(crate) owners: Vec<Owner>,
+    pub(crate) deletions: BTreeMap<DeletionId, Deletion>,
+    /// By their numbers, each with the time at which it was written.
+    pub(crate) policies: BTreeMap<u32, (Timestamp, Arc<Policy>)>,
+    /// When the newest object was written. It stands for the clock of the bucket.
+    pub(crate) newest: Timestamp,
+}
+
+impl Pack {
+    /// Returns the shards and times of which it has all rows.
+    pub fn complete(&self) -> ShardTimes {
+        self.name.pairs().difference(&self.receipt.holes)
+    }
+}
+
+impl Catalog {
+    /// Adds `packs`, and finds those that are replaced.
+    pub(crate) fn with_packs(mut self, packs: impl IntoIterator<Item = Pack>) -> Self {
+        for pack in packs {
+            self.days.entry(pack.name.span.day).or_default().push(pack);
+        }
+        for packs in self.days.values_mut() {
+            packs.sort_by_key(|pack| pack.name);
+            let times = Vec::from_iter(packs.iter().map(|pack| replaced(pack.name, packs)));
+            (packs.iter_mut().zip(times)).for_each(|(pack, at)| pack.replaced = at);
+        }
+        self
+    }
+
+    /// Returns the cluster that may write.
+    pub fn owner(&self) -> Option<Owner> {
+        self.owners.last().copied()
+    }
+
+    /// Returns true if `cluster` is the owner, or once was.
+    pub fn has_owner(&self, cluster: i64) -> bool {
+        self.owners.iter().any(|owner| owner.cluster == cluster)
+    }
+
+    /// Iterates over the packs of `days` that are not replaced, also those that are not present.
+    pub fn current(&self, days: Range<i64>) -> impl DoubleEndedIterator<Item = &Pack> + Clone {
+        let packs = self.days.range(days).flat_map(|(_, packs)| packs);
+        packs.filter(|pack| pack.replaced.is_none())
+    }
+
+    /// Iterates over all packs that are not replaced.
+    pub fn all_current(&self) -> impl DoubleEndedIterator<Item = &Pack> + Clone {
+        self.current(i64::MIN..i64::MAX)
+    }
+
+    /// Iterates over the packs that are not replaced, and may have rows of `span` and `partition`.
+    pub fn overlapping(
+        &self,
+        span: Span,
+        partition: Partition,
+    ) -> impl Iterator<Item = &Pack> + Clone {
+        self.current(span.day..span.day + 1).filter(move |pack| {
+            pack.name.partition.overlaps(partition) && pack.name.span.slots().overlaps(span.slots())
+        })
+    }
+
+    /// Iterates over the packs that are not replaced, and may have samples in `range`.
+    pub fn around(&self, range: TimeRange) -> impl Iterator<Item = &Pack> + Clone {
+        let slots = TimeRange::between(range.start() - HOUR, range.end() + HOUR);
+        let packs = self.current(day_of(slots.start())..day_of(slots.end()) + 1);
+        packs.filter(move |pack| pack.name.span.slots().overlaps(slots))
+    }
+
+    /// Returns the first time for which there are packs or should be some.
+    pub fn start(&self) -> Option<Timestamp> {
+        let first_day = self.days.keys().next().map(|day| day_start(*day));
+        first_day
+            .into_iter()
+            .chain(self.owners.first().map(|owner| owner.since))
+            .min()
+    }
+
+    /// Returns the end of the newest pack.
+    pub fn end(&self) -> Option<Timestamp> {
+        let (_, packs) = self.days.last_key_value()?;
+        packs.iter().map(|pack| pack.name.span.time().end).max()
+    }
+
+    /// Returns the end of the newest span of which all shards are packed, or else since when the owner writes.
+    pub fn packed_until(&self) -> Option<Timestamp> {
+        let recent = self
+            .days
+            .values()
+            .rev()
+            .take(3)
+            .flatten()
+            .filter(|pack| pack.is_present);
+        let is_whole =
+            |span: &Span| shards_of(recent.clone().filter(|pack| pack.name.span == *span)).is_all();
+        let spans = BTreeSet::from_iter(recent.clone().map(|pack| pack.name.span));
+        let ends = spans
+            .into_iter()
+            .filter(is_whole)
+            .map(|span| span.time().end);
+        ends.chain(self.owner().map(|owner| owner.since)).max()
+    }
+
+    /// Returns the shards and times in `time` for which there should be packs: all since the first owner, and earlier imports.
+    pub fn expected(&self, time: Range<Timestamp>) -> ShardTimes {
+        let since = self
+            .owners
+            .first()
+            .map_or(Timestamp::MAX, |owner| owner.since);
+        let mut pairs = ShardTimes::of(ShardSet::ALL, since..Timestamp::MAX);
+        let (first, end) = (day_of(time.start), day_of(time.end.min(since)) + 1);
+        for pack in self.current(first.min(end)..end) {
+            pairs.insert(&pack.name.partition.shards(), pack.name.span.time());
+        }
+        pairs.within(time)
+    }
+
+    /// Returns true if present packs of `day` have all writes for which `number` stands on the disk of `node`.
+    pub fn has_disk(&self, day: i64, node: u32, number: u64) -> bool {
+        let packs = self.current(day..day + 1);
+        let packs = packs.filter(|pack| pack.is_present && pack.receipt.has_disk(node, number));
+        shards_of(packs).is_all()
+    }
+
+    /// Returns the number of partitions of the newest packs.
+    pub fn n_partitions(&self) -> u32 {
+        let newest = self.all_current().next_back();
+        newest.map_or(1, |pack| pack.name.partition.n_like_it())
+    }
+
+    /// Returns true if the deletion `id` is stored.
+    pub fn has_deletion(&self, id: DeletionId) -> bool {
+        self.deletions.contains_key(&id)
+    }
+
+    /// Returns the deletions that may cover samples of `pack`, of the stored and of `more` ones.
+    pub fn deletions_for(&self, pack: &Pack, more: &[(DeletionId, Deletion)]) -> Vec<Deletion> {
+        let more = more.iter().filter(|(id, _)| !self.has_deletion(*id));
+        let all = self.deletions.iter().chain(more.map(|(id, one)| (id, one)));
+        let slots = pack.name.span.slots();
+        let times = TimeRange::between(slots.start() - HOUR, slots.end() + HOUR);
+        all.filter(|(id, one)| **id > pack.receipt.deletion && one.range.overlaps(times))
+            .filter(|_| pack.receipt.samples > 0)
+            .map(|(_, one)| one.clone())
+            .collect()
+    }
+
+    /// Returns the newest policy of retention with its number.
+    pub fn policy(&self) -> Option<(u32, &Policy)> {
+        let (number, (_, policy)) = self.policies.last_key_value()?;
+        Some((*number, policy))
+    }
+
+    /// Returns the time by which ages are judged. Only if both clocks are ahead, it is, too.
+    pub(crate) fn clock(&self, now: Timestamp) -> Timestamp {
+        now.min(self.newest)
+    }
+
+    /// Returns the policies that are in force, or were so within [`POLICY_DELAY`].
+    fn policies_in_force(&self, now: Timestamp) -> Vec<Arc<Policy>> {
+        let mut all = Vec::new();
+        for (written, policy) in self.policies.values().rev() {
+            all.push(Arc::clone(policy));
+            if *written + POLICY_DELAY <= self.clock(now) {
+                return all;
+            }
+        }
+        // Before the first policy, everything was kept.
+        Vec::new()
+    }
+
+    /// Returns the age of each day with packs. It counts only later days with samples, so that a clock that jumps ahead adds one.
+    fn ages(&self, now: Timestamp) -> BTreeMap<i64, Millis> {
+        let (mut n_later, mut ages) = (0, BTreeMap::new());
+        for (day, packs) in self.days.iter().rev() {
+            let by_clock = self.clock(now) - day_start(day + 1);
+            ages.insert(*day, by_clock.min(Millis::new(n_later * DAY.as_millis())));
+            let is_expired = |pack: &Pack| !pack.receipt.expired.is_empty();
+            n_later += i64::from(
+                packs
+                    .iter()
+                    .any(|pack| pack.receipt.samples > 0 || is_expired(pack)),
+            );
+        }
+        ages
+    }
+
+    /// Returns what has expired of each day before `until`.
+    pub(crate) fn expiries(&self, now: Timestamp, until: Timestamp) -> BTreeMap<i64, Expiry> {
+        let (policies, ages) = (self.policies_in_force(now), self.ages(now).into_iter());
+        ages.filter(|(day, _)| day_start(day + 1) <= until)
+            .filter_map(|(day, age)| Some((day, Expiry::of(&policies, age)?)))
+            .collect()
+    }
+
+    /// Returns the start of the first day whose current packs differ from those of `other`.
+    pub fn first_change(&self, other: &Self) -> Option<Timestamp> {
+        let names = |catalog: &Self| {
+            BTreeSet::from_iter(
+                catalog
+                    .all_current()
+                    .map(|pack| (pack.name, pack.is_present)),
+            )
+        };
+        let (own, others) = (names(self), names(other));
+        let first = own.symmetric_difference(&others).next();
+        first.map(|(name, _)| day_start(name.span.day))
+    }
+}
+
+fn shards_of<'p>(packs: impl Iterator<Item = &'p Pack>) -> ShardSet {
+    packs.fold(ShardSet::EMPTY, |all, pack| {
+        all.union(&pack.name.partition.shards())
+    })
+}
+
+/// Returns since when present `packs` that have `name` as their input cover all its shards.
+fn replaced(name: PackName, packs: &[Pack]) -> Option<Timestamp> {
+    let successors =
+        (packs.iter()).filter(|pack| pack.is_present && pack.receipt.inputs.contains(&name));
+    let newest = successors.clone().map(|pack| pack.written).max()?;
+    (name.partition.shards().is_subset(&shards_of(successors))).then_some(newest)
+}
+
+/// Returns the shards and times of which one of `packs` has all rows.
+pub(crate) fn complete<'p>(packs: impl Iterator<Item = &'p Pack>) -> ShardTimes {
+    packs.fold(ShardTimes::new(), |all, pack| all.union(&pack.complete()))
+}

@@ -1,0 +1,107 @@
+//! The archive as people see it: its size, its holes, and what retention is about to remove.
+use std::{ops::Range, sync::Arc};
+
+use coverage::{ShardSet, ShardTimes};
+use model::{Millis, Timestamp};
+
+use super::{Catalog, POLICY_DELAY, complete};
+use crate::{Expiry, PackName, day_start};
+
+/// The figures of an archive.
+#[derive(Clone, Debug, Default)]
+pub struct Summary {
+    /// The time from the first pack to the last one.
+    pub time: Option<Range<Timestamp>>,
+    /// The number of packs that count.
+    pub n_packs: u64,
+    /// Their size.
+    pub n_bytes: u64,
+    /// The number of their samples.
+    pub n_samples: u64,
+    /// The packs that count, but are gone or damaged.
+    pub absent: Vec<PackName>,
+    /// The shards and times that it lacks before its newest hour.
+    pub holes: ShardTimes,
+    /// What the newest policy of retention has yet to remove.
+    pub removals: Vec<Removal>,
+}
+
+/// The old days of the series that one rule of retention selects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Removal {
+    /// The selector of the rule; empty for the default.
+    pub selector: String,
+    /// How long it keeps series.
+    pub keep: Millis,
+    /// The time of the samples.
+    pub time: Range<Timestamp>,
+    /// The size of the packs of that time, with all their series.
+    pub n_bytes: u64,
+    /// When the delay of the policy ends.
+    pub not_before: Timestamp,
+}
+
+impl Catalog {
+    /// Returns the figures. Disks have the days from `until` on, so that nothing of them expires.
+    pub fn summary(&self, now: Timestamp, until: Timestamp) -> Summary {
+        let (present, absent): (Vec<_>, Vec<_>) =
+            self.all_current().partition(|pack| pack.is_present);
+        let mut holes = ShardTimes::new();
+        if let Some((start, end)) = self
+            .start()
+            .zip(present.iter().map(|pack| pack.name.span.time().start).max())
+        {
+            holes = self.expected(start..end);
+        }
+        for pack in self.all_current() {
+            holes.insert(&pack.name.partition.shards(), pack.name.span.time());
+        }
+        holes = holes.difference(&complete(present.iter().copied()));
+        // Disks still have what is only waiting for its first pack.
+        let packed = (self.all_current()).fold(
+            ShardTimes::of(ShardSet::ALL, Timestamp::MIN..until),
+            |all, pack| all.union(&pack.name.pairs()),
+        );
+        Summary {
+            time: (present.first().map(|pack| pack.name.span.time().start))
+                .zip(self.end())
+                .map(|(start, end)| start..end),
+            n_packs: present.len() as u64,
+            n_bytes: present.iter().map(|pack| pack.receipt.bytes).sum(),
+            n_samples: present.iter().map(|pack| pack.receipt.samples).sum(),
+            absent: absent.iter().map(|pack| pack.name).collect(),
+            holes: holes.intersection(&packed),
+            removals: self.removals(now, until),
+        }
+    }
+
+    fn removals(&self, now: Timestamp, until: Timestamp) -> Vec<Removal> {
+        let Some((written, policy)) = self.policies.values().next_back() else {
+            return Vec::new();
+        };
+        let mut due = Vec::new();
+        for (day, age) in self.ages(now) {
+            let expiry =
+                Expiry::of(&[Arc::clone(policy)], age).filter(|_| day_start(day + 1) <= until);
+            let packs = self.current(day..day + 1).filter(|pack| {
+                pack.receipt.samples > 0
+                    && expiry
+                        .iter()
+                        .any(|one| !one.is_applied(&pack.receipt.expired))
+            });
+            due.extend(packs.map(|pack| (age, pack)));
+        }
+        let removal = |rule: &crate::policy::Rule| {
+            let packs = due.iter().filter(|(age, _)| rule.has_expired(*age));
+            let times = packs.clone().map(|(_, pack)| pack.name.span.time());
+            Some(Removal {
+                selector: rule.selector.clone(),
+                keep: rule.keep?,
+                time: times.reduce(|first, last| first.start..last.end)?,
+                n_bytes: packs.map(|(_, pack)| pack.receipt.bytes).sum(),
+                not_before: *written + POLICY_DELAY,
+            })
+        };
+        policy.rules.iter().filter_map(removal).collect()
+    }
+}

@@ -1,0 +1,73 @@
+//! What the keeper of an archive asks and tells the database. Without [`Options::is_archived`](crate::Options), every day is pending.
+use model::Timestamp;
+
+use crate::{
+    db::{NumberedDay, Tsdb},
+    error::TsdbError,
+    keys::FamilyKind,
+};
+
+impl Tsdb {
+    /// Returns the stored days that have ended, oldest first. Those that were written since the last call get the number `fresh`, which must be new.
+    pub fn numbered_days(&self, fresh: u64) -> Vec<NumberedDay> {
+        let today = FamilyKind::Blocks.span_at(self.times.now());
+        let ended = self.each_stored_day().filter(|day| *day < today);
+        (self.archiving.as_ref()).map_or_else(Vec::new, |all| all.number(ended, fresh))
+    }
+
+    /// Records whether the archive has `day`, unless that was written since it got its number.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn set_archived(&self, day: NumberedDay) -> Result<(), TsdbError> {
+        (self.archiving.iter()).try_for_each(|all| all.set_archived(day))
+    }
+
+    /// Returns the stored days that may have samples which the archive lacks, oldest first.
+    pub fn pending_days(&self) -> Vec<i64> {
+        match &self.archiving {
+            Some(all) => all.pending(self.each_stored_day()),
+            None => self.each_stored_day().collect(),
+        }
+    }
+
+    /// Returns the time before which days are dropped, once [`Self::permit_dropping`] has got it.
+    pub fn droppable_until(&self) -> Timestamp {
+        let all = self.archiving.as_ref();
+        all.map_or(self.first_kept(), |all| {
+            all.releasable(&self.pending_days())
+        })
+    }
+
+    /// Says that queries look for the samples before `until` in the archive.
+    pub fn permit_dropping(&self, until: Timestamp) {
+        self.archiving.iter().for_each(|all| all.permit(until));
+    }
+
+    /// Returns the approximate size of `day`, or of its share of a volume.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn day_bytes(&self, day: i64) -> Result<u64, TsdbError> {
+        let share = |volume: crate::volume::Volume| {
+            Ok::<_, TsdbError>(self.families.volume_bytes(volume)? / volume.days().count() as u64)
+        };
+        let sealed = self
+            .families
+            .volumes
+            .shelf()
+            .of_day(day)
+            .map_or(Ok(0), share)?;
+        Ok(sealed + self.families.unsealed_bytes(&(day..day + 1))?)
+    }
+
+    /// Makes cached results invalid from `since` on, since the archive has changed.
+    pub fn record_archive_change(&self, since: Timestamp) {
+        self.changes.lock().record(since);
+    }
+
+    fn each_stored_day(&self) -> impl Iterator<Item = i64> + use<> {
+        let stored = self.families.stored_days().into_iter();
+        stored.flat_map(|(days, _)| days)
+    }
+}

@@ -1,0 +1,76 @@
+//! The metrics of the archive. They exist only with one.
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use ::archive::{Catalog, Downloads};
+use model::Timestamp;
+use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
+
+use crate::metrics::Registrar;
+
+pub(crate) struct ArchiveMetrics {
+    pub(super) errors: Gauge,
+    pub(super) failures: Counter,
+    pub(super) pending_days: Gauge,
+    pub(super) written_packs: Counter,
+    pub(super) written_samples: Counter,
+    pub(super) damaged_packs: Counter,
+    end: Gauge,
+    size: Gauge,
+    absent_packs: Gauge,
+    requests: Counter,
+    downloaded: Counter,
+    cached: Counter,
+    cache_size: Gauge,
+}
+
+impl ArchiveMetrics {
+    pub(crate) fn new(r: &mut Registrar) -> Self {
+        Self {
+            errors: r.add("archive_errors", "Errors that `pleiades archive status` shows for this ingester"),
+            failures: r.add("archive_failures", "Listings and packs that have failed"),
+            pending_days: r.add("archive_pending_days", "Days on this disk whose packs are due"),
+            written_packs: r.add("archive_written_packs", "Packs that this ingester has written and verified"),
+            written_samples: r.add("archive_written_samples", "Samples in these packs"),
+            damaged_packs: r.add("archive_damaged_reads", "Times that a query has found a pack damaged"),
+            end: r.add("archive_end_timestamp_seconds", "End of the newest hour or day of which all shards are packed, or the start of the archive"),
+            size: r.add("archive_size_bytes", "Size of the packs that are not replaced"),
+            absent_packs: r.add("archive_absent_packs", "Packs that are gone from the bucket, or have a wrong size"),
+            requests: r.add("archive_requests", "Requests of queries to the bucket"),
+            downloaded: r.bytes("archive_downloaded", "Size of what queries have downloaded"),
+            cached: r.bytes("archive_cached", "Size of what queries have found in the cache"),
+            cache_size: r.add("archive_cache_size_bytes", "Size of the cache"),
+        }
+    }
+
+    /// Records that the archive of an ingester that has `started` was not listed yet.
+    pub(super) fn set_unlisted(&self, started: Timestamp) {
+        self.end.set(started.as_millis() / 1000);
+    }
+
+    pub(super) fn set_catalog(&self, catalog: &Catalog) {
+        let (present, absent): (Vec<_>, Vec<_>) =
+            catalog.all_current().partition(|pack| pack.is_present);
+        self.size.set(
+            present
+                .iter()
+                .map(|pack| pack.receipt.bytes.cast_signed())
+                .sum(),
+        );
+        self.absent_packs.set(absent.len() as i64);
+        if let Some(end) = catalog.packed_until() {
+            self.end.set(end.as_millis() / 1000);
+        }
+    }
+
+    pub(super) fn set_downloads(&self, downloads: &Downloads) {
+        let follow = |counter: &Counter, total: &AtomicU64| counter.inc_by(total.swap(0, Relaxed));
+        follow(&self.requests, &downloads.n_requests);
+        follow(&self.downloaded, &downloads.n_downloaded);
+        follow(&self.cached, &downloads.n_cached);
+        let n_cached = downloads
+            .cache
+            .as_ref()
+            .map_or(0, ::archive::Cache::n_bytes);
+        self.cache_size.set(n_cached.cast_signed());
+    }
+}
