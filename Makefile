@@ -68,6 +68,7 @@ test: ui
 	@scripts/setup $(TEST_PACKAGES) $(BROWSER_PACKAGES)
 	@scripts/kubectl
 	@scripts/helm
+	@scripts/seaweedfs
 	@scripts/test
 
 long-test:

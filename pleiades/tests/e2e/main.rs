@@ -3,6 +3,7 @@
 //! Each test has its own directory and ports and kills its processes when it ends. At most three tests run at a time.
 mod alerts;
 mod all;
+mod archive;
 mod cluster;
 mod compare;
 mod config;

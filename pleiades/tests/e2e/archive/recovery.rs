@@ -1,0 +1,163 @@
+//! A cluster that is lost with all its disks answers again from the bucket.
+use std::fs;
+
+use harness::{Api, Cluster, equal, until};
+use serde_json::Value;
+
+use super::{Site, status, warning};
+use crate::support::{BINARY, Pages, assert_prints, printed, turn};
+
+const HOUR: i64 = 3600;
+
+async fn start_cluster(site: &Site, more: &[&str]) -> Cluster {
+    let archive = site
+        .flags()
+        .into_iter()
+        .chain(more.iter().map(|flag| (*flag).to_owned()));
+    let mut flags = Vec::from_iter(archive.map(|flag| format!("--ingester-arg={flag}")));
+    flags.extend(["--discoverers=1", "--ingesters=2", "--rulers=0"].map(str::to_owned));
+    let flags = Vec::from_iter(flags.iter().map(String::as_str));
+    Cluster::start(site.clock.command(BINARY), site.dir.path(), &flags)
+        .await
+        .unwrap()
+}
+
+/// Returns all samples of the hour before `end`, and some results of them.
+async fn answers(site: &Site, api: &Api, end: i64) -> anyhow::Result<Vec<Value>> {
+    let mut all = Vec::new();
+    for query in [
+        site.instant("{job=~\".+\"}[30m]", end),
+        site.graph("sum by (job) (rate(pages_total[5s]))", end, 1800, 1),
+    ] {
+        all.push(api.data(&query.path_and_query()).await?);
+    }
+    Ok(all)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_cluster_and_a_laptop_answer_like_the_lost_one_up_to_its_last_pack() {
+    let (_turn, site, pages) = (
+        turn().await,
+        Site::at(2 * HOUR - 600).await,
+        Pages::start().await,
+    );
+    let native = format!(
+        "- {{job_name: native, scrape_native_histograms: true, metrics_path: /native, static_configs: [{{targets: ['{}']}}]}}\n",
+        pages.address()
+    );
+    fs::write(site.path("prometheus.yml"), pages.config(4, "1s") + &native).unwrap();
+    let cluster = start_cluster(&site, &[]).await;
+    until("all targets have samples", async || {
+        equal(
+            cluster
+                .api()
+                .value("count(count_over_time(up[1m]) > 8)")
+                .await?,
+            5.0,
+        )
+    })
+    .await;
+    cluster.stop().await.unwrap();
+
+    site.set_clock(2 * HOUR + 600);
+    let (cluster, end) = (start_cluster(&site, &[]).await, 2 * HOUR - 300);
+    until("both hours are packed", async || {
+        cluster.is_repaired().await?;
+        let contents = &status(&cluster.api()).await?["contents"];
+        anyhow::ensure!(
+            contents["samples"].as_u64() > Some(200)
+                && contents["holes"] == Value::Array(Vec::new()),
+            "{contents}"
+        );
+        equal(
+            contents["until"].as_str().map(|text| &text[10..]),
+            Some("T02:00:00Z"),
+        )
+    })
+    .await;
+    let expected = answers(&site, &cluster.api(), end).await.unwrap();
+    assert!(
+        expected
+            .iter()
+            .all(|one| !one["result"].as_array().unwrap().is_empty())
+    );
+    cluster.kill().await.unwrap();
+    fs::remove_dir_all(site.path("data")).unwrap();
+
+    site.set_clock(2 * HOUR + 1800);
+    let (stranger, api) = site.start_all("stranger", &[]).await;
+    until("it names the cause", async || {
+        equal(
+            status(&api).await?["errors"]
+                .to_string()
+                .contains("belongs to another cluster"),
+            true,
+        )
+    })
+    .await;
+    until("it scrapes nevertheless", async || {
+        equal(api.value("count(up)").await?, 5.0)
+    })
+    .await;
+    stranger.stop().await.unwrap();
+    let (laptop, api) = site.start_all("laptop", &["--archive.read-only"]).await;
+    assert_eq!(answers(&site, &api, end).await.unwrap(), expected);
+    laptop.stop().await.unwrap();
+    assert_eq!(site.objects("meta").len(), 1, "neither has written");
+
+    let cluster = start_cluster(&site, &["--archive.adopt"]).await;
+    assert_eq!(answers(&site, &cluster.api(), end).await.unwrap(), expected);
+    until("it scrapes", async || {
+        equal(
+            cluster
+                .api()
+                .find_value(
+                    "count(count_over_time(up[1m]) > 2)",
+                    (site.midnight + 2 * HOUR + 1860) as f64,
+                )
+                .await?,
+            Some(5.0),
+        )
+    })
+    .await;
+    let across = site.graph("count(up)", 2 * HOUR + 1900, HOUR, 10);
+    let has_gap = |answer: &Value| {
+        warning(answer).contains("T02:00:00Z until ")
+            && warning(answer).contains("lost before they reached the archive")
+    };
+    assert!(has_gap(&cluster.api().answer(&across).await.unwrap()));
+    cluster.stop().await.unwrap();
+
+    // The day's pack joins the hours of both clusters, and keeps the gap.
+    site.set_clock(28 * HOUR);
+    let cluster = start_cluster(&site, &["--archive.adopt"]).await;
+    until("the day is packed", async || {
+        equal(
+            site.objects("receipts")
+                .iter()
+                .any(|name| name.to_string_lossy().contains("/day_")),
+            true,
+        )
+    })
+    .await;
+    cluster.stop().await.unwrap();
+    let (_laptop, api) = site
+        .start_all("another laptop", &["--archive.read-only"])
+        .await;
+    assert_eq!(answers(&site, &api, end).await.unwrap(), expected);
+    let answer = api.answer(&across).await.unwrap();
+    let last = answer["data"]["result"][0]["values"]
+        .as_array()
+        .unwrap()
+        .last()
+        .unwrap();
+    assert!(
+        has_gap(&answer) && last[0].as_i64() > Some(site.midnight + 2 * HOUR + 1800),
+        "{answer}"
+    );
+    assert_prints(
+        printed(&["archive", "verify", &site.url()]).await,
+        0,
+        "The archive lacks 65536 shards from ",
+    );
+}
