@@ -66,6 +66,8 @@ pub enum Command {
     Upkeep(upkeep::Args),
     /// Measure the packs of a stored day: size, CPU time, and the downloads of queries.
     Packs(packs::Args),
+    /// Measure a long history in an archive: packing, size, and queries through a slow bucket.
+    Archive(history::archive::Args),
 }
 
 /// The systems to measure.
@@ -153,6 +155,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Otlp(args) => otlp::run(args).await,
         Command::Upkeep(args) => upkeep::run(args).await,
         Command::Packs(args) => packs::run(&args),
+        Command::Archive(args) => history::archive::run(args).await,
         Command::Restart(args) => restart::run(args).await,
     }
 }

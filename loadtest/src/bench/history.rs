@@ -5,6 +5,7 @@
 //! ```
 //!
 //! The systems run one after the other, so that each has the whole machine for its work in the background.
+pub(super) mod archive;
 mod panels;
 mod pod;
 mod report;

@@ -122,7 +122,11 @@ impl Trial<'_> {
         })
     }
 
-    async fn ask_repeatedly(&self, receiver: &Receiver, panel: &Panel) -> anyhow::Result<Answer> {
+    pub(super) async fn ask_repeatedly(
+        &self,
+        receiver: &Receiver,
+        panel: &Panel,
+    ) -> anyhow::Result<Answer> {
         let mut answers = Vec::new();
         for _ in 0..self.repeat.get() {
             let answer = ask(receiver, panel).await?;
@@ -137,7 +141,7 @@ impl Trial<'_> {
 }
 
 /// Sends a query once. The time excludes the parsing of the response.
-async fn ask(receiver: &Receiver, panel: &Panel) -> anyhow::Result<Answer> {
+pub(super) async fn ask(receiver: &Receiver, panel: &Panel) -> anyhow::Result<Answer> {
     let path = panel.query.path_and_query();
     let started = Instant::now();
     let response = receiver
