@@ -25,8 +25,10 @@ const PREFIX: &[u8] = b"archive ";
 /// Followed by an archived day. The value is its number. Other numbers end with the process, which may die in the middle of a write.
 const DAY_PREFIX: &[u8] = b"archive day ";
 const RELEASED_KEY: &[u8] = b"archive released";
+/// A longer time without samples is more likely a jump of the clock, and gets no numbers.
+const MAX_EMPTY_DAYS: i64 = 31;
 
-/// A stored day that has ended.
+/// A day of this disk that has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NumberedDay {
     /// The number of days since 1970.
@@ -125,6 +127,29 @@ impl Archiving {
             state.days.remove(&day);
         }
         Ok(())
+    }
+
+    /// Returns the `stored` days, and those without samples between them and `today`. The archive must hear from each disk that they are empty.
+    pub(crate) fn with_empty_days(
+        &self,
+        stored: impl Iterator<Item = i64>,
+        today: i64,
+    ) -> BTreeSet<i64> {
+        let (state, mut all) = (self.state.lock(), BTreeSet::from_iter(stored));
+        let is_kept = |day: &i64| FamilyKind::Blocks.start(*day) >= state.released;
+        let numbered = state.days.range(..today).rev().map(|(day, _)| *day);
+        let mut known = BTreeSet::from_iter(numbered.take_while(|day| is_kept(&(day + 1))));
+        known.extend(all.range(..today).filter(|day| is_kept(&(*day + 1))));
+        let nexts = known.iter().skip(1).chain([&today]);
+        for (day, next) in known.iter().zip(nexts) {
+            let end = if next - day > MAX_EMPTY_DAYS + 1 {
+                day + 1
+            } else {
+                *next
+            };
+            all.extend((*day..end).filter(is_kept));
+        }
+        all
     }
 
     /// Returns `days`. Those without a number get `fresh`.

@@ -78,6 +78,26 @@ fn days_stay_until_they_are_archived_and_queriers_know_it() {
 }
 
 #[test]
+fn days_without_samples_are_pending_too_unless_the_clock_has_jumped() {
+    let store = MemoryStore::new();
+    let db = open_with(&store, 10 * DAY, true);
+    (10..=11).for_each(|day| live(&db, day));
+    confirm(&db, &db.numbered_days(1));
+    db.sync().unwrap();
+    drop(db);
+    let db = open_with(&store, 15 * DAY, true);
+    assert_eq!(db.pending_days(), [11, 12, 13, 14]);
+    confirm(&db, &db.numbered_days(2)[..2]);
+    (15..=18).for_each(|day| live(&db, day));
+    assert_eq!(
+        (db.pending_days(), db.droppable_until()),
+        (Vec::from_iter(12..=18), at(12 * DAY))
+    );
+    db.set_clock(at(60 * DAY));
+    assert_eq!(db.pending_days(), Vec::from_iter(12..=18));
+}
+
+#[test]
 fn every_kind_of_write_ends_the_number_of_its_day() {
     let (labels, time) = (series("late", "1"), at(11 * DAY + 5));
     let samples = [Sample {

@@ -8,11 +8,13 @@ use crate::{
 };
 
 impl Tsdb {
-    /// Returns the stored days that have ended, oldest first. Those that were written since the last call get the number `fresh`, which must be new.
+    /// Returns the days that have ended, oldest first. Those that were written since the last call get the number `fresh`, which must be new.
     pub fn numbered_days(&self, fresh: u64) -> Vec<NumberedDay> {
         let today = FamilyKind::Blocks.span_at(self.times.now());
-        let ended = self.each_stored_day().filter(|day| *day < today);
-        (self.archiving.as_ref()).map_or_else(Vec::new, |all| all.number(ended, fresh))
+        self.archiving.as_ref().map_or_else(Vec::new, |all| {
+            let days = all.with_empty_days(self.each_stored_day(), today);
+            all.number(days.range(..today).copied(), fresh)
+        })
     }
 
     /// Records whether the archive has `day`, unless that was written since it got its number.
@@ -23,11 +25,15 @@ impl Tsdb {
         (self.archiving.iter()).try_for_each(|all| all.set_archived(day))
     }
 
-    /// Returns the stored days that may have samples which the archive lacks, oldest first.
+    /// Returns the days that the archive does not have as they are here, oldest first.
     pub fn pending_days(&self) -> Vec<i64> {
+        let (stored, today) = (
+            self.each_stored_day(),
+            FamilyKind::Blocks.span_at(self.times.now()),
+        );
         match &self.archiving {
-            Some(all) => all.pending(self.each_stored_day()),
-            None => self.each_stored_day().collect(),
+            Some(all) => all.pending(all.with_empty_days(stored, today).into_iter()),
+            None => stored.collect(),
         }
     }
 
