@@ -44,6 +44,9 @@ pub struct Args {
     /// The retention in days.
     #[arg(long, default_value_t = 35)]
     pub retention: u32,
+    /// Keep all days in an archive, whose bucket is slow and fails now and then. Audits then cover all days.
+    #[arg(long, conflicts_with = "from")]
+    pub archive: bool,
     /// The events, which are spread over the days in this order. By default each kind once, in random order.
     #[arg(long, value_delimiter = ',')]
     pub events: Vec<Event>,
@@ -73,6 +76,7 @@ async fn live(installation: &mut Installation, args: &Args) -> anyhow::Result<()
     );
     if events.is_empty() {
         events = Event::value_variants().to_vec();
+        events.retain(|event| args.archive || *event != Event::BucketAway);
         rng.shuffle(&mut events);
     }
     let (n_parts, mut levels) = (events.len() as i64 + 1, Levels::default());

@@ -16,6 +16,7 @@
 pub mod age;
 pub mod attack;
 pub mod bench;
+mod bucket;
 pub mod chaos;
 pub mod compare;
 pub mod fleet;

@@ -41,7 +41,7 @@ impl fmt::Display for Tally {
 
 /// Audits the cluster, and the receiver once remote write has caught up.
 pub(super) async fn run(installation: &mut Installation) -> anyhow::Result<Tally> {
-    let tally = stored(installation).await?;
+    let tally = stored(installation, installation.reach()).await?;
     let has_all = async || {
         let requests = installation.outside.requests();
         check_scrapes(installation, &requests.pages, &requests.received, 0)?;
@@ -64,12 +64,12 @@ pub(super) async fn run(installation: &mut Installation) -> anyhow::Result<Tally
     Ok(tally)
 }
 
-/// Audits the cluster with one query, which may have no warning.
-pub(super) async fn stored(installation: &mut Installation) -> anyhow::Result<Tally> {
-    let (now, retention) = (installation.now(), installation.retention);
+/// Audits the last `reach` milliseconds of the cluster with one query, which may have no warning.
+pub(super) async fn stored(installation: &mut Installation, reach: i64) -> anyhow::Result<Tally> {
+    let now = installation.now();
     let expr = format!(
         "{{__name__=~'up|{SERIAL}|{PUSHED}|{RECORDED}'}}[{}s]",
-        retention / 1000
+        reach / 1000
     );
     let mut samples = Samples::new();
     for series in installation
@@ -94,7 +94,7 @@ pub(super) async fn stored(installation: &mut Installation) -> anyhow::Result<Ta
             series.labels
         );
     }
-    let since = now - retention;
+    let since = now - reach;
     let kept = installation.pushes.iter().filter(|at| **at > since);
     let pushes = BTreeMap::from_iter(kept.map(|at| (*at, *at as f64)));
     for instance in 0..N_PUSHED {
@@ -241,10 +241,35 @@ pub(super) async fn check_expiry(installation: &Installation) -> anyhow::Result<
     }
     // A volume is deleted when all of it has expired.
     let end = installation.now() - installation.retention * 9 / 8 - 2 * DAY;
+    if installation.bucket.is_some() {
+        return wait_until_dropped(installation, end).await;
+    }
     let old = installation
         .cluster
         .api()
         .query("count(last_over_time(up[10y]))", Some(end as f64 / 1000.0))
         .await?;
     equal(old, Vec::new()).context("samples beyond the retention are left")
+}
+
+/// Waits until the archive works and has all days, and the disks have none that end before `end`.
+async fn wait_until_dropped(installation: &Installation, end: i64) -> anyhow::Result<()> {
+    let api = installation.cluster.api();
+    let is_dropped = async || {
+        let status = api.data("/api/v1/status/archive").await?;
+        let is_empty = |list: &serde_json::Value| list.as_array().is_some_and(Vec::is_empty);
+        let is_whole = is_empty(&status["errors"]) && is_empty(&status["contents"]["holes"]);
+        ensure!(is_whole && status["pendingDays"] == 0, "{status}");
+        let blocks = api.data("/api/v1/status/tsdb/blocks").await?;
+        let ends = blocks["blocks"].as_array().into_iter().flatten();
+        let first = ends.filter_map(|block| block["maxTime"].as_i64()).min();
+        ensure!(
+            first >= Some(end),
+            "the disks have a day that ends at {first:?}"
+        );
+        Ok(())
+    };
+    let wait = Wait::default().every(Duration::from_secs(1));
+    wait.until("only the archive has the old days", is_dropped)
+        .await
 }

@@ -3,12 +3,12 @@ use std::{collections::BTreeSet, fs, time::Duration};
 
 use anyhow::Context as _;
 use fastrand::Rng;
-use harness::{Cluster, Process, ServerCommand, TIMEOUT, command, equal, free_address, run};
+use harness::{Cluster, Process, ServerCommand, TIMEOUT, Wait, command, equal, free_address, run};
 use tokio::time::sleep;
 
 use super::{
     DAY, HOUR, audit,
-    installation::{Installation, PUSHED},
+    installation::{BUCKET_FAILS_EVERY, Installation, PUSHED},
 };
 
 /// How long a mistake lasts. Ingesters apply their retention twice in this time.
@@ -41,6 +41,8 @@ pub enum Event {
     NewAddress,
     /// `pleiades all` opens the snapshot of an ingester with the default retention.
     Snapshot,
+    /// With --archive: the bucket is away for two days more than the retention.
+    BucketAway,
 }
 
 impl Event {
@@ -73,7 +75,7 @@ impl Event {
             Self::Weekend => reboot(installation, 60 * HOUR).await,
             Self::Crash => {
                 installation.cluster.local(&["kill", &victim]).await?;
-                audit::stored(installation)
+                audit::stored(installation, installation.reach())
                     .await
                     .with_context(|| format!("without {victim}"))?;
                 installation.cluster.start_member(&victim, TIMEOUT).await
@@ -108,6 +110,7 @@ impl Event {
                 );
                 installation.cluster.api().post(&path).await.map(drop)
             }
+            Self::BucketAway => lose_bucket(installation, rng).await,
             Self::NewAddress => move_leader(installation, rng).await,
             Self::Snapshot => open_snapshot(installation, &victim).await,
             Self::Restore => {
@@ -126,6 +129,34 @@ impl Event {
             }
         }
     }
+}
+
+/// Checks each day that the samples within the retention answer without the bucket.
+async fn lose_bucket(installation: &mut Installation, rng: &mut Rng) -> anyhow::Result<()> {
+    let fail_every = |installation: &Installation, n| {
+        let bucket = installation.bucket.as_ref();
+        bucket
+            .map(|bucket| bucket.fail_every(n))
+            .context("the event needs --archive")
+    };
+    fail_every(installation, 1)?;
+    for _ in 0..installation.retention / DAY + 2 {
+        installation.next_day(rng).await?;
+        audit::stored(installation, installation.retention - HOUR)
+            .await
+            .context("without the bucket")?;
+    }
+    fail_every(installation, BUCKET_FAILS_EVERY)?;
+    let api = installation.cluster.api();
+    let is_noticed = async || {
+        equal(
+            api.data("/api/v1/status/archive").await?["errors"].take(),
+            serde_json::json!([]),
+        )
+    };
+    Wait::default()
+        .until("the ingesters reach the bucket again", is_noticed)
+        .await
 }
 
 async fn move_leader(installation: &mut Installation, rng: &mut Rng) -> anyhow::Result<()> {

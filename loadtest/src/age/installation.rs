@@ -15,7 +15,7 @@ use serde_json::json;
 use tokio::{process::Command, time::sleep};
 
 use super::{Args, DAY, Event, HOUR, outside::Outside};
-use crate::processes::install;
+use crate::{bucket::SlowBucket, processes::install};
 
 pub(super) const PUSHED: &str = "age_pushed";
 pub(super) const RECORDED: &str = "age:time";
@@ -27,6 +27,10 @@ const RECOVERY: Duration = Duration::from_secs(60);
 /// How long a day goes on after that. Ingesters look at their retention every 5 s.
 const CALM: Duration = Duration::from_secs(4);
 
+/// The delay of each request to the bucket, and of how many one fails.
+const BUCKET_DELAY: Duration = Duration::from_millis(30);
+pub(super) const BUCKET_FAILS_EVERY: u64 = 25;
+
 /// Returns the scrape interval of `target`. From 5 s on, one ingester scrapes for both replicas.
 pub(super) fn interval(target: u64) -> i64 {
     if target.is_multiple_of(4) { 5000 } else { 1000 }
@@ -37,6 +41,7 @@ pub(super) fn interval(target: u64) -> i64 {
 pub(super) struct Installation {
     pub(super) cluster: Cluster,
     pub(super) outside: Outside,
+    pub(super) bucket: Option<SlowBucket>,
     pub(super) dir: PathBuf,
     pub(super) retention: i64,
     /// How far the clock was ahead of the real one, by the real time from which on.
@@ -72,7 +77,7 @@ impl Installation {
         // Longer than any accident. An earlier release ignores the variable.
         command.env("PLEIADES_STORAGE_TSDB_RETENTION_DELAY", "5m");
         let moves_leader = args.events.is_empty() || args.events.contains(&Event::NewAddress);
-        let flags = [
+        let mut flags = vec![
             if moves_leader {
                 "--discoverers=3"
             } else {
@@ -85,9 +90,18 @@ impl Installation {
             "--querier-arg=--web.enable-admin-api",
             "--querier-arg=--web.enable-remote-write-receiver",
         ];
+        let (mut bucket, archive) = (None, format!("--ingester-arg={}", SlowBucket::FLAG));
+        if args.archive {
+            let started = SlowBucket::start(dir.join("bucket"), BUCKET_DELAY).await?;
+            started.fail_every(BUCKET_FAILS_EVERY);
+            command.envs(started.environment());
+            flags.extend([&archive, "--ingester-arg=--archive.sync-interval=1s"]);
+            bucket = Some(started);
+        }
         let mut installation = Self {
             cluster: Cluster::start(command, dir, &flags).await?,
             outside,
+            bucket,
             dir: dir.to_owned(),
             retention,
             offsets: BTreeMap::from([(0, 0)]),
@@ -113,6 +127,11 @@ impl Installation {
         self.offset_at(i64::MAX)
     }
 
+    /// Returns how far back queries must find all samples.
+    pub(super) fn reach(&self) -> i64 {
+        (self.bucket.as_ref()).map_or(self.retention, |_| self.age() + DAY)
+    }
+
     pub(super) fn offset_at(&self, real: i64) -> i64 {
         self.offsets
             .range(..=real)
@@ -134,6 +153,9 @@ impl Installation {
     pub(super) async fn next_day(&mut self, rng: &mut Rng) -> anyhow::Result<()> {
         // Members distrust a step of more than a day.
         self.step_clock(23 * HOUR + rng.i64(0..3000) * 1000)?;
+        if let Some(bucket) = &self.bucket {
+            bucket.set_clock_ahead(Duration::from_millis(self.age().try_into()?));
+        }
         self.targets = self.targets.start + 1..self.targets.end + 1;
         write_targets(&self.dir, &self.outside, self.targets.clone())?;
         if self.is_earlier_release {

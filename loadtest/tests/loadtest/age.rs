@@ -25,6 +25,7 @@ async fn a_cluster_keeps_its_samples_through_days_with_accidents() {
         seed: 0,
         days,
         retention: 20,
+        archive: false,
         events,
     };
     age::run(args).await.unwrap();

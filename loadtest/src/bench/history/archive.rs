@@ -5,8 +5,6 @@
 //!                                                                        │
 //!                  the same queries ─> a reader with an empty disk ─> a slow S3 server
 //! ```
-mod bucket;
-
 use std::{
     fs,
     num::NonZeroUsize,
@@ -19,7 +17,6 @@ use harness::{ServerCommand, Wait};
 use model::Millis;
 use tokio::process::Command;
 
-use self::bucket::SlowBucket;
 use super::{
     panels::{Panel, panels},
     server::RETENTION_DAYS,
@@ -32,6 +29,7 @@ use crate::{
         server::Server,
         system::{Installation, System},
     },
+    bucket::SlowBucket,
     compare::{EQUAL, verdict},
     duration, now, print_line,
     processes::Processes,
