@@ -353,8 +353,13 @@ async fn deletions_and_retention_reach_the_archive_and_replaced_packs_go() {
         .as_u64()
         .unwrap() as usize;
     assert!(site.objects("packs").len() > n_current);
-    site.age("receipts", 2);
     fs::write(&file, "default: 1 week").unwrap();
+    until("the typo is reported", async || {
+        let (code, output) = printed(&["archive", "status", "--url", api.url()]).await;
+        equal((code, output.contains("retention.yml: default: ")), (1, true))
+    })
+    .await;
+    site.age("receipts", 2);
     fs::write(
         site.path("bucket/meta/README"),
         "This object shows the time.",
@@ -368,9 +373,4 @@ async fn deletions_and_retention_reach_the_archive_and_replaced_packs_go() {
     })
     .await;
     assert_eq!(count("level", 13).await.unwrap(), "552");
-    assert_prints(
-        printed(&["archive", "status", "--url", api.url()]).await,
-        1,
-        "retention.yml: default: ",
-    );
 }
