@@ -27,6 +27,8 @@ pub(super) struct Report {
     pub(super) n_samples: usize,
     /// The number of those that the receiver has with the timestamp of another replica.
     pub(super) n_shifted: usize,
+    /// The number of those that it has with the timestamps of two replicas, in a seed with a kill.
+    pub(super) n_repeated: usize,
     pub(super) traffic: Traffic,
     /// Sorted by time, except that those in shared series come last.
     pub(super) differences: Vec<Difference>,
@@ -67,12 +69,13 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} samples ({} missing, {} extra, {} twice, {} shifted), {} requests, {} refusals",
+            "{} samples ({} missing, {} extra, {} twice, {} shifted, {} repeated), {} requests, {} refusals",
             self.n_samples,
             self.count(Flaw::Missing),
             self.count(Flaw::Extra),
             self.count(Flaw::Twice),
             self.n_shifted,
+            self.n_repeated,
             self.traffic.n_requests,
             self.traffic.refusals.len(),
         )?;

@@ -11,8 +11,8 @@ use super::{
 
 /// Selects all samples of a trial.
 pub(super) const QUERY: &str = r#"{__name__=~".+"}[1h]"#;
-/// The milliseconds by which two replicas may differ about the time of a scrape. It is half of the shortest interval.
-pub(super) const MAX_SHIFT: i64 = 1000;
+/// The milliseconds by which two replicas may differ about the time of a scrape. A scrape with the shortest interval starts no later after its slot.
+pub(super) const MAX_SHIFT: i64 = 1800;
 
 /// How samples are compared. Times are Unix milliseconds.
 #[derive(Clone, Copy, Debug)]
@@ -23,6 +23,8 @@ pub(super) struct Terms {
     pub(super) cutoff: i64,
     /// A late scrape has its own timestamp, and a query may read another replica than the one that has sent.
     pub(super) has_replicas: bool,
+    /// After a kill, another replica may repeat a scrape with its own timestamp.
+    pub(super) has_kill: bool,
 }
 
 /// The raw samples of a sender against those of its receiver.
@@ -32,6 +34,8 @@ pub(super) struct Comparison {
     pub(super) n_samples: usize,
     /// The number of those that the receiver has with the timestamp of another replica.
     pub(super) n_shifted: usize,
+    /// The number of those that it has with the timestamps of two replicas.
+    pub(super) n_repeated: usize,
     pub(super) differences: Vec<Difference>,
 }
 
@@ -76,7 +80,12 @@ impl Comparison {
         let mut missing = &pair.stored - &pair.received;
         let mut extra = &pair.received - &pair.stored;
         if terms.has_replicas && pair.has_scrape_times {
-            self.n_shifted += remove_shifted(&mut missing, &mut extra);
+            self.n_shifted += remove_shifted(&mut missing, &mut extra, &pair.stored);
+            if terms.has_kill {
+                let n_before = extra.len();
+                extra.retain(|at| neighbors(*at, &pair.stored).next().is_none());
+                self.n_repeated += n_before - extra.len();
+            }
         }
         let mut add = |flaw, times: &BTreeSet<i64>| {
             let times = Vec::from_iter(times.range(..=terms.cutoff).copied());
@@ -90,16 +99,21 @@ impl Comparison {
 }
 
 /// Removes each missing sample together with one extra sample of the same scrape. Returns how many there were.
-fn remove_shifted(missing: &mut BTreeSet<i64>, extra: &mut BTreeSet<i64>) -> usize {
-    let n_before = missing.len();
-    missing.retain(|at| {
-        let shifted = extra
-            .range(at - MAX_SHIFT + 1..at + MAX_SHIFT)
-            .next()
-            .copied();
-        !shifted.is_some_and(|shifted| extra.remove(&shifted))
-    });
-    n_before - missing.len()
+fn remove_shifted(
+    missing: &mut BTreeSet<i64>,
+    extra: &mut BTreeSet<i64>,
+    stored: &BTreeSet<i64>,
+) -> usize {
+    let n_before = extra.len();
+    extra.retain(|at| !neighbors(*at, stored).any(|near| missing.remove(&near)));
+    n_before - extra.len()
+}
+
+/// Returns the `stored` times next to `at` that may be those of the same scrape.
+fn neighbors(at: i64, stored: &BTreeSet<i64>) -> impl Iterator<Item = i64> {
+    let before = stored.range(at - MAX_SHIFT + 1..at).next_back();
+    let after = stored.range(at..at + MAX_SHIFT).next();
+    before.into_iter().chain(after).copied()
 }
 
 fn times(series: &Series) -> impl Iterator<Item = i64> {
@@ -138,6 +152,7 @@ mod tests {
             origin: 2000,
             cutoff: 10_000,
             has_replicas,
+            has_kill: false,
         };
         let comparison = compare(&[series("", stored)], received, terms);
         comparison
@@ -168,5 +183,26 @@ mod tests {
         assert_eq!(count(&[2.1, 10.1], true), 0);
         assert_eq!(count(&[2.0, 2.1, 10.0], true), 1);
         assert_eq!(count(&[2.1, 10.0], false), 2);
+        assert_eq!(count(&[3.2, 10.0], true), 0);
+    }
+
+    #[test]
+    fn a_kill_excuses_a_repeated_scrape_but_no_other_sample() {
+        let terms = Terms {
+            origin: 0,
+            cutoff: 20_000,
+            has_replicas: true,
+            has_kill: true,
+        };
+        let comparison = compare(
+            &[series("", &[2.0, 10.0, 12.0])],
+            &[series("a", &[2.0, 2.1, 6.0, 12.0])],
+            terms,
+        );
+        let flaws = Vec::from_iter(comparison.differences.iter().map(|one| (one.flaw, one.at)));
+        assert_eq!(
+            (comparison.n_repeated, flaws),
+            (1, vec![(Flaw::Missing, 10_000), (Flaw::Extra, 6000)])
+        );
     }
 }

@@ -118,8 +118,9 @@ impl Side {
         let Comparison {
             n_samples,
             n_shifted,
+            n_repeated,
             mut differences,
-        } = self.compare_when_caught_up(origin).await?;
+        } = self.compare_when_caught_up(origin, script.has_kill).await?;
         let traffic = self.receiver.traffic().await;
         self.system.stop().await?;
         if !script.has_kill {
@@ -131,6 +132,7 @@ impl Side {
         Ok(Report {
             n_samples,
             n_shifted,
+            n_repeated,
             traffic,
             differences,
             history,
@@ -138,12 +140,17 @@ impl Side {
     }
 
     /// Compares the samples up to now, as soon as the receiver has them all or has had enough time.
-    async fn compare_when_caught_up(&self, origin: Origin) -> anyhow::Result<Comparison> {
+    async fn compare_when_caught_up(
+        &self,
+        origin: Origin,
+        has_kill: bool,
+    ) -> anyhow::Result<Comparison> {
         let cutoff = crate::now();
         let terms = Terms {
             origin: origin.millis,
             cutoff: cutoff.as_millis(),
             has_replicas: self.kind == Kind::SmallCluster,
+            has_kill,
         };
         let has_later_samples = async || {
             let progress = self.receiver.api.value(PROGRESS).await?;
