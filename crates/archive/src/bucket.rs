@@ -270,7 +270,7 @@ impl Bucket {
     }
 }
 
-const EXAMPLES: &str = "name a bucket as s3://bucket/prefix, gs://bucket/prefix or az://container/prefix, with its credentials and endpoint in the environment";
+const EXAMPLES: &str = "name a bucket as s3://bucket/prefix, gs://bucket/prefix or az://container/prefix, with its credentials and endpoint in the environment, or a directory as file:///srv/archive";
 
 /// Returns the next item of an answer, unless the server is silent.
 async fn next<T>(

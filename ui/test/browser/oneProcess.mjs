@@ -16,7 +16,7 @@ const checks = {
   async "one process has its own advice, and its memory once"({ page, open, sees, assertAccessible }) {
     await open("/cluster");
     await sees("start pleiades all without --shadow");
-    await sees("take backups, or run a cluster");
+    await sees("An archive, backups or a cluster");
     await page.getByRole("region", { name: "Process" }).getByText(/\d\sMiB/).waitFor();
     assert.equal(await page.getByText("Memory", { exact: true }).count(), 1);
     assert.doesNotMatch(await page.getByRole("row", { name: /ingester-0/ }).innerText(), /–/);

@@ -64,7 +64,7 @@ function Sentence({ state }: { state: ClusterState }) {
 
 /** Says how to get a second copy. `pleiades scale` refuses a factor above the number of ingesters. */
 function OneCopy({ members }: { members: Member[] }): JSX.Element {
-  if (isOneProcess(members)) return <>One process keeps one copy of each sample: take backups, or run a cluster for two.</>;
+  if (isOneProcess(members)) return <>One process keeps one copy of each sample on its disk. An archive, backups or a cluster give a second one.</>;
   const nIngesters = members.filter(({ role, state }) => role === "ingester" && state === "active").length;
   return <>Each sample has one copy. For two, {nIngesters < 2 && "add an ingester and "}run <code>pleiades scale --replication-factor 2</code>.</>;
 }
