@@ -57,7 +57,7 @@ pub(crate) struct Storage {
     sync_interval: Duration,
     components: Components,
     coverage: Mutex<Tracker>,
-    /// What is known of the archive, without the pending days.
+    /// Where the archive begins, and before which time only it has the samples. `None` without an archive. [`Self::archived`] adds the pending days.
     border: Mutex<Option<Archived>>,
     /// Keeps an older coverage from being written after a newer one.
     saving_coverage: tokio::sync::Mutex<()>,

@@ -1,4 +1,6 @@
-//! Reads that reach beyond the disks: from the archive alone where that has everything, and otherwise as one more replica.
+//! Reads of times that the disks have dropped.
+//!
+//! If the archive has all of such a range, it alone is read. Otherwise its samples are merged with those of the disks, like those of a replica.
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use cluster::{ArchiveReport, ArchiveShare, Cluster, IngesterClient, IngesterError, Listed};

@@ -129,7 +129,9 @@ impl Archiving {
         Ok(())
     }
 
-    /// Returns the `stored` days, and those without samples between them and `today`. The archive must hear from each disk that they are empty.
+    /// Returns the `stored` days, and the days without samples that follow them up to `today`, unless a gap is longer than [`MAX_EMPTY_DAYS`].
+    ///
+    /// Such a day is pending like any other. If it counted as dropped before it has its empty packs, queries would report it as lost.
     pub(crate) fn with_empty_days(
         &self,
         stored: impl Iterator<Item = i64>,
