@@ -141,6 +141,7 @@ impl Archive {
         }
         let (began, known) = (Instant::now(), self.last_catalog().unwrap_or_default());
         let listed = async { Catalog::list(&self.downloads().await?.bucket, &known).await }.await;
+        let listed = listed.map(|catalog| catalog.with_premature(&known, self.node.now()));
         let (listed, mut listing) = (listed.map(Arc::new), self.listing.lock());
         listing.failure = listed.as_ref().err().cloned();
         let catalog = listed?;

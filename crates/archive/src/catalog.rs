@@ -58,6 +58,8 @@ pub struct Catalog {
     pub(crate) policies: BTreeMap<u32, (Timestamp, Arc<Policy>)>,
     /// When the newest object was written. It stands for the clock of the bucket.
     pub(crate) newest: Timestamp,
+    /// The packs that this process has seen before their time had ended: its clock, or that of their packer, was wrong.
+    pub(crate) premature: BTreeSet<PackName>,
 }
 
 impl Pack {
@@ -79,6 +81,21 @@ impl Catalog {
             (packs.iter_mut().zip(times)).for_each(|(pack, at)| pack.replaced = at);
         }
         self
+    }
+
+    /// Notes the packs whose time has not ended `now`, and keeps those that were noted in the `known` catalog.
+    #[must_use]
+    pub fn with_premature(mut self, known: &Self, now: Timestamp) -> Self {
+        let names = self.all_current().map(|pack| pack.name);
+        self.premature = names
+            .filter(|name| now < name.span.time().end || known.premature.contains(name))
+            .collect();
+        self
+    }
+
+    /// Returns true if `pack` is there, and can have all samples of its time.
+    pub(crate) fn is_final(&self, pack: &Pack) -> bool {
+        pack.is_present && !self.premature.contains(&pack.name)
     }
 
     /// Returns the cluster that may write.
@@ -137,13 +154,9 @@ impl Catalog {
 
     /// Returns the end of the newest span of which all shards are packed, or else since when the owner writes.
     pub fn packed_until(&self) -> Option<Timestamp> {
-        let recent = self
-            .days
-            .values()
-            .rev()
-            .take(3)
-            .flatten()
-            .filter(|pack| pack.is_present);
+        let newest = self.all_current().rfind(|pack| self.is_final(pack));
+        let day = newest.map_or(0, |pack| pack.name.span.day);
+        let recent = (self.current(day - 2..day + 1)).filter(|pack| self.is_final(pack));
         let is_whole =
             |span: &Span| shards_of(recent.clone().filter(|pack| pack.name.span == *span)).is_all();
         let spans = BTreeSet::from_iter(recent.clone().map(|pack| pack.name.span));

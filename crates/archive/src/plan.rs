@@ -66,6 +66,15 @@ pub struct Job {
     pub expiry: Option<Expiry>,
 }
 
+impl Job {
+    /// Iterates over the packs that the new one replaces. An hour never replaces a day.
+    pub fn inputs<'c>(&self, catalog: &'c Catalog) -> impl Iterator<Item = &'c Pack> + use<'c> {
+        let span = self.span;
+        let packs = catalog.overlapping(span, self.partition);
+        packs.filter(move |pack| span.hour.is_none() || pack.name.span == span)
+    }
+}
+
 impl Span {
     /// Returns when its packs are due.
     pub fn due(self) -> Timestamp {
@@ -122,12 +131,12 @@ pub fn jobs(catalog: &Catalog, disks: &Disks, now: Timestamp) -> Vec<Job> {
     jobs
 }
 
-/// Returns true if present packs have all shards of `partition` in `span`, with or without holes.
+/// Returns true if final packs have all shards of `partition` in `span`, with or without holes.
 fn is_packed(catalog: &Catalog, span: Span, partition: Partition) -> bool {
-    let present = catalog
+    let finals = catalog
         .overlapping(span, partition)
-        .filter(|pack| pack.is_present);
-    let shards = present.fold(ShardSet::EMPTY, |all, pack| {
+        .filter(|pack| catalog.is_final(pack));
+    let shards = finals.fold(ShardSet::EMPTY, |all, pack| {
         all.union(&pack.name.partition.shards())
     });
     partition.shards().is_subset(&shards)

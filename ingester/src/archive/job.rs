@@ -128,7 +128,7 @@ impl Archive {
             partition: job.partition,
             id: fastrand::u64(..),
         };
-        let inputs = Vec::from_iter(catalog.overlapping(job.span, job.partition));
+        let inputs = Vec::from_iter(job.inputs(catalog));
         let mut receipt = Receipt {
             inputs: inputs.iter().map(|pack| pack.name).collect(),
             deletion: DeletionId {

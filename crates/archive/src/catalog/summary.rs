@@ -10,7 +10,7 @@ use crate::{Expiry, PackName, day_start};
 /// The figures of an archive.
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
-    /// The time from the first pack to the last one.
+    /// The time from the first pack to the last one whose time had ended.
     pub time: Option<Range<Timestamp>>,
     /// The number of packs that count.
     pub n_packs: u64,
@@ -46,14 +46,13 @@ impl Catalog {
     pub fn summary(&self, now: Timestamp, until: Timestamp) -> Summary {
         let (present, absent): (Vec<_>, Vec<_>) =
             self.all_current().partition(|pack| pack.is_present);
+        let finals = present.iter().filter(|pack| self.is_final(pack));
+        let times = finals.map(|pack| pack.name.span.time());
         let mut holes = ShardTimes::new();
-        if let Some((start, end)) = self
-            .start()
-            .zip(present.iter().map(|pack| pack.name.span.time().start).max())
-        {
+        if let Some((start, end)) = self.start().zip(times.clone().map(|time| time.start).max()) {
             holes = self.expected(start..end);
         }
-        for pack in self.all_current() {
+        for pack in (self.all_current()).filter(|pack| !self.premature.contains(&pack.name)) {
             holes.insert(&pack.name.partition.shards(), pack.name.span.time());
         }
         holes = holes.difference(&complete(present.iter().copied()));
@@ -64,7 +63,7 @@ impl Catalog {
         );
         Summary {
             time: (present.first().map(|pack| pack.name.span.time().start))
-                .zip(self.end())
+                .zip(times.map(|time| time.end).max().or(self.end()))
                 .map(|(start, end)| start..end),
             n_packs: present.len() as u64,
             n_bytes: present.iter().map(|pack| pack.receipt.bytes).sum(),

@@ -115,6 +115,30 @@ fn hours_are_packed_until_their_day_is() {
 }
 
 #[test]
+fn packs_of_times_that_had_not_ended_stand_for_no_hour_and_are_replaced_by_no_shorter_one() {
+    let (past, mut day) = (
+        pack("01/00_0000-ffff", 1, 1, &[]),
+        pack("02/day_0000-ffff", 2, 2, &[]),
+    );
+    Arc::make_mut(&mut day.receipt).holes = day.name.pairs();
+    let early = pack("01/01_0000-ffff", 3, 2, &[]);
+    let listed = || catalog(2, &[&past, &day, &early]);
+    let first = listed().with_premature(&Catalog::default(), at(1) + HOUR_DELAY);
+    assert_eq!(first.packed_until(), Some(at(1)));
+    let summary = first.summary(at(1), at(0));
+    assert_eq!(
+        (summary.time, summary.holes),
+        (Some(at(0)..at(1)), ShardTimes::new())
+    );
+
+    let later = listed().with_premature(&first, at(26));
+    let jobs = jobs(&later, &Disks::default(), at(26));
+    let inputs = jobs.iter().flat_map(|job| job.inputs(&later));
+    assert_eq!(Vec::from_iter(inputs.map(|pack| pack.name)), [early.name]);
+    assert_eq!((jobs.len(), later.packed_until()), (24, Some(at(1))));
+}
+
+#[test]
 fn a_day_is_packed_again_for_writes_and_for_a_pack_that_is_gone() {
     let day = pack("01/day_0000-ffff", 1, 27, &[]);
     let (whole, broken) = (catalog(27, &[&day]), catalog(27, &[&gone(&day)]));

@@ -356,7 +356,10 @@ async fn deletions_and_retention_reach_the_archive_and_replaced_packs_go() {
     fs::write(&file, "default: 1 week").unwrap();
     until("the typo is reported", async || {
         let (code, output) = printed(&["archive", "status", "--url", api.url()]).await;
-        equal((code, output.contains("retention.yml: default: ")), (1, true))
+        equal(
+            (code, output.contains("retention.yml: default: ")),
+            (1, true),
+        )
     })
     .await;
     site.age("receipts", 2);

@@ -161,3 +161,39 @@ async fn a_new_cluster_and_a_laptop_answer_like_the_lost_one_up_to_its_last_pack
         "The archive lacks 65536 shards from ",
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hours_for_which_a_wrong_clock_has_written_packs_are_packed_again() {
+    let (_turn, site, pages) = (
+        turn().await,
+        Site::at(HOUR + 600).await,
+        Pages::start().await,
+    );
+    let packed_until = async |api: &Api, time: &str| {
+        let has_time = async || {
+            let contents = status(api).await?["contents"].clone();
+            equal(
+                contents["until"].as_str().map(|text| &text[11..16]),
+                Some(time),
+            )?;
+            Ok(contents["samples"].as_u64().unwrap())
+        };
+        until("the archive ends at this time", has_time).await
+    };
+    let (process, api) = site.start_all("data", &[]).await;
+    packed_until(&api, "01:00").await;
+    site.set_clock(4 * HOUR + 600);
+    packed_until(&api, "04:00").await;
+    process.stop().await.unwrap();
+
+    site.set_clock(HOUR + 900);
+    fs::write(site.path("prometheus.yml"), pages.config(1, "1s")).unwrap();
+    let (_process, api) = site.start_all("data", &[]).await;
+    assert_eq!(packed_until(&api, "01:00").await, 0);
+    until("the target has samples", async || {
+        equal(api.value("count(count_over_time(up[1m]) > 2)").await?, 1.0)
+    })
+    .await;
+    site.set_clock(2 * HOUR + 600);
+    assert!(packed_until(&api, "02:00").await > 0);
+}
