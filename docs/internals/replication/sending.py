@@ -61,16 +61,20 @@ MUTATIONS = {
     "ended-unannounced": "a target that has ended is announced only by the next round",
     "sent-rows-unlearned": "a new holder announces only the targets that have unsent rows",
     "relative-hole-ignored": "a row waits only for the rows of its relative that the holder has",
+    "last-rows-uncopied": "a replica ends a removed target without asking the others for later rows",
+    "last-rows-asked-once": "it does not ask again after it has copied some",
+    "last-rows-unnoted": "the rows that it copies are not noted in the position",
 }
 MUTATION = ""
 NOTICE, SPREAD, LOOKBACK, RESERVE = 1, 3, 8, 10  # 1 s, 6 s, 45 s, and the 60 s for which a late note outlasts its arrival
+END_DELAY = 5  # from the first slot after the removal of a target to its end
 STEPS, BOUND = 6, 7  # Steps of an ingester in a tick; ticks of S4.
 DISTURBED, WRITTEN, END = 70, 85, 120
 SHARDS = (0, 1)
 SHARD = {"fast": 0, "slow": 0, "new": 1, "a": 0, "b": 1, "p": 0, "q": 1}
 INTERVAL = {"fast": 2, "slow": 15, "new": 2, "a": 6, "b": 6}  # The targets. The other series are pushed.
 RELATIVE = {"a": "b", "b": "a"}  # These targets write one series.
-KINDS = ("stop", "edit", "crash", "outage", "rank", "stall", "miss-rows", "miss-pushes")
+KINDS = ("stop", "edit", "crash", "outage", "rank", "stall", "miss-rows", "miss-pushes", "deaf")
 THEMES = ("miss-pushes outage", "miss-pushes stall", "miss-pushes crash stop", "miss-rows rank", "edit rank stall", "outage stop rank")
 
 Sample = tuple[str, int]  # series, timestamp
@@ -82,6 +86,10 @@ AIMED: dict[str, list[Event]] = {
     "unannounced-ignored": [(13, "rank", 2, 20), (25, "stop", 0, 1), (28, "stop", 1, 1), (30, "stop", 2, 1), (36, "rank", 1, 8)],
     "sent-rows-unlearned": [(12, "rank", 0, 1), (33, "stop", 0, 1), (35, "stop", 1, 1)],
     "others-not-told": [(28, "stop", 1, 20), (36, "rank", 4, 1), (40, "stop", 0, 20)],
+    "first-despite-mark": [(15, "miss-rows", 1, 20), (28, "stop", 0, 20)],
+    "last-rows-uncopied": [(20, "deaf", 0, 20)],
+    "last-rows-asked-once": [(20, "deaf", 0, 20)],
+    "last-rows-unnoted": [(20, "deaf", 0, 20)],
     "notes-not-copied": [(20, "miss-pushes", 0, 25), (40, "stall", 0, 22), (40, "stall", 1, 22), (61, "crash", 1, 20)],
 }
 
@@ -127,6 +135,7 @@ class Ingester:
     introduced: set[int] = field(default_factory=set)  # the held shards of which it has announced all targets
     index: set[str] = field(default_factory=set)  # the targets whose series it has ever announced
     is_related: bool = False  # whether it knows that a and b are relatives
+    end: int = END  # the first slot of the removed target for which it has no row, until it has ended that target
     rounds: Iterator[None] | None = None  # None while it is down
     until: Counter[str] = field(default_factory=Counter)  # when each kind of trouble ends
 
@@ -165,7 +174,10 @@ class Cluster:
         first = {"fast": 1, "slow": 1, "new": start, "a": self.rng.choice((1, start + 1)), "b": start}
         first["b"] += (first["a"] - start + self.rng.choice((-1, 1))) % INTERVAL["b"]  # next to a slot of a
         ends = {"a": self.rng.choice((first["b"], WRITTEN))}  # b succeeds a, or they run side by side.
+        ends["new"] = self.rng.choice((start + 6, WRITTEN))
         self.slots = {target: range(first[target], ends.get(target, WRITTEN), step) for target, step in INTERVAL.items()}
+        for node in self.nodes:
+            node.end = self.slots["new"][-1] + INTERVAL["new"]
         self.groups = self.rng.sample(list(SHARD), len(SHARD))  # in the order in which a round reads them
         self.scrapes: dict[Sample, int] = {}  # with the tick of the commit
         self.pushes: dict[Sample, dict[Ingester, int]] = {}  # with the arrivals to come
@@ -177,6 +189,8 @@ class Cluster:
         self.troubled: set[int] = set()
         self.marks_lost = False
         self.out_of_order: set[Sample] = set()
+        self.surplus: set[Sample] = set()  # the rows of a target after its removal
+        self.moves: list[int] = []  # when the shard of that target has lost a holder or a replica
         self.before_mark: set[Sample] = set()
         self.unmarked: set[Sample] = set()
         self.excuses: dict[tuple[str, Sample], str] = {}
@@ -253,6 +267,8 @@ class Cluster:
         """Rule 3. Also returns the first slot that has to wait."""
         rows, sent, mark = me.stored[target], me.sent[SHARD[target]], me.marks.slots.get(target)
         first, last = mark if mark and mark[1] > sent else (0, sent)
+        noted = [time for node in self.up() for series, time in node.late if series == target]
+        last = min(last, max(mark[1] if mark else 0, min(noted, default=END) - 1))
         joins = first <= covered + 1 and MUTATION != "early-rows-unmarked"
         unsent = sorted(slot for slot in rows if last < slot <= end or (sent < slot < first and (joins or slot <= settled)))
         slots = []
@@ -347,6 +363,7 @@ class Cluster:
             me.journal = {s: at for s, at in me.journal.items() if at > trimmed}
             me.late = {s: at for s, at in me.late.items() if at + RESERVE > me.sent[SHARD[s[0]]]}
             wanted = [shard for shard in SHARDS if self.turn(me, shard, self.now - began > SPREAD) is me]
+            self.moves += [self.now] * (SHARD["new"] in me.held.keys() - wanted)
             me.held = kept = {shard: since for shard, since in me.held.items() if shard in wanted}
             me.searched &= kept.keys()
             me.introduced &= kept.keys()
@@ -380,7 +397,8 @@ class Cluster:
                 me.marks, self.marks_lost = Marks(), True
             else:
                 self.hand_over(me)
-            me.held, me.rounds, me.until["down"] = {}, None, self.now + length
+            me.held, me.rounds, me.until["down"], me.end = {}, None, self.now + length, me.end if self.now + length < me.end else END
+            self.moves += [self.now, self.now + length]
             me.scraped, me.announced, me.index, me.introduced, me.is_related = set(), set(), set(), set(), False
             for shard in SHARDS:
                 me.lose(shard, range(self.watermark + 1, self.now + length + SPREAD))
@@ -401,6 +419,20 @@ class Cluster:
         self.watermark = min([self.now, *(slot for _, slot in self.scrapes)]) - 1
         for node in self.up() if MUTATION != "learn-in-rounds" else ():
             self.learn(node)
+
+    def end_target(self, me: Ingester) -> None:
+        """Rule 10, for the target `new`. A deaf replica has not heard of its removal."""
+        rows, step = me.stored["new"], INTERVAL["new"]
+        if me.until["deaf"] > self.now == me.end:
+            rows[self.now] = self.accepted["new", self.now] = self.now
+            self.surplus.add(("new", self.now))
+            me.end += step
+        elif self.now >= me.end + END_DELAY and MUTATION != "last-rows-uncopied":
+            later = {slot: at for node in self.up(me) for slot, at in node.stored["new"].items() if slot >= me.end}
+            if later and MUTATION != "last-rows-unnoted":
+                me.late["new", me.end] = self.now
+            rows |= later
+            me.end = max(later) + step if later and MUTATION != "last-rows-asked-once" else END
 
     def push(self) -> None:
         for series, newest in self.newest.items():
@@ -469,6 +501,8 @@ class Cluster:
                 if not node.rounds and node.until["down"] <= self.now:
                     node.rounds = self.run_rounds(node)
             self.scrape()
+            for node in self.up():
+                self.end_target(node)
             self.push()
             steps: list[Ingester | Event] = [*self.nodes * STEPS, *(event for event in self.events if event[0] == self.now)]
             self.rng.shuffle(steps)
@@ -498,6 +532,9 @@ class Cluster:
 
         # No mark names a row before its target's range that does not reach it, so a stop before the end of that round repeats it.
         self.excuse("S2", "row before the mark", self.unmarked)
+        # Only a holder that has stayed knows that the position has passed these rows without them.
+        moved = {row for row in self.surplus if any(min(self.surplus)[1] <= move <= row[1] + END_DELAY for move in self.moves)}
+        self.excuse("S1", "sender changes after a removal", moved)
         arrived: dict[Sample, int] = {}
         newest = dict.fromkeys(SHARD, 0)
         for sample, now in self.received:
@@ -511,7 +548,7 @@ class Cluster:
             arrived.setdefault(sample, now)
         for sample, commit in self.accepted.items():
             judge("S1", sample in arrived, sample, "is never received")
-            if sample in arrived and sample[0] not in RELATIVE and self.troubled.isdisjoint(range(commit - BOUND, commit + BOUND + 1)):
+            if sample in arrived and sample[0] not in RELATIVE and sample not in self.surplus and self.troubled.isdisjoint(range(commit - BOUND, commit + BOUND + 1)):
                 judge("S4", arrived[sample] <= commit + BOUND, sample, f"is received only at {arrived[sample]}")
         return stats
 
