@@ -40,7 +40,7 @@ mod unread;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use model::Millis;
+use model::{GroupKey, Millis, TimeRange};
 use parking_lot::{Mutex, RwLock};
 use proto::v1;
 use runtime::TaskError;
@@ -197,6 +197,16 @@ impl Forwarding {
     pub(crate) async fn stop(&self) {
         self.stopping.cancel();
         self.stopped.cancelled().await;
+    }
+
+    /// Tells the queues that rows of a removed target are about to be stored in `slots`, which their positions may have passed.
+    pub(crate) async fn note_late_rows(&self, group: GroupKey, slots: TimeRange) {
+        let now = self.node.now();
+        for queue in self.all_queues() {
+            if queue.position.lock().add_late(group, slots, now) {
+                self.node.offload().run(move || queue.save()).await;
+            }
+        }
     }
 
     fn coverage_version(&self) -> u64 {

@@ -147,13 +147,13 @@ pub fn run(
             inbox: Default::default(),
             outbox: Default::default(),
         });
-        let replica = Replica {
+        let replica = Arc::new(Replica {
             node: Arc::clone(&node),
             storage: Arc::clone(&storage),
             targets: targets.clone(),
             forwarding: Arc::clone(&forwarding),
             metrics: repair_metrics,
-        };
+        });
         let archive =
             archive.map(|(settings, metrics)| Archive::new(settings, &node, &storage, metrics));
         let serving = Arc::new(Serving {
@@ -181,6 +181,7 @@ pub fn run(
         scrape::start(
             &mut tasks,
             &shipping,
+            &replica,
             scrape_metrics,
             &settings,
             &membership,

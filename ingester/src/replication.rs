@@ -6,6 +6,7 @@ mod damage;
 pub(crate) mod deletions;
 mod handover;
 mod history;
+pub(crate) mod last_rows;
 mod leave;
 pub(crate) mod past;
 mod peers;
@@ -93,13 +94,12 @@ impl RepairMetrics {
 /// `readiness` is set from the time at which this one has what it missed since, until it has left.
 pub(crate) fn start(
     tasks: &mut Tasks,
-    replica: Replica,
+    replica: Arc<Replica>,
     settings: &Settings,
     membership: &Membership,
     readiness: Readiness,
     (saved_id, last_seen, scrubbing): (NodeId, Timestamp, Vec<u8>),
 ) {
-    let replica = Arc::new(replica);
     let track = coverage::track(Arc::clone(&replica), membership.clone(), saved_id);
     tasks.spawn_until_stopped("coverage", track);
     tasks.spawn_until_stopped("handover", handover::run(Arc::clone(&replica)));

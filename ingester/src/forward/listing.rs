@@ -55,6 +55,7 @@ impl Forwarding {
         windows: &[(ShardSet, Window)],
     ) -> Result<BTreeMap<GroupKey, Window>, TsdbError> {
         let mut all = BTreeMap::new();
+        let late = Vec::from_iter(queue.position.lock().late().map(|(group, _)| group));
         for (shards, window) in windows {
             let stored = closed(&(window.start..window.end))
                 .map(|time| self.storage.db.groups(shards.iter(), time));
@@ -66,6 +67,9 @@ impl Forwarding {
                     .groups()
                     .filter(|group| shards.contains(group.shard())),
             );
+            let is_own_target =
+                |group: &&GroupKey| !group.is_pushed() && shards.contains(group.shard());
+            groups.extend(late.iter().filter(is_own_target));
             all.extend(groups.into_iter().map(|group| (group, *window)));
         }
         Ok(all)

@@ -22,7 +22,7 @@ pub(super) struct Position {
     late: BTreeMap<GroupKey, Vec<LateSamples>>,
 }
 
-/// Pushed samples that a sender does not find by their timestamps when it takes over.
+/// Samples that a sender does not find by their timestamps: pushed ones when it takes over, and the last rows of a removed target.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct LateSamples {
     arrived_before: Timestamp,
@@ -113,6 +113,10 @@ impl Position {
             self.since = self.since.min(other.since);
         }
         self.add_sent(&other.sent);
+        // Any replica may have copied the last rows of a target, whereas each gets the pushes itself.
+        for (group, late) in other.records().filter(|(group, _)| !group.is_pushed()) {
+            self.add_record(group, *late);
+        }
     }
 
     /// Records that old samples have arrived `now`. Returns true if the position has changed.
@@ -138,25 +142,34 @@ impl Position {
     pub(super) fn add_late_messages(&mut self, messages: &[v1::LateSamples]) -> bool {
         let mut is_changed = false;
         for late in messages {
-            let (group, before) = (
-                GroupKey(late.group),
-                Timestamp::from_millis(late.arrived_millis),
-            );
-            if let Some(Ok(sampled)) = late.sampled.map(TimeRange::try_from)
-                && !self.sent.at(before).contains(group.shard())
-            {
-                let records = self.late.entry(group).or_default();
+            if let Some(Ok(sampled)) = late.sampled.map(TimeRange::try_from) {
                 let new = LateSamples {
-                    arrived_before: before,
+                    arrived_before: Timestamp::from_millis(late.arrived_millis),
                     sampled,
                 };
-                if !records.iter().any(|known| known.union(new) == *known) {
-                    new.add_to(records);
-                    is_changed = true;
-                }
+                is_changed |= self.add_record(GroupKey(late.group), new);
             }
         }
         is_changed
+    }
+
+    /// Returns false if `new` is known or has expired.
+    fn add_record(&mut self, group: GroupKey, new: LateSamples) -> bool {
+        if self.sent.at(new.arrived_before).contains(group.shard()) {
+            return false;
+        }
+        let records = self.late.entry(group).or_default();
+        let is_new = !records.iter().any(|known| known.union(new) == *known);
+        if is_new {
+            new.add_to(records);
+        }
+        is_new
+    }
+
+    /// Returns the first time of the late samples of `group`.
+    pub(super) fn first_late(&self, group: GroupKey) -> Option<Timestamp> {
+        let records = self.late.get(&group)?.iter();
+        records.map(|late| late.sampled.start()).min()
     }
 
     /// Returns the times of the late samples that may not have been sent.

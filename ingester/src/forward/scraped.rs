@@ -51,8 +51,10 @@ impl ScrapedRows {
             .lock()
             .get(group)
             .map(|mark| mark.since..mark.until);
-        let sent = marked.clone().unwrap_or(window.start..window.start);
-        let marked_from = window.start.max(sent.end);
+        let late = queue.position.lock().first_late(group);
+        let start = late.map_or(window.start, |late| late.min(window.start));
+        let sent = marked.clone().unwrap_or(start..start);
+        let marked_from = start.max(sent.end);
         let of = |time| pieces(&forwarding.storage.db, &[group, group.overflow()], time);
         let is_covered = sent.start <= window.covered.min(window.end);
         let early = of(window.start..sent.start.min(if is_covered {

@@ -1,12 +1,15 @@
 //! The gRPC service `Scrapes`.
 use std::time::Duration;
 
-use model::Timestamp;
+use model::{GroupKey, Timestamp};
 use proto::v1::{self, Role, scrapes_server::Scrapes};
 use tonic::{Request, Response, Status};
 
-use super::service::Service;
-use crate::replication::ship;
+use super::{service::Service, time_range};
+use crate::{
+    error::status,
+    replication::{last_rows, ship},
+};
 
 /// How often a call checks the targets that it waits for.
 const POLL: Duration = Duration::from_millis(20);
@@ -39,5 +42,19 @@ impl Scrapes for Service {
             }
         }
         Ok(Response::new(v1::WaitForSlotsResponse {}))
+    }
+
+    async fn last_slot(
+        &self,
+        request: Request<v1::LastSlotRequest>,
+    ) -> Result<Response<v1::LastSlotResponse>, Status> {
+        cluster::check_role(&request, Role::Ingester)?;
+        let v1::LastSlotRequest { group, slots } = request.into_inner();
+        let (group, slots) = (GroupKey(group), time_range(slots)?);
+        let last = (self.0.storage).with_db(move |db| last_rows::last_slot(db, group, slots));
+        let last = last.await.map_err(|error| status(&error))?;
+        Ok(Response::new(v1::LastSlotResponse {
+            slot_millis: last.map(Timestamp::as_millis),
+        }))
     }
 }

@@ -33,7 +33,8 @@ pub(crate) const EXPORTER: &str = "exporter.inside:9100";
 pub(crate) const CONFIG: &str = "scrape_configs: [{job_name: a}]";
 /// The number of the ingester.
 pub(crate) const NODE: NodeId = NodeId(7);
-const DISCOVERER: &str = "discoverer.inside:1";
+/// The names and numbers of the ingesters. Only [`Harness::pair`] has the second one.
+const MEMBERS: [(&str, NodeId); 2] = [("ingester", NODE), ("peer", NodeId(8))];
 pub(crate) const INGESTER: &str = "ingester.inside:1";
 
 /// Advances the clock.
@@ -166,7 +167,7 @@ impl Harness {
         let listener = self
             .components
             .network
-            .listen(DISCOVERER.to_owned())
+            .listen(self.discoverer.address())
             .await
             .unwrap();
         let service = v1::cluster_server::ClusterServer::new(self.discoverer.clone());
@@ -179,8 +180,9 @@ impl Harness {
     }
 
     pub(crate) fn start_ingester(&mut self) {
+        let (name, discoverer) = (self.discoverer.member.0, self.discoverer.address());
         let settings = Settings {
-            member: MemberSettings::in_process("ingester", v1::Role::Ingester, DISCOVERER),
+            member: MemberSettings::in_process(name, v1::Role::Ingester, &discoverer),
             storage: ingester::StorageSettings {
                 scrub_interval: Millis::ZERO,
                 retention_delay: Millis::from_seconds(86_400),
@@ -248,8 +250,28 @@ impl Harness {
         harness
     }
 
+    /// Starts two replicas of all shards, which scrape the exporter of the first one. Each has a discoverer of its own.
+    pub(crate) async fn pair(config: &str, targets: Vec<Target>) -> [Self; 2] {
+        let first = Self::new().await;
+        let Components { clock, network, .. } = first.components.clone();
+        let components = Components::new(clock, network, Offload::Inline);
+        let mut pair = [
+            first,
+            Self::with_components(components, "unused.inside:1").await.0,
+        ];
+        for (harness, member) in pair.iter_mut().zip(MEMBERS) {
+            (harness.discoverer.member, harness.discoverer.members) = (member, &MEMBERS);
+            harness.discoverer.set_config(config);
+            harness.discoverer.assign(targets.clone());
+            harness.start_discoverer().await;
+            harness.start_ingester();
+        }
+        pair
+    }
+
     pub(crate) fn client(&self) -> IngesterClient<TracedChannel> {
-        IngesterClient::new(self.components.channels.to(INGESTER).unwrap())
+        let address = format!("{}.inside:1", self.discoverer.member.0);
+        IngesterClient::new(self.components.channels.to(&address).unwrap())
     }
 
     pub(crate) fn now(&self) -> Timestamp {
@@ -385,6 +407,9 @@ impl Exporter {
 /// A discoverer with the configuration and the targets that tests set. It is always the leader.
 #[derive(Clone)]
 pub(crate) struct Discoverer {
+    /// The ingester that follows it.
+    member: (&'static str, NodeId),
+    members: &'static [(&'static str, NodeId)],
     config: Arc<Mutex<v1::ConfigBundle>>,
     assigned: Arc<Mutex<Vec<v1::Assignment>>>,
     config_changed: broadcast::Sender<()>,
@@ -403,6 +428,8 @@ pub(crate) struct Discoverer {
 impl Discoverer {
     fn new() -> Self {
         Self {
+            member: MEMBERS[0],
+            members: &MEMBERS[..1],
             config: Arc::default(),
             assigned: Arc::default(),
             config_changed: broadcast::channel(16).0,
@@ -414,6 +441,10 @@ impl Discoverer {
             n_heartbeats: Arc::default(),
             reported_targets: Arc::default(),
         }
+    }
+
+    fn address(&self) -> String {
+        format!("discoverer.{}.inside:1", self.member.0)
     }
 
     pub(crate) fn set_config(&self, text: &str) {
@@ -483,20 +514,20 @@ impl Discoverer {
         v1::ClusterState {
             version: self.version.load(Ordering::Relaxed),
             epoch: 3,
-            replication_factor: 1,
-            members: vec![v1::Member {
-                node: NODE.0,
-                id: "ingester".to_owned(),
-                grpc: INGESTER.to_owned(),
+            replication_factor: self.members.len() as u32,
+            members: Vec::from_iter(self.members.iter().map(|(name, node)| v1::Member {
+                node: node.0,
+                id: (*name).to_owned(),
+                grpc: format!("{name}.inside:1"),
                 role: v1::Role::Ingester.into(),
                 state: v1::MemberState::Active.into(),
                 joined_millis: START,
                 ..Default::default()
-            }],
+            })),
             maps: vec![v1::EpochMap {
                 epoch: 3,
                 from_millis: START,
-                map: map().encode(),
+                map: map(self.members).encode(),
             }],
             config: Some(self.config.lock().clone()),
             leader: "discoverer-0".to_owned(),
@@ -507,15 +538,16 @@ impl Discoverer {
     }
 }
 
-/// Returns the map in which the ingester owns all shards.
-fn map() -> ShardMap {
-    let member = Member {
-        node: NODE,
+/// Returns the map in which each of `members` owns all shards.
+fn map(members: &[(&str, NodeId)]) -> ShardMap {
+    let member = |(_, node): &(&str, NodeId)| Member {
+        node: *node,
         weight: NonZeroU16::MIN,
         zone: String::new(),
         health: Health::Active,
     };
-    let topology = Topology::new(ReplicationFactor::new(1).unwrap(), [member]);
+    let factor = ReplicationFactor::new(members.len().try_into().unwrap()).unwrap();
+    let topology = Topology::new(factor, members.iter().map(member));
     place(&topology, &ShardMap::empty())
 }
 
@@ -529,7 +561,9 @@ impl Cluster for Discoverer {
     type AssignmentsStream = BoxStream<'static, Result<v1::AssignmentDelta, Status>>;
 
     async fn join(&self, _: Request<v1::JoinRequest>) -> Reply<v1::JoinResponse> {
-        Ok(tonic::Response::new(v1::JoinResponse { node: NODE.0 }))
+        Ok(tonic::Response::new(v1::JoinResponse {
+            node: self.member.1.0,
+        }))
     }
 
     async fn restore(&self, _: Request<v1::RestoreRequest>) -> Reply<v1::RestoreResponse> {

@@ -147,6 +147,11 @@ fn config(site: &str, queue: &str) -> String {
 
 async fn start(queue: &str, targets: Vec<Target>) -> (Harness, Receiver) {
     let harness = Harness::running(&config("a", queue), targets).await;
+    let receiver = start_receiver(&harness).await;
+    (harness, receiver)
+}
+
+async fn start_receiver(harness: &Harness) -> Receiver {
     let receiver = Receiver {
         clock: Arc::clone(&harness.components.clock),
         log: Arc::default(),
@@ -161,7 +166,7 @@ async fn start(queue: &str, targets: Vec<Target>) -> (Harness, Receiver) {
         CancellationToken::new(),
     ));
     harness.exporter.page("/metrics", "m 1\n");
-    (harness, receiver)
+    receiver
 }
 
 /// Pushes samples of the series `pushed` that have these ages in seconds.
@@ -216,6 +221,32 @@ async fn a_hanging_target_delays_no_other() {
                 .iter()
                 .all(|one| one.delay <= Millis::new(2100))
         );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rows_that_one_replica_scrapes_after_the_removal_of_their_target_leave_before_its_end() {
+    // Below 5 s, both replicas scrape. Otherwise, one ships its rows.
+    for (interval, n_late) in [(2, 1), (10, 3)] {
+        for late in 0..2 {
+            let mut target = target("a", "/metrics");
+            target.settings.interval = Millis::from_seconds(interval);
+            target.settings.timeout = Millis::from_seconds(1);
+            let pair = Harness::pair(&config("a", ""), vec![target.clone()]).await;
+            let receiver = start_receiver(&pair[0]).await;
+            seconds(25).await;
+            pair[1 - late].discoverer.unassign(&target, Reason::Removed);
+            let n_before = pair[late].values("m").await.len();
+            seconds((n_late * interval) as u64).await;
+            pair[late].discoverer.unassign(&target, Reason::Removed);
+            seconds(3 * interval as u64 + 8).await;
+            for harness in &pair {
+                assert!(receiver.assert_complete(harness, "m").await >= n_before + n_late as usize);
+            }
+            let mut received = receiver.of("m");
+            assert!(received.pop().unwrap().is_marker && !received.iter().any(|one| one.is_marker));
+            assert_eq!(receiver.log.lock().n_refusals, 0);
+        }
     }
 }
 
