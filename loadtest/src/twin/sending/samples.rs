@@ -11,18 +11,17 @@ use super::{
 
 /// Selects all samples of a trial.
 pub(super) const QUERY: &str = r#"{__name__=~".+"}[1h]"#;
-/// The milliseconds by which two replicas may differ about the time of a scrape. A scrape with the shortest interval starts no later after its slot.
-pub(super) const MAX_SHIFT: i64 = 1800;
 
 /// How samples are compared. Times are Unix milliseconds.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Terms {
     /// The beginning of the script.
     pub(super) origin: i64,
-    /// Later samples do not count. They are only needed up to [`MAX_SHIFT`] after it.
+    /// Later samples do not count. They are only needed up to the longest shift after it.
     pub(super) cutoff: i64,
-    /// A late scrape has its own timestamp, and a query may read another replica than the one that has sent.
-    pub(super) has_replicas: bool,
+    /// For each job, by how much two replicas may differ about the time of a scrape. A late scrape has its own timestamp, and a query may
+    /// read another replica than the one that has sent. Empty without replicas.
+    pub(super) max_shifts: BTreeMap<String, i64>,
     /// After a kill, another replica may repeat a scrape with its own timestamp.
     pub(super) has_kill: bool,
 }
@@ -42,8 +41,8 @@ pub(super) struct Comparison {
 /// One series on both ends.
 #[derive(Default)]
 struct Pair {
-    /// Whether its timestamps are the times of scrapes.
-    has_scrape_times: bool,
+    /// Set if its timestamps are the times of scrapes, which replicas may differ about.
+    max_shift: Option<i64>,
     stored: BTreeSet<i64>,
     received: BTreeSet<i64>,
     /// What was received under several values of the external label.
@@ -51,12 +50,14 @@ struct Pair {
 }
 
 /// Compares the results of [`QUERY`].
-pub(super) fn compare(stored: &[Series], received: &[Series], terms: Terms) -> Comparison {
+pub(super) fn compare(stored: &[Series], received: &[Series], terms: &Terms) -> Comparison {
     let mut pairs = BTreeMap::<_, Pair>::new();
     for series in stored {
         let pair = pairs.entry(name(series)).or_default();
-        pair.has_scrape_times =
+        let has_scrape_times =
             series.labels[TARGET_LABEL].is_string() && series.labels["__name__"] != STAMPED_METRIC;
+        let job = series.labels["job"].as_str().filter(|_| has_scrape_times);
+        pair.max_shift = job.and_then(|job| terms.max_shifts.get(job).copied());
         pair.stored.extend(times(series));
     }
     for series in received {
@@ -75,18 +76,17 @@ pub(super) fn compare(stored: &[Series], received: &[Series], terms: Terms) -> C
 }
 
 impl Comparison {
-    fn add(&mut self, name: &str, pair: &Pair, terms: Terms) {
+    fn add(&mut self, name: &str, pair: &Pair, terms: &Terms) {
         self.n_samples += pair.stored.range(..=terms.cutoff).count();
         let mut missing = &pair.stored - &pair.received;
         let mut extra = &pair.received - &pair.stored;
-        if terms.has_replicas && pair.has_scrape_times {
-            self.n_shifted += remove_shifted(&mut missing, &mut extra, &pair.stored);
-            if terms.has_kill {
-                let n_before = extra.len();
-                extra.retain(|at| neighbors(*at, &pair.stored).next().is_none());
-                self.n_repeated += n_before - extra.len();
-            }
-        }
+        extra.retain(|at| {
+            let is_shifted = pair.neighbors(*at).any(|near| missing.remove(&near));
+            let is_repeated = !is_shifted && terms.has_kill && pair.neighbors(*at).next().is_some();
+            self.n_shifted += usize::from(is_shifted);
+            self.n_repeated += usize::from(is_repeated);
+            !is_shifted && !is_repeated
+        });
         let mut add = |flaw, times: &BTreeSet<i64>| {
             let times = Vec::from_iter(times.range(..=terms.cutoff).copied());
             self.differences
@@ -98,22 +98,16 @@ impl Comparison {
     }
 }
 
-/// Removes each missing sample together with one extra sample of the same scrape. Returns how many there were.
-fn remove_shifted(
-    missing: &mut BTreeSet<i64>,
-    extra: &mut BTreeSet<i64>,
-    stored: &BTreeSet<i64>,
-) -> usize {
-    let n_before = extra.len();
-    extra.retain(|at| !neighbors(*at, stored).any(|near| missing.remove(&near)));
-    n_before - extra.len()
-}
-
-/// Returns the `stored` times next to `at` that may be those of the same scrape.
-fn neighbors(at: i64, stored: &BTreeSet<i64>) -> impl Iterator<Item = i64> {
-    let before = stored.range(at - MAX_SHIFT + 1..at).next_back();
-    let after = stored.range(at..at + MAX_SHIFT).next();
-    before.into_iter().chain(after).copied()
+impl Pair {
+    /// Returns the stored times next to `at` that may be those of the same scrape.
+    fn neighbors(&self, at: i64) -> impl Iterator<Item = i64> {
+        let (before, after) = (
+            self.stored.range(..at).next_back(),
+            self.stored.range(at..).next(),
+        );
+        let is_near = move |near: &i64| self.max_shift.is_some_and(|max| (near - at).abs() < max);
+        before.into_iter().chain(after).copied().filter(is_near)
+    }
 }
 
 fn times(series: &Series) -> impl Iterator<Item = i64> {
@@ -142,7 +136,7 @@ mod tests {
 
     fn series(region: &str, times: &[f64]) -> Series {
         Series {
-            labels: json!({TARGET_LABEL: "a", EXTERNAL_LABEL: region}),
+            labels: json!({"job": "a", TARGET_LABEL: "a", EXTERNAL_LABEL: region}),
             samples: times.iter().map(|at| (*at, "1".to_owned())).collect(),
         }
     }
@@ -151,10 +145,10 @@ mod tests {
         let terms = Terms {
             origin: 2000,
             cutoff: 10_000,
-            has_replicas,
+            max_shifts: BTreeMap::from_iter(has_replicas.then(|| ("a".to_owned(), 1800))),
             has_kill: false,
         };
-        let comparison = compare(&[series("", stored)], received, terms);
+        let comparison = compare(&[series("", stored)], received, &terms);
         comparison
             .differences
             .iter()
@@ -168,9 +162,9 @@ mod tests {
         assert_eq!(
             differences(&[2.0, 4.0, 6.0, 8.0, 12.0], &received, true),
             [
-                r#"Missing at 0.0 s: 1 of {team="a"} from 2000 to 2000"#,
-                r#"Extra at 8.0 s: 1 of {team="a"} from 10000 to 10000"#,
-                r#"Twice at 4.0 s: 1 of {team="a"} from 6000 to 6000"#,
+                r#"Missing at 0.0 s: 1 of {job="a", team="a"} from 2000 to 2000"#,
+                r#"Extra at 8.0 s: 1 of {job="a", team="a"} from 10000 to 10000"#,
+                r#"Twice at 4.0 s: 1 of {job="a", team="a"} from 6000 to 6000"#,
             ]
         );
     }
@@ -191,13 +185,13 @@ mod tests {
         let terms = Terms {
             origin: 0,
             cutoff: 20_000,
-            has_replicas: true,
+            max_shifts: [("a".to_owned(), 1800)].into(),
             has_kill: true,
         };
         let comparison = compare(
             &[series("", &[2.0, 10.0, 12.0])],
             &[series("a", &[2.0, 2.1, 6.0, 12.0])],
-            terms,
+            &terms,
         );
         let flaws = Vec::from_iter(comparison.differences.iter().map(|one| (one.flaw, one.at)));
         assert_eq!(

@@ -9,10 +9,10 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{
     difference::{Difference, Flaw},
     mocks::Mocks,
-    outside::Outside,
+    outside::{Job, Outside},
     receiver::Receiver,
     report::Report,
-    samples::{self, Comparison, MAX_SHIFT, QUERY, Terms},
+    samples::{self, Comparison, QUERY, Terms},
     script::{LENGTH, Operation, Script},
     settings::rules,
 };
@@ -120,7 +120,7 @@ impl Side {
             n_shifted,
             n_repeated,
             mut differences,
-        } = self.compare_when_caught_up(origin, script.has_kill).await?;
+        } = self.compare_when_caught_up(origin, script).await?;
         let traffic = self.receiver.traffic().await;
         self.system.stop().await?;
         if !script.has_kill {
@@ -143,14 +143,24 @@ impl Side {
     async fn compare_when_caught_up(
         &self,
         origin: Origin,
-        has_kill: bool,
+        script: &Script,
     ) -> anyhow::Result<Comparison> {
         let cutoff = crate::now();
-        let terms = Terms {
+        // A scrape starts within nine tenths of its interval.
+        let max_shift = |job| {
+            (
+                format!("{job:?}"),
+                i64::from(script.settings.interval(job)) * 900,
+            )
+        };
+        let jobs = Job::ALL
+            .into_iter()
+            .filter(|_| self.kind == Kind::SmallCluster);
+        let terms = &Terms {
             origin: origin.millis,
             cutoff: cutoff.as_millis(),
-            has_replicas: self.kind == Kind::SmallCluster,
-            has_kill,
+            max_shifts: jobs.map(max_shift).collect(),
+            has_kill: script.has_kill,
         };
         let has_later_samples = async || {
             let progress = self.receiver.api.value(PROGRESS).await?;
@@ -181,8 +191,8 @@ impl Side {
         }
     }
 
-    async fn compare(&self, terms: Terms) -> anyhow::Result<Comparison> {
-        let end = (terms.cutoff + MAX_SHIFT) as f64 / 1000.0;
+    async fn compare(&self, terms: &Terms) -> anyhow::Result<Comparison> {
+        let end = (terms.cutoff + terms.max_shifts.values().max().unwrap_or(&0)) as f64 / 1000.0;
         let received = self.receiver.api.query(QUERY, Some(end)).await?;
         let stored = self.system.query(QUERY, end).await?;
         Ok(samples::compare(&stored, &received, terms))
