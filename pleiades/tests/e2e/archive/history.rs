@@ -6,7 +6,7 @@ use harness::{Api, Process, Query, equal, until};
 use http::Method;
 use serde_json::Value;
 
-use super::{DAY, Site, status, until_dropped, warning};
+use super::{DAY, Site, recovery::start_cluster, status, until_dropped, warning};
 use crate::support::{assert_prints, printed, turn};
 
 const NOON: i64 = DAY / 2;
@@ -74,6 +74,20 @@ impl Site {
         (process, api)
     }
 
+    /// Returns a server without an archive whose disk has the whole history.
+    async fn on_disk(&self) -> (Process, Api) {
+        let command = self.all("all").flags(["--storage.tsdb.retention.time=1y"]);
+        let (process, api) = command.start().await.unwrap();
+        import(&api, &self.history()).await;
+        (process, api)
+    }
+
+    /// Returns the date of the day that began `age` days before midnight.
+    fn date(&self, age: i64) -> String {
+        let start = chrono::DateTime::from_timestamp(self.midnight - age * DAY, 0);
+        start.unwrap().date_naive().to_string()
+    }
+
     /// Returns the number of samples of `metric` on the day that began `age` days before midnight.
     fn count(&self, metric: &str, age: i64) -> Query {
         self.instant(
@@ -139,13 +153,7 @@ pub(super) async fn assert_same_answers(site: &Site, wanted: &Api, got: &Api, n_
 async fn answers_from_the_archive_equal_those_from_a_disk() {
     let (_turn, site) = (turn().await, Site::at(NOON).await);
     let (_process, api) = site.archived(&[]).await;
-    let (_other, all) = site
-        .all("all")
-        .flags(["--storage.tsdb.retention.time=1y"])
-        .start()
-        .await
-        .unwrap();
-    import(&all, &site.history()).await;
+    let (_other, all) = site.on_disk().await;
     assert_same_answers(&site, &all, &api, 120).await;
 
     let graph = site.graph("sum(max_over_time(level[1d]))", 0, N_DAYS * DAY, DAY);
@@ -219,6 +227,32 @@ async fn answers_from_the_archive_equal_those_from_a_disk() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_divides_days_into_packs_and_answers_like_a_disk() {
+    let (_turn, site) = (turn().await, Site::at(NOON).await);
+    let cluster = start_cluster(&site, &["--storage.tsdb.retention.time=2d"]).await;
+    until("the archive has an owner", async || {
+        equal(site.objects("packs").is_empty(), false)
+    })
+    .await;
+    // A day takes gigabytes to be divided, or a pack of a partition. One that is gone will do.
+    for (age, shards) in [
+        (1, "8000-ffff"),
+        (3, "c000-ffff"),
+        (4, "8000-ffff"),
+        (9, "e000-ffff"),
+    ] {
+        let folder = site.path(&format!("bucket/receipts/{}", site.date(age)));
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join(format!("day_{shards}_0000000000000001")), "").unwrap();
+    }
+    import(&cluster.api(), &site.history()).await;
+    until_dropped(&cluster.api(), site.midnight - 2 * DAY).await;
+    assert!(site.objects(&format!("packs/{}", site.date(9))).len() >= 8);
+    let (_other, all) = site.on_disk().await;
+    assert_same_answers(&site, &all, &cluster.api(), 40).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_or_missing_pack_gives_a_warning_and_is_written_again_if_the_disk_has_its_day() {
     let (_turn, site) = (turn().await, Site::at(NOON).await);
     let (_process, api) = site.archived(&[]).await;
@@ -228,10 +262,7 @@ async fn a_damaged_or_missing_pack_gives_a_warning_and_is_written_again_if_the_d
         "packs are intact",
     );
     let of_day = |age: i64| {
-        let date = chrono::DateTime::from_timestamp(site.midnight - age * DAY, 0)
-            .unwrap()
-            .date_naive()
-            .to_string();
+        let date = site.date(age);
         (site.objects(&format!("packs/{date}")), date)
     };
     for pack in [of_day(1).0, of_day(10).0].concat() {

@@ -9,13 +9,14 @@ use crate::support::{BINARY, Pages, assert_prints, printed, turn};
 
 const HOUR: i64 = 3600;
 
-async fn start_cluster(site: &Site, more: &[&str]) -> Cluster {
+pub(super) async fn start_cluster(site: &Site, more: &[&str]) -> Cluster {
     let archive = site
         .flags()
         .into_iter()
         .chain(more.iter().map(|flag| (*flag).to_owned()));
     let mut flags = Vec::from_iter(archive.map(|flag| format!("--ingester-arg={flag}")));
     flags.extend(["--discoverers=1", "--ingesters=2", "--rulers=0"].map(str::to_owned));
+    flags.push("--querier-arg=--web.enable-admin-api".to_owned());
     let flags = Vec::from_iter(flags.iter().map(String::as_str));
     Cluster::start(site.clock.command(BINARY), site.dir.path(), &flags)
         .await
