@@ -4,6 +4,7 @@
 //! page: length of the rest uvarint | 0 plain, 1 zstd u8 | entries, each as bytes | CRC-32 LE
 //! ```
 use std::{
+    cell::RefCell,
     io::{self, Read as _, Write},
     ops::Range,
 };
@@ -15,6 +16,8 @@ use crate::codec::{DecodeError, Reader, put_bytes, put_uvarint};
 const PAGE_BYTES: usize = if cfg!(test) { 200 } else { 64 << 10 };
 /// No page is decompressed to more. Only a chunk of large native histograms makes one exceed a few hundred KiB.
 const MAX_PAGE_BYTES: usize = 1 << 30;
+/// A page that declares at most this size gets its memory at once.
+const USUAL_PAGE_BYTES: usize = if cfg!(test) { 400 } else { 1 << 20 };
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 /// A page stays plain unless compressing saves one part in this many.
@@ -140,8 +143,15 @@ impl Page {
     }
 }
 
-/// Allocates as the bytes come, whatever size the frame declares.
+/// Allocates for a large page as the bytes come, whatever size the frame declares.
 fn decompress(packed: &[u8]) -> Option<Vec<u8>> {
+    thread_local! {
+        static CONTEXT: RefCell<zstd::bulk::Decompressor<'static>> = RefCell::default();
+    }
+    let declared = zstd::zstd_safe::get_frame_content_size(packed).ok()?;
+    if let Some(size) = declared.filter(|size| *size <= USUAL_PAGE_BYTES as u64) {
+        return CONTEXT.with_borrow_mut(|context| context.decompress(packed, size as usize).ok());
+    }
     let (decoder, mut bytes) = (zstd::Decoder::with_buffer(packed).ok()?, Vec::new());
     decoder
         .take(MAX_PAGE_BYTES as u64 + 1)

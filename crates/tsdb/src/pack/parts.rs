@@ -1,5 +1,8 @@
 //! The downloaded bytes of a pack.
-use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    ops::Range,
+};
 
 use parking_lot::Mutex;
 
@@ -20,7 +23,7 @@ pub(super) struct Parts {
     /// By their offsets. None contains another one, so their ends ascend, too.
     parts: BTreeMap<u64, Vec<u8>>,
     /// The decoded pages by their offsets, and whether each was used since the last sweep.
-    pages: Mutex<BTreeMap<u64, (Arc<Page>, bool)>>,
+    pages: Mutex<BTreeMap<u64, (Page, bool)>>,
 }
 
 impl Parts {
@@ -81,18 +84,17 @@ impl Parts {
     pub(super) fn entry(&self, section: &Section, number: u64) -> Result<Vec<u8>, Obstacle> {
         let (range, index) = section.find(number)?;
         let offset = range.start;
-        let known = self
-            .pages
-            .lock()
-            .get(&offset)
-            .map(|(page, _)| Arc::clone(page));
-        let page = match known {
-            Some(page) => page,
-            None => Arc::new(Page::decode(&mut Reader::new(self.get(range)?), offset)?),
+        // Threads that read neighboring groups need the same page at the same time, so one of them decodes it for all.
+        let mut pages = self.pages.lock();
+        let (page, is_used) = match pages.entry(offset) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => place.insert((
+                Page::decode(&mut Reader::new(self.get(range)?), offset)?,
+                true,
+            )),
         };
-        let entry = page.get(index)?.to_vec();
-        self.pages.lock().insert(offset, (page, true));
-        Ok(entry)
+        *is_used = true;
+        Ok(page.get(index)?.to_vec())
     }
 
     /// Forgets the decoded pages that were not used since the last call. A page often has entries of many groups.
