@@ -1,6 +1,6 @@
 //! An S3 server for the files of a directory, which answers late, and fails when it is told to. It has no multipart uploads.
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fmt::Write as _,
     fs::{self, File},
     io::{self, Write as _},
@@ -67,6 +67,10 @@ impl SlowBucket {
         })
     }
 
+    pub(crate) const fn address(&self) -> SocketAddr {
+        self.address
+    }
+
     /// Returns the variables of an ingester. Without keys, it would ask the metadata address of a cloud for some.
     pub(crate) fn environment(&self) -> [(&'static str, String); 5] {
         [
@@ -123,10 +127,12 @@ fn parse_range(text: &str) -> Option<(u64, u64)> {
 impl Files {
     fn answer(&mut self, request: &Parts, body: &[u8]) -> io::Result<Response> {
         let name = request.uri.path().trim_start_matches("/bucket/");
-        let mut query = form_urlencoded::parse(request.uri.query().unwrap_or_default().as_bytes());
-        if let Some((_, prefix)) = query.find(|(name, _)| name == "prefix") {
+        let query = form_urlencoded::parse(request.uri.query().unwrap_or_default().as_bytes());
+        let query = BTreeMap::from_iter(query);
+        if let Some(prefix) = query.get("prefix") {
             let mut xml = "<ListBucketResult>".to_owned();
-            self.list(Path::new(&*prefix), &mut xml)?;
+            let is_shallow = query.get("delimiter").is_some_and(|text| !text.is_empty());
+            self.list(Path::new(&**prefix), is_shallow, &mut xml)?;
             return Ok((xml + "</ListBucketResult>").into_response());
         }
         let path = self.folder.join(name);
@@ -153,12 +159,19 @@ impl Files {
         }
     }
 
-    fn list(&self, prefix: &Path, xml: &mut String) -> io::Result<()> {
+    fn list(&self, prefix: &Path, is_shallow: bool, xml: &mut String) -> io::Result<()> {
         for entry in fs::read_dir(self.folder.join(prefix)).into_iter().flatten() {
             let entry = entry?;
             let (key, found) = (prefix.join(entry.file_name()), entry.metadata()?);
-            if found.is_dir() {
-                self.list(&key, xml)?;
+            if found.is_dir() && is_shallow {
+                let _ = write!(
+                    xml,
+                    "<CommonPrefixes><Prefix>{}/</Prefix></CommonPrefixes>",
+                    key.display()
+                );
+                continue;
+            } else if found.is_dir() {
+                self.list(&key, false, xml)?;
                 continue;
             }
             let written = DateTime::<Utc>::from(found.modified()?);
@@ -175,14 +188,19 @@ impl Files {
 
     fn read(&mut self, name: &str, range: Option<(u64, u64)>) -> io::Result<Response> {
         let path = self.folder.join(name);
+        let file = File::open(&path)?;
+        let found = file.metadata()?;
+        let written = DateTime::<Utc>::from(found.modified()?).format("%a, %d %b %Y %T GMT");
+        let written = (header::LAST_MODIFIED, written.to_string());
         let Some((first, last)) = range else {
-            return Ok(fs::read(path)?.into_response());
+            return Ok(([written], fs::read(path)?).into_response());
         };
-        let (file, mut bytes) = (File::open(path)?, vec![0; (last + 1 - first) as usize]);
+        let last = last.min(found.len() - 1);
+        let mut bytes = vec![0; (last + 1 - first) as usize];
         file.read_exact_at(&mut bytes, first)?;
         self.downloads.push((name.to_owned(), last + 1 - first));
-        let range = format!("bytes {first}-{last}/{}", file.metadata()?.len());
-        let headers = [(header::CONTENT_RANGE, range)];
+        let range = format!("bytes {first}-{last}/{}", found.len());
+        let headers = [written, (header::CONTENT_RANGE, range)];
         Ok((StatusCode::PARTIAL_CONTENT, headers, bytes).into_response())
     }
 }

@@ -5,6 +5,8 @@
 //!                                                                        │
 //!                  the same queries ─> a reader with an empty disk ─> a slow S3 server
 //! ```
+mod thanos;
+
 use std::{
     fs,
     num::NonZeroUsize,
@@ -17,6 +19,7 @@ use harness::{ServerCommand, Wait};
 use model::Millis;
 use tokio::process::Command;
 
+use self::thanos::Thanos;
 use super::{
     panels::{Panel, panels},
     server::RETENTION_DAYS,
@@ -58,6 +61,9 @@ pub struct Args {
     /// The pleiades binary. The default is the one in the directory of this program.
     #[arg(long)]
     pleiades: Option<PathBuf>,
+    /// Also measure this binary of Thanos.
+    #[arg(long)]
+    thanos: Option<PathBuf>,
     /// Keep the data and the bucket, and print where they are.
     #[arg(long)]
     keep: bool,
@@ -85,7 +91,14 @@ pub(in crate::bench) async fn run(args: Args) -> anyhow::Result<()> {
     let server = Server::Single(installed.clone());
     let local = trial.run(&server).await?;
     let folder = work.path().join("bucket");
-    let packing = pack(&installed, &trial, &folder).await?;
+    let mut packing = pack(&installed, &trial, &folder).await?;
+    let thanos = args.thanos.map(|binary| Thanos {
+        binary,
+        folder: work.path().join("blocks"),
+    });
+    if let Some(thanos) = &thanos {
+        packing.extend(thanos.fill(&installed, &trial).await?);
+    }
     let mut table = Table::new(["", "pleiades"]);
     for (name, cost) in local.costs.iter().chain(&packing) {
         table.push([(*name).to_owned(), format_number(*cost)]);
@@ -100,6 +113,26 @@ pub(in crate::bench) async fn run(args: Args) -> anyhow::Result<()> {
         table.push_named([("query", panel.name.to_owned())].into_iter().chain(cells));
     }
     print_line(&table.to_string());
+
+    let Some(thanos) = thanos else {
+        return Ok(());
+    };
+    let bucket = SlowBucket::start(thanos.folder.clone(), args.delay.to_std()).await?;
+    for (name, is_downsampled) in [
+        ("Thanos, all samples", false),
+        ("Thanos, downsampled", true),
+    ] {
+        let mut table = Table::default();
+        for asked in panels.iter().zip(&local.answers) {
+            let cells = thanos.read(work.path(), &bucket, asked, is_downsampled);
+            table.push_named(
+                [(name, asked.0.name.to_owned())]
+                    .into_iter()
+                    .chain(cells.await?),
+            );
+        }
+        print_line(&table.to_string());
+    }
     Ok(())
 }
 
@@ -107,11 +140,8 @@ pub(in crate::bench) async fn run(args: Args) -> anyhow::Result<()> {
 async fn pack(pleiades: &Installation, trial: &Trial<'_>, folder: &Path) -> anyhow::Result<Costs> {
     fs::create_dir(folder)?;
     let retention = System::Pleiades.retention_flag(RETENTION_DAYS.into());
-    let flags = [
-        &retention,
-        &format!("--archive.url=file://{}", folder.display()),
-    ];
-    let flags = flags.map(String::as_str);
+    let url = format!("--archive.url=file://{}", folder.display());
+    let flags = [&retention, &url, "--archive.sync-interval=5s"];
     let server = Receiver::start_with(pleiades, trial.work, NO_TARGETS, &flags).await?;
     let is_packed = async || {
         let status = server.client.data("/api/v1/status/archive").await?;
