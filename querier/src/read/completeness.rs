@@ -122,6 +122,13 @@ impl Needed<'_> {
             slots: start - MAX_SCRAPE_DELAY..last,
         };
         let mut missing = missing(arrivals, answers, &self.cluster.lifetimes);
+        // A disk drops only days that the archive has, which reports its own holes. Other disks may keep these days for longer.
+        for (_, Coverage { beginning, .. }) in answers {
+            if let Some((archived, first_kept)) = beginning.archived.zip(beginning.first_kept) {
+                let dropped = archived.first.min(first_kept)..first_kept;
+                missing.silent.remove(&ShardSet::ALL, dropped);
+            }
+        }
         let ragged = Beginning::ragged(answers);
         let dropped = ragged.start.max(start)..ragged.end.min(end + Millis::new(1));
         if !dropped.is_empty() {
@@ -170,6 +177,42 @@ mod tests {
         assert_eq!(ragged, [false, true, true, false]);
         assert!(!is_missed([(48, 48), (48, 48)], 30), "both have dropped it");
         assert!(!is_missed([(24, 0), (48, 0)], 30), "one has joined later");
+    }
+
+    #[test]
+    fn a_silent_ingester_is_not_missed_for_days_that_its_replica_has_left_to_the_archive() {
+        let cluster = cluster_of(&[1, 2, 3]);
+        let is_missed = |first_archived: Option<i64>| {
+            let keeping = |hour: i64, shards: ShardSet| Coverage {
+                rows: ShardTimes::of(shards, at(hour * HOUR)..Timestamp::MAX),
+                beginning: Beginning {
+                    first_kept: Some(at(hour * HOUR)),
+                    archived: first_archived.map(|first| coverage::Archived {
+                        first: at(first * HOUR),
+                        until: at(hour * HOUR),
+                        early_pending: None,
+                        pending_since: at(96 * HOUR),
+                        n_partitions: 1,
+                        is_full: false,
+                        is_read_only: false,
+                    }),
+                    ..Beginning::default()
+                },
+                ..Coverage::default()
+            };
+            let (one, other) = (keeping(48, ShardSet::ALL), keeping(24, ShardSet::EMPTY));
+            let needed = Needed {
+                cluster: &cluster,
+                range: range(30 * HOUR, 90 * HOUR),
+                now: at(99 * HOUR),
+            };
+            let answers = [(NodeId(1), &one), (NodeId(2), &other)];
+            needed.missing_from(&answers).is_some()
+        };
+        assert_eq!(
+            [None, Some(0), Some(40)].map(is_missed),
+            [true, false, true]
+        );
     }
 
     #[test]
