@@ -40,7 +40,7 @@ MUTATIONS = {
     "others-not-told": "each replica journals only what is out of order by its own samples",
     "only-held-given": "an ingester that stops gives nothing of the shards that it has let go of",
     "first-unasked": "a holder takes its first row of a target for the first of all",
-    "early-rows-unmarked": "rows before a mark do not join it",
+    "early-rows-unmarked": "no mark names the rows that leave after later ones",
     "late-target-covered": "the first rows that a replica has missed of a target are no hole",
     "no-journal": "samples that are out of order are only stored",
     "trim-early": "a record leaves the journal when the position reaches its arrival",
@@ -64,10 +64,15 @@ MUTATIONS = {
     "last-rows-uncopied": "a replica ends a removed target without asking the others for later rows",
     "last-rows-asked-once": "it does not ask again after it has copied some",
     "last-rows-unnoted": "the rows that it copies are not noted in the position",
+    "silence-is-final": "it stops asking although a replica has not answered",
+    "scraper-is-final": "it stops asking although a replica still has the target",
+    "ends-unnoted": "a holder does not note its removed targets in the position",
+    "old-ends-untold": "an ingester that takes a shard is not told of the targets that were removed long ago",
 }
 MUTATION = ""
 NOTICE, SPREAD, LOOKBACK, RESERVE = 1, 3, 8, 10  # 1 s, 6 s, 45 s, and the 60 s for which a late note outlasts its arrival
 END_DELAY = 5  # from the first slot after the removal of a target to its end
+ASKING, NOTED = 12, 6  # the pause before a replica asks for later rows again; the 15 minutes for which a holder notes a removed target
 STEPS, BOUND = 6, 7  # Steps of an ingester in a tick; ticks of S4.
 DISTURBED, WRITTEN, END = 70, 85, 120
 SHARDS = (0, 1)
@@ -75,7 +80,7 @@ SHARD = {"fast": 0, "slow": 0, "new": 1, "a": 0, "b": 1, "p": 0, "q": 1}
 INTERVAL = {"fast": 2, "slow": 15, "new": 2, "a": 6, "b": 6}  # The targets. The other series are pushed.
 RELATIVE = {"a": "b", "b": "a"}  # These targets write one series.
 KINDS = ("stop", "edit", "crash", "outage", "rank", "stall", "miss-rows", "miss-pushes", "deaf")
-THEMES = ("miss-pushes outage", "miss-pushes stall", "miss-pushes crash stop", "miss-rows rank", "edit rank stall", "outage stop rank")
+THEMES = ("miss-pushes outage", "miss-pushes stall", "miss-pushes crash stop", "miss-rows rank", "edit rank stall", "outage stop rank", "deaf stop rank")
 
 Sample = tuple[str, int]  # series, timestamp
 Event = tuple[int, str, int, int]  # tick, kind, ingester, length
@@ -89,7 +94,11 @@ AIMED: dict[str, list[Event]] = {
     "first-despite-mark": [(15, "miss-rows", 1, 20), (28, "stop", 0, 20)],
     "last-rows-uncopied": [(20, "deaf", 0, 20)],
     "last-rows-asked-once": [(20, "deaf", 0, 20)],
-    "last-rows-unnoted": [(20, "deaf", 0, 20)],
+    "last-rows-unnoted": [(20, "deaf", 0, 8), (28, "stop", 0, 30), (20, "rank", 0, 60)],
+    "silence-is-final": [(20, "deaf", 0, 8), (28, "stop", 0, 30), (20, "rank", 0, 60)],
+    "scraper-is-final": [(20, "deaf", 0, 40), (24, "stop", 0, 19), (20, "rank", 0, 60)],
+    "ends-unnoted": [(20, "deaf", 0, 20), (30, "crash", 1, 20)],
+    "old-ends-untold": [(20, "deaf", 1, 60), (28, "stop", 1, 28)],
     "notes-not-copied": [(20, "miss-pushes", 0, 25), (40, "stall", 0, 22), (40, "stall", 1, 22), (61, "crash", 1, 20)],
 }
 
@@ -135,7 +144,8 @@ class Ingester:
     introduced: set[int] = field(default_factory=set)  # the held shards of which it has announced all targets
     index: set[str] = field(default_factory=set)  # the targets whose series it has ever announced
     is_related: bool = False  # whether it knows that a and b are relatives
-    end: int = END  # the first slot of the removed target for which it has no row, until it has ended that target
+    end: int = END  # the first slot of the removed target for which it has no row, until no other replica can have a later one
+    has_heard: bool = False  # of that removal
     rounds: Iterator[None] | None = None  # None while it is down
     until: Counter[str] = field(default_factory=Counter)  # when each kind of trouble ends
 
@@ -190,9 +200,6 @@ class Cluster:
         self.marks_lost = False
         self.out_of_order: set[Sample] = set()
         self.surplus: set[Sample] = set()  # the rows of a target after its removal
-        self.moves: list[int] = []  # when the shard of that target has lost a holder or a replica
-        self.before_mark: set[Sample] = set()
-        self.unmarked: set[Sample] = set()
         self.excuses: dict[tuple[str, Sample], str] = {}
 
     def excuse(self, name: str, reason: str, samples: Iterable[Sample]) -> None:
@@ -222,6 +229,7 @@ class Cluster:
             if not other.rounds or (shard in other.held and MUTATION != "two-holders"):
                 del me.held[shard]
                 return
+            self.note_end(other, shard, "old-ends-untold")
             me.add_page(other, shard, "fetched")
 
     def is_running(self, target: str) -> bool:
@@ -263,14 +271,13 @@ class Cluster:
                 self.excuse("S3", "first rows away", (row for row in earlier if row in self.accepted))
         return slots
 
-    def read_rows(self, me: Ingester, target: str, covered: int, settled: int, end: int) -> tuple[list[int], Marks, int]:
+    def read_rows(self, me: Ingester, target: str, covered: int, end: int) -> tuple[list[int], Marks, int]:
         """Rule 3. Also returns the first slot that has to wait."""
         rows, sent, mark = me.stored[target], me.sent[SHARD[target]], me.marks.slots.get(target)
         first, last = mark if mark and mark[1] > sent else (0, sent)
-        noted = [time for node in self.up() for series, time in node.late if series == target]
+        noted = [time for series, time in me.late if series == target]
         last = min(last, max(mark[1] if mark else 0, min(noted, default=END) - 1))
-        joins = first <= covered + 1 and MUTATION != "early-rows-unmarked"
-        unsent = sorted(slot for slot in rows if last < slot <= end or (sent < slot < first and (joins or slot <= settled)))
+        unsent = sorted(slot for slot in rows if last < slot <= end or (sent < slot < first and (target, slot) not in me.marks.done))
         slots = []
         for slot in unsent:
             is_first = (not mark or MUTATION == "first-despite-mark") and slot == min(rows)
@@ -281,17 +288,13 @@ class Cluster:
             slots.append(slot)
         if target in RELATIVE and unsent:
             slots = self.wait_for_relative(me, target, slots)
-        waiting, early = [*unsent, END][len(slots)], [slot for slot in slots if slot < first]
+        early = {(target, slot) for slot in slots if slot < first and MUTATION != "early-rows-unmarked"}
         since = first or min(slots, default=0)
-        if early and joins and waiting > first:
-            since = sent + 1
-        elif MUTATION != "early-rows-unmarked":
-            self.before_mark |= {(target, slot) for slot in early}
         if slots and not mark:
             # A holder that has missed the first rows of a target cannot know of them while their replicas are down.
             known = {slot for node in self.up() for slot in node.stored[target]}
             self.excuse("S3", "first rows away", ((target, slot) for slot in self.slots[target] if slot < min(rows) and slot not in known))
-        return slots, Marks(slots={target: (since, max([last, *slots]))}), waiting
+        return slots, Marks(slots={target: (since, max([last, *slots]))}, done=early), [*unsent, END][len(slots)]
 
     def look_back(self, me: Ingester, shard: int) -> None:
         """Rule 4, after taking a shard or a change of the coverage."""
@@ -313,6 +316,8 @@ class Cluster:
         """Reads the held shards, sends one request for each group, and makes progress by rule 5."""
         present = self.now - NOTICE * (MUTATION != "no-notice" and bool(self.up(me)))
         goals, left, requests = [0, 0], END, []
+        for shard in me.held if self.now < me.end + NOTED else ():
+            self.note_end(me, shard, "ends-unnoted")
         for shard in me.held.keys() - me.searched:
             self.look_back(me, shard)
         for target in RELATIVE:
@@ -331,13 +336,12 @@ class Cluster:
                 end = {"pushes-jump": whole, "pushes-near-hole": whole - LOOKBACK}.get(MUTATION, 0)
             goals[shard] = min(present if MUTATION == "past-hole" else end, END if MUTATION == "past-watermark" else self.watermark)
             if group in INTERVAL:
-                slots, marks, waiting = self.read_rows(me, group, min(whole, self.watermark), goals[shard], present)
+                slots, marks, waiting = self.read_rows(me, group, min(whole, self.watermark), present)
                 requests.append((group, slots, marks))
                 left = min(left, waiting)
             else:
                 requests.append((group, *self.read_pushes(me, group, end)))
                 me.held[shard] = max(me.held[shard], end + 1)
-        answered = set()
         for group, times, marks in (request for request in requests if request[1]):
             if MUTATION == "marks-before-answer":
                 me.marks.merge(marks)
@@ -346,24 +350,19 @@ class Cluster:
                 yield
             self.received += [((group, time), self.now) for time in times]
             me.marks.merge(marks)
-            answered |= {(group, time) for time in times} & self.before_mark - self.unmarked
-            self.unmarked |= answered
         yield
         me.merge_position([min(goal, left - 1) for goal in goals])
-        self.unmarked -= answered
-        # No mark names these rows, and a row that waits keeps the position from passing them. The next round repeats them.
-        self.excuse("S2", "position held back", (row for row in answered if left <= row[1]))
 
     def run_rounds(self, me: Ingester) -> Iterator[None]:
         began = self.now
         while True:
             for other in self.up(me):  # The others merge, too, but no rule relies on that.
                 me.merge_position(other.sent)
+                me.late |= {s: max(at, me.late.get(s, 0)) for s, at in other.late.items() if s[0] in INTERVAL}
             trimmed = min(me.sent) - SPREAD * (MUTATION != "trim-early")
             me.journal = {s: at for s, at in me.journal.items() if at > trimmed}
             me.late = {s: at for s, at in me.late.items() if at + RESERVE > me.sent[SHARD[s[0]]]}
             wanted = [shard for shard in SHARDS if self.turn(me, shard, self.now - began > SPREAD) is me]
-            self.moves += [self.now] * (SHARD["new"] in me.held.keys() - wanted)
             me.held = kept = {shard: since for shard, since in me.held.items() if shard in wanted}
             me.searched &= kept.keys()
             me.introduced &= kept.keys()
@@ -380,6 +379,7 @@ class Cluster:
     def hand_over(self, me: Ingester) -> None:
         """Rule 6. Marks that nobody is there to take are as good as lost until this ingester is back."""
         self.marks_lost |= not self.up(me)
+        self.note_end(me, SHARD["new"], "old-ends-untold")
         for other in self.up(me):
             other.merge_position(me.sent)
             for shard in me.held if MUTATION == "only-held-given" else SHARDS:
@@ -395,10 +395,11 @@ class Cluster:
         elif me.rounds:
             if kind == "crash":
                 me.marks, self.marks_lost = Marks(), True
+                if me.has_heard and self.now >= me.end + NOTED:
+                    self.excuse("S1", "crash after a long silence", ((series, time) for series, time in self.surplus if time >= me.end))
             else:
                 self.hand_over(me)
-            me.held, me.rounds, me.until["down"], me.end = {}, None, self.now + length, me.end if self.now + length < me.end else END
-            self.moves += [self.now, self.now + length]
+            me.held, me.rounds, me.until["down"] = {}, None, self.now + length
             me.scraped, me.announced, me.index, me.introduced, me.is_related = set(), set(), set(), set(), False
             for shard in SHARDS:
                 me.lose(shard, range(self.watermark + 1, self.now + length + SPREAD))
@@ -420,19 +421,34 @@ class Cluster:
         for node in self.up() if MUTATION != "learn-in-rounds" else ():
             self.learn(node)
 
+    def note_end(self, me: Ingester, shard: int, mutation: str) -> None:
+        """Rule 10: notes the first slot in which another replica may have scraped the removed target."""
+        if shard == SHARD["new"] and me.has_heard and me.end < END and mutation != MUTATION:
+            me.late["new", me.end] = self.now
+
     def end_target(self, me: Ingester) -> None:
         """Rule 10, for the target `new`. A deaf replica has not heard of its removal."""
-        rows, step = me.stored["new"], INTERVAL["new"]
-        if me.until["deaf"] > self.now == me.end:
-            rows[self.now] = self.accepted["new", self.now] = self.now
-            self.surplus.add(("new", self.now))
-            me.end += step
-        elif self.now >= me.end + END_DELAY and MUTATION != "last-rows-uncopied":
-            later = {slot: at for node in self.up(me) for slot, at in node.stored["new"].items() if slot >= me.end}
-            if later and MUTATION != "last-rows-unnoted":
-                me.late["new", me.end] = self.now
-            rows |= later
-            me.end = max(later) + step if later and MUTATION != "last-rows-asked-once" else END
+        rows, step, last = me.stored["new"], INTERVAL["new"], self.slots["new"][-1]
+        if self.now <= last or me.end == END:
+            return
+        if not me.has_heard:
+            me.has_heard = me.until["deaf"] <= self.now
+            me.end = self.now + (last - self.now) % step
+            if not me.has_heard and self.now == me.end:
+                rows[self.now] = self.accepted["new", self.now] = self.now
+                self.surplus.add(("new", self.now))
+                if len(self.nodes) > 2 and any(not node.rounds and not node.has_heard for node in self.nodes):
+                    self.excuse("S1", "third replica away", [("new", self.now)])
+        elif self.now in range(me.end + END_DELAY, END, ASKING) and MUTATION != "last-rows-uncopied":
+            others = self.up(me)
+            later = {slot: at for node in others for slot, at in node.stored["new"].items() if slot >= me.end}
+            if later:
+                self.note_end(me, SHARD["new"], "last-rows-unnoted")
+                rows |= later
+                me.end = max(later) + step if MUTATION != "last-rows-asked-once" else END
+            elif len(others) == len(self.nodes) - 1 or MUTATION == "silence-is-final":
+                if all(node.has_heard for node in others) or MUTATION == "scraper-is-final":
+                    me.end = END
 
     def push(self) -> None:
         for series, newest in self.newest.items():
@@ -530,11 +546,6 @@ class Cluster:
             else:
                 raise Violation(f"{name}: {sample}, accepted at {self.accepted[sample]}, {what}")
 
-        # No mark names a row before its target's range that does not reach it, so a stop before the end of that round repeats it.
-        self.excuse("S2", "row before the mark", self.unmarked)
-        # Only a holder that has stayed knows that the position has passed these rows without them.
-        moved = {row for row in self.surplus if any(min(self.surplus)[1] <= move <= row[1] + END_DELAY for move in self.moves)}
-        self.excuse("S1", "sender changes after a removal", moved)
         arrived: dict[Sample, int] = {}
         newest = dict.fromkeys(SHARD, 0)
         for sample, now in self.received:
