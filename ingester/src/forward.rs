@@ -28,6 +28,7 @@ mod pushed;
 mod queue;
 mod reader;
 mod relatives;
+mod removed;
 mod round;
 mod scraped;
 mod sender;
@@ -40,7 +41,7 @@ mod unread;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use model::{GroupKey, Millis, TimeRange};
+use model::Millis;
 use parking_lot::{Mutex, RwLock};
 use proto::v1;
 use runtime::TaskError;
@@ -51,7 +52,10 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use tracing::{Instrument as _, info_span, warn};
 
-use self::{arrivals::OpenPushes, queue::Queue, sender::Sender, settings::QueueSettings};
+use self::{
+    arrivals::OpenPushes, queue::Queue, removed::RemovedTargets, sender::Sender,
+    settings::QueueSettings,
+};
 pub(crate) use self::{arrivals::Order, metrics::ForwardMetrics, service::Service};
 use crate::{node::Node, storage::Storage, targets::Targets};
 
@@ -75,6 +79,7 @@ pub(crate) struct Forwarding {
     /// The queues that reloads have removed, with the times of those.
     removed: Mutex<BTreeMap<String, (Instant, Arc<Queue>)>>,
     open_pushes: OpenPushes,
+    pub(crate) removed_targets: RemovedTargets,
     /// Keeps reading and encoding to one core, however far the queues are behind.
     core: Semaphore,
     stopping: CancellationToken,
@@ -106,6 +111,7 @@ impl Forwarding {
             queues: RwLock::default(),
             removed: Mutex::default(),
             open_pushes: OpenPushes::default(),
+            removed_targets: RemovedTargets::default(),
             core: Semaphore::new(1),
             stopping: CancellationToken::new(),
             stopped: CancellationToken::new(),
@@ -197,16 +203,6 @@ impl Forwarding {
     pub(crate) async fn stop(&self) {
         self.stopping.cancel();
         self.stopped.cancelled().await;
-    }
-
-    /// Tells the queues that rows of a removed target are about to be stored in `slots`, which their positions may have passed.
-    pub(crate) async fn note_late_rows(&self, group: GroupKey, slots: TimeRange) {
-        let now = self.node.now();
-        for queue in self.all_queues() {
-            if queue.position.lock().add_late(group, slots, now) {
-                self.node.offload().run(move || queue.save()).await;
-            }
-        }
     }
 
     fn coverage_version(&self) -> u64 {

@@ -7,7 +7,7 @@ use tsdb::{Tsdb, TsdbError};
 
 use super::{
     journal::{Record, half_open},
-    marks::Mark,
+    marks::{Mark, Single},
 };
 
 /// A shorter time of a group is read at once, without looking at its size.
@@ -25,6 +25,8 @@ pub(super) struct Point {
     pub(super) part: u8,
     /// Whether its part has no later point of the series.
     pub(super) is_last: bool,
+    /// Whether the mark of its series cannot tell if it was sent.
+    pub(super) is_single: bool,
 }
 
 /// What is to be sent of one group and time.
@@ -39,8 +41,14 @@ pub(super) struct Part {
 }
 
 impl Part {
-    /// `points` are sorted by series.
-    pub(super) fn new(slice: GroupSlice, mut points: Vec<Point>, mark: Mark) -> Self {
+    /// `points` are sorted by series. Leaves out the single ones that were `sent`.
+    pub(super) fn new(slice: GroupSlice, mut points: Vec<Point>, mark: Mark, sent: &Mark) -> Self {
+        if !sent.records.is_empty() {
+            points.retain(|point| {
+                let series = &slice.series[point.series as usize].labels;
+                !sent.has(series, Single::Sample(point.sample.at))
+            });
+        }
         for of_series in points.chunk_by_mut(|a, b| a.series == b.series) {
             of_series[of_series.len() - 1].is_last = true;
         }
@@ -53,12 +61,14 @@ impl Part {
         }
     }
 
-    pub(super) fn add_exemplars(&mut self, record: &Record) {
+    /// Adds those exemplars of `record` that were not `sent`.
+    pub(super) fn add_exemplars(&mut self, record: &Record, sent: &Mark) {
         for (series, exemplar) in record
             .content
             .exemplars
             .iter()
             .flat_map(proto::exemplars_of)
+            .filter(|(series, one)| !sent.has(series, Single::exemplar(one)))
         {
             let all = self.exemplars.entry(series).or_default();
             all.insert(
@@ -78,6 +88,7 @@ impl Point {
             index: index as u32,
             part: 0,
             is_last: false,
+            is_single: false,
         }
     }
 }

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use model::{GroupKey, Labels, Timestamp};
+use model::{GroupKey, Labels, Timestamp, protocol::PUSH_SPREAD};
 use parking_lot::Mutex;
 use tokio::{sync::mpsc, task::JoinSet, time::Instant};
 use tracing::Instrument as _;
@@ -13,7 +13,7 @@ use tracing::Instrument as _;
 use super::{
     batch::Batch,
     endpoint::Endpoint,
-    marks::{Mark, series_hash},
+    marks::{Mark, Single, series_hash},
 };
 
 /// The next request of a lane.
@@ -26,13 +26,20 @@ pub(super) struct Parcel {
     pub(super) samples: Vec<SentSample>,
 }
 
-/// A sample in a request. It gets a mark of its own if its round ends before the receiver has all of its part.
+/// A sample or an exemplar in a request. It gets a mark of its own if its round ends before the receiver has all of its part.
 pub(super) struct SentSample {
     /// The number of the part in the round.
     pub(super) part: usize,
     pub(super) series: Labels,
-    /// The slot of its row.
-    pub(super) slot: Timestamp,
+    pub(super) extent: Extent,
+}
+
+/// What the receiver has of a series when it has a sample.
+#[derive(Clone, Copy)]
+pub(super) enum Extent {
+    /// All samples up to this slot.
+    UpTo(Timestamp),
+    Only(Single),
 }
 
 /// What the receiver has answered in one lane.
@@ -130,24 +137,27 @@ impl Lanes {
         }
     }
 
-    /// Marks the series of which the receiver has samples from unfinished parts.
+    /// Marks what the receiver has of unfinished parts.
     fn add_partial_marks(&mut self) {
-        let mut partial: BTreeMap<usize, Mark> = BTreeMap::new();
+        let (mut partial, now) = (BTreeMap::<usize, Mark>::new(), self.endpoint.now());
         for lane in &*self.answered {
-            for SentSample { part, series, slot } in lane.lock().samples.drain(..).flatten() {
-                if let Some(index) = part.checked_sub(self.n_marked) {
-                    partial
-                        .entry(index)
-                        .or_default()
-                        .series
-                        .insert(series_hash(&series), slot);
-                }
+            for sent in lane.lock().samples.drain(..).flatten() {
+                let Some(index) = sent.part.checked_sub(self.n_marked) else {
+                    continue;
+                };
+                let (mark, series) = (partial.entry(index).or_default(), series_hash(&sent.series));
+                match sent.extent {
+                    Extent::UpTo(slot) => mark.series.insert(series, slot),
+                    // No record of the part is due later.
+                    Extent::Only(one) => mark.records.insert(one.key(series), now + PUSH_SPREAD),
+                };
             }
         }
-        let (mut marks, now) = (self.endpoint.queue.marks.lock(), self.endpoint.now());
+        let mut marks = self.endpoint.queue.marks.lock();
         for (index, mut mark) in partial {
             let (group, whole) = &self.marks[index];
             (mark.since, mark.until) = (whole.since, whole.since);
+            mark.scraped_until = whole.scraped_until.filter(|end| *end < whole.since);
             marks.add(*group, mark, now);
         }
     }

@@ -3,8 +3,9 @@ use std::collections::BTreeMap;
 
 use coverage::ShardSet;
 use foldhash::HashMap;
-use model::{GroupKey, Labels, Millis, Timestamp, protocol::PUSH_SPREAD};
+use model::{Exemplar, GroupKey, Labels, Millis, Timestamp, protocol::PUSH_SPREAD};
 use proto::v1;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// How long marks are kept after the position has passed them. Older pushed samples are sent only by the journal.
 pub(super) const MARK_LIFETIME: Millis = Millis::from_seconds(3600);
@@ -18,6 +19,35 @@ pub(super) fn series_hash(labels: &Labels) -> u64 {
     labels.fingerprint().0[0]
 }
 
+/// Something that has left out of the order of its series, so that neither a range of slots nor the newest time of the series tells of it.
+#[derive(Clone, Copy)]
+pub(super) enum Single {
+    /// All samples of the row of this slot.
+    Row(Timestamp),
+    /// The sample or staleness marker of this time.
+    Sample(Timestamp),
+    /// The exemplar with this hash.
+    Exemplar(u64),
+}
+
+impl Single {
+    pub(super) fn exemplar(one: &Exemplar) -> Self {
+        let numbers = [one.at.as_millis().to_le_bytes(), one.value.to_le_bytes()];
+        let hash = xxh3_64_with_seed(numbers.as_flattened(), series_hash(&one.labels));
+        Self::Exemplar(hash)
+    }
+
+    /// Returns its key in [`Mark::records`]. `series` is the hash of its series, or 0 for a row.
+    pub(super) fn key(self, series: u64) -> u64 {
+        let numbers = match self {
+            Self::Row(slot) => [0, slot.as_millis() as u64],
+            Self::Sample(at) => [1, at.as_millis() as u64],
+            Self::Exemplar(hash) => [2, hash],
+        };
+        xxh3_64_with_seed(numbers.map(u64::to_le_bytes).as_flattened(), series)
+    }
+}
+
 /// What was sent of one group.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Mark {
@@ -25,9 +55,11 @@ pub(super) struct Mark {
     pub(super) since: Timestamp,
     /// The end of these slots, exclusive.
     pub(super) until: Timestamp,
+    /// The end of the last scraped row, if the row that ends the target is later. Another replica may have scraped slots between both.
+    pub(super) scraped_until: Option<Timestamp>,
     /// The newest sample of each pushed series. For a target, the last slot of each series that an unfinished round has sent beyond `until`.
     pub(super) series: HashMap<u64, Timestamp>,
-    /// The records of the journal, each with the time at which it is due.
+    /// The records of the journal and the keys of [`Single`]s, each with the time that the position must pass before it can be forgotten.
     pub(super) records: HashMap<u64, Timestamp>,
 }
 
@@ -38,13 +70,25 @@ pub(super) struct Marks {
 }
 
 impl Mark {
+    /// Returns the slot after the last scraped row that was sent.
+    pub(super) fn scraped_until(&self) -> Timestamp {
+        self.scraped_until.unwrap_or(self.until)
+    }
+
+    /// Returns true if `single` of `series` was sent.
+    pub(super) fn has(&self, series: &Labels, single: Single) -> bool {
+        !self.records.is_empty() && self.records.contains_key(&single.key(series_hash(series)))
+    }
+
     fn merge(&mut self, other: Self) {
+        let scraped_until = self.scraped_until().max(other.scraped_until());
         if other.since <= self.until && self.since <= other.until {
             self.since = self.since.min(other.since);
         } else if other.until > self.until {
             self.since = other.since;
         }
         self.until = self.until.max(other.until);
+        self.scraped_until = Some(scraped_until).filter(|end| *end < self.until);
         for (own, new) in [
             (&mut self.series, other.series),
             (&mut self.records, other.records),
@@ -68,6 +112,7 @@ impl Mark {
             group: group.0,
             since_millis: self.since.as_millis(),
             until_millis: self.until.as_millis(),
+            scraped_until_millis: self.scraped_until.map(Timestamp::as_millis),
             series: times(&self.series),
             records: times(&self.records),
         }
@@ -83,6 +128,7 @@ impl Mark {
         Self {
             since: Timestamp::from_millis(message.since_millis),
             until,
+            scraped_until: message.scraped_until_millis.map(Timestamp::from_millis),
             series: times(message.series),
             records: times(message.records),
         }
@@ -137,7 +183,7 @@ impl Marks {
             if !mark.until.is_ahead_of(now) {
                 return true;
             }
-            (mark.since, mark.until) = (Timestamp::MIN, now);
+            (mark.since, mark.until, mark.scraped_until) = (Timestamp::MIN, now, None);
             mark.series.retain(|_, at| *at <= now);
             group.is_pushed()
         });

@@ -10,8 +10,8 @@ use super::{
     batch::{Batch, BatchBuilder},
     chunk::{Part, Point},
     endpoint::Endpoint,
-    lanes::{Parcel, SentSample},
-    marks::{Mark, series_hash},
+    lanes::{Extent, Parcel, SentSample},
+    marks::{Mark, Single, series_hash},
     metadata::MetadataIndex,
 };
 
@@ -147,12 +147,12 @@ impl Packer {
                 return;
             }
         }
-        let sources = std::mem::take(&mut self.sources);
-        let n_parts = sources.len();
-        for (series, exemplars) in sources.into_iter().flat_map(|source| source.exemplars) {
-            self.add_alone(&series, &exemplars, oldest);
+        for source in std::mem::take(&mut self.sources) {
+            for (series, exemplars) in source.exemplars {
+                self.add_alone(&series, &exemplars, oldest);
+            }
+            self.n_packed += 1;
         }
-        self.n_packed += n_parts;
     }
 
     /// Adds a sample to its request, with the exemplars of its series if it is the last one. Returns its lane unless it is dropped.
@@ -200,19 +200,15 @@ impl Packer {
         self.row += u64::from(std::mem::replace(&mut self.last_row, row) != row);
         let lane = usize::from(route.lane);
         self.lanes[lane].add(&entry, true, self.row);
-        let header = &source.slice.rows[point.row as usize];
-        // Merged with overflow, such rows may not leave in the order of their slots.
-        if !header.stamp.timestamps.allows_out_of_order || source.slice.group.is_pushed() {
-            self.samples[lane].push(SentSample {
-                part: self.n_packed + usize::from(point.part),
-                series: series.labels.clone(),
-                slot: if source.slice.group.is_pushed() {
-                    point.sample.at
-                } else {
-                    header.slot
-                },
-            });
-        }
+        let extent = if point.is_single {
+            Extent::Only(Single::Sample(point.sample.at))
+        } else if source.slice.group.is_pushed() {
+            Extent::UpTo(point.sample.at)
+        } else {
+            Extent::UpTo(source.slice.rows[point.row as usize].slot)
+        };
+        let part = self.n_packed + usize::from(point.part);
+        self.samples[lane].extend(sent(part, &series.labels, Some(extent), &exemplars));
         Some(lane)
     }
 
@@ -231,8 +227,10 @@ impl Packer {
                 exemplars,
                 ..Entry::new(&route.labels, Sample { at, value })
             };
-            self.lanes[usize::from(route.lane)].add(&entry, false, self.row);
-            self.close_if_full(usize::from(route.lane));
+            let lane = usize::from(route.lane);
+            self.lanes[lane].add(&entry, false, self.row);
+            self.samples[lane].extend(sent(self.n_packed, series, None, exemplars));
+            self.close_if_full(lane);
         }
     }
 
@@ -262,4 +260,22 @@ impl Packer {
     pub(super) fn flush(&mut self) {
         (0..self.lanes.len()).for_each(|lane| self.close(lane));
     }
+}
+
+/// Returns what an entry with a `sample` and `exemplars` of `series` adds to the marks if its `part` stays unfinished.
+fn sent(
+    part: usize,
+    series: &Labels,
+    sample: Option<Extent>,
+    exemplars: &[Exemplar],
+) -> impl Iterator<Item = SentSample> {
+    let exemplars = exemplars.iter().map(Single::exemplar).map(Extent::Only);
+    sample
+        .into_iter()
+        .chain(exemplars)
+        .map(move |extent| SentSample {
+            part,
+            series: series.clone(),
+            extent,
+        })
 }

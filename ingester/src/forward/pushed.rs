@@ -114,15 +114,21 @@ impl PushedRows {
         let (marks, none) = (queue.marks.lock(), Mark::default());
         let sent = marks.get(self.group).unwrap_or(&none);
         records.retain(|record| !sent.records.contains_key(&record.key.id));
-        let sent = if self.is_gap { &none } else { sent };
-        let mut part = unsent(slice, &records, sent, oldest_marked);
+        let mut part = unsent(slice, &records, sent, self.is_gap, oldest_marked);
         (part.mark.since, part.mark.until) = (self.window.start, time.end.max(self.window.start));
         Ok(Ok(Some(part)))
     }
 }
 
 /// Returns the samples of `slice` that are in `records`, or newer than their marks in `sent` and not before `oldest_marked`.
-fn unsent(slice: GroupSlice, records: &[Record], sent: &Mark, oldest_marked: Timestamp) -> Part {
+/// In a gap, the marks of the series do not apply.
+fn unsent(
+    slice: GroupSlice,
+    records: &[Record],
+    sent: &Mark,
+    is_gap: bool,
+    oldest_marked: Timestamp,
+) -> Part {
     let mut recorded: HashMap<(u64, Timestamp), Vec<&Record>> = HashMap::default();
     for record in records {
         for series in &record.content.series {
@@ -135,7 +141,7 @@ fn unsent(slice: GroupSlice, records: &[Record], sent: &Mark, oldest_marked: Tim
     let (mut points, mut mark, mut buffer) = (Vec::new(), Mark::default(), DecodeBuffer::default());
     for (number, series) in slice.series.iter().enumerate() {
         let hash = series_hash(&series.labels);
-        let (marked, mut newest) = (sent.series.get(&hash).copied(), None);
+        let (marked, mut newest) = (sent.series.get(&hash).copied().filter(|_| !is_gap), None);
         let values = series.rows.iter().zip(series.values.numbers(&mut buffer));
         for (index, (row, &value)) in values.enumerate() {
             let header = &slice.rows[row as usize];
@@ -146,7 +152,10 @@ fn unsent(slice: GroupSlice, records: &[Record], sent: &Mark, oldest_marked: Tim
             let is_newer =
                 Some(at) > marked && at >= oldest_marked && header.stamp != Stamp::HISTORY;
             if (is_newer || !own.is_empty()) && !is_deleted_nan(value) {
-                points.push(Point::new(number, row, index, Sample { at, value }));
+                points.push(Point {
+                    is_single: is_gap || !own.is_empty(),
+                    ..Point::new(number, row, index, Sample { at, value })
+                });
                 newest = Some(at);
             }
         }
@@ -156,7 +165,7 @@ fn unsent(slice: GroupSlice, records: &[Record], sent: &Mark, oldest_marked: Tim
                 .map(|at| (hash, at)),
         );
     }
-    let mut part = Part::new(slice, points, mark);
+    let mut part = Part::new(slice, points, mark, sent);
     for record in records
         .iter()
         .filter(|record| record.content.series.is_empty())
@@ -168,7 +177,7 @@ fn unsent(slice: GroupSlice, records: &[Record], sent: &Mark, oldest_marked: Tim
             .insert(record.key.id, record.due())
             .is_none()
         {
-            part.add_exemplars(record);
+            part.add_exemplars(record, sent);
         }
     }
     part
@@ -209,7 +218,7 @@ mod tests {
         sent.series.insert(a, at(30));
         // The sample of the second record was stored after the read.
         let records = [20, 25].map(|time| Record::of_samples(group, at(time), vec![a], at(40)));
-        let part = unsent(slice, &records, &sent, at(15));
+        let part = unsent(slice, &records, &sent, false, at(15));
         let points = part
             .points
             .iter()

@@ -11,7 +11,7 @@ use tsdb::TsdbError;
 use super::{
     Forwarding,
     chunk::{Part, Point, closed, pieces},
-    marks::{Mark, series_hash},
+    marks::{Mark, Single, series_hash},
     plan::Window,
     queue::Queue,
     relatives::Relatives,
@@ -25,6 +25,8 @@ pub(super) struct ScrapedRows {
     pieces: VecDeque<Range<Timestamp>>,
     /// Where this round continues the mark.
     marked_from: Timestamp,
+    /// A row before this slot that ends the target was sent.
+    ended_until: Timestamp,
     /// The slot of the last row that was sent.
     previous: Option<Timestamp>,
     /// The first row that has to wait for a later round.
@@ -46,22 +48,17 @@ impl ScrapedRows {
         group: GroupKey,
         window: Window,
     ) -> Result<Self, TsdbError> {
-        let marked = queue
-            .marks
-            .lock()
-            .get(group)
-            .map(|mark| mark.since..mark.until);
+        let marks = queue.marks.lock();
+        let marked = marks.get(group).map(|mark| mark.since..mark.until);
+        let scraped_until = marks.get(group).map(Mark::scraped_until);
+        drop(marks);
+        let sent = marked.clone().unwrap_or(window.start..window.start);
+        let ended_until = window.start.max(sent.end);
         let late = queue.position.lock().first_late(group);
-        let start = late.map_or(window.start, |late| late.min(window.start));
-        let sent = marked.clone().unwrap_or(start..start);
-        let marked_from = start.max(sent.end);
+        let late = late.map(|late| scraped_until.map_or(late, |end| end.max(late)));
+        let marked_from = late.map_or(ended_until, |late| late.min(ended_until));
         let of = |time| pieces(&forwarding.storage.db, &[group, group.overflow()], time);
-        let is_covered = sent.start <= window.covered.min(window.end);
-        let early = of(window.start..sent.start.min(if is_covered {
-            window.end
-        } else {
-            window.settled
-        }))?;
+        let early = of(window.start..sent.start.min(marked_from).min(window.end))?;
         Ok(Self {
             group,
             window,
@@ -70,6 +67,7 @@ impl ScrapedRows {
                 .chain(of(marked_from..window.end)?)
                 .collect(),
             marked_from,
+            ended_until,
             previous: marked.map(|sent| sent.end - Millis::new(1)),
             waiting: None,
         })
@@ -119,45 +117,55 @@ impl ScrapedRows {
             self.marked_from = slice.rows[0].slot;
         }
         self.previous = self.previous.max(Some(last.slot));
-        let mut mark = Mark {
-            since: self.marked_from,
-            until: slots.end,
-            ..Mark::default()
-        };
-        if piece.start < self.marked_from && !is_first {
-            // These rows precede the mark. Their range merges with the mark only if no row between both has to wait.
-            mark.since = self.window.start;
-            mark.until = if self.waiting.is_none() {
-                piece.end
-            } else {
-                slots.end
-            };
-        }
+        let is_early = piece.start < self.marked_from && !is_first;
+        let mark = self.mark(&slice.rows[first..end], is_early);
         let is_continued = |labels: &Labels, at| relatives.continue_after(labels, at);
         let mut points = points(&slice, first as u32..end as u32, is_continued);
-        if let Some(sent) = queue
-            .marks
-            .lock()
-            .get(self.group)
-            .filter(|sent| !sent.series.is_empty())
-        {
-            points.retain(|point| {
-                let (slot, labels) = (
-                    slice.rows[point.row as usize].slot,
-                    &slice.series[point.series as usize].labels,
-                );
-                slot < sent.until
-                    || sent
-                        .series
-                        .get(&series_hash(labels))
-                        .is_none_or(|last| *last < slot)
-            });
-        }
-        let mut part = Part::new(slice, points, mark);
-        for record in queue.journal.read(self.group, &slots)? {
-            part.add_exemplars(&record);
+        let records = queue.journal.read(self.group, &slots)?;
+
+        let (marks, none) = (queue.marks.lock(), Mark::default());
+        let sent = marks.get(self.group).unwrap_or(&none);
+        let is_sent = |slot| is_early && sent.records.contains_key(&Single::Row(slot).key(0));
+        points.retain_mut(|point| {
+            let row = &slice.rows[point.row as usize];
+            // Merged with overflow, rows that allow any order may not leave in the order of their slots.
+            point.is_single =
+                row.slot < sent.until || is_end(row) || row.stamp.timestamps.allows_out_of_order;
+            let is_marked = || {
+                let series = series_hash(&slice.series[point.series as usize].labels);
+                sent.series
+                    .get(&series)
+                    .is_some_and(|last| row.slot <= *last)
+            };
+            !(is_sent(row.slot)
+                || is_end(row) && !is_early && row.slot < self.ended_until
+                || !point.is_single && !sent.series.is_empty() && is_marked())
+        });
+        let mut part = Part::new(slice, points, mark, sent);
+        for record in records.iter().filter(|record| !is_sent(record.key.at)) {
+            part.add_exemplars(record, sent);
         }
         Ok(Some(part))
+    }
+
+    /// Returns what was sent when the receiver has `rows`, of which there is one at least. Rows that are early precede the range of the mark.
+    fn mark(&self, rows: &[RowHeader], is_early: bool) -> Mark {
+        if is_early {
+            let record = |row: &RowHeader| (Single::Row(row.slot).key(0), row.slot);
+            return Mark {
+                records: rows.iter().map(record).collect(),
+                ..Mark::default()
+            };
+        }
+        let after = |row: &RowHeader| row.slot + Millis::new(1);
+        let until = after(&rows[rows.len() - 1]);
+        let scraped_until = rows.iter().rfind(|row| !is_end(row)).map(after);
+        Mark {
+            since: self.marked_from,
+            until,
+            scraped_until: Some(scraped_until.unwrap_or_default()).filter(|end| *end < until),
+            ..Mark::default()
+        }
     }
 
     /// Returns the index of the first of `rows`, from `first` on, that has to wait, or else their number.
@@ -195,6 +203,10 @@ impl ScrapedRows {
     }
 }
 
+fn is_end(row: &RowHeader) -> bool {
+    row.stamp.outcome == Outcome::End
+}
+
 /// Returns the samples and staleness markers in the `wanted` rows of `slice`, by series.
 /// The end of a target does not end a series that `is_continued` by another one from that time on.
 fn points(
@@ -224,13 +236,16 @@ fn points(
             let header = &rows[row as usize];
             let at = series.times.get(index).copied().unwrap_or(header.at);
             add(row, index, Sample { at, value: *value });
-            if let Some(next) = rows.get(row as usize + 1)
+            // A replica may have ended the target before it has heard of this row.
+            let is_outdated = |next: &RowHeader| is_end(next) && next.at <= header.at;
+            let mut later = (row + 1..).zip(&rows[row as usize + 1..]);
+            if let Some((next_row, next)) = later.find(|(_, next)| !is_outdated(next))
                 && (at == header.at || header.stamp.timestamps.tracks_staleness)
-                && series.rows.get(index + 1) != Some(row + 1)
-                && !(next.stamp.outcome == Outcome::End && is_continued(&series.labels, next.at))
+                && series.rows.get(index + 1) != Some(next_row)
+                && !(is_end(next) && is_continued(&series.labels, next.at))
             {
                 let (at, value) = (next.at, STALE_NAN);
-                add(row + 1, index, Sample { at, value });
+                add(next_row, index, Sample { at, value });
             }
         }
     }
@@ -272,7 +287,7 @@ mod tests {
             let Sample { at, value } = point.sample;
             format!("{}@{}={value}", point.series, at.as_millis())
         };
-        let part = Part::new(slice, points, Mark::default());
+        let part = Part::new(slice, points, Mark::default(), &Mark::default());
         Vec::from_iter(part.points.iter().map(text)).join(" ")
     }
 

@@ -24,6 +24,7 @@ use super::{
     queue::Queue,
     reader::Reader,
     relatives::Relations,
+    removed::NOTED_FOR,
     round::{Finished, Round},
     settings::QueueSettings,
 };
@@ -194,7 +195,9 @@ impl Sender {
             }
         };
         (self.effort, self.current_since) = (effort, plan.is_current.then_some(began));
-        let settled = plan.settled(left.since, forwarding.node.now());
+        let (held, now) = (queue.held.lock().clone(), forwarding.node.now());
+        forwarding.note_removed(&queue, &held, now - NOTED_FOR);
+        let settled = plan.settled(left.since, now);
         queue.position.lock().add_sent(&settled);
         if !left.behind_relatives.is_empty() {
             Pause::ForRelatives(next, left.behind_relatives)

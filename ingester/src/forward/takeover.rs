@@ -132,6 +132,9 @@ impl Forwarding {
         shards: ShardSet,
         start: v1::PageStart,
     ) -> Result<v1::QueuePage, Status> {
+        if !start.has_marks && start.key.is_none() {
+            self.note_removed(queue, &shards, Timestamp::MIN);
+        }
         let queue = Arc::clone(queue);
         let page = self.node.offload().run(move || queue.page(&shards, start));
         logged(page.await).ok_or_else(|| Status::unavailable("reading the journal failed"))

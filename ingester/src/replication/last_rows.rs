@@ -1,6 +1,6 @@
 //! Copies the rows that a replica has scraped after the removal of their target, because it heard of that late.
 //!
-//! No coverage shows that the other replicas lack these rows, so each of them asks before it ends the target.
+//! No coverage shows that the other replicas lack these rows, so each of them asks before it ends the target, and again until all have answered.
 use std::time::Duration;
 
 use coverage::{ShardSet, Transfer};
@@ -8,7 +8,7 @@ use futures::future::join_all;
 use model::{GroupKey, Millis, NodeId, Outcome, TimeRange, Timestamp};
 use proto::v1::{self, scrapes_client::ScrapesClient};
 use tokio::time::timeout;
-use tonic::Status;
+use tonic::{Code, Status};
 use tracing::warn;
 use tsdb::{Tsdb, TsdbError};
 
@@ -29,20 +29,32 @@ pub(crate) fn last_slot(
     Ok(last.map(|row| row.slot))
 }
 
-/// Copies the rows of `group` in `slots` from the other replicas that answer. Returns the last slot that was copied.
-pub(crate) async fn copy(
-    replica: &Replica,
-    group: GroupKey,
-    slots: TimeRange,
-) -> Option<Timestamp> {
+/// What the other replicas have of a removed target. Of several answers, the greatest counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum LastRows {
+    /// They have no later rows, and will scrape none.
+    None,
+    /// A replica has not answered, or still has the target.
+    Unknown,
+    /// The rows up to this slot were copied.
+    Copied(Timestamp),
+}
+
+/// Copies the rows of `group` in `slots` from the other replicas.
+pub(crate) async fn copy(replica: &Replica, group: GroupKey, slots: TimeRange) -> LastRows {
     let (node, cluster) = (&replica.node, replica.node.cluster.borrow().clone());
+    if cluster.map().is_none() {
+        return LastRows::Unknown;
+    }
     // A former replica would not hear that the target has returned.
-    cluster.replicas.rank(group.shard(), node.id())?;
+    if cluster.replicas.rank(group.shard(), node.id()).is_none() {
+        return LastRows::None;
+    }
     let others = (cluster.replicas.of(group.shard()))
         .filter(|other| *other != node.id())
         .filter_map(|other| cluster.member(other));
-    let copies = others.map(|member| copy_from(replica, member, group, slots));
-    join_all(copies).await.into_iter().flatten().max()
+    let copies = join_all(others.map(|member| copy_from(replica, member, group, slots))).await;
+    copies.into_iter().max().unwrap_or(LastRows::None)
 }
 
 async fn copy_from(
@@ -50,17 +62,28 @@ async fn copy_from(
     member: &v1::Member,
     group: GroupKey,
     slots: TimeRange,
-) -> Option<Timestamp> {
+) -> LastRows {
     let from = NodeId(member.node);
     let request = v1::LastSlotRequest {
         group: group.0,
         slots: Some(slots.into()),
     };
-    let channel = replica.node.components.channels.to(&member.grpc).ok()?;
+    let Ok(channel) = replica.node.components.channels.to(&member.grpc) else {
+        return LastRows::Unknown;
+    };
     let mut client = ScrapesClient::new(channel);
     let answer = client.last_slot(cluster::request_for(from, 0, request));
-    let answer = timeout(ANSWER_TIME, answer).await.ok()?.ok()?.into_inner();
-    let last = Timestamp::from_millis(answer.slot_millis?);
+    let answer = match timeout(ANSWER_TIME, answer).await {
+        Ok(Ok(answer)) => answer.into_inner(),
+        // An earlier release cannot tell.
+        Ok(Err(status)) if status.code() == Code::Unimplemented => return LastRows::None,
+        _ => return LastRows::Unknown,
+    };
+    let last = match answer.slot_millis {
+        Some(slot) => Timestamp::from_millis(slot),
+        None if answer.has_target => return LastRows::Unknown,
+        None => return LastRows::None,
+    };
 
     replica.forwarding.note_late_rows(group, slots).await;
     let rows = Transfer {
@@ -70,11 +93,11 @@ async fn copy_from(
     };
     let copied = timeout(TRANSFER_TIME, transfer::run(replica, &rows, &member.grpc)).await;
     match copied.unwrap_or_else(|_| Err(Status::deadline_exceeded("it takes too long"))) {
-        Ok(_) => Some(last),
+        Ok(_) => LastRows::Copied(last),
         Err(status) => {
             replica.metrics.transfer_failures.inc();
             warn!(%group, from = from.0, error = status.message(), "copying the last rows of a removed target failed");
-            None
+            LastRows::Unknown
         }
     }
 }

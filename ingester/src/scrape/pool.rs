@@ -110,7 +110,7 @@ impl Pool {
                     self.scraping.targets.remove(key);
                     self.moved.remove(&key);
                 }
-                Some((key, end)) = self.ends.next() => self.ends.write(key, end).await,
+                Some(end) = self.ends.next() => self.ends.finish(end).await,
                 Some(_) = self.tasks.join_next() => {}
             }
         }

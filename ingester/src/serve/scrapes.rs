@@ -51,10 +51,18 @@ impl Scrapes for Service {
         cluster::check_role(&request, Role::Ingester)?;
         let v1::LastSlotRequest { group, slots } = request.into_inner();
         let (group, slots) = (GroupKey(group), time_range(slots)?);
+        // Before the rows, so that none is stored in between.
+        let has_target = (self
+            .0
+            .targets
+            .get(group)
+            .or_else(|| self.0.targets.moved(group)))
+        .is_some();
         let last = (self.0.storage).with_db(move |db| last_rows::last_slot(db, group, slots));
         let last = last.await.map_err(|error| status(&error))?;
         Ok(Response::new(v1::LastSlotResponse {
             slot_millis: last.map(Timestamp::as_millis),
+            has_target,
         }))
     }
 }

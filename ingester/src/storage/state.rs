@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use cluster::{Cluster, Disk};
 use coverage::{Checkpoint, Coverage, ShardSet};
-use model::{GroupKey, NodeId, Timestamp};
+use model::{GroupKey, Millis, NodeId, Timestamp};
 use prost::Message as _;
 use proto::v1;
 use store::{Batch, KeyRange, Store, StoreError};
@@ -38,6 +38,10 @@ pub(crate) struct PendingEnd {
     /// When the series end.
     pub(crate) at: Timestamp,
     pub(crate) slot: Timestamp,
+    /// The scrape interval of the target.
+    pub(crate) interval: Millis,
+    /// Whether the row is written, and only the answer of a replica about later rows is missing.
+    pub(crate) is_written: bool,
 }
 
 /// Saves state in the store.
@@ -237,9 +241,10 @@ impl StateStore {
     ) -> Result<(), StoreError> {
         let (key, mut batch) = ([END, &key.0.to_be_bytes()].concat(), Batch::new());
         match end {
-            Some(PendingEnd { at, slot }) => {
-                let times = [at, slot].map(|time| time.as_millis().to_be_bytes());
-                batch.put(FAMILY, key, times.concat());
+            Some(end) => {
+                let [at, slot] = [end.at, end.slot].map(Timestamp::as_millis);
+                let numbers = [at, slot, end.interval.as_millis(), end.is_written.into()];
+                batch.put(FAMILY, key, numbers.map(i64::to_be_bytes).concat());
             }
             None => batch.delete(FAMILY, key),
         }
@@ -319,12 +324,16 @@ fn decode_checkpoint(bytes: &[u8]) -> Option<Checkpoint> {
 }
 
 fn decode_end(key: &[u8], value: &[u8]) -> Option<(GroupKey, PendingEnd)> {
-    let ([at, slot], _) = value.as_chunks() else {
-        return None;
+    let mut numbers = value.as_chunks().0.iter().copied().map(i64::from_be_bytes);
+    let (at, slot) = (numbers.next()?, numbers.next()?);
+    let end = PendingEnd {
+        at: Timestamp::from_millis(at),
+        slot: Timestamp::from_millis(slot),
+        // Earlier releases save only the two times, which are about an interval apart.
+        interval: Millis::new(numbers.next().unwrap_or(slot - at).max(1)),
+        is_written: numbers.next() == Some(1),
     };
-    let [at, slot] = [at, slot].map(|bytes| Timestamp::from_millis(i64::from_be_bytes(*bytes)));
-    let key = GroupKey(u64::from_be_bytes(key.try_into().ok()?));
-    Some((key, PendingEnd { at, slot }))
+    Some((GroupKey(u64::from_be_bytes(key.try_into().ok()?)), end))
 }
 
 fn target_key(key: GroupKey) -> Vec<u8> {
@@ -347,7 +356,7 @@ fn decode(value: &[u8]) -> Result<(TargetChange, Option<(GroupKey, Timestamp)>),
 #[cfg(test)]
 mod tests {
     use coverage::ShardTimes;
-    use model::{Labels, Millis, Target, TargetSettings};
+    use model::{Labels, Target, TargetSettings};
     use store::MemoryStore;
 
     use super::*;
@@ -417,6 +426,8 @@ mod tests {
         let end = PendingEnd {
             at: at(9),
             slot: at(10),
+            interval: Millis::new(2),
+            is_written: true,
         };
         state_store.save_end(GroupKey(1), Some(end)).unwrap();
         state_store
@@ -433,7 +444,7 @@ mod tests {
             config 
             coverage \n\x12\x01\x01\x00\x00\x00\x05\x00\x00\x00\x00\x00\x00\x00\x02\x01\x00\xcd8\x18\x10
             disk version \x00\x00\x00\x00\x00\x00\x00\x06
-            end/\x00\x00\x00\x00\x00\x00\x00\x01 \x00\x00\x00\x00\x00\x00\x00\t\x00\x00\x00\x00\x00\x00\x00\n
+            end/\x00\x00\x00\x00\x00\x00\x00\x01 \x00\x00\x00\x00\x00\x00\x00\t\x00\x00\x00\x00\x00\x00\x00\n\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x01
             epoch \x00\x00\x00\x00\x00\x00\x00\x04
             node \x00\x00\x00\x00\x00\x00\x00\x07
             shards \x02\x01\x00\xcd8
@@ -444,6 +455,9 @@ mod tests {
         assert_eq!(saved.epoch, 4);
         assert_eq!(saved.targets, [a]);
         assert_eq!(saved.ends, [(GroupKey(1), end)]);
+        let earlier = decode_end(&[0; 8], [9, 10].map(i64::to_be_bytes).as_flattened());
+        let times = earlier.map(|(_, end)| (end.at, end.slot, end.is_written));
+        assert_eq!(times, Some((at(9), at(10), false)));
         assert_eq!((saved.shards, saved.coverage), (shards, coverage));
         assert_eq!(saved.checkpoint, checkpoint);
     }

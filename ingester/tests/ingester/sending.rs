@@ -251,6 +251,44 @@ async fn rows_that_one_replica_scrapes_after_the_removal_of_their_target_leave_b
 }
 
 #[tokio::test(start_paused = true)]
+async fn rows_after_a_removal_leave_once_whichever_replica_restarts_meanwhile() {
+    // The longest stop outlasts the notes of rounds.
+    for (late, stopped, downtime) in [
+        (0, 0, 40),
+        (0, 1, 40),
+        (1, 0, 40),
+        (1, 1, 40),
+        (0, 0, 1100),
+        (1, 1, 1100),
+    ] {
+        let mut target = target("a", "/metrics");
+        target.settings.timeout = Millis::from_seconds(1);
+        let mut pair = Harness::pair(&config("a", ""), vec![target.clone()]).await;
+        let receiver = start_receiver(&pair[0]).await;
+        // The first late row has the time of the staleness markers, if these are sent before it.
+        receiver.log.lock().takes_any_order = true;
+        seconds(25).await;
+        pair[1 - late].discoverer.unassign(&target, Reason::Removed);
+        let n_before = pair[late].values("m").await.len();
+        while pair[late].values("m").await.len() == n_before {
+            seconds(1).await;
+        }
+        seconds(5).await;
+        pair[stopped].stop_ingester().await;
+        seconds(downtime).await;
+        pair[stopped].start_ingester();
+        seconds(25).await;
+        pair[late].discoverer.unassign(&target, Reason::Removed);
+        seconds(120).await;
+        for harness in &pair {
+            assert!(receiver.assert_complete(harness, "m").await > n_before + 1);
+        }
+        let received = receiver.of("m");
+        assert!(received.is_sorted_by_key(|one| one.at) && received.last().unwrap().is_marker);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn edits_and_restarts_repeat_nothing_even_during_an_outage() {
     let (mut harness, receiver) = start("", vec![target("a", "/metrics")]).await;
     for step in 0..12 {
@@ -489,6 +527,41 @@ async fn a_sender_that_stops_in_the_middle_of_a_row_repeats_none_of_it() {
         }
         assert_eq!(receiver.log.lock().n_refusals, 0, "{queue}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sender_that_stops_in_the_middle_of_a_round_repeats_no_exemplar_and_no_old_sample() {
+    let queue = "max_shards: 1, max_samples_per_send: 1";
+    let (mut harness, receiver) = start(queue, vec![target("a", "/metrics")]).await;
+    receiver.log.lock().takes_any_order = true;
+    serve(&harness, "application/openmetrics-text", |now| {
+        format!("m_total 1 # {{trace_id=\"{now}\"}} 1\nn 1\n# EOF\n")
+    });
+    seconds(30).await;
+    push(&harness, &[0]).await;
+    seconds(5).await;
+    for (stalled, ages) in [("n", &[][..]), ("", &[100, 90, 80, 70, 60])] {
+        receiver.log.lock().stalled = stalled;
+        if ages.is_empty() {
+            seconds(15).await;
+        } else {
+            receiver.log.lock().latency = Duration::from_secs(1);
+            push(&harness, ages).await;
+            while receiver.of("pushed").len() < 3 {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+            receiver.log.lock().stalled = "pushed";
+        }
+        harness.stop_ingester().await;
+        receiver.log.lock().stalled = "";
+        receiver.log.lock().latency = Duration::ZERO;
+        harness.start_ingester();
+        seconds(30).await;
+    }
+    assert_eq!(receiver.assert_complete(&harness, "pushed").await, 6);
+    assert!(receiver.assert_complete(&harness, "m_total").await >= 9);
+    let n_exemplars = receiver.log.lock().n_exemplars;
+    assert_eq!(n_exemplars, receiver.of("m_total").len());
 }
 
 #[tokio::test(start_paused = true)]
