@@ -94,7 +94,7 @@ impl Shared {
         options
     }
 
-    /// Returns the options of files that are built separately and ingested.
+    /// Returns the options of files that are built separately and ingested. `Tsdb::estimate_bytes` imitates their compression.
     pub(crate) fn ingested(&self) -> Options {
         let mut options = self.family("default");
         options.set_compression_type(DBCompressionType::Zstd);

@@ -45,6 +45,7 @@ pub use self::{
     },
     upkeep::{
         days::StoredDay,
+        estimate::DiskShare,
         maintain::MaintenanceStats,
         stats::{Stats, Totals},
         verify::VerifyReport,

@@ -38,12 +38,12 @@ mod volume;
 
 pub use codec::DecodeError;
 pub use db::{
-    AppendOutcome, Arrival, DamagedRange, DelayedDeletion, EncodedRow, Export, FORMAT, Grafter,
-    InventoryEntry, MAX_AHEAD, MaintenanceStats, Needs, NumberedDay, OpenGroup, OpenTransfer,
-    Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples, ReceivedSeries,
-    RejectedHistory, RejectedSample, RelayGroup, Retention, SampleIndex, SealedPart, Selection,
-    SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay, Totals, TransferOutcome, Tsdb,
-    VerifyReport, explicit_times,
+    AppendOutcome, Arrival, DamagedRange, DelayedDeletion, DiskShare, EncodedRow, Export, FORMAT,
+    Grafter, InventoryEntry, MAX_AHEAD, MaintenanceStats, Needs, NumberedDay, OpenGroup,
+    OpenTransfer, Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples,
+    ReceivedSeries, RejectedHistory, RejectedSample, RelayGroup, Retention, SampleIndex,
+    SealedPart, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay, Totals,
+    TransferOutcome, Tsdb, VerifyReport, explicit_times,
 };
 pub use error::{ErrorKind, RejectReason, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

@@ -2,6 +2,7 @@
 mod archived;
 pub(super) mod compact;
 pub(super) mod days;
+pub(super) mod estimate;
 pub(super) mod evict;
 pub(super) mod indexer;
 pub(super) mod maintain;

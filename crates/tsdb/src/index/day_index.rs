@@ -52,6 +52,15 @@ fn put_escaped(key: &mut Vec<u8>, text: &str) {
     }
 }
 
+/// Returns what the keys of the postings of a label begin with: those of its name, and those of its value.
+pub(crate) fn postings_prefixes(name: &str, value: &str) -> [Vec<u8>; 2] {
+    let (mut of_name, mut of_value) = (vec![NAME], vec![LABEL]);
+    put_text(&mut of_name, name);
+    put_text(&mut of_value, name);
+    put_text(&mut of_value, value);
+    [of_name, of_value]
+}
+
 /// Returns the text at the front of `key` and the rest of the key.
 fn split_text(key: &[u8]) -> Option<(String, &[u8])> {
     let (mut text, mut at) = (Vec::new(), 0);
@@ -300,6 +309,18 @@ impl<'a> DayIndex<'a> {
             }
             Err(error) => Some(Err(error.into())),
         }))
+    }
+
+    /// Returns the newest entry under one of [`postings_prefixes`], and its IDs.
+    pub(crate) fn last_postings(
+        &self,
+        prefix: &[u8],
+    ) -> Result<Option<(Entry, RoaringBitmap)>, TsdbError> {
+        let Some(entry) = self.store.last(&self.family, KeyRange::prefix(prefix))? else {
+            return Ok(None);
+        };
+        let ids = open_ids(&entry.1).map_err(|e| self.corrupt("postings", e))?;
+        Ok(Some((entry, ids)))
     }
 
     /// Returns true if the index lists its series by period, as each one does that this release has begun.
