@@ -1,4 +1,4 @@
-//! Parsing and validation of `prometheus.yml`, rule files and web configuration files, compatible with Prometheus 3.14.
+//! Parsing and validation of `prometheus.yml`, rule files and web configuration files, compatible with Prometheus 3.14, and of the teams file.
 //!
 //! ```text
 //! text -> YAML nodes with positions -> decoded fields -> validated configuration
@@ -36,6 +36,7 @@ mod secret;
 mod selector;
 mod size;
 mod storage;
+mod teams;
 mod text;
 mod tracing;
 mod web;
@@ -82,6 +83,7 @@ pub use secret::Secret;
 pub use selector::{is_dns_subdomain, is_kubernetes_name};
 pub use size::{Bytes, parse_bytes, parse_size};
 pub use storage::{Retention, Storage};
+pub use teams::{KubernetesLogins, OidcLogins, Principal, Team, TeamLabels, TeamLimits, Teams};
 pub use text::{decode_text, read_text};
 pub use tracing::{Tracing, TracingClient};
 pub use web::{ClientAuth, RateLimit, ServerTls, WebConfig};

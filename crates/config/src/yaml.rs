@@ -69,6 +69,15 @@ pub(crate) struct Key {
 }
 
 impl Node {
+    /// Returns the items of a list. A single value counts as a list of one.
+    pub(crate) fn items(&self) -> &[Self] {
+        match &self.value {
+            Value::Null => &[],
+            Value::Sequence(items) => items,
+            _ => std::slice::from_ref(self),
+        }
+    }
+
     pub(crate) fn is_null(&self) -> bool {
         matches!(self.value, Value::Null)
     }

@@ -1,0 +1,155 @@
+//! Who can be named in the teams file, and who vouches for tokens.
+use std::{fmt, path::Path};
+
+use model::quote::quote;
+
+use super::{TeamLabels, labels::Name};
+use crate::{
+    Error, HttpClient,
+    decode::{Decode, Fields},
+    http::HttpFields,
+    yaml::Node,
+};
+
+/// Somebody to whom the file grants something. Each source of logins has names of its own.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Principal {
+    /// Every caller, also one without credentials.
+    Anonymous,
+    /// A user of the web configuration file.
+    User(String),
+    /// The holder of a verified client certificate with this subject alternative name.
+    Certificate(String),
+    /// The subject of an OIDC token.
+    Oidc(String),
+    /// A group in an OIDC token.
+    Group(String),
+    /// A user or a service account of Kubernetes.
+    Kubernetes(String),
+    /// A group of Kubernetes.
+    KubernetesGroup(String),
+}
+
+/// The API server that checks tokens and permissions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KubernetesLogins {
+    /// The label that has the namespace of a series.
+    pub label: String,
+    /// Further labels of these series, which tell the namespaces of this cluster from those of others.
+    pub labels: TeamLabels,
+    /// `None` for the cluster in which the querier runs.
+    pub api_server: Option<String>,
+    /// The settings for `api_server`.
+    pub http: HttpClient,
+    /// A token must be for one of these. Empty for those of the API server itself.
+    pub audiences: Vec<String>,
+}
+
+/// An issuer of OpenID Connect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OidcLogins {
+    /// Its URL, exactly as tokens have it.
+    pub issuer: String,
+    /// A token must be for one of these.
+    pub audience: Vec<String>,
+    /// The claim with the name of the user.
+    pub username_claim: String,
+    /// The claim with the groups of the user.
+    pub groups_claim: String,
+    /// The settings with which its keys are fetched.
+    pub http: HttpClient,
+}
+
+impl fmt::Display for Principal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Anonymous => f.write_str("anonymous"),
+            Self::User(name) => write!(f, "user:{name}"),
+            Self::Certificate(name) => write!(f, "cert:{name}"),
+            Self::Oidc(name) => write!(f, "oidc:{name}"),
+            Self::Group(name) => write!(f, "group:{name}"),
+            Self::Kubernetes(name) => write!(f, "kubernetes:{name}"),
+            Self::KubernetesGroup(name) => write!(f, "kubernetes-group:{name}"),
+        }
+    }
+}
+
+impl Decode for Principal {
+    fn decode(node: &Node) -> Result<Self, Error> {
+        let forms = "write user:NAME, cert:NAME, oidc:NAME, group:NAME, kubernetes:NAME or kubernetes-group:NAME without a space, or anonymous";
+        let text = String::decode(node).map_err(|_| node.invalid(forms))?;
+        let named = text.split_once(':');
+        let principal: fn(String) -> Self = match named {
+            None if text == "anonymous" => return Ok(Self::Anonymous),
+            Some((_, name)) if name.is_empty() || name.starts_with(' ') => {
+                return Err(node.invalid(format!("{}: {forms}", quote(&text))));
+            }
+            Some(("user", _)) => Self::User,
+            Some(("cert", _)) => Self::Certificate,
+            Some(("oidc", _)) => Self::Oidc,
+            Some(("group", _)) => Self::Group,
+            Some(("kubernetes", _)) => Self::Kubernetes,
+            Some(("kubernetes-group", _)) => Self::KubernetesGroup,
+            _ => return Err(node.invalid(format!("{}: {forms}", quote(&text)))),
+        };
+        Ok(principal(named.unwrap_or_default().1.to_owned()))
+    }
+}
+
+impl KubernetesLogins {
+    pub(super) fn read(fields: &mut Fields<'_>, directory: &Path) -> Result<Self, Error> {
+        let label: Option<Name> = fields.get("label")?;
+        let logins = Self {
+            label: label.map_or_else(|| "namespace".to_owned(), |name| name.0),
+            labels: fields.or_default("labels")?,
+            api_server: fields.node("api_server").map(url).transpose()?,
+            http: client(fields, directory)?,
+            audiences: texts(fields.node("audiences"))?,
+        };
+        if logins.api_server.is_none() && logins.http != HttpClient::default() {
+            return Err(fields.invalid("the settings of an HTTP client need api_server"));
+        }
+        Ok(logins)
+    }
+}
+
+impl OidcLogins {
+    pub(super) fn read(fields: &mut Fields<'_>, directory: &Path) -> Result<Self, Error> {
+        let issuer = fields.node("issuer").map(url).transpose()?;
+        let logins = Self {
+            issuer: issuer.ok_or_else(|| fields.invalid("oidc needs the URL of the issuer"))?,
+            audience: texts(fields.node("audience"))?,
+            username_claim: fields.or("username_claim", "sub".to_owned())?,
+            groups_claim: fields.or("groups_claim", "groups".to_owned())?,
+            http: client(fields, directory)?,
+        };
+        if logins.audience.is_empty() {
+            return Err(fields.invalid("oidc needs an audience, such as the client ID of Grafana"));
+        }
+        Ok(logins)
+    }
+}
+
+fn texts(node: Option<&Node>) -> Result<Vec<String>, Error> {
+    let items = node.into_iter().flat_map(Node::items);
+    items.map(String::decode).collect()
+}
+
+fn url(node: &Node) -> Result<String, Error> {
+    let url = String::decode(node)?;
+    let has_host = |scheme| {
+        url.strip_prefix(scheme)
+            .is_some_and(|rest| !rest.is_empty())
+    };
+    if !has_host("https://") && !has_host("http://") {
+        return Err(node.invalid(format!("{} must begin with https://", quote(&url))));
+    }
+    Ok(url)
+}
+
+fn client(fields: &mut Fields<'_>, directory: &Path) -> Result<HttpClient, Error> {
+    let http = HttpFields::take(fields, true)?.validate();
+    let mut http = http.map_err(|message| fields.invalid(message))?;
+    http.resolve_paths(directory);
+    Ok(http)
+}

@@ -1,0 +1,106 @@
+use expect_test::expect;
+
+use super::*;
+
+const FILE: &str = r#"
+admins: [group:platform, user:grafana]
+kubernetes: {labels: {cluster: ""}}
+oidc: {issuer: "https://id.example.com", audience: grafana}
+org_id_label: tenant
+shared_metrics: ["node_.*", "kube_node_.*"]
+limits: {series: 500000, running_queries: 8}
+teams:
+  shop:
+    labels: {namespace: [shop, "shop-.*"]}
+    read: [group:shop, user:grafana-shop]
+    limits: {series: 0, query_memory: 1GB}
+  east:
+    labels: {cluster: east}
+    write: [cert:east.example.com]
+  bank: {labels: {namespace: [bank, "(?i)safe"]}}
+"#;
+
+fn parse(text: &str) -> Result<Teams, Error> {
+    Teams::parse(text, Path::new("/etc/teams.yml"))
+}
+
+#[test]
+fn a_team_has_its_own_limits_or_the_defaults() {
+    let teams = parse(FILE).unwrap();
+    let limits = |name| {
+        let limits = teams.limits_of(name);
+        [limits.series, limits.running_queries, limits.query_memory]
+    };
+    assert_eq!(limits("shop"), [None, Some(8), Some(1 << 30)]);
+    assert_eq!(limits("east"), [Some(500_000), Some(8), None]);
+    assert_eq!(limits("a-namespace"), limits("east"));
+}
+
+#[test]
+fn the_first_team_of_a_series_pays() {
+    let teams = parse(FILE).unwrap();
+    for (pairs, payer) in [
+        (
+            &[("cluster", "east"), ("namespace", "shop-2")][..],
+            Some("shop"),
+        ),
+        (&[("cluster", "east"), ("namespace", "web")], Some("east")),
+        (&[("namespace", "web"), ("tenant", "t")], Some("web")),
+        (
+            &[("cluster", "west"), ("namespace", "web"), ("tenant", "t")],
+            Some("t"),
+        ),
+        (&[("cluster", "west"), ("namespace", "web")], None),
+    ] {
+        let labels = Labels::from_pairs(pairs.iter().copied());
+        assert_eq!(teams.payer(&labels), payer, "{labels}");
+    }
+}
+
+#[test]
+fn teams_combine_only_if_they_differ_in_one_label() {
+    let teams = parse(FILE).unwrap();
+    let [shop, east, bank] = [0, 1, 2].map(|i| &teams.teams[i].labels);
+    let union =
+        |all: &[&TeamLabels]| TeamLabels::union(all).map(|one| format!("{:?}", one.matchers()));
+    let both = r#"[namespace=~"(?:(?i)safe)|bank|shop|shop-.*"]"#;
+    assert_eq!(union(&[shop, bank]).unwrap(), both);
+    assert_eq!(union(&[shop, east]), None);
+
+    let of = |cluster, namespace| {
+        let labels = TeamLabels::default().with("cluster", cluster).unwrap();
+        labels.with("namespace", namespace).unwrap()
+    };
+    assert_eq!(
+        union(&[&of("a", ".*")]).unwrap(),
+        r#"[cluster="a", namespace=".*"]"#
+    );
+    assert!(union(&[&of("a", "x"), &of("a", "y"), &of("a", "z")]).is_some());
+    assert_eq!(union(&[&of("a", "x"), &of("a", "y"), &of("b", "x")]), None);
+}
+
+#[test]
+fn an_invalid_file_names_its_line() {
+    let files = [
+        "",
+        "limits: {series: 1}",
+        "admins: [user:a]\nteam: {}",
+        "admins:\n- user: a",
+        "admins:\n- alice",
+        "admins: [user:a,\n  group:b]",
+        "oidc: {issuer: id.example.com, audience: a}",
+        "oidc: {issuer: 'https://id.example.com'}",
+        "kubernetes: {bearer_token: a}",
+        "teams:\n  a:\n    read: [user:a]",
+        "teams:\n  a: {labels: {cluster: ''}}",
+        "teams:\n  a:\n    labels:\n      namespace: [a, '.*']",
+        "teams:\n  a:\n    labels:\n      namespace:",
+        "teams:\n  a: {labels: {namespace: 'a('}}",
+        "teams:\n  a|b: {labels: {namespace: a}}",
+        "teams:\n  a: {labels: {namespace: a}}\n  a: {labels: {namespace: b}}",
+        "teams:\n  a:\n    labels: {namespace: a}\n    limits: {query_memory: much}",
+        "admins: [user:a]\nshared_metrics: ['.*']",
+    ];
+    let error = |text: &str| parse(text).unwrap_err().to_string().replace('\n', "") + "\n";
+    expect![[""]].assert_eq(&String::from_iter(files.map(error)));
+}
