@@ -46,7 +46,9 @@ pub use free_port::{free_listener, free_listener_on};
 pub use http::{Health, Readiness, base_router};
 pub use in_process::InProcess;
 pub use local_services::{LocalServices, Registration};
-pub use memory::{MemoryExceeded, MemoryLimits, ProcessMemory, RequestMemory, available_memory};
+pub use memory::{
+    MemoryExceeded, MemoryLimits, MemoryShare, ProcessMemory, RequestMemory, available_memory,
+};
 pub use net::{Connection, Io, Listener, Network, Tcp, UnixSocket, with_brackets};
 pub use offload::Offload;
 pub use peer::{CLUSTER_NAME, Peer};

@@ -3,13 +3,17 @@
 //! A request may take a multiple of the memory that it leaves free, as a queue does in the shared buffer of a network switch. So the
 //! largest requests fail first, and there is room left for smaller ones.
 mod resident;
+mod share;
 
 use std::sync::{
     Arc,
     atomic::{AtomicI64, Ordering::Relaxed},
 };
 
-pub use self::resident::{ProcessMemory, available_memory};
+pub use self::{
+    resident::{ProcessMemory, available_memory},
+    share::MemoryShare,
+};
 
 /// A request may take this many times the memory that remains free.
 const USED_PER_FREE: i64 = 8;
@@ -77,8 +81,14 @@ impl MemoryLimits {
 
     /// Begins to count the memory of another request.
     pub fn new_request(self: &Arc<Self>) -> RequestMemory {
+        self.new_request_in(None)
+    }
+
+    /// Begins to count the memory of another request, which also counts in `share`.
+    pub fn new_request_in(self: &Arc<Self>, share: Option<Arc<MemoryShare>>) -> RequestMemory {
         RequestMemory {
             limits: Arc::clone(self),
+            share,
             used: AtomicI64::new(0),
             checked: AtomicI64::new(0),
         }
@@ -89,6 +99,7 @@ impl MemoryLimits {
 #[derive(Debug)]
 pub struct RequestMemory {
     limits: Arc<MemoryLimits>,
+    share: Option<Arc<MemoryShare>>,
     used: AtomicI64,
     /// The value of `used` at the last check of the resident memory.
     checked: AtomicI64,
@@ -106,6 +117,9 @@ impl RequestMemory {
         if used > limits.max_per_request {
             return Err(MemoryExceeded::Alone);
         }
+        if let Some(share) = &self.share {
+            share.check(used, n_bytes)?;
+        }
         let is_guaranteed = used <= limits.max_total / GUARANTEED_PARTS;
         let grow = |total: i64| {
             let total = total.checked_add(n_bytes)?;
@@ -119,8 +133,7 @@ impl RequestMemory {
             Err(_) if used > limits.max_total / 2 => return Err(MemoryExceeded::Alone),
             Err(_) => return Err(MemoryExceeded::Together),
         }
-        self.used.fetch_add(n_bytes, Relaxed);
-        limits.process.add(n_bytes);
+        self.count(n_bytes);
         if !is_guaranteed && used.abs_diff(self.checked.load(Relaxed)) >= CHECK_STEP {
             let fits_ahead =
                 || limits.has_priority && limits.process.has_room_for(limits.total.load(Relaxed));
@@ -136,9 +149,17 @@ impl RequestMemory {
 
     /// Counts `n_bytes` that are allocated already, or that were freed if the number is negative.
     pub fn add(&self, n_bytes: i64) {
-        self.used.fetch_add(n_bytes, Relaxed);
         self.limits.total.fetch_add(n_bytes, Relaxed);
+        self.count(n_bytes);
+    }
+
+    /// Counts `n_bytes` everywhere but in the total of the limits.
+    fn count(&self, n_bytes: i64) {
+        self.used.fetch_add(n_bytes, Relaxed);
         self.limits.process.add(n_bytes);
+        if let Some(share) = &self.share {
+            share.add(n_bytes);
+        }
     }
 
     /// Returns the bytes that are counted.
