@@ -56,6 +56,10 @@ pub struct ConfigArgs {
         env = "PLEIADES_OPERATOR_PROMETHEUS_FILE"
     )]
     pub operator_file: Option<PathBuf>,
+    /// A file that says who may read and write which series, and sets limits for each team. It is reloaded with the configuration.
+    /// Without it, whoever may call the API reads all series.
+    #[arg(long = "teams.file", env = "PLEIADES_TEAMS_FILE")]
+    pub teams_file: Option<PathBuf>,
     /// Apply changes of the configuration files without being asked to.
     #[arg(long = "config.auto-reload", env = "PLEIADES_CONFIG_AUTO_RELOAD", action = clap::ArgAction::Set)]
     #[arg(default_value = "true", default_missing_value = "true", num_args = 0..=1, require_equals = true)]
@@ -123,6 +127,7 @@ impl From<Args> for Settings {
             peers,
             auto_reload: args.config.reload_interval(),
             config_file: args.config.config_file,
+            teams_file: args.config.teams_file,
             needs_valid_files: false,
             language: args.features.language(),
             skip_unsupported_sd: args.config.skip_unsupported_sd,

@@ -4,6 +4,7 @@
 //! changed and commits them if it becomes the leader before the group has them. No change is lost when leadership
 //! changes, and a new leader does not fall back to an old copy on its disk.
 mod settling;
+mod teams;
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
@@ -16,6 +17,7 @@ use tracing::{error, info};
 
 use crate::{
     bundle::{parse, parser_input, warn_without_effect},
+    lease::LeaseTable,
     metrics::Metrics,
     raft::{Group, Leadership, WriteError},
     state::{Command, ConfigBundle, Outcome},
@@ -38,6 +40,14 @@ pub enum ConfigurationError {
         /// The sections with these mechanisms.
         sections: NotSupported,
     },
+    /// The teams file is invalid, or cannot be applied.
+    #[error("--teams.file {path}: {cause}")]
+    Teams {
+        /// The path of the file.
+        path: String,
+        /// What is wrong.
+        cause: String,
+    },
 }
 
 /// Why a reload failed.
@@ -56,6 +66,7 @@ pub(crate) enum ReloadError {
 pub(crate) struct ConfigSource {
     /// The path of `prometheus.yml`.
     pub(crate) path: PathBuf,
+    pub(crate) teams_path: Option<PathBuf>,
     /// The experimental parts of PromQL that rules may use.
     pub(crate) language: promql::Options,
     /// Whether unsupported discovery mechanisms are skipped instead of rejected.
@@ -69,6 +80,7 @@ pub(crate) struct ConfigSource {
 pub(crate) struct Reloader {
     pub(crate) source: ConfigSource,
     pub(crate) group: Group,
+    pub(crate) leases: LeaseTable,
     pub(crate) metrics: Arc<Metrics>,
 }
 
@@ -87,6 +99,7 @@ impl ConfigSource {
                 main: bundle.main,
                 files: bundle.files,
                 generated: BTreeMap::new(),
+                teams: source.teams_path.as_deref().map(teams::read).transpose()?,
             };
             if !previous.is_some_and(|previous| previous.same_text(&loaded)) {
                 source.check(&loaded)?;
@@ -98,6 +111,7 @@ impl ConfigSource {
 
     /// Returns an error if `loaded` must not be committed.
     fn check(&self, loaded: &ConfigBundle) -> Result<(), ConfigurationError> {
+        loaded.teams.as_ref().map(teams::check).transpose()?;
         let config = Config::from_bundle(
             &parser_input(loaded),
             &cluster::parse_context(self.language),
@@ -121,6 +135,10 @@ impl Reloader {
     }
 
     async fn commit(&self, bundle: ConfigBundle) -> Result<u64, ReloadError> {
+        if let Some(file) = &bundle.teams {
+            teams::check_members(file, &self.group.current(), &self.leases)
+                .inspect_err(|_| self.metrics.reloaded(false))?;
+        }
         let outcome = self.group.write(&Command::SetConfig(bundle)).await?;
         let state = self.group.current();
         let version = state.config_version();
@@ -184,6 +202,9 @@ impl Reloader {
                         Ok(_) => {
                             self.metrics.reloaded(true);
                             pending = false;
+                        }
+                        Err(ReloadError::Invalid(error)) => {
+                            error!(error = %Chain(&error), "configuration rejected")
                         }
                         Err(failed) => {
                             info!(error = %Chain(&failed), "configuration not committed yet")

@@ -128,6 +128,7 @@ pub fn run(
         let config_source = ConfigSource {
             loader: Arc::default(),
             path: settings.config_file.clone(),
+            teams_path: settings.teams_file.clone(),
             language: settings.language,
             skip_unsupported_sd: settings.skip_unsupported_sd,
             offload: components.offload,
@@ -154,13 +155,14 @@ pub fn run(
         let mut registry = Registry::default();
         let metrics = Arc::new(Metrics::new(&mut registry));
         let _exposed = components.exposed.add(registry);
+        let leases = LeaseTable::new();
         let reloader = Reloader {
             source: config_source,
             group: group.clone(),
+            leases: leases.clone(),
             metrics: Arc::clone(&metrics),
         };
         let (targets_sender, targets) = watch::channel(Arc::default());
-        let leases = LeaseTable::new();
         let service = Service {
             id: id.clone(),
             group: group.clone(),

@@ -15,6 +15,8 @@ pub struct Settings {
     pub peers: Vec<Peer>,
     /// The path of `prometheus.yml`.
     pub config_file: PathBuf,
+    /// The path of the teams file; `None` if everybody may read everything.
+    pub teams_file: Option<PathBuf>,
     /// How often the files are checked for changes; `None` if only a request reloads them.
     pub auto_reload: Option<Duration>,
     /// Whether invalid files keep it from starting, even if a valid configuration was committed before.

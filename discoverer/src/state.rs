@@ -81,12 +81,15 @@ pub struct ConfigBundle {
     pub files: BTreeMap<String, String>,
     /// Files that the leader generated from Kubernetes objects, by name.
     pub generated: BTreeMap<String, String>,
+    /// The file of `--teams.file`.
+    pub teams: Option<proto::v1::TeamsFile>,
 }
 
 impl ConfigBundle {
     /// Returns whether the files of the user are equal. Versions and generated files are ignored.
     pub fn same_text(&self, other: &Self) -> bool {
         (&self.path, &self.main, &self.files) == (&other.path, &other.main, &other.files)
+            && self.teams == other.teams
     }
 }
 
@@ -99,6 +102,11 @@ impl State {
     /// Returns the version of the configuration, or 0 before the first.
     pub fn config_version(&self) -> u64 {
         self.config.as_ref().map_or(0, |config| config.version)
+    }
+
+    /// Returns true if the configuration has a teams file.
+    pub fn has_teams(&self) -> bool {
+        self.config.as_ref().is_some_and(|own| own.teams.is_some())
     }
 
     /// Returns the current shard map, which is empty before the first epoch.

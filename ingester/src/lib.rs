@@ -109,13 +109,16 @@ pub fn run(
             lacking_shards: repair_metrics.lacking_shards.clone(),
             collected: Default::default(),
         });
-        let refresh = Arc::clone(&load).refresh(Arc::clone(&limiter), load_metrics);
+        let reported = Arc::clone(&load);
         let (disk_versions, disk) = watch::channel(saved.disk);
         let past = past::recall(&settings, &saved, &storage.db, disk);
         let membership =
             Membership::start(&mut tasks, &components, &settings.member, past, move || {
-                load.current()
+                reported.current()
             });
+        let refresh = load.refresh(Arc::clone(&limiter), membership.clone(), load_metrics);
+        let teams = load::follow_teams(Arc::clone(&limiter), membership.clone());
+        tasks.spawn_until_stopped("teams", teams);
         let cluster = deletions::apply(
             &mut tasks,
             storage.db.clone(),

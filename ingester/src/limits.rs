@@ -1,9 +1,12 @@
 //! Limits for new series. When one is reached, new series are rejected and counted; existing series are not affected.
+mod teams;
+
 use std::collections::HashMap;
 
 use model::{GroupKey, Labels, Millis, Timestamp};
 use parking_lot::Mutex;
 
+use self::teams::TeamLimiter;
 use crate::metrics::{ByReason, Reason, Registrar};
 
 /// The period of `--limits.max-new-series-per-minute`.
@@ -63,6 +66,8 @@ pub(crate) enum LimitError {
     ActiveSeries(u64),
     #[error("{0} series of its job are active, the limit of --limits.max-active-series-per-job")]
     ActiveSeriesOfJob(u64),
+    #[error("{0} series of its team are active, the limit in --teams.file")]
+    ActiveSeriesOfTeam(u64),
     #[error("{0} series were new within a minute, the limit of --limits.max-new-series-per-minute")]
     NewSeries(u64),
     #[error("it has more than {0} labels, the limit of --limits.max-label-names-per-series")]
@@ -79,6 +84,7 @@ impl LimitError {
         match self {
             Self::ActiveSeries(_) => "max_active_series",
             Self::ActiveSeriesOfJob(_) => "max_active_series_per_job",
+            Self::ActiveSeriesOfTeam(_) => "team_series",
             Self::NewSeries(_) => "max_new_series_per_minute",
             Self::Labels(_) => "max_label_names_per_series",
             Self::LabelName(_) => "max_length_label_name",
@@ -92,6 +98,7 @@ impl LimitError {
 pub(crate) struct SeriesLimiter {
     limits: Limits,
     counts: Mutex<Counts>,
+    pub(crate) teams: TeamLimiter,
     n_rejected: ByReason,
 }
 
@@ -114,6 +121,7 @@ impl SeriesLimiter {
         Self {
             limits,
             counts: Mutex::default(),
+            teams: TeamLimiter::new(metrics),
             n_rejected: metrics.add(
                 "refused_series",
                 "Attempts to create a series that were rejected by a limit, by reason",
@@ -123,18 +131,24 @@ impl SeriesLimiter {
 
     /// Returns true if any limit is set.
     pub(crate) fn is_enabled(&self) -> bool {
-        self.limits != Limits::default()
+        self.limits != Limits::default() || self.teams.is_enabled()
     }
 
     /// Admits and counts a new series. `job` is the scrape job of its target; `None` if the series was pushed.
+    /// The team of the labels `payer` is charged, if there are any.
     pub(crate) fn admit(
         &self,
         job: Option<&str>,
+        payer: Option<&Labels>,
         labels: &Labels,
         now: Timestamp,
     ) -> Result<(), LimitError> {
         let admitted = self
             .check_labels(labels)
+            .and_then(|()| {
+                let admitted = payer.map_or(Ok(()), |payer| self.teams.admit(payer));
+                admitted.map_err(LimitError::ActiveSeriesOfTeam)
+            })
             .and_then(|()| self.count(job, now));
         admitted.inspect_err(|error| {
             let reason = error.reason();
@@ -198,7 +212,7 @@ impl SeriesLimiter {
 
     /// Sets the number of series in the last scrape of a target.
     pub(crate) fn set_target_series(&self, key: GroupKey, job: &str, n_series: u64) {
-        if self.limits.max_active_series_per_job == 0 {
+        if self.limits.max_active_series_per_job == 0 && !self.teams.is_enabled() {
             return;
         }
         let mut counts = self.counts.lock();
@@ -209,6 +223,11 @@ impl SeriesLimiter {
         } else {
             counts.targets.insert(key, (job.to_owned(), n_series));
         }
+    }
+
+    /// Returns the number of series in the last scrape of a target, if a limit depends on it.
+    pub(crate) fn target_series(&self, key: GroupKey) -> u64 {
+        self.counts.lock().targets.get(&key).map_or(0, |(_, n)| *n)
     }
 
     /// Counts the active series of each job from the last scrapes of its targets. Forgets keys for which `is_target` is
@@ -248,7 +267,7 @@ mod tests {
             },
             &mut Registrar::default(),
         );
-        let admit = |job, pod, now| limiter.admit(job, &series(pod), at(now));
+        let admit = |job, pod, now| limiter.admit(job, None, &series(pod), at(now));
         assert_eq!(admit(Some("a"), "1", 0), Ok(()));
         assert_eq!(admit(Some("a"), "2", 1), Ok(()));
         let of_job = Err(LimitError::ActiveSeriesOfJob(2));
@@ -264,16 +283,16 @@ mod tests {
         assert_eq!(admit(Some("a"), "5", 62), Ok(()));
         assert_eq!(admit(Some("a"), "1234", 63), Err(LimitError::LabelValue(3)));
         let long = Labels::from_pairs([("__name__", "m"), ("namespace", "1")]);
-        let rejected = limiter.admit(None, &long, at(64));
+        let rejected = limiter.admit(None, None, &long, at(64));
         assert_eq!(rejected, Err(LimitError::LabelName(8)));
         let many = Labels::from_pairs([("__name__", "m"), ("a", "1"), ("b", "1")]);
-        let rejected = limiter.admit(None, &many, at(64));
+        let rejected = limiter.admit(None, None, &many, at(64));
         assert_eq!(rejected, Err(LimitError::Labels(2)));
     }
 
     #[test]
     fn without_limits_all_series_are_admitted() {
         let limiter = SeriesLimiter::new(Limits::default(), &mut Registrar::default());
-        assert_eq!(limiter.admit(Some("a"), &series("1"), at(0)), Ok(()));
+        assert_eq!(limiter.admit(Some("a"), None, &series("1"), at(0)), Ok(()));
     }
 }

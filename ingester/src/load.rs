@@ -5,7 +5,8 @@ use std::{
     time::Duration,
 };
 
-use cluster::Load;
+use cluster::{Cluster, CommittedTeams, Load, Membership, TeamsCache};
+use model::{NodeId, Shard};
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::EncodeLabelSet,
@@ -52,6 +53,7 @@ impl LoadStats {
     pub(crate) async fn refresh(
         self: Arc<Self>,
         limiter: Arc<SeriesLimiter>,
+        membership: Membership,
         metrics: LoadMetrics,
     ) {
         let mut ticks = ticks(PERIOD);
@@ -67,7 +69,44 @@ impl LoadStats {
             limiter.set_active_series(stats.n_active_series);
             limiter.recount_jobs(|key| keys.contains(&key));
             self.targets.prune_metadata();
-            *self.collected.lock() = series_load(&stats);
+            let (own, node) = (Arc::clone(&limiter), *membership.node().borrow());
+            let cluster = Arc::clone(&membership.cluster().borrow());
+            let recount = move |db: &Tsdb| {
+                let series = |key| own.target_series(key);
+                let targets = (targets.iter())
+                    .map(|one| (one.key.shard(), &one.target.labels, series(one.key)));
+                (own.teams).recount(db, |shard| is_first(&cluster, node, shard), targets)
+            };
+            let team_series = self.storage.with_db(recount).await;
+            *self.collected.lock() = Load {
+                team_series,
+                ..series_load(&stats)
+            };
+        }
+    }
+}
+
+fn is_first(cluster: &Cluster, node: Option<NodeId>, shard: Shard) -> bool {
+    cluster.map().is_some() && cluster.replicas.healthy(shard).next() == node
+}
+
+/// Gives `limiter` the committed teams, and the series that they have on other ingesters.
+pub(crate) async fn follow_teams(limiter: Arc<SeriesLimiter>, membership: Membership) {
+    let (mut cluster, mut others) = (membership.cluster(), membership.team_series());
+    let cache = TeamsCache::default();
+    loop {
+        limiter
+            .teams
+            .set_teams(match cache.of(&cluster.borrow_and_update()) {
+                CommittedTeams::Some(teams) => Some(teams),
+                CommittedTeams::None | CommittedTeams::Unknown => None,
+            });
+        limiter.teams.set_others(others.borrow_and_update().clone());
+        tokio::select! {
+            biased;
+            Ok(()) = cluster.changed() => {}
+            Ok(()) = others.changed() => {}
+            else => return std::future::pending().await,
         }
     }
 }

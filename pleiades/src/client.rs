@@ -18,6 +18,9 @@ pub(crate) struct ClientArgs {
     /// A header for each request, as name=value. May be repeated.
     #[arg(long = "header", global = true, value_parser = header)]
     headers: Vec<(String, String)>,
+    /// The team for which the requests are made, if the server has --teams.file. Join several with |.
+    #[arg(long, global = true, value_parser = team)]
+    team: Option<(String, String)>,
 }
 
 /// Parses `name=value` or `name: value`.
@@ -30,6 +33,10 @@ fn header(text: &str) -> anyhow::Result<(String, String)> {
     let (name, value) = pair(text)?;
     http::Request::builder().header(&name, &value).body(())?;
     Ok((name, value))
+}
+
+fn team(name: &str) -> anyhow::Result<(String, String)> {
+    header(&format!("X-Scope-OrgID={name}"))
 }
 
 /// Returns the URL of a server that may be given as an address.
@@ -46,7 +53,7 @@ impl ClientArgs {
     pub(crate) fn of_file(http_config_file: Option<PathBuf>) -> Self {
         Self {
             http_config_file,
-            headers: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -72,7 +79,7 @@ impl ClientArgs {
                 settings.transpose()?.unwrap_or_default(),
                 &Components::system(),
             ),
-            Request::new(url, timeout).with_headers(self.headers.clone()),
+            Request::new(url, timeout).with_headers(self.headers.iter().chain(&self.team).cloned()),
         ))
     }
 }

@@ -8,6 +8,7 @@ mod archive;
 mod cluster;
 mod history;
 mod senders;
+mod teams;
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ use model::{Labels, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-pub use self::{archive::*, cluster::*, history::*, senders::*};
+pub use self::{archive::*, cluster::*, history::*, senders::*, teams::*};
 
 // A whole number is written without a fraction, since clients may read it as an integer.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]

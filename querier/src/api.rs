@@ -2,6 +2,7 @@
 //!
 //! Source: Prometheus, `web/api/v1/api.go`.
 mod admin;
+mod admission;
 mod archive;
 mod backfill;
 mod backtest;
@@ -44,19 +45,15 @@ mod targets;
 mod trace;
 mod tree;
 mod tsdb;
+mod whoami;
 mod write;
 
-use std::sync::Arc;
+use std::{collections::HashMap, ops::Deref, sync::Arc};
 
 use ::cluster::Discoverers;
-use axum::{
-    Router,
-    http::StatusCode,
-    middleware,
-    routing::{get, post},
-};
+use axum::{Router, http::StatusCode, middleware, routing::get};
 use model::Timestamp;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use error::ApiError;
@@ -67,12 +64,33 @@ pub(crate) use push::Receiver;
 pub(crate) use replay::Replays;
 pub(crate) use reply::{Answered, Reply};
 
-use crate::{Settings, query::Engine};
+use crate::{
+    Settings,
+    access::{Access, Guard},
+    query::Engine,
+};
 
-/// The state that the handlers share.
+/// The state of a handler, made for its request.
 pub(crate) struct Api {
-    /// Evaluates queries and calls the ingesters.
+    /// Evaluates queries and calls the ingesters. It reads only the series that the caller may see.
     pub(crate) engine: Engine,
+    pub(crate) access: Access,
+    pub(crate) shared: Arc<ApiState>,
+}
+
+impl Deref for Api {
+    type Target = ApiState;
+
+    fn deref(&self) -> &ApiState {
+        &self.shared
+    }
+}
+
+/// The state that all requests share.
+pub(crate) struct ApiState {
+    pub(crate) guard: Arc<Guard>,
+    /// The active series of each team.
+    pub(crate) team_series: watch::Receiver<HashMap<String, u64>>,
     /// Calls the leading discoverer.
     pub(crate) discoverers: Discoverers,
     /// Accepts remote writes.
@@ -89,8 +107,8 @@ pub(crate) struct Api {
     pub(crate) shutdown: CancellationToken,
 }
 
-/// Returns the routes of the API and of the web UI.
-pub(crate) fn router(api: Arc<Api>) -> Router {
+/// Returns the routes of the API and of the web UI, with `probes`.
+pub(crate) fn router(api: Arc<Api>, probes: Router) -> Router {
     let cors = middleware::from_fn_with_state(api.settings.cors_origin.clone(), cors::allow);
     let (mut v1, mut others) = (Router::new(), Router::new());
     for route in routes::all() {
@@ -99,15 +117,20 @@ pub(crate) fn router(api: Arc<Api>) -> Router {
             None => others = others.route(route.path, route.handler),
         }
     }
+    let (v1, guard) = (v1.layer(cors), Arc::clone(&api));
     others
-        .nest("/api/v1", v1.layer(cors))
-        .route(
-            "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export",
-            post(otlp::grpc),
-        )
+        .nest("/api/v1", v1.clone())
+        // Mimir has the API there.
+        .nest("/prometheus/api/v1", v1)
+        .route(otlp::GRPC_PATH, routes::otlp_grpc())
         .route("/-/reload", get(lifecycle::wrong_method))
         .route("/-/quit", get(lifecycle::wrong_method))
         .merge(crate::page::router())
         .fallback(async || (StatusCode::NOT_FOUND, "404 page not found\n"))
         .with_state(api)
+        .merge(probes)
+        .layer(middleware::from_fn_with_state(
+            guard,
+            admission::guard_others,
+        ))
 }

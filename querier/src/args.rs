@@ -75,6 +75,9 @@ pub struct ApiArgs {
     /// Let clients delete series, take snapshots, import history and backfill rules below /api/v1/admin.
     #[arg(long = "web.enable-admin-api", env = "PLEIADES_WEB_ENABLE_ADMIN_API")]
     web_enable_admin_api: bool,
+    /// Do not enforce --teams.file, and log the requests that it would refuse.
+    #[arg(long = "teams.dry-run", env = "PLEIADES_TEAMS_DRY_RUN")]
+    teams_dry_run: bool,
     /// A regular expression for the origins whose pages may read the API. It must match the whole origin.
     #[arg(long = "web.cors.origin", env = "PLEIADES_WEB_CORS_ORIGIN", default_value = ".*", value_parser = model::regex::Regex::new)]
     cors_origin: model::regex::Regex,
@@ -114,6 +117,7 @@ impl ApiArgs {
             enable_lifecycle: self.web_enable_lifecycle,
             enable_remote_write_receiver: self.web_enable_remote_write_receiver,
             enable_admin_api: self.web_enable_admin_api,
+            is_teams_dry_run: self.teams_dry_run,
             waits_for_ingester: false,
             cors_origin: Some(self.cors_origin).filter(|origins| origins.as_str() != ".*"),
             query: query.into(),

@@ -8,7 +8,7 @@ use model::{DataVersion, Millis, NodeId, Series, Steps, TimeRange, Timestamp};
 use promql::Plan;
 use quick_cache::Weighter;
 
-use crate::read::DataState;
+use crate::{read::DataState, visible::Visible};
 
 /// An entry may take one of this many parts of the cache.
 const PARTS: u64 = 16;
@@ -19,6 +19,8 @@ const ENTRY_BYTES: usize = 1024;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Key {
     text: Arc<str>,
+    /// See [`Visible::key`].
+    visible: Option<Arc<str>>,
     pub(crate) step: NonZeroU64,
     /// The remainder of the steps' times.
     phase: i64,
@@ -28,7 +30,7 @@ pub(crate) struct Key {
 
 impl Key {
     /// Returns the key of a query, if its steps can be cached.
-    pub(crate) fn of(text: &str, plan: &Plan) -> Option<Self> {
+    pub(crate) fn of(text: &str, plan: &Plan, visible: &Visible) -> Option<Self> {
         let Steps::Range { range, step } = plan.steps else {
             return None;
         };
@@ -38,6 +40,7 @@ impl Key {
             .rem_euclid(step.get().try_into().ok()?);
         (plan.has_independent_steps && !plan.selections.is_empty()).then(|| Self {
             text: text.into(),
+            visible: visible.key(),
             step,
             phase,
             lookback_delta: plan.options.lookback_delta,
@@ -181,6 +184,7 @@ mod tests {
     fn a_full_cache_keeps_the_entry_that_is_used() {
         let cache = Cache::new(PARTS * ENTRY_BYTES as u64);
         let key = |phase| Key {
+            visible: None,
             text: "".into(),
             step: NonZeroU64::MAX,
             phase,

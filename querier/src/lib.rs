@@ -7,6 +7,7 @@
 //! A querier has no state of its own but a cache: membership comes from the discoverers, samples from the ingesters, rules from the
 //! rulers.
 
+mod access;
 pub mod answers;
 mod api;
 mod args;
@@ -28,6 +29,7 @@ mod settings;
 mod testing;
 mod times;
 mod union;
+mod visible;
 mod write;
 
 pub use api::LocalReplay;
@@ -47,8 +49,9 @@ use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    api::{Api, Notifications, Receiver},
-    metrics::{Metrics, WriteMetrics},
+    access::{Access, Guard},
+    api::{Api, ApiState, Notifications, Receiver},
+    metrics::{AccessMetrics, Metrics, WriteMetrics},
     query::{Engine, View},
 };
 
@@ -92,6 +95,12 @@ pub fn run(
             WriteMetrics::new(&mut registry),
             components.memory.capacity(),
         );
+        let guard = Arc::new(Guard::new(
+            components.clone(),
+            membership.cluster(),
+            settings.is_teams_dry_run,
+            AccessMetrics::new(&mut registry),
+        ));
         let _exposed = components.exposed.add(registry);
         let readiness = Readiness::default();
         let probes = base_router(&components, readiness.clone());
@@ -120,11 +129,12 @@ pub fn run(
         });
         let service = QuerierServer::new(grpc::Service(engine.for_rules()))
             .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
-        let api = Arc::new(Api {
+        let shared = Arc::new(ApiState {
             notifications: Notifications::start(
                 &mut tasks,
                 &engine,
                 membership.clone(),
+                Arc::clone(&guard),
                 settings.limits.subscribers,
             ),
             replays: api::Replays::default(),
@@ -133,14 +143,22 @@ pub fn run(
                 n => n,
             })),
             shutdown,
-            engine,
+            guard,
+            team_series: membership.team_series(),
             discoverers: membership.discoverers().clone(),
             receiver,
             settings,
             started,
         });
-        let router = api::router(api).merge(probes);
-        tasks.spawn("http", |stop| listeners.http.serve(router, stop));
+        let api = Api {
+            engine,
+            access: Access::default(),
+            shared,
+        };
+        let (router, http) = (api::router(Arc::new(api), probes), listeners.http);
+        tasks.spawn("http", |stop| {
+            http.with_further_logins().serve(router, stop)
+        });
         let routes = tonic::service::Routes::new(service);
         tasks.spawn("grpc", |stop| serve_grpc(listeners.grpc, routes, stop));
         Ok(tasks.run(GRACE).await?)

@@ -1,6 +1,8 @@
 //! The metrics of a querier.
 mod engine;
 
+use std::sync::atomic::AtomicU64;
+
 use prometheus_client::{
     encoding::{EncodeLabelSet, EncodeLabelValue},
     metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
@@ -41,6 +43,40 @@ pub(crate) struct ByOutcome {
 pub(crate) struct ByCode {
     /// The status code of the response.
     pub(crate) code: u16,
+}
+
+/// The label of [`AccessMetrics::refusals`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(crate) struct ByReason {
+    pub(crate) reason: &'static str,
+}
+
+/// The label of the metrics of a team.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(crate) struct ByTeam {
+    pub(crate) team: String,
+}
+
+/// The metrics of logins and permissions.
+#[derive(Debug)]
+pub(crate) struct AccessMetrics {
+    pub(crate) refusals: Family<ByReason, Counter>,
+    pub(crate) ignored_headers: Counter,
+}
+
+impl AccessMetrics {
+    pub(crate) fn new(r: &mut Registry) -> Self {
+        Self {
+            refusals: r.add(
+                "pleiades_querier_refused_requests",
+                "Requests that the teams file refuses, or would refuse without --teams.dry-run, by reason",
+            ),
+            ignored_headers: r.add(
+                "pleiades_querier_ignored_tenant_headers",
+                "Requests whose X-Scope-OrgID had no effect, since there is no teams file",
+            ),
+        }
+    }
 }
 
 /// The metrics of remote write.
@@ -98,6 +134,9 @@ pub(crate) struct Metrics {
     pub(crate) hedged_reads: Counter,
     pub(crate) fallbacks: Counter,
     pub(crate) cached_steps: Counter,
+    pub(crate) team_queries: Family<ByTeam, Counter>,
+    pub(crate) team_query_seconds: Family<ByTeam, Counter<f64, AtomicU64>>,
+    pub(crate) team_refused_queries: Family<ByTeam, Counter>,
     pub(crate) engine: EngineMetrics,
 }
 
@@ -139,6 +178,15 @@ impl Metrics {
             cached_steps: r.add(
                 "pleiades_querier_cached_steps",
                 "Steps of range queries that came from the cache",
+            ),
+            team_queries: r.add("pleiades_team_queries", "Queries of a team"),
+            team_query_seconds: r.add(
+                "pleiades_team_query_seconds",
+                "Duration of the queries of a team, including the time in the queue",
+            ),
+            team_refused_queries: r.add(
+                "pleiades_team_refused_queries",
+                "Queries of a team that found its queue full, or needed too much memory",
             ),
             engine: EngineMetrics::new(r, &queries_active),
             queries_active,

@@ -4,6 +4,7 @@
 //! text -> Expr -> Plan -> data from the ingesters --> merge -> evaluate
 //!         └─ on the reactor ──────────────────────┘   └─ off it ──────┘
 //! ```
+mod asker;
 mod cached;
 pub(crate) mod evaluate;
 mod execution;
@@ -14,6 +15,7 @@ mod queue;
 mod select;
 
 use std::{
+    collections::HashMap,
     num::NonZeroUsize,
     sync::{Arc, atomic::AtomicBool},
     time::Duration,
@@ -21,11 +23,13 @@ use std::{
 
 use cluster::Cluster;
 use model::{Labels, Matcher, Millis, Steps};
+use parking_lot::Mutex;
 use promql::{EvalError, ParseError, Plan, QueryOptions, ResultOrder, SampleCounts, ast::Expr};
-use runtime::{Components, RequestMemory};
+use runtime::{Components, MemoryShare, RequestMemory};
 use tokio::{sync::watch, time::Instant};
 use tracing::Instrument as _;
 
+pub(crate) use self::asker::Asker;
 use self::{
     execution::Execution,
     queue::{Place, Queue},
@@ -34,8 +38,9 @@ use crate::{
     QuerySettings, Strategy,
     cache::Cache,
     configuration::Configuration,
-    metrics::{ByOutcome, Metrics, Outcome},
+    metrics::{ByOutcome, ByTeam, Metrics, Outcome},
     read::{DataState, ReadError, Reader, explain::Explanation},
+    visible::Visible,
 };
 
 /// A PromQL query.
@@ -170,6 +175,9 @@ pub(crate) struct Engine {
     pub(crate) components: Components,
     pub(crate) view: View,
     pub(crate) reader: Reader,
+    pub(crate) asker: Arc<Asker>,
+    /// The memory of the queries of each team that has any.
+    team_memory: Arc<Mutex<HashMap<String, Arc<MemoryShare>>>>,
     settings: QuerySettings,
     /// Limits the number of concurrent queries.
     permits: Arc<Queue>,
@@ -199,6 +207,8 @@ impl Engine {
             reader,
             components,
             view,
+            asker: Arc::default(),
+            team_memory: Arc::default(),
             settings,
             permits: Queue::new(settings.max_concurrency, MAX_WAITING),
             parsers: Queue::new(threads.get().div_ceil(4), MAX_WAITING),
@@ -217,6 +227,31 @@ impl Engine {
             parsers: Queue::new(self.threads.get().div_ceil(4), usize::MAX),
             ..self.clone()
         }
+    }
+
+    /// Returns an engine that reads only `visible` series, under the limits of `asker`.
+    pub(crate) fn for_asker(&self, asker: Asker, visible: Visible) -> Self {
+        let limited = asker.teams.first().zip(asker.limits.query_memory);
+        let memory = limited.map(|(team, max)| {
+            let mut all = self.team_memory.lock();
+            all.retain(|_, share| Arc::strong_count(share) > 1);
+            let share = all
+                .entry(team.clone())
+                .or_insert_with(|| MemoryShare::new(None));
+            share.set_max(Some(max));
+            Arc::clone(share)
+        });
+        let mut engine = self.clone();
+        engine
+            .reader
+            .restrict(visible, memory, asker.limits.query_memory);
+        engine.asker = Arc::new(asker);
+        engine
+    }
+
+    /// Returns the series that this engine reads.
+    pub(crate) const fn visible(&self) -> &Visible {
+        &self.reader.visible
     }
 
     /// Returns the configured timeout.
@@ -245,6 +280,7 @@ impl Engine {
         let begun = Instant::now();
         let mut record = Record {
             metrics: Arc::clone(&self.metrics),
+            asker: Arc::clone(&self.asker),
             begun,
             outcome: Outcome::Canceled,
         };
@@ -252,6 +288,15 @@ impl Engine {
         let span = tracing::info_span!("query", text = %query.text, steps = query.steps.count());
         let answer = self.answer_within(&query, begun).instrument(span).await;
         self.log(&query, &answer).await;
+        if let Err(QueryError::QueueFull(_) | QueryError::Eval(EvalError::TooMuchMemory)) = &answer
+            && let Some(team) = self.asker.teams.first().cloned()
+        {
+            (self
+                .metrics
+                .team_refused_queries
+                .get_or_create(&ByTeam { team }))
+            .inc();
+        }
         record.outcome = match &answer {
             Ok(answer) if answer.is_complete => Outcome::Success,
             Ok(_) => Outcome::Partial,
@@ -287,7 +332,7 @@ impl Engine {
                 .await?,
             engine: self,
             query,
-            permit: Arc::new(self.permits.enter(deadline).await?),
+            permit: Arc::new(self.permits.enter(&self.asker, deadline).await?),
             queued: begun.elapsed(),
             deadline,
         };
@@ -313,7 +358,7 @@ impl Engine {
     /// [`QueryError::Timeout`]
     pub(crate) async fn permit(&self) -> Result<Place, QueryError> {
         self.permits
-            .enter(Instant::now() + self.settings.timeout)
+            .enter(&self.asker, Instant::now() + self.settings.timeout)
             .await
     }
 
@@ -352,8 +397,8 @@ impl Engine {
         if promql::parses_quickly(text) {
             return Ok(parse(text));
         }
-        let parser = self.parsers.enter(deadline).await?;
-        let permit = self.permits.enter(deadline).await?;
+        let parser = self.parsers.enter(&self.asker, deadline).await?;
+        let permit = self.permits.enter(&self.asker, deadline).await?;
         let text = text.to_owned();
         let work = move || {
             // Released when the work ends, even if the caller is gone.
@@ -383,6 +428,7 @@ impl Engine {
 /// Records a query when it ends or is dropped because its client is gone.
 struct Record {
     metrics: Arc<Metrics>,
+    asker: Arc<Asker>,
     begun: Instant,
     outcome: Outcome,
 }
@@ -397,5 +443,10 @@ impl Drop for Record {
             .inc();
         let seconds = self.begun.elapsed().as_secs_f64();
         self.metrics.query_duration.observe(seconds);
+        if let Some(team) = self.asker.teams.first().cloned() {
+            let team = ByTeam { team };
+            self.metrics.team_queries.get_or_create(&team).inc();
+            (self.metrics.team_query_seconds.get_or_create(&team)).inc_by(seconds);
+        }
     }
 }

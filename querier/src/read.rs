@@ -31,7 +31,7 @@ use model::{
 };
 use parking_lot::Mutex;
 use promql::{partial::Partial, source::Selection};
-use runtime::{Components, MemoryLimits, RequestMemory};
+use runtime::{Components, MemoryLimits, MemoryShare, RequestMemory};
 use tokio::{sync::watch, time::Instant};
 use tracing::{Instrument as _, field};
 
@@ -46,7 +46,7 @@ pub(crate) use self::{
     sources::{Foreign, Source},
     tiers::{PIECE, Tiers},
 };
-use crate::{QuerySettings, Strategy, metrics::Metrics};
+use crate::{QuerySettings, Strategy, metrics::Metrics, visible::Visible};
 
 /// What to read.
 #[derive(Clone)]
@@ -120,8 +120,12 @@ pub(crate) struct DataState {
 #[derive(Clone)]
 pub(crate) struct Reader {
     pub(crate) ingesters: Ingesters,
+    /// No other series are read.
+    pub(crate) visible: Visible,
     settings: QuerySettings,
     memory: Arc<MemoryLimits>,
+    /// Where the memory of its requests also counts.
+    pub(crate) share: Option<Arc<MemoryShare>>,
     /// The memory of all requests together in bytes.
     pub(crate) max_total_memory: u64,
     metrics: Arc<Metrics>,
@@ -140,6 +144,8 @@ impl Reader {
             (settings.max_total_memory).unwrap_or_else(|| components.memory.capacity() / 2);
         Self {
             ingesters: Ingesters::new(components, cluster, Arc::clone(metrics)),
+            visible: Visible::default(),
+            share: None,
             settings,
             memory: MemoryLimits::within(&components.memory, settings.max_memory, max_total),
             max_total_memory: max_total,
@@ -156,18 +162,39 @@ impl Reader {
         }
     }
 
-    /// Begins to count the memory of a request.
-    pub(crate) fn new_request(&self) -> Arc<RequestMemory> {
-        Arc::new(self.memory.new_request())
+    /// Makes this the reader of a team: it reads only `visible` series, counts its memory in `share`, and lets ingesters take `max_memory`.
+    pub(crate) fn restrict(
+        &mut self,
+        visible: Visible,
+        share: Option<Arc<MemoryShare>>,
+        max_memory: Option<u64>,
+    ) {
+        (self.visible, self.share) = (visible, share);
+        self.settings.max_memory = self.settings.max_memory.into_iter().chain(max_memory).min();
     }
 
-    /// Reads with the first strategy that gives the exact result.
+    /// Begins to count the memory of a request.
+    pub(crate) fn new_request(&self) -> Arc<RequestMemory> {
+        Arc::new(self.memory.new_request_in(self.share.clone()))
+    }
+
+    /// Reads the visible series with the first strategy that gives the exact result.
     ///
     /// # Errors
     /// A limit, the deadline, or [`ReadError::NoCluster`].
     pub(crate) async fn read(&self, request: Request<'_>) -> Result<Response, ReadError> {
         let Some(range) = range_of(request.selections) else {
             return Ok(self.empty_response());
+        };
+        let restricted = (!self.visible.is_all()).then(|| {
+            let mut all = request.selections.to_vec();
+            all.iter_mut()
+                .for_each(|one| self.visible.restrict(&mut one.matchers));
+            all
+        });
+        let request = Request {
+            selections: restricted.as_deref().unwrap_or(request.selections),
+            ..request
         };
         if self
             .last_tiers()

@@ -4,6 +4,7 @@
 mod origins;
 pub(crate) mod senders;
 mod series_cache;
+mod writer;
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use proto::v1;
 use remote::{Budget, DecodeError, FieldError, LabelsError, Reserve, TimeSeries, Version};
 
 use self::origins::Origins;
-pub(crate) use self::{origins::HaSender, series_cache::SeriesCache};
+pub(crate) use self::{origins::HaSender, series_cache::SeriesCache, writer::TeamWriter};
 use crate::PushSettings;
 
 /// How far in the future a sample may be.
@@ -45,6 +46,8 @@ pub(crate) struct ValidatedRequest {
 pub(crate) struct Validator<'a> {
     cache: &'a SeriesCache,
     settings: &'a PushSettings,
+    /// `None` if any series may be written.
+    team: Option<&'a TeamWriter>,
     now: Timestamp,
     valid: ValidatedRequest,
     /// Known series are stored first. A series that was added with its labels must keep them, or its samples would change their order.
@@ -55,10 +58,16 @@ pub(crate) struct Validator<'a> {
 
 impl<'a> Validator<'a> {
     /// Returns the validator for a request that arrived at `now`.
-    pub(crate) fn new(cache: &'a SeriesCache, settings: &'a PushSettings, now: Timestamp) -> Self {
+    pub(crate) fn new(
+        cache: &'a SeriesCache,
+        settings: &'a PushSettings,
+        team: Option<&'a TeamWriter>,
+        now: Timestamp,
+    ) -> Self {
         Self {
             cache,
             settings,
+            team,
             now,
             valid: ValidatedRequest::default(),
             with_labels: HashSet::default(),
@@ -73,7 +82,8 @@ impl<'a> Validator<'a> {
         reserve: &mut Reserve<'_>,
     ) -> Result<ValidatedRequest, DecodeError> {
         let has_metadata_labels = self.settings.has_metadata_labels;
-        let keeps_labels = version == Version::V1 && self.settings.ha.is_none();
+        let keeps_labels =
+            version == Version::V1 && self.settings.ha.is_none() && self.team.is_none();
         let mut add = |labels: &[u8], series: &mut TimeSeries| {
             if keeps_labels {
                 self.add(labels, series, None)
@@ -142,7 +152,7 @@ impl<'a> Validator<'a> {
         Ok(self.finish(translated.metadata))
     }
 
-    /// Adds a series with a copy of its labels, which lacks the label of a replica.
+    /// Adds a series with a copy of its labels, which has those of the team and lacks that of a replica.
     fn add_copy(
         &mut self,
         labels: &[u8],
@@ -151,11 +161,14 @@ impl<'a> Validator<'a> {
     ) -> Result<(), FieldError> {
         let (mut copied, ha) = (std::mem::take(&mut self.copied), self.settings.ha.as_ref());
         let (start, mut sender) = (copied.len(), None);
-        if let Some(ha) = ha {
-            let pairs = remote::label_pairs(labels)?;
-            sender = self.valid.origins.count(ha, &pairs, series);
+        if ha.is_some() || self.team.is_some() {
+            let mut pairs = remote::label_pairs(labels)?;
+            self.team.inspect(|team| team.complete(&mut pairs));
+            let team = self.team.map(|team| team.name.as_str());
+            sender = ha.and_then(|ha| self.valid.origins.count(ha, team, &pairs, series));
+            let replica_label = sender.and(ha).map(|ha| ha.replica_label.as_bytes());
             for (name, value) in pairs {
-                if sender.is_none() || name != ha.replica_label.as_bytes() {
+                if Some(name) != replica_label {
                     remote::put_label(&mut copied, name, value);
                 }
             }
@@ -182,6 +195,7 @@ impl<'a> Validator<'a> {
             Fingerprint::of(encoded),
             series.samples.len() + series.histograms.len(),
         );
+        let key = self.team.map_or(key, |team| team.key(key));
         series.starts.retain(|_| self.settings.stores_starts);
         if delta_nanos.is_none()
             && is_plain(series, latest)
@@ -195,7 +209,17 @@ impl<'a> Validator<'a> {
             valid.n_samples += n_samples as u64;
             return Ok(());
         }
-        match remote::decode_labels(encoded) {
+        let decoded = remote::decode_labels(encoded);
+        if let (Some(team), Ok(labels)) = (self.team, &decoded)
+            && let Some(needed) = team.check(labels)
+        {
+            let name = &team.name;
+            valid.reject(n_samples, || {
+                format!("{labels} was rejected: the series of the team {name} need {needed}")
+            });
+            return Ok(());
+        }
+        match decoded {
             Ok(labels) if delta_nanos.is_some() => {
                 let checked = valid.check(labels, series, latest).zip(delta_nanos);
                 let delta = checked.map(|(series, nanos)| senders::Delta { series, nanos });

@@ -27,6 +27,7 @@ pub async fn send_test_alert(
             member_changes: false,
             role: v1::Role::Ruler.into(),
             leader_only: true,
+            knows_teams: true,
         };
         let state = leader.watch(request).await?.into_inner().message().await?;
         state.ok_or_else(|| Status::unavailable("the stream ended"))

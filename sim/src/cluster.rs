@@ -415,6 +415,7 @@ fn discoverer_settings(host: Host) -> discoverer::Settings {
         skip_unsupported_sd: false,
         replication: REPLICATION_FACTOR,
         operator_file: None,
+        teams_file: None,
     }
 }
 
@@ -450,6 +451,7 @@ fn querier_settings(host: Host) -> querier::Settings {
         enable_lifecycle: false,
         enable_remote_write_receiver: true,
         enable_admin_api: true,
+        is_teams_dry_run: false,
         waits_for_ingester: false,
         limits: querier::ApiLimits::default(),
         enable_search: true,

@@ -10,7 +10,7 @@ use runtime::{Offload, TracedChannel};
 use tokio::{sync::watch, time::timeout};
 use tonic::{Request, Response, Status};
 
-use crate::{Cluster, Discoverers, check_role, readable_config};
+use crate::{Cluster, Discoverers, check_release, check_role, readable_config};
 
 /// How long an ingester may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -44,6 +44,8 @@ impl cluster_cache_server::ClusterCache for ClusterCache {
         let (role, known) = (request.get_ref().role(), request.get_ref().version);
         check_role(&request, role)?;
         let cluster = Arc::clone(&self.cluster.borrow());
+        let has_teams = (cluster.config.as_ref()).is_some_and(|config| config.teams.is_some());
+        check_release(has_teams, request.get_ref().knows_teams)?;
         if cluster.version <= known {
             return Err(Status::not_found("this ingester knows no later state"));
         }
@@ -75,6 +77,7 @@ pub(crate) async fn newer_state(
     let request = v1::CachedStateRequest {
         role: role.into(),
         version: known.version,
+        knows_teams: true,
     };
     let call = |mut ingester: Client| async move { ingester.state(request).await };
     let states = ask(discoverers, known, call).await;

@@ -92,6 +92,7 @@ pub fn readable_config(role: v1::Role, config: v1::ConfigBundle) -> Option<v1::C
             main: bundle.main,
             files: bundle.files.into_iter().collect(),
             generated: bundle.generated.into_iter().collect(),
+            teams: config.teams.filter(|_| role == v1::Role::Querier),
             ..config
         }),
         Err(error) => {

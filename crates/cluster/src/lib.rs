@@ -25,6 +25,7 @@ mod reads;
 mod role;
 mod seen;
 mod state;
+mod teams;
 mod watch;
 mod write;
 
@@ -48,5 +49,6 @@ pub use reads::{Aggregation, Pin, ReadBatch, ReadBatches, ReadMode, SummaryReque
 pub use role::{check_role, role_name};
 pub use seen::Seen;
 pub use state::{Cluster, ring_members};
+pub use teams::{CommittedTeams, TeamsCache, check_release};
 pub use watch::follow;
 pub use write::{KnownSeries, Push, PushedSeries, WriteError, WriteOutcome, write, write_observed};

@@ -2,7 +2,7 @@
 mod lease;
 mod usage;
 
-use std::sync::Arc;
+use std::{collections::HashMap, sync::Arc};
 
 use model::{Millis, NodeId, protocol::LEASE};
 use proto::v1;
@@ -33,6 +33,8 @@ pub struct Load {
     pub disk_bytes: Option<u64>,
     /// Whether a ruler notifies nobody.
     pub is_shadow: bool,
+    /// The active series of each team, in the shards of which an ingester is the first healthy replica.
+    pub team_series: HashMap<String, u64>,
 }
 
 /// This process as a member of the cluster. Clones share their state.
@@ -41,6 +43,7 @@ pub struct Membership {
     discoverers: Discoverers,
     node: watch::Receiver<Option<NodeId>>,
     renewed: watch::Receiver<Option<Renewal>>,
+    team_series: watch::Receiver<HashMap<String, u64>>,
     cluster: watch::Receiver<Arc<Cluster>>,
     is_stopping: watch::Sender<bool>,
     is_foreign: watch::Receiver<bool>,
@@ -92,6 +95,7 @@ impl Membership {
         .with_ingesters(&settings.ingesters);
         let (node_to, node) = watch::channel(None);
         let (renewed_to, renewed) = watch::channel(None);
+        let (team_series_to, team_series) = watch::channel(HashMap::new());
         let (is_foreign_to, is_foreign) = watch::channel(false);
         let is_stopping = watch::Sender::new(false);
         let cluster = follow_after(
@@ -108,6 +112,7 @@ impl Membership {
             cluster: cluster.clone(),
             node: node_to,
             renewed: renewed_to,
+            team_series: team_series_to,
             is_stopping: is_stopping.subscribe(),
             is_foreign: is_foreign_to,
         };
@@ -116,6 +121,7 @@ impl Membership {
             discoverers,
             node,
             renewed,
+            team_series,
             cluster,
             is_stopping,
             is_foreign,
@@ -163,6 +169,11 @@ impl Membership {
     pub fn confirmed(&self, cluster: &Cluster) -> Option<Instant> {
         let renewed = (*self.renewed.borrow())?;
         (cluster.version >= renewed.version).then_some(renewed.sent_at)
+    }
+
+    /// Returns the active series of each team on the other members, as a leader has last reported them.
+    pub fn team_series(&self) -> watch::Receiver<HashMap<String, u64>> {
+        self.team_series.clone()
     }
 
     /// Returns the cluster's state.

@@ -72,6 +72,7 @@ async fn open(
         leader_only: false,
         role: role.into(),
         member_changes: true,
+        knows_teams: true,
     };
     let mut client = discoverers.client(address)?;
     Ok(client.watch(request).await?.into_inner())

@@ -44,22 +44,20 @@ impl Logins {
         }
     }
 
-    /// Returns whether the request has the password of a user.
-    async fn is_user(&self, config: &WebConfig, headers: &HeaderMap) -> bool {
-        let Some((user, password)) = credentials(headers) else {
-            return false;
-        };
-        let login = self.random.hash_one((&user, &password));
+    /// Returns whether `user` has this `password`.
+    async fn is_user(&self, config: &WebConfig, user: &str, password: &str) -> bool {
+        let login = self.random.hash_one((user, password));
         if self.remembered.lock().contains(&login) {
             return true;
         }
         // An unknown user takes as long as a wrong password.
-        let hash = config.users.get(&user);
+        let hash = config.users.get(user);
         let (is_known, hash) = (hash.is_some(), hash.or(config.users.values().next()));
         let Some(hash) = hash.cloned() else {
             return false;
         };
         let permit = Arc::clone(&self.checks).acquire_owned().await;
+        let password = password.to_owned();
         let check = move || {
             // Released when the check ends, even if the client is gone.
             let _permit = permit;
@@ -119,39 +117,43 @@ impl Bucket {
     }
 }
 
-/// Returns the response to a request that must not be answered.
-pub(crate) async fn reject(
+/// Returns the sender of a request, or the response if it must not be answered. It may [lack a password](Caller::lacks_password).
+pub(crate) async fn admit(
     configuration: &Arc<Configuration>,
     peer: &Peer,
     headers: &HeaderMap,
-) -> Option<Response> {
+) -> Result<Caller, Response> {
     let (config, logins) = (&configuration.file, &configuration.logins);
     if (logins.bucket.as_ref()).is_some_and(|bucket| !bucket.lock().take()) {
-        return Some((StatusCode::TOO_MANY_REQUESTS, "Too Many Requests\n").into_response());
+        return Err((StatusCode::TOO_MANY_REQUESTS, "Too Many Requests\n").into_response());
     }
-    if config
-        .tls
-        .as_ref()
-        .is_some_and(|tls| !is_certified(tls, peer))
-    {
+    let tls = config.tls.as_ref();
+    if tls.is_some_and(|tls| !is_certified(tls, peer)) {
         let why = "a client certificate is required\n";
-        return Some((StatusCode::FORBIDDEN, why).into_response());
+        return Err((StatusCode::FORBIDDEN, why).into_response());
     }
-    if config.users.is_empty() || logins.is_user(config, headers).await {
-        return None;
+    let has_users = !config.users.is_empty();
+    let credentials = credentials(headers).filter(|_| has_users);
+    if let Some((user, password)) = &credentials
+        && !logins.is_user(config, user, password).await
+    {
+        return Err(password_required());
     }
-    let basic = [(header::WWW_AUTHENTICATE, "Basic")];
-    Some((StatusCode::UNAUTHORIZED, basic, "Unauthorized\n").into_response())
+    let verifies = |tls: &ServerTls| {
+        [ClientAuth::VerifyIfGiven, ClientAuth::RequireAndVerify].contains(&tls.client_auth)
+    };
+    Ok(Caller {
+        address: peer.address().map(|address| address.ip()),
+        user: credentials.map(|(user, _)| user),
+        has_users,
+        certified: (peer.has_certificate() && tls.is_some_and(verifies)).then(|| peer.clone()),
+    })
 }
 
-/// Returns the sender of a request that was not [rejected](reject).
-pub(crate) fn caller(config: &WebConfig, peer: &Peer, headers: &HeaderMap) -> Caller {
-    match credentials(headers).filter(|_| !config.users.is_empty()) {
-        Some((user, _)) => Caller::Login(user.into()),
-        None => peer
-            .address()
-            .map_or(Caller::Unknown, |address| Caller::Address(address.ip())),
-    }
+/// Returns the response to a request with a wrong password, or with none.
+pub fn password_required() -> Response {
+    let basic = [(header::WWW_AUTHENTICATE, "Basic")];
+    (StatusCode::UNAUTHORIZED, basic, "Unauthorized\n").into_response()
 }
 
 /// Returns whether the client has the certificate that `tls` requires.

@@ -1,30 +1,34 @@
-//! Who has sent the request that is being answered.
-use std::{net::IpAddr, sync::Arc};
+//! Who has sent a request.
+use std::net::IpAddr;
 
-tokio::task_local! {
-    static CURRENT: Caller;
-}
+use runtime::Peer;
 
-/// The sender of a request, as far as the server can tell senders apart.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Caller {
-    /// No request of HTTP is being answered, or its connection has no address.
-    #[default]
-    Unknown,
-    /// The server has no users.
-    Address(IpAddr),
-    /// A user whose password was checked.
-    Login(Arc<str>),
+/// What the server has verified of the sender of a request. Routers find it among the extensions of the request, except for the probes.
+#[derive(Clone, Debug, Default)]
+pub struct Caller {
+    /// `None` if the network has no addresses.
+    pub address: Option<IpAddr>,
+    /// The user whose password was checked.
+    pub user: Option<String>,
+    /// Whether the web configuration has users.
+    pub has_users: bool,
+    /// The connection, if a CA has vouched for its certificate.
+    pub(crate) certified: Option<Peer>,
 }
 
 impl Caller {
-    /// Returns the caller for whom the current task works.
-    pub fn current() -> Self {
-        CURRENT.try_with(Self::clone).unwrap_or_default()
+    /// Returns true if the caller has a verified certificate.
+    pub fn has_certificate(&self) -> bool {
+        self.certified.is_some()
     }
 
-    /// Makes this the current caller of `work`.
-    pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
-        CURRENT.scope(self, work)
+    /// Returns true if that certificate has the subject alternative name `name`.
+    pub fn is_certified_as(&self, name: &str) -> bool {
+        (self.certified.as_ref()).is_some_and(|peer| peer.may_claim(name))
+    }
+
+    /// Returns true if the web configuration demands a password, and the request has none.
+    pub fn lacks_password(&self) -> bool {
+        self.has_users && self.user.is_none()
     }
 }

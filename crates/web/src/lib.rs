@@ -20,6 +20,7 @@ mod stall;
 mod tests;
 mod tls;
 
+pub use access::password_required;
 pub use caller::Caller;
 pub use configuration::{ConfigurationError, check_configuration};
 pub use external_url::ExternalUrl;

@@ -47,6 +47,7 @@ pub struct Server {
     listener: Box<dyn Listener>,
     settings: Settings,
     configurations: Configurations,
+    demands_password: bool,
 }
 
 impl Server {
@@ -63,7 +64,17 @@ impl Server {
             listener,
             settings,
             configurations,
+            demands_password: true,
         })
+    }
+
+    /// Passes on requests that [lack a password](crate::Caller::lacks_password). The router must refuse those without another login.
+    #[must_use]
+    pub fn with_further_logins(self) -> Self {
+        Self {
+            demands_password: false,
+            ..self
+        }
     }
 
     /// Returns the port that is listened on.
@@ -88,6 +99,7 @@ impl Server {
                     .layer(CompressionLayer::new())
                     .layer(CatchPanicLayer::new()),
                 configurations: self.configurations,
+                demands_password: self.demands_password,
                 route_prefix: self.settings.route_prefix,
                 read_timeout: self.settings.read_timeout,
                 stop: stop.clone(),
@@ -137,6 +149,7 @@ pub async fn serve(
 struct Site {
     router: Router,
     configurations: Configurations,
+    demands_password: bool,
     route_prefix: String,
     read_timeout: Duration,
     stop: CancellationToken,
@@ -224,7 +237,7 @@ impl Site {
         request: Request<Incoming>,
     ) -> Response {
         client.record_progress();
-        let request = match self.without_prefix(request.map(Body::new)) {
+        let mut request = match self.without_prefix(request.map(Body::new)) {
             Ok(request) => request,
             Err(redirect) => return redirect.into_response(),
         };
@@ -232,16 +245,20 @@ impl Site {
         if matches!(path, "/-/healthy" | "/-/ready") {
             return self.answer(request).await;
         }
+        let has_limits = path != "/metrics";
         let configuration = self.configurations.current().await;
-        let rejected = access::reject(&configuration, peer, request.headers()).await;
-        let mut response = match rejected {
-            Some(rejected) => rejected,
-            None if path == "/metrics" => self.answer(request).await,
-            None => {
-                let caller = access::caller(&configuration.file, peer, request.headers());
-                caller
-                    .scope(self.answer_within_limits(client, request))
-                    .await
+        let mut response = match access::admit(&configuration, peer, request.headers()).await {
+            Err(rejected) => rejected,
+            Ok(caller) if self.demands_password && caller.lacks_password() => {
+                access::password_required()
+            }
+            Ok(caller) => {
+                request.extensions_mut().insert(caller);
+                if has_limits {
+                    self.answer_within_limits(client, request).await
+                } else {
+                    self.answer(request).await
+                }
             }
         };
         for (name, value) in &configuration.file.headers {

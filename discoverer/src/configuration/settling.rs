@@ -29,9 +29,12 @@ pub(super) fn loss(old: &ConfigBundle, new: &ConfigBundle) -> Option<String> {
         .files
         .iter()
         .map(|(path, text)| (path, text, new.files.get(path)));
+    let new_teams = new.teams.as_ref().map(|file| &file.text);
+    let teams = (old.teams.iter()).map(|file| (&file.path, &file.text, new_teams));
     let mut texts = [(&old.path, &old.main, Some(&new.main))]
         .into_iter()
-        .chain(others);
+        .chain(others)
+        .chain(teams);
     let cut = texts.find(|(_, old, new)| {
         new.is_some_and(|new| new.len() < old.trim_end().len() && old.starts_with(new))
     });
@@ -76,6 +79,7 @@ mod tests {
                 .iter()
                 .map(|text| ("/r.yml".to_owned(), text.to_string()))
                 .collect(),
+            teams: None,
             generated: Default::default(),
         };
         loss(&bundle(MAIN, Some(RULES)), &bundle(main, rules))

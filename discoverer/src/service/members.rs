@@ -24,6 +24,7 @@ impl Service {
         if request.id.is_empty() {
             return Err(Status::invalid_argument("id is empty"));
         }
+        cluster::check_release(self.group.current().has_teams(), request.knows_teams)?;
         self.check_seen(request.seen)?;
         let (zone, kept) = tokio::join!(self.zone(role, &request), self.keep_if_wanted(&request));
         kept?;
@@ -60,7 +61,10 @@ impl Service {
                 old, "an ingester joined with an older copy of its disk"
             );
         }
-        let load = Load::default();
+        let load = Load {
+            knows_teams: request.knows_teams,
+            ..Load::default()
+        };
         self.leases
             .with(|leases, now| leases.renew(node, now, load));
         Ok(v1::JoinResponse { node: node.0 })
@@ -74,6 +78,7 @@ impl Service {
         let join_again = || Status::not_found("unknown member, join again");
         self.check_seen(request.seen).map_err(|_| join_again())?;
         let (node, state) = (NodeId(request.node), self.group.current());
+        cluster::check_release(state.has_teams(), request.knows_teams).map_err(|_| join_again())?;
         // Any other member may have its number from a state that was lost.
         let is_of_cluster = request.seen.is_none_or(|seen| seen.cluster != 0);
         if is_of_cluster && state.has_left(node) {
@@ -100,6 +105,8 @@ impl Service {
             shards: request.shards.iter().filter_map(shard).collect(),
             retention: request.retention_millis.map(Millis::new),
             usage: request.usage.clone(),
+            knows_teams: request.knows_teams,
+            team_series: request.team_series.clone(),
         };
         let time = self.clock.machine_time();
         let (is_committing, majority) = self.leases.with(|leases, now| {
@@ -120,7 +127,14 @@ impl Service {
         let state = self.group.current();
         let member = state.members.get(&node);
         let has_lease = !is_committing && member.is_some_and(|m| m.away_since().is_none());
+        let others = state.ingesters().map(|(other, _)| other);
+        let others = others.filter(|other| *other != node);
+        let team_series = (state.has_teams()).then(|| {
+            self.leases
+                .with(|leases, now| leases.team_series(others, now))
+        });
         Ok(v1::HeartbeatResponse {
+            team_series: (team_series.flatten()).map(|by_team| v1::TeamSeries { by_team }),
             has_left: false,
             has_reload_failed: Some(self.reloader.metrics.has_reload_failed()),
             majority_time_millis: majority.map(|offset| (time + offset).as_millis()),

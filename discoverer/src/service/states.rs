@@ -27,6 +27,7 @@ pub(super) struct StateUpdates {
     service: Service,
     /// The role of the watcher.
     role: v1::Role,
+    knows_teams: bool,
     state: watch::Receiver<Arc<State>>,
     leadership: watch::Receiver<Leadership>,
     watcher: Watcher,
@@ -38,6 +39,7 @@ impl StateUpdates {
     pub(super) fn new(service: &Service, request: v1::WatchRequest) -> Self {
         Self {
             role: request.role(),
+            knows_teams: request.knows_teams,
             state: service.group.state(),
             leadership: service.group.leadership(),
             watcher: Watcher::new(request.member_changes),
@@ -71,6 +73,10 @@ impl Updates for StateUpdates {
             }
         }
         let state = self.state.borrow_and_update().clone();
+        let is_guarded = self.role == v1::Role::Querier && state.has_teams();
+        if let Err(status) = cluster::check_release(is_guarded, self.knows_teams) {
+            return Some(Err(status));
+        }
         let sent = self.sent.replace(state.version);
         if sent.is_some_and(|sent| state.version >= sent + VERSION_GAP) {
             // Changes cannot describe that.

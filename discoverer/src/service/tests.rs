@@ -74,19 +74,22 @@ impl Fixture {
         let source = ConfigSource {
             loader: Arc::default(),
             path: Default::default(),
+            teams_path: None,
             language: Default::default(),
             skip_unsupported_sd: false,
             offload: components.offload,
         };
+        let leases = LeaseTable::new();
         let service = Service {
             id: String::new(),
             reloader: Reloader {
                 source,
+                leases: leases.clone(),
                 group: group.clone(),
                 metrics: Arc::clone(&metrics),
             },
             group,
-            leases: LeaseTable::new(),
+            leases,
             clock: components.clock,
             targets: watch::channel(Arc::default()).1,
             metrics,

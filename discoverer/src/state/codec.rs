@@ -342,6 +342,7 @@ impl ConfigBundle {
             main: self.main.clone(),
             files: self.files.clone().into_iter().collect(),
             generated: self.generated.clone().into_iter().collect(),
+            teams: self.teams.clone(),
         }
     }
 
@@ -352,6 +353,7 @@ impl ConfigBundle {
             main: message.main,
             files: message.files.into_iter().collect(),
             generated: message.generated.into_iter().collect(),
+            teams: message.teams,
         }
     }
 }

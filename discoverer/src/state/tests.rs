@@ -410,6 +410,7 @@ fn bundles_of_releases_without_generated_files_are_decoded() {
         path: "p".to_owned(),
         main: "m".to_owned(),
         files: [("f".to_owned(), "t".to_owned())].into(),
+        teams: None,
         generated: BTreeMap::new(),
     };
     let command = Command::decode(&nested).unwrap();

@@ -68,6 +68,7 @@ impl TestCluster {
             skip_unsupported_sd: false,
             replication: ReplicationFactor::new(2).unwrap(),
             operator_file: None,
+            teams_file: None,
         };
         let stop = CancellationToken::new();
         let store = Arc::new(MemoryStore::new());

@@ -13,6 +13,7 @@ async fn states(member: &Membership) -> tonic::Streaming<v1::ClusterState> {
         leader_only: false,
         role: v1::Role::Ingester.into(),
         member_changes: true,
+        knows_teams: true,
     };
     client.watch(request).await.unwrap().into_inner()
 }

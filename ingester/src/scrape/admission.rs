@@ -48,10 +48,10 @@ impl<'a> Admission<'a> {
         if is_synthetic(labels, &target.labels) {
             return true;
         }
-        let admitted = self
-            .scraping
-            .limiter
-            .admit(Some(&target.job), labels, self.now);
+        let admitted =
+            self.scraping
+                .limiter
+                .admit(Some(&target.job), Some(&target.labels), labels, self.now);
         if let Err(error) = admitted {
             self.n_rejected += 1;
             self.first_error.get_or_insert(error);

@@ -2,6 +2,7 @@
 use std::{cmp::Reverse, sync::Arc};
 
 use coverage::ShardSet;
+use model::Matcher;
 use proto::{WireError, v1};
 use tonic::Status;
 use tsdb::{CardinalityStats, LabelCardinality, LabelUsage};
@@ -18,6 +19,8 @@ pub(super) async fn stats(
     } else {
         Some(ShardSet::decode(&request.shards).map_err(WireError::from)?)
     };
+    let selectors = request.selectors.iter().map(Vec::<Matcher>::try_from);
+    let selectors = selectors.collect::<Result<Vec<_>, _>>()?;
     let db = serving.storage.db.clone();
     let collect = move || {
         let limit = request.n_pairs as usize;
@@ -25,8 +28,8 @@ pub(super) async fn stats(
         if let Some(shards) = shards {
             let wanted = |shard| shards.contains(shard);
             match request.usage_by {
-                Some(label) => usage = largest(db.label_usage(wanted, &label), limit),
-                None => cardinality = Some(db.cardinality_stats(wanted, limit)),
+                Some(label) => usage = largest(db.label_usage(wanted, &selectors, &label), limit),
+                None => cardinality = Some(db.cardinality_stats(wanted, &selectors, limit)),
             }
         }
         (db.stats(), db.stored_ranges(), cardinality, usage)

@@ -218,14 +218,18 @@ fn reject_new_series(serving: &Serving, push: &mut Push) -> Rejected {
     if !serving.limiter.is_enabled() {
         return rejected;
     }
-    let now = serving.node.now();
+    // The replicas must agree, so only the one that decides applies the limit of a team. The results of rules are never refused by it.
+    let (now, is_charged) = (
+        serving.node.now(),
+        !push.kind.is_accepted() && !push.kind.is_any_order(),
+    );
     push.series.retain(|series| {
         let (labels, samples) = (&series.labels, series.samples_in(push.group));
         let id = samples.series.id();
         if serving.storage.db.has_pushed_series(id) {
             return true;
         }
-        let admitted = serving.limiter.admit(None, labels, now);
+        let admitted = (serving.limiter).admit(None, is_charged.then_some(labels), labels, now);
         if let Err(error) = admitted {
             rejected.samples.push(id, samples.values());
             let reason = || format!("{labels} was rejected: {error}");

@@ -95,6 +95,7 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
         }],
         auto_reload: args.config.reload_interval(),
         config_file: args.config.config_file,
+        teams_file: args.config.teams_file,
         needs_valid_files: true,
         language: args.query.features.language(),
         skip_unsupported_sd: args.config.skip_unsupported_sd,

@@ -18,6 +18,10 @@ use crate::{
 pub(crate) enum ErrorType {
     /// The request is invalid.
     BadData,
+    /// The caller has no valid credentials.
+    Unauthorized,
+    /// The caller may not do that.
+    Forbidden,
     /// The evaluation of the query failed.
     Execution,
     /// The client closed the request.
@@ -34,6 +38,8 @@ impl ErrorType {
     const fn as_str(self) -> &'static str {
         match self {
             Self::BadData => "bad_data",
+            Self::Unauthorized => "unauthorized",
+            Self::Forbidden => "forbidden",
             Self::Execution => "execution",
             Self::Canceled => "canceled",
             Self::Timeout => "timeout",
@@ -45,6 +51,8 @@ impl ErrorType {
     fn status(self) -> StatusCode {
         match self {
             Self::BadData => StatusCode::BAD_REQUEST,
+            Self::Unauthorized => StatusCode::UNAUTHORIZED,
+            Self::Forbidden => StatusCode::FORBIDDEN,
             Self::Execution => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Canceled => StatusCode::from_u16(499).expect("499 has three digits"),
             Self::TooManyRequests => StatusCode::TOO_MANY_REQUESTS,

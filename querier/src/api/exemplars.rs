@@ -6,7 +6,7 @@ use std::{
 
 use axum::extract::State;
 use cluster::{IngesterClient, IngesterRpc};
-use model::{Exemplar, Labels, TimeRange, Timestamp};
+use model::{Exemplar, Labels, Matcher, TimeRange, Timestamp};
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
@@ -20,7 +20,12 @@ pub(super) async fn query(State(api): State<Arc<Api>>, params: Params) -> Answer
         .map_err(|_| ApiError::bad_data("end timestamp must not be before start timestamp"))?;
     let expr = api.engine.parse(params.get("query")).await?;
     let expr = expr.map_err(|error| ApiError::bad_data(error.to_string()))?;
-    let selectors: Vec<_> = expr.selectors().into_iter().map(Into::into).collect();
+    let restricted = |selector: &[Matcher]| {
+        let mut selector = selector.to_vec();
+        api.engine.visible().restrict(&mut selector);
+        v1::Selector::from(&selector[..])
+    };
+    let selectors: Vec<_> = expr.selectors().into_iter().map(restricted).collect();
     if selectors.is_empty() {
         return Ok(Reply::of(|json| json.raw("[]")));
     }

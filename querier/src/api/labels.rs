@@ -134,7 +134,7 @@ async fn texts(api: &Api, query: SeriesQuery, listed: Listed) -> Answered {
     Ok(Reply::streamed(["[", "]"], items.into_iter(), memory, write).with_warnings(warnings))
 }
 
-/// Returns the union of what is `listed` on each ingester and in the archive, and the warnings about it.
+/// Returns the union of what is `listed` of the visible series on each ingester and in the archive, and the warnings about it.
 ///
 /// A query without a start stays on the disks, or else each completion of a name would read years.
 pub(super) async fn collect<T: Entry>(
@@ -147,6 +147,7 @@ pub(super) async fn collect<T: Entry>(
     // One item above the limit shows that the result is truncated.
     let one_more = SeriesQuery {
         limit: query.limit.map(|limit| limit.saturating_add(1)),
+        selectors: api.engine.visible().restrict_list(query.selectors),
         ..query
     };
     let ask = |ingester| {

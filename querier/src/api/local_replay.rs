@@ -56,6 +56,7 @@ impl<'a> LocalReplay<'a> {
             history: self.history,
             configuration: Arc::clone(&self.configuration),
             language: promql::Options::ALL,
+            visible: crate::visible::Visible::default(),
         }
     }
 }

@@ -5,18 +5,25 @@ use std::{
 };
 
 use axum::extract::State;
-use cluster::IngesterClient;
+use cluster::{IngesterClient, Listed};
 use futures::TryFutureExt as _;
-use model::{Labels, Matcher, Metadata, TimeRange};
+use model::{Labels, METRIC_NAME, Matcher, Metadata, Millis, SeriesQuery, TimeRange};
 use proto::{metric_type, v1};
 use runtime::RequestMemory;
 
-use super::{Answered, Api, ApiError, Params, Reply};
+use super::{Answered, Api, ApiError, Params, Reply, labels};
 use crate::{
     json::{Fields, Json},
     read::Purpose,
     union::{Item, Union},
 };
+
+/// A team sees the metadata of the metrics that it had in this time.
+const RECENT: Millis = Millis::from_seconds(3600);
+/// What the name of a series may have beyond that of its metadata.
+const SUFFIXES: [&str; 7] = [
+    "", "_total", "_bucket", "_sum", "_count", "_gcount", "_info",
+];
 
 /// The metadata of a metric, with the target that exposes it.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +64,16 @@ pub(super) async fn of_metrics(State(api): State<Arc<Api>>, params: Params) -> A
         without_targets: true,
     };
     let memory = api.engine.new_request();
-    let (entries, warnings) = entries(&api, request, [].into(), &memory).await?;
+    let (mut entries, warnings) = entries(&api, request, [].into(), &memory).await?;
+    if !api.engine.visible().is_all() {
+        let names = recent_names(&api, &memory).await?;
+        let is_visible = |name: &str| {
+            SUFFIXES
+                .iter()
+                .any(|end| names.contains(&format!("{name}{end}")))
+        };
+        entries.retain(|entry| is_visible(&entry.metric));
+    }
     let mut metrics: BTreeMap<String, Vec<Metadata>> = BTreeMap::new();
     for entry in entries {
         metrics
@@ -77,16 +93,31 @@ pub(super) async fn of_metrics(State(api): State<Arc<Api>>, params: Params) -> A
     Ok(reply.with_warnings(warnings))
 }
 
+async fn recent_names(
+    api: &Api,
+    memory: &Arc<RequestMemory>,
+) -> Result<BTreeSet<String>, ApiError> {
+    let now = api.engine.components.clock.now();
+    let query = SeriesQuery {
+        selectors: Vec::new(),
+        range: TimeRange::between(now - RECENT, now),
+        limit: None,
+    };
+    let names = labels::collect(api, query, Listed::Values(METRIC_NAME.to_owned()), memory);
+    Ok(names.await?.0)
+}
+
 /// `/api/v1/targets/metadata`
 pub(super) async fn of_targets(State(api): State<Arc<Api>>, params: Params) -> Answered {
     let limit = params.loose_limit("limit")?.unwrap_or(usize::MAX);
-    let matchers = match params.get("match_target") {
+    let mut matchers = match params.get("match_target") {
         "" => Vec::new(),
         text => {
             let selector = api.engine.parse_selector(text).await?;
             selector.map_err(|error| ApiError::bad_parameter("match_target", error))?
         }
     };
+    matchers.extend_from_slice(api.engine.visible().own());
     let request = v1::MetadataRequest {
         metric: params.get("metric").to_owned(),
         without_targets: false,

@@ -1,5 +1,5 @@
 //! `/notifications` and `/notifications/live`: notices about the server itself.
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 
 use axum::{
     extract::State,
@@ -16,17 +16,21 @@ use runtime::Tasks;
 use tokio::sync::{Semaphore, watch};
 
 use super::{Api, Reply};
-use crate::{json::Json, query::Engine, times::rfc3339};
+use crate::{access::Guard, json::Json, query::Engine, times::rfc3339};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Clients know the notices by Prometheus' texts.
 const RELOAD_FAILED: &str = "Configuration reload has failed.";
 const SHUTTING_DOWN: &str = "Prometheus is shutting down and gracefully stopping all operations.";
+const HEADER_IGNORED: &str = "Requests name a tenant in X-Scope-OrgID, which is ignored without --teams.file. All tenants share their series.";
+
+/// The active notices, each with the time at which it began.
+type Notices = BTreeMap<&'static str, Timestamp>;
 
 /// The state of the notices.
 pub(crate) struct Notifications {
-    /// Since when reloads fail. Closed at shutdown.
-    failing_since: watch::Receiver<Option<Timestamp>>,
+    /// Closed at shutdown.
+    active: watch::Receiver<Notices>,
     subscribers: Arc<Semaphore>,
 }
 
@@ -35,27 +39,34 @@ impl Notifications {
         tasks: &mut Tasks,
         engine: &Engine,
         membership: Membership,
+        guard: Arc<Guard>,
         max_subscribers: usize,
     ) -> Self {
-        let (sender, failing_since) = watch::channel(None);
+        let (sender, active) = watch::channel(Notices::new());
         let clock = Arc::clone(&engine.components.clock);
         tasks.spawn_until_stopped("notifications", async move {
             loop {
                 tokio::time::sleep(CHECK_INTERVAL).await;
-                let fails = membership.has_reload_failed();
-                if fails != sender.borrow().is_some() {
-                    sender.send_replace(fails.then(|| clock.now()));
+                for (text, is_active) in [
+                    (RELOAD_FAILED, membership.has_reload_failed()),
+                    (HEADER_IGNORED, guard.header_ignored_at().is_some()),
+                ] {
+                    sender.send_if_modified(|all| match is_active {
+                        true if !all.contains_key(text) => all.insert(text, clock.now()).is_none(),
+                        true => false,
+                        false => all.remove(text).is_some(),
+                    });
                 }
             }
         });
         Self {
-            failing_since,
+            active,
             subscribers: Arc::new(Semaphore::new(max_subscribers)),
         }
     }
 
     pub(super) fn has_reload_failed(&self) -> bool {
-        self.failing_since.borrow().is_some()
+        self.active.borrow().contains_key(RELOAD_FAILED)
     }
 }
 
@@ -69,8 +80,8 @@ fn write(json: &mut Json, text: &str, date: Timestamp, is_active: bool) {
 }
 
 pub(super) async fn active(State(api): State<Arc<Api>>) -> Reply {
-    let since = *api.notifications.failing_since.borrow();
-    Reply::of(|json| json.array(since, |json, since| write(json, RELOAD_FAILED, since, true)))
+    let all = api.notifications.active.borrow().clone();
+    Reply::of(|json| json.array(all, |json, (text, since)| write(json, text, since, true)))
 }
 
 pub(super) async fn live(State(api): State<Arc<Api>>) -> Response {
@@ -78,13 +89,17 @@ pub(super) async fn live(State(api): State<Arc<Api>>) -> Response {
         return StatusCode::NO_CONTENT.into_response();
     };
     let changes = stream::unfold(
-        (api.notifications.failing_since.clone(), None),
+        (api.notifications.active.clone(), Notices::new()),
         async |(mut states, last)| {
-            let since = *states.wait_for(|since| *since != last).await.ok()?;
-            Some(((RELOAD_FAILED, since, since.is_some()), (states, since)))
+            let all = states.wait_for(|all| *all != last).await.ok()?.clone();
+            let changed = [RELOAD_FAILED, HEADER_IGNORED].into_iter();
+            let changed = changed.filter(|text| all.get(text) != last.get(text));
+            let events = changed.map(|text| (text, all.get(text).copied(), all.contains_key(text)));
+            Some((stream::iter(Vec::from_iter(events)), (states, all)))
         },
     );
     let events = changes
+        .flatten()
         .chain(stream::iter([(SHUTTING_DOWN, None, true)]))
         .map(move |(text, since, is_active)| {
             let (_, date) = (

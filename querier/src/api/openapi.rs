@@ -47,7 +47,11 @@ pub(super) async fn document() -> impl IntoResponse {
 }
 
 fn operation(route: &Route) -> Vec<String> {
-    let mut lines = vec![format!("summary: {}", route.summary)];
+    let class = format!("{:?}", route.class).to_lowercase();
+    let mut lines = vec![
+        format!("summary: {}", route.summary),
+        format!("x-access: {class}"),
+    ];
     lines.extend((!route.parameters.is_empty()).then(|| "parameters:".to_owned()));
     for parameter in route.parameters.split_whitespace() {
         let name = parameter.trim_end_matches('!');

@@ -19,6 +19,8 @@ use super::{
     push::{self, MAX_DECODED_BYTES, WriteRejection, header_text},
 };
 
+pub(super) const GRPC_PATH: &str =
+    "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
 /// A compressed body grows in steps of this many bytes.
 const STEP_BYTES: usize = 256 << 10;
 

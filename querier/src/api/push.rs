@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     metrics::WriteMetrics,
-    write::{SeriesCache, ValidatedRequest, Validator, senders},
+    write::{SeriesCache, TeamWriter, ValidatedRequest, Validator, senders},
 };
 
 /// The maximum size of a compressed body. Prometheus sends far less than a megabyte.
@@ -196,8 +196,10 @@ pub(super) async fn validate(
     );
     let work = move || {
         let mut reserved = Ok(());
+        let teams = own.access.teams.as_ref();
+        let team = teams.map(|teams| TeamWriter::new(&teams.names, teams.labels.matchers()));
         let decoded = decode(
-            Validator::new(&own.receiver.cache, &own.settings.push, now),
+            Validator::new(&own.receiver.cache, &own.settings.push, team.as_ref(), now),
             &mut |n_bytes| {
                 reserved = memory.reserve(n_bytes);
                 reserved.is_ok()

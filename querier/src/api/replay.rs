@@ -19,6 +19,7 @@ use super::{Answered, Api, ApiError, Params, rule_check::LastCheck};
 use crate::{
     configuration::Configuration,
     query::{QueryError, history::StoredHistory},
+    visible::Visible,
 };
 
 /// Further calls wait.
@@ -48,7 +49,6 @@ pub(super) async fn respond(
 ) -> Response {
     let (has_progress, (sender, progress)) =
         (params.get("progress") == "true", watch::channel(0.0));
-    let caller = web::Caller::current();
     let answer = Box::pin(async move {
         let Ok(place) = timeout(
             api.engine.timeout(),
@@ -64,7 +64,7 @@ pub(super) async fn respond(
             work(
                 &api,
                 &params,
-                StoredHistory::new(api.engine.clone(), caller, sender),
+                StoredHistory::new(api.engine.clone(), sender),
             )
         });
         answer.await.into_response()
@@ -99,6 +99,8 @@ pub(super) struct Call<'a> {
     pub(super) history: &'a dyn History,
     pub(super) configuration: Arc<Configuration>,
     pub(super) language: promql::Options,
+    /// Decides which of the loaded rules the caller may use.
+    pub(super) visible: Visible,
 }
 
 impl<'a> Call<'a> {
@@ -108,6 +110,7 @@ impl<'a> Call<'a> {
             history,
             configuration: api.engine.configuration(),
             language: api.settings.query.language,
+            visible: api.engine.visible().clone(),
         }
     }
 }
@@ -119,6 +122,7 @@ pub(super) fn groups(
         history,
         configuration,
         language,
+        visible,
     }: &Call<'_>,
 ) -> Result<Vec<Group>, ApiError> {
     let (context, mut n_bytes) = (cluster::parse_context(*language), 0);
@@ -151,6 +155,9 @@ pub(super) fn groups(
     }
     if params.all("rules[]").next().is_none() {
         all.clone_from(&configuration.rule_groups);
+        for RuleGroup { labels, rules, .. } in &mut all {
+            rules.retain(|rule| visible.has_rule(labels, rule));
+        }
     }
     let as_loaded = |group: &RuleGroup| {
         let namesakes = configuration

@@ -30,6 +30,13 @@ pub(super) async fn routing(State(api): State<Arc<Api>>) -> Answered {
             Err(error) => warnings.extend([error]),
         }
     }
+    let visible = api.engine.visible();
+    if !visible.is_all() {
+        alerts.retain(|alert| {
+            visible.has(&alert.labels.as_ref().map(Labels::from).unwrap_or_default())
+        });
+        silences.retain(|id, _| alerts.iter().any(|alert| alert.silenced_by.contains(id)));
+    }
     let reply = Reply::object(|fields| {
         fields.objects("alerts", &alerts, write_alert);
         fields

@@ -23,7 +23,7 @@ use crate::{
 /// The result for the loaded rules is kept for this time, and for a tenth of their age while they are new.
 const MAX_AGE: Millis = Millis::from_seconds(600);
 
-/// The last result for the loaded rules, with its time.
+/// The last result for the loaded rules and all series, with its time.
 pub(super) type LastCheck = Mutex<Option<(Timestamp, String)>>;
 
 pub(super) async fn check(State(api): State<Arc<Api>>, params: Params) -> Response {
@@ -32,11 +32,8 @@ pub(super) async fn check(State(api): State<Arc<Api>>, params: Params) -> Respon
 
 fn run(api: &Api, params: &Params, mut history: StoredHistory) -> Answered {
     history.completeness = Completeness::Required;
-    let mut last = params
-        .all("rules[]")
-        .next()
-        .is_none()
-        .then(|| api.replays.last_check.lock());
+    let is_of_all = params.all("rules[]").next().is_none() && api.engine.visible().is_all();
+    let mut last = is_of_all.then(|| api.replays.last_check.lock());
     let (now, loaded) = (history.now(), api.engine.configuration().applied_at);
     let is_fresh =
         |at: Timestamp| now - at < Millis::new((at - loaded).as_millis() / 10).min(MAX_AGE);

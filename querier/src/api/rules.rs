@@ -16,6 +16,7 @@ use crate::{
     number::push_exponent,
     query::Engine,
     times::rfc3339,
+    visible::Visible,
 };
 
 /// How long the roles of one process may take to find each other.
@@ -60,10 +61,34 @@ async fn groups(api: &Api) -> Result<Groups, ApiError> {
             known.insert(name, group);
         }
     }
-    Ok(Groups {
-        groups: known.into_values().collect(),
-        warnings,
-    })
+    let mut groups = Vec::from_iter(known.into_values());
+    let visible = api.engine.visible();
+    if !visible.is_all() {
+        groups.retain_mut(|group| {
+            group.rules.retain_mut(|rule| keep_visible(rule, visible));
+            !group.rules.is_empty()
+        });
+    }
+    Ok(Groups { groups, warnings })
+}
+
+/// Removes the alerts of other teams from `rule`. Returns true if its labels, or those of an alert, are the caller's own.
+fn keep_visible(rule: &mut v1::Rule, visible: &Visible) -> bool {
+    let is_own = visible.has(&labels(&rule.labels));
+    let Some(alerting) = &mut rule.alerting else {
+        return is_own;
+    };
+    (alerting.alerts).retain(|alert| visible.has(&labels(&alert.labels)));
+    let has = |state: &&str| alerting.alerts.iter().any(|alert| alert.state == *state);
+    let state = ["firing", "pending"].into_iter().find(has);
+    if alerting.state != "unknown" {
+        state.unwrap_or("inactive").clone_into(&mut alerting.state);
+    }
+    if !is_own {
+        // It may name the series of any team.
+        rule.last_error.clear();
+    }
+    is_own || !alerting.alerts.is_empty()
 }
 
 /// Waits for a ruler and the configuration if the querier has just started, as the other roles may have.

@@ -152,26 +152,52 @@ pub(super) async fn pools(State(api): State<Arc<Api>>) -> Answered {
     }))
 }
 
-/// Returns the targets that the leading discoverer found.
+/// Returns true if the caller may see the objects of a Kubernetes namespace. That is all that is known of a target without final labels.
+pub(super) fn sees_namespace(api: &Api, namespace: &str) -> bool {
+    let kubernetes = (api.access.file.as_ref()).and_then(|file| file.kubernetes.as_ref());
+    let label = kubernetes.map_or("namespace", |own| &own.label);
+    (api.engine.visible()).has(&Labels::from_pairs([(label, namespace)]))
+}
+
+/// Returns true if the caller may see a dropped or invalid target.
+pub(super) fn sees_discovered(api: &Api, discovered: Option<&v1::Labels>) -> bool {
+    let labels = || discovered.map(Labels::from).unwrap_or_default();
+    api.engine.visible().is_all()
+        || sees_namespace(api, labels().value("__meta_kubernetes_namespace"))
+}
+
+/// Returns the caller's targets among those that the leading discoverer found.
 ///
 /// # Errors
 /// Why it did not answer.
 async fn discovered(api: &Api) -> Result<Discovered, String> {
     let asked = api.discoverers.targets().await;
-    let answer = asked.map_err(|status| status.message().to_owned())?;
-    let active: Result<_, _> = answer.active.iter().map(Target::try_from).collect();
+    let mut answer = asked.map_err(|status| status.message().to_owned())?;
+    let active: Result<Vec<_>, _> = answer.active.iter().map(Target::try_from).collect();
+    let (mut active, visible) = (
+        active.map_err(|error| error.to_string())?,
+        api.engine.visible(),
+    );
+    if !visible.is_all() {
+        active.retain(|target| visible.has(&target.labels));
+        (answer.dropped).retain(|target| sees_discovered(api, target.discovered.as_ref()));
+        answer.n_dropped = active.iter().map(|one| (one.job.clone(), 0)).collect();
+        for target in &answer.dropped {
+            *answer.n_dropped.entry(target.job.clone()).or_default() += 1;
+        }
+    }
     let dropped = |target: v1::DroppedTarget| {
         let labels = target.discovered.as_ref().map(Labels::from);
         (target.job, labels.unwrap_or_default())
     };
     Ok(Discovered {
-        active: active.map_err(|error| error.to_string())?,
+        active,
         dropped: answer.dropped.into_iter().map(dropped).collect(),
         n_dropped: answer.n_dropped.into_iter().collect(),
     })
 }
 
-/// Returns the last scrapes of all ingesters, and warnings if some did not answer.
+/// Returns the last scrapes of the caller's targets on all ingesters, and warnings if some did not answer.
 pub(super) async fn scrapes(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
     let now = api.engine.components.clock.now();
     let asked = api
@@ -187,7 +213,11 @@ pub(super) async fn scrapes(api: &Api) -> Result<(Scrapes, Vec<String>), ApiErro
         of_node.map(move |status| (node, status))
     });
     for (node, status) in statuses {
-        let Some(Ok(target)) = status.target.as_ref().map(Target::try_from) else {
+        let target = status
+            .target
+            .as_ref()
+            .and_then(|one| Target::try_from(one).ok());
+        let Some(target) = target.filter(|one| api.engine.visible().has(&one.labels)) else {
             continue;
         };
         let mut scrape = Scrape {

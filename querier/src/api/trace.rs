@@ -9,7 +9,7 @@ use proto::v1::{self, target_status::Health};
 use super::{
     Answered, Api, ApiError, Params, Reply,
     relabelling::write_rule,
-    targets::{Scrape, health, scrapes},
+    targets::{Scrape, health, scrapes, sees_discovered, sees_namespace},
 };
 use crate::json::Fields;
 
@@ -49,13 +49,15 @@ pub(super) async fn trace(State(api): State<Arc<Api>>, params: Params) -> Answer
     };
     let (found, scraped) = tokio::join!(api.discoverers.on_leader(search), scrapes(&api));
     let found = found.map_err(|status| ApiError::unavailable(status.message().to_owned()))?;
-    let (found, (scrapes, warnings)) = (found.into_inner(), scraped?);
+    let (mut found, (scrapes, warnings)) = (found.into_inner(), scraped?);
+    keep_visible(&api, &mut found);
     let (configuration, cluster) = (api.engine.configuration(), api.engine.cluster()?);
     let n_jobs = configuration.relabeling.len();
 
     let scrape = |target: &Target| super::targets::scrape_of(&scrapes, target);
     let active: Result<Vec<Target>, _> = found.active.iter().map(Target::try_from).collect();
     let mut active = active.map_err(|error| ApiError::unavailable(error.to_string()))?;
+    active.retain(|target| api.engine.visible().has(&target.labels));
     active.sort_by_cached_key(|target| scrape(target).is_none_or(|s| s.health != Health::Down));
     active.truncate(MAX_ACTIVE);
     let dropped = found.dropped;
@@ -77,6 +79,17 @@ pub(super) async fn trace(State(api): State<Arc<Api>>, params: Params) -> Answer
         fields.objects("invalid", &found.invalid, write_invalid);
     });
     Ok(reply.with_warnings(warnings))
+}
+
+/// Removes what the caller may not see of all that has no final labels.
+fn keep_visible(api: &Api, found: &mut v1::SearchTargetsResponse) {
+    (found.dropped).retain(|target| sees_discovered(api, target.discovered.as_ref()));
+    (found.invalid).retain(|target| sees_discovered(api, target.discovered.as_ref()));
+    (found.objects).retain(|object| sees_namespace(api, &object.namespace));
+    (found.watched_namespaces).retain(|name| name.is_empty() || sees_namespace(api, name));
+    if !api.engine.visible().is_all() {
+        found.n_unsearched = 0;
+    }
 }
 
 /// Returns for each job the target that the fewest rules drop.

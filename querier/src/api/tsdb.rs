@@ -36,7 +36,8 @@ pub(super) async fn tsdb(State(api): State<Arc<Api>>, params: Params) -> Answere
     let mut times: Option<(i64, i64)> = None;
     let warning = asked.warning();
     for (_, stats) in asked.answers {
-        if stats.n_series > 0 {
+        // These times are of all series.
+        if stats.n_series > 0 && api.engine.visible().is_all() {
             let (min, max) = times.unwrap_or((i64::MAX, i64::MIN));
             times = Some((
                 min.min(stats.min_time_millis),
@@ -79,7 +80,7 @@ pub(super) fn limit(params: &Params) -> Result<usize, ApiError> {
     }
 }
 
-/// Requests the statistics of all shards. If an ingester fails, other replicas report its shards.
+/// Requests the statistics of the visible series in all shards. If an ingester fails, other replicas report its shards.
 pub(super) async fn ask(
     api: &Api,
     limit: usize,
@@ -88,6 +89,8 @@ pub(super) async fn ask(
     let mut cluster = api.engine.cluster()?;
     let now = TimeRange::at(api.engine.components.clock.now());
     let mut lost = BTreeSet::new();
+    let selectors = api.engine.visible().restrict_list(Vec::new());
+    let selectors = Vec::from_iter(selectors.iter().map(|one| v1::Selector::from(&one[..])));
     loop {
         let shares = shares(&cluster, &lost);
         let ask = |node: NodeId, ingester: IngesterClient| {
@@ -95,6 +98,7 @@ pub(super) async fn ask(
                 shards: shares.get(&node).map_or_else(Vec::new, ShardSet::encode),
                 n_pairs: limit.max(MIN_PAIRS) as u32,
                 usage_by: usage_by.map(str::to_owned),
+                selectors: selectors.clone(),
             };
             let call = |mut rpc: IngesterRpc| async move { rpc.stats(request).await };
             ingester.call(call)

@@ -18,7 +18,7 @@ impl Execution<'_> {
         expr: Expr,
     ) -> Result<Answer, QueryError> {
         let (cache, steps, expr) = (&self.engine.cache, plan.steps, Arc::new(expr));
-        let key = Key::of(&self.query.text, &plan)
+        let key = Key::of(&self.query.text, &plan, self.engine.visible())
             .filter(|_| self.query.may_use_cache && self.foreign.is_none() && cache.is_enabled());
         let Some(key) = key else {
             return self.run_in_pieces(plan, expr).await;

@@ -10,7 +10,6 @@ use promql::QueryOptions;
 use rules::replay::{History, Overlay, ReplayError};
 use runtime::RequestMemory;
 use tokio::{runtime::Handle, sync::watch};
-use web::Caller;
 
 use super::{Completeness, Engine, Query, QueryError};
 use crate::Strategy;
@@ -18,7 +17,6 @@ use crate::Strategy;
 /// An engine for a thread that may block.
 pub(crate) struct StoredHistory {
     engine: Engine,
-    caller: Caller,
     /// The share of the work that is done. The work ends when nobody receives it.
     progress: watch::Sender<f64>,
     current_rule: AtomicUsize,
@@ -30,11 +28,10 @@ pub(crate) struct StoredHistory {
 }
 
 impl StoredHistory {
-    pub(crate) fn new(engine: Engine, caller: Caller, progress: watch::Sender<f64>) -> Self {
+    pub(crate) fn new(engine: Engine, progress: watch::Sender<f64>) -> Self {
         Self {
             built: engine.new_request(),
             engine,
-            caller,
             progress,
             current_rule: AtomicUsize::new(0),
             n_rules: AtomicUsize::new(0),
@@ -47,7 +44,7 @@ impl StoredHistory {
     pub(crate) fn wait<T>(&self, work: impl Future<Output = T>) -> Result<T, ReplayError> {
         Handle::current().block_on(async {
             tokio::select! {
-                result = self.caller.clone().scope(work) => Ok(result),
+                result = work => Ok(result),
                 () = self.progress.closed() => Err(canceled()),
             }
         })

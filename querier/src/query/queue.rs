@@ -9,9 +9,8 @@ use tokio::{
     sync::oneshot,
     time::{Instant, timeout_at},
 };
-use web::Caller;
 
-use super::QueryError;
+use super::{Asker, QueryError, asker::QueueOwner};
 
 /// A free place goes to the caller with the fewest running queries, and among those to the one that has waited longest.
 pub(super) struct Queue {
@@ -24,20 +23,21 @@ struct State {
     n_free: usize,
     /// The number of queries so far, which orders those that wait.
     n_arrived: u64,
-    callers: BTreeMap<Caller, Queries>,
+    callers: BTreeMap<QueueOwner, Queries>,
 }
 
 /// The queries of one caller.
 #[derive(Default)]
 struct Queries {
-    n_running: usize,
+    n_running: u64,
+    max_running: Option<u64>,
     waiting: VecDeque<(u64, oneshot::Sender<()>)>,
 }
 
 /// The place of a query, or its turn in the queue. Dropping it frees either.
 pub(crate) struct Place {
     queue: Arc<Queue>,
-    caller: Caller,
+    caller: QueueOwner,
     number: u64,
 }
 
@@ -53,12 +53,18 @@ impl Queue {
         })
     }
 
-    /// Waits for a place for the [current](Caller::current) caller.
-    pub(super) async fn enter(self: &Arc<Self>, deadline: Instant) -> Result<Place, QueryError> {
-        let (caller, (admit, admitted)) = (Caller::current(), oneshot::channel());
+    /// Waits for a place for `asker`.
+    pub(super) async fn enter(
+        self: &Arc<Self>,
+        asker: &Asker,
+        deadline: Instant,
+    ) -> Result<Place, QueryError> {
+        let (caller, (admit, admitted)) = (asker.queue_owner(), oneshot::channel());
         let number = {
             let state = &mut *self.state.lock();
-            let waiting = &mut state.callers.entry(caller.clone()).or_default().waiting;
+            let own = state.callers.entry(caller.clone()).or_default();
+            own.max_running = asker.limits.running_queries;
+            let waiting = &mut own.waiting;
             if waiting.len() >= self.max_waiting {
                 return Err(QueryError::QueueFull(self.max_waiting));
             }
@@ -81,10 +87,9 @@ impl Queue {
 
 impl State {
     fn admit_next(&mut self) {
-        let waiting = self
-            .callers
-            .values_mut()
-            .filter(|own| !own.waiting.is_empty());
+        let waiting = self.callers.values_mut().filter(|own| {
+            !own.waiting.is_empty() && own.max_running.is_none_or(|max| own.n_running < max)
+        });
         if self.n_free > 0
             && let Some(next) = waiting.min_by_key(|own| (own.n_running, own.waiting[0].0))
             && let Some((_, admit)) = next.waiting.pop_front()
@@ -132,9 +137,19 @@ mod tests {
     async fn a_free_place_goes_to_the_caller_with_the_fewest_and_a_full_queue_refuses() {
         let (queue, deadline) = (Queue::new(2, 2), Instant::now() + Duration::from_secs(1));
         let enter = |login: &str| {
-            Caller::Login(login.into())
-                .scope(queue.enter(deadline))
-                .boxed()
+            let (queue, login) = (Arc::clone(&queue), Some(login.to_owned()));
+            async move {
+                queue
+                    .enter(
+                        &Asker {
+                            login,
+                            ..Asker::default()
+                        },
+                        deadline,
+                    )
+                    .await
+            }
+            .boxed()
         };
         let running = (enter("wall").await.unwrap(), enter("wall").await.unwrap());
         let mut waiting = ["wall", "wall", "person"].map(enter);
@@ -153,5 +168,18 @@ mod tests {
         drop((third, running.1));
         let state = queue.state.lock();
         assert_eq!((state.n_free, state.callers.len()), (2, 0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_team_at_its_limit_leaves_free_places_to_others() {
+        let (queue, deadline) = (Queue::new(3, 2), Instant::now() + Duration::from_secs(1));
+        let (mut team, other) = (Asker::default(), Asker::default());
+        (team.teams, team.limits.running_queries) = (vec!["shop".to_owned()], Some(1));
+        let first = queue.enter(&team, deadline).await.unwrap();
+        let mut second = queue.enter(&team, deadline).boxed();
+        assert!((&mut second).now_or_never().is_none());
+        let _other = queue.enter(&other, deadline).await.unwrap();
+        drop(first);
+        assert!(second.await.is_ok());
     }
 }

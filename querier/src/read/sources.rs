@@ -71,7 +71,8 @@ impl Reader {
             deadline - deadline.saturating_duration_since(Instant::now()) / 4,
         );
         let mut reads = Vec::new();
-        for (index, selection) in selections.enumerate() {
+        for (index, mut selection) in selections.enumerate() {
+            self.visible.restrict(&mut selection.matchers);
             for source in sources {
                 reads.extend(source.query(&selection, own_since).map(
                     |(query, added)| async move {

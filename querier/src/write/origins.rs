@@ -12,7 +12,7 @@ const SEPARATOR: u8 = 0xff;
 /// A replica of an HA pair, with what one request has of it.
 #[derive(Debug)]
 pub(crate) struct HaSender {
-    /// The value of the label that names the pair, or all these labels if there are several.
+    /// The value of the label that names the pair, or all these labels if there are several. With a team, it follows that name and a slash.
     pub(crate) pair: String,
     pub(crate) replica: String,
     /// The time of its newest sample.
@@ -42,6 +42,7 @@ impl Origins {
     pub(super) fn count(
         &mut self,
         ha: &HaSettings,
+        team: Option<&str>,
         labels: &[LabelPair<'_>],
         series: &TimeSeries,
     ) -> Option<usize> {
@@ -62,13 +63,14 @@ impl Origins {
         self.key.extend_from_slice(replica);
         let index = self.by_key.get(&self.key).copied().unwrap_or_else(|| {
             let text = |name: &String| String::from_utf8_lossy(value(name)).into_owned();
+            let pair = match &ha.cluster_labels[..] {
+                [name] => text(name),
+                names => {
+                    Labels::from_pairs(names.iter().map(|name| (name, text(name)))).to_string()
+                }
+            };
             self.senders.push(HaSender {
-                pair: match &ha.cluster_labels[..] {
-                    [name] => text(name),
-                    names => {
-                        Labels::from_pairs(names.iter().map(|name| (name, text(name)))).to_string()
-                    }
-                },
+                pair: team.map_or(pair.clone(), |team| format!("{team}/{pair}")),
                 replica: text(&ha.replica_label),
                 newest: None,
                 n_floats: 0,

@@ -1,5 +1,5 @@
 //! Joins the cluster and renews the lease.
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use model::{
     Millis, NodeId, Timestamp,
@@ -29,6 +29,7 @@ pub(super) struct Holder {
     pub(super) cluster: watch::Receiver<Arc<Cluster>>,
     pub(super) node: watch::Sender<Option<NodeId>>,
     pub(super) renewed: watch::Sender<Option<Renewal>>,
+    pub(super) team_series: watch::Sender<HashMap<String, u64>>,
     pub(super) is_stopping: watch::Receiver<bool>,
     pub(super) is_foreign: watch::Sender<bool>,
 }
@@ -86,6 +87,9 @@ impl Holder {
                         if let Some(millis) = answer.majority_time_millis.filter(|_| is_fresh) {
                             self.clock.compare(Timestamp::from_millis(millis));
                         }
+                        if let Some(series) = answer.team_series {
+                            self.team_series.send_replace(series.by_team);
+                        }
                         let version = answer.version;
                         self.renewed.send_replace(Some(Renewal {
                             sent_at,
@@ -118,6 +122,7 @@ impl Holder {
                 disk_version: disk.version,
                 is_rejoin: self.node.borrow().is_some(),
                 seen: Some(self.seen()),
+                knows_teams: true,
             };
             let joined = self.discoverers.on_leader(|mut client| {
                 let request = request.clone();
@@ -175,6 +180,8 @@ impl Holder {
             is_stopping: *self.is_stopping.borrow(),
             usage: Some(usage),
             time_millis: None,
+            knows_teams: true,
+            team_series: load.team_series,
         };
         let renewed = self.discoverers.on_leader(|mut client| {
             let time_millis = Some(self.clock.machine_time().as_millis());

@@ -3,10 +3,10 @@
 //! Source: `MemPostings.Stats` in Prometheus, `tsdb/index/postings.go`.
 use std::{cmp::Reverse, collections::BinaryHeap};
 
-use model::{CardinalitySketch, GroupKey, METRIC_NAME, Shard};
+use model::{CardinalitySketch, GroupKey, METRIC_NAME, Matcher};
 use roaring::RoaringBitmap;
 
-use super::ActiveIndex;
+use super::{ActiveIndex, matching};
 
 /// The cardinality of the active series of some shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,33 +44,68 @@ pub struct LabelUsage {
 }
 
 impl ActiveIndex {
-    /// Returns the usage of each label name in the shards that `wanted` accepts.
-    pub(crate) fn usage_by_name(&self, wanted: impl Fn(Shard) -> bool) -> Vec<LabelUsage> {
-        let ids: RoaringBitmap = self.ids_of(|group| wanted(group.shard())).collect();
+    /// Returns the series of the groups that `wanted` accepts. Unless `selectors` is empty, they must match one of these.
+    pub(crate) fn counted(
+        &self,
+        wanted: impl Fn(GroupKey) -> bool,
+        selectors: &[Vec<Matcher>],
+    ) -> RoaringBitmap {
+        let ids: RoaringBitmap = self.ids_of(wanted).collect();
+        let selected = selectors.iter().map(|matchers| self.matching(matchers));
+        match selected.reduce(|all, more| all | more) {
+            Some(selected) => ids & selected,
+            None => ids,
+        }
+    }
+
+    fn matching(&self, matchers: &[Matcher]) -> RoaringBitmap {
+        matching(self, matchers).expect("an index in memory cannot fail")
+    }
+
+    /// Removes the series that pass `matchers` from `ids`, and counts them by the values of `label`, or else together under an empty name.
+    /// Series without the label stay.
+    pub(crate) fn take_counted(
+        &self,
+        ids: &mut RoaringBitmap,
+        matchers: &[Matcher],
+        label: Option<&str>,
+    ) -> Vec<(String, u64)> {
+        let found = self.matching(matchers) & &*ids;
+        let Some(label) = label else {
+            *ids -= &found;
+            return vec![(String::new(), found.len())];
+        };
+        let Some(values) = self.names.get(label) else {
+            return Vec::new();
+        };
+        *ids -= &found & &values.any;
+        let counts =
+            (values.postings.iter()).map(|(value, all)| (value, all.intersection_len(&found)));
+        let counts = counts.filter(|(_, n_series)| *n_series > 0);
+        counts.map(|(value, n)| (value.to_string(), n)).collect()
+    }
+
+    /// Returns the usage of each label name in the series `ids`.
+    pub(crate) fn usage_by_name(&self, ids: &RoaringBitmap) -> Vec<LabelUsage> {
         let usage = self.names.iter().map(|(name, values)| {
             let sizes = values.postings.iter().map(|(value, postings)| {
-                postings.intersection_len(&ids) * (size(name) + size(value))
+                postings.intersection_len(ids) * (size(name) + size(value))
             });
             LabelUsage {
                 name: name.to_string(),
-                n_series: values.any.intersection_len(&ids),
+                n_series: values.any.intersection_len(ids),
                 n_bytes: sizes.sum(),
             }
         });
         usage.filter(|usage| usage.n_series > 0).collect()
     }
 
-    /// Returns the usage of each value of `label` in the shards that `wanted` accepts.
-    pub(crate) fn usage_by_value(
-        &self,
-        wanted: impl Fn(Shard) -> bool,
-        label: &str,
-    ) -> Vec<LabelUsage> {
-        let ids: RoaringBitmap = self.ids_of(|group| wanted(group.shard())).collect();
+    /// Returns the usage of each value of `label` in the series `ids`.
+    pub(crate) fn usage_by_value(&self, ids: &RoaringBitmap, label: &str) -> Vec<LabelUsage> {
         let mut sizes = vec![0; ids.max().map_or(0, |id| id as usize + 1)];
         for (name, values) in &self.names {
             for (value, postings) in &values.postings {
-                for id in postings & &ids {
+                for id in postings & ids {
                     sizes[id as usize] += size(name) + size(value);
                 }
             }
@@ -78,7 +113,7 @@ impl ActiveIndex {
         let values = self.names.get(label).into_iter();
         let values = values.flat_map(|values| &values.postings);
         let usage = values.map(|(value, postings)| {
-            let series = postings & &ids;
+            let series = postings & ids;
             LabelUsage {
                 name: value.to_string(),
                 n_series: series.len(),
@@ -88,15 +123,8 @@ impl ActiveIndex {
         usage.filter(|usage| usage.n_series > 0).collect()
     }
 
-    /// Returns the cardinality of the series in the shards that `wanted` accepts, with the `n_pairs` label pairs that
-    /// have the most series.
-    pub(crate) fn cardinality(
-        &self,
-        wanted: impl Fn(Shard) -> bool,
-        n_pairs: usize,
-    ) -> CardinalityStats {
-        let is_wanted = |group: GroupKey| wanted(group.shard());
-        let ids: RoaringBitmap = self.ids_of(is_wanted).collect();
+    /// Returns the cardinality of the series `ids`, with the `n_pairs` label pairs that have the most series.
+    pub(crate) fn cardinality(&self, ids: &RoaringBitmap, n_pairs: usize) -> CardinalityStats {
         let is_all = ids.len() == self.len();
         let mut stats = CardinalityStats {
             n_series: ids.len(),
@@ -112,7 +140,7 @@ impl ActiveIndex {
                 let n_series = if is_all {
                     postings.len()
                 } else {
-                    postings.intersection_len(&ids)
+                    postings.intersection_len(ids)
                 };
                 if n_series == 0 {
                     continue;
@@ -197,6 +225,11 @@ mod tests {
         index
     }
 
+    /// Returns the series of these shards.
+    fn of(shards: &[u16]) -> RoaringBitmap {
+        index().counted(|group| shards.contains(&group.shard().0), &[])
+    }
+
     fn named(list: &[(&str, u64)]) -> Vec<(String, u64)> {
         list.iter()
             .map(|(name, n)| ((*name).to_owned(), *n))
@@ -205,7 +238,7 @@ mod tests {
 
     #[test]
     fn series_are_counted_by_metric_label_and_value() {
-        let cardinality = index().cardinality(|_| true, 3);
+        let cardinality = index().cardinality(&of(&[0, 1]), 3);
         assert_eq!(cardinality.n_series, 4);
         assert_eq!(cardinality.metrics, named(&[("go", 1), ("up", 3)]));
         assert_eq!(
@@ -226,7 +259,7 @@ mod tests {
             let line = |u: LabelUsage| format!("{} {} {}", u.name, u.n_series, u.n_bytes);
             usage.into_iter().map(line).collect()
         };
-        let (all, even) = (|_| true, |shard: Shard| shard.0 == 0);
+        let (all, even) = (&of(&[0, 1]), &of(&[0]));
         let index = index();
         assert_eq!(
             lines(index.usage_by_value(all, "job")),
@@ -241,16 +274,34 @@ mod tests {
     }
 
     #[test]
+    fn a_series_that_several_selectors_match_counts_once() {
+        let (index, up) = (index(), [Matcher::equal("__name__", "up")]);
+        let selectors = [up.to_vec(), vec![Matcher::equal("job", "b")]];
+        assert_eq!(index.counted(|_| true, &selectors).len(), 3);
+
+        let mut ids = of(&[0, 1]);
+        assert_eq!(
+            index.take_counted(&mut ids, &up, Some("x")),
+            named(&[("1", 1)])
+        );
+        assert_eq!(index.take_counted(&mut ids, &up, None), named(&[("", 2)]));
+        assert_eq!(
+            index.take_counted(&mut ids, &[], Some("job")),
+            named(&[("a", 1)])
+        );
+    }
+
+    #[test]
     fn series_of_other_shards_are_not_counted() {
         let (even, odd) = (
-            index().cardinality(|shard| shard.0 == 0, 9),
-            index().cardinality(|shard| shard.0 == 1, 9),
+            index().cardinality(&of(&[0]), 9),
+            index().cardinality(&of(&[1]), 9),
         );
         assert_eq!(even.metrics, named(&[("go", 1), ("up", 1)]));
         assert_eq!(odd.metrics, named(&[("up", 2)]));
         assert_eq!(odd.pairs.len(), 4);
         assert_eq!(
-            index().cardinality(|_| false, 9),
+            index().cardinality(&of(&[]), 9),
             CardinalityStats::default()
         );
     }

@@ -253,7 +253,9 @@ fn cached_steps_are_those_of_a_new_evaluation() {
             let steps = steps(dice.pick(&[-50, -60]), (slot + 5) * INTERVAL, 10);
             let plan = plan(text, steps, &QueryOptions::default());
             let result = reference(&plan, &history.databases).map(|result| result.value);
-            let (Some(key), Ok(QueryValue::Matrix(series))) = (Key::of(text, &plan), result) else {
+            let (Some(key), Ok(QueryValue::Matrix(series))) =
+                (Key::of(text, &plan, &Default::default()), result)
+            else {
                 break;
             };
             let entry = cache.get(&key);

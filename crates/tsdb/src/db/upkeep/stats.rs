@@ -1,7 +1,7 @@
 //! Statistics of the database: for placement, for `/api/v1/status/tsdb` and for the metrics of the process.
 use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
 
-use model::{Millis, Shard, TimeRange};
+use model::{Matcher, Millis, Shard, TimeRange};
 use store::StoreUsage;
 
 use crate::{
@@ -63,24 +63,47 @@ pub struct Totals {
 
 impl Tsdb {
     /// Returns the cardinality of the active series in the shards that `wanted` accepts, with the `n_pairs` label pairs
-    /// that have the most series.
+    /// that have the most series. Unless `selectors` is empty, a series must match one of these.
     pub fn cardinality_stats(
         &self,
         wanted: impl Fn(Shard) -> bool,
+        selectors: &[Vec<Matcher>],
         n_pairs: usize,
     ) -> CardinalityStats {
-        self.head.index.read().cardinality(wanted, n_pairs)
+        let index = self.head.index.read();
+        index.cardinality(
+            &index.counted(|group| wanted(group.shard()), selectors),
+            n_pairs,
+        )
     }
 
-    /// Returns the active series in the shards that `wanted` accepts by the values of `label`, or by label name if it is
-    /// empty.
-    pub fn label_usage(&self, wanted: impl Fn(Shard) -> bool, label: &str) -> Vec<LabelUsage> {
+    /// Returns the same series as [`Self::cardinality_stats`] by the values of `label`, or by label name if it is empty.
+    pub fn label_usage(
+        &self,
+        wanted: impl Fn(Shard) -> bool,
+        selectors: &[Vec<Matcher>],
+        label: &str,
+    ) -> Vec<LabelUsage> {
         let index = self.head.index.read();
+        let ids = index.counted(|group| wanted(group.shard()), selectors);
         if label.is_empty() {
-            index.usage_by_name(wanted)
+            index.usage_by_name(&ids)
         } else {
-            index.usage_by_value(wanted, label)
+            index.usage_by_value(&ids, label)
         }
+    }
+
+    /// Divides the pushed series in memory among `parts`: each counts in the first part whose matchers it passes. A part with a label
+    /// takes only series that have it, and counts them by its values. Any other part has one count, with an empty name.
+    pub fn divide_pushed(
+        &self,
+        wanted: impl Fn(Shard) -> bool,
+        parts: &[(&[Matcher], Option<&str>)],
+    ) -> Vec<Vec<(String, u64)>> {
+        let index = self.head.index.read();
+        let mut ids = index.counted(|group| group.is_pushed() && wanted(group.shard()), &[]);
+        let count = |&(matchers, label): &(_, _)| index.take_counted(&mut ids, matchers, label);
+        parts.iter().map(count).collect()
     }
 
     /// Returns the current statistics.

@@ -1,0 +1,75 @@
+//! The committed teams file.
+use std::{path::Path, sync::Arc};
+
+use config::Teams;
+use parking_lot::Mutex;
+use proto::v1;
+use tonic::Status;
+use tracing::error;
+
+use crate::Cluster;
+
+/// What the state of the cluster says about teams.
+#[derive(Clone, Debug)]
+pub enum CommittedTeams {
+    /// No configuration is known, or this process cannot read the file.
+    Unknown,
+    /// The configuration has no teams file.
+    None,
+    /// The content of the file.
+    Some(Arc<Teams>),
+}
+
+/// Parses the committed file whenever it has changed.
+#[derive(Debug, Default)]
+pub struct TeamsCache(Mutex<Option<Parsed>>);
+
+#[derive(Debug)]
+struct Parsed {
+    config: Arc<v1::ConfigBundle>,
+    teams: CommittedTeams,
+}
+
+impl TeamsCache {
+    /// Returns the teams of `cluster`. They stay the same `Arc` as long as the file does not change.
+    pub fn of(&self, cluster: &Cluster) -> CommittedTeams {
+        let Some(config) = &cluster.config else {
+            return CommittedTeams::Unknown;
+        };
+        let mut parsed = self.0.lock();
+        let teams = match &*parsed {
+            Some(last) if Arc::ptr_eq(&last.config, config) => return last.teams.clone(),
+            Some(last) if last.config.teams == config.teams => last.teams.clone(),
+            _ => config.teams.as_ref().map_or(CommittedTeams::None, parse),
+        };
+        *parsed = Some(Parsed {
+            config: Arc::clone(config),
+            teams: teams.clone(),
+        });
+        teams
+    }
+}
+
+fn parse(file: &v1::TeamsFile) -> CommittedTeams {
+    match Teams::parse(&file.text, Path::new(&file.path)) {
+        Ok(teams) => CommittedTeams::Some(Arc::new(teams)),
+        Err(error) => {
+            // The leader has checked it, so it is from a later release.
+            error!(file = file.path, %error, "invalid committed teams file");
+            CommittedTeams::Unknown
+        }
+    }
+}
+
+/// Refuses a member of an earlier release while there are teams, since it would show every series to everybody.
+///
+/// # Errors
+/// `PERMISSION_DENIED`
+pub fn check_release(has_teams: bool, knows_teams: bool) -> Result<(), Status> {
+    if has_teams && !knows_teams {
+        return Err(Status::permission_denied(
+            "this release does not know --teams.file: upgrade it, or remove the flag from the discoverers",
+        ));
+    }
+    Ok(())
+}

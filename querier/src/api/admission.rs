@@ -1,0 +1,96 @@
+//! Every request passes the guard before its handler, which then has an engine for only what the caller may see.
+use std::sync::Arc;
+
+use axum::{
+    extract::{Request, State},
+    http::{HeaderValue, header},
+    middleware::Next,
+    response::{IntoResponse as _, Response},
+};
+use web::Caller;
+
+use super::{Api, ApiError, error::ErrorType};
+use crate::{
+    access::{Class, Refusal},
+    query::Asker,
+    visible::Visible,
+};
+
+/// Returns the state for the handler of `request`, or the response that refuses it.
+pub(super) async fn admit(
+    api: &Api,
+    class: Class,
+    request: Request,
+) -> Result<(Arc<Api>, Request), Response> {
+    let caller = caller_of(&request);
+    let (head, body) = request.into_parts();
+    let access = api.guard.admit(class, &caller, &head.headers).await;
+    let access = access.map_err(|refusal| refuse(refusal, &caller))?;
+    let mut asker = Asker {
+        login: access.login.clone(),
+        address: caller.address,
+        ..Asker::default()
+    };
+    let mut visible = Visible::default();
+    if let Some((teams, file)) = access.teams.as_ref().zip(access.file.as_ref()) {
+        visible = Visible::only(teams.labels.matchers(), file.shared_metrics.as_ref());
+        if class == Class::Read {
+            (asker.teams, asker.limits) = (teams.names.clone(), teams.limits);
+        }
+    }
+    let own = Api {
+        engine: api.engine.for_asker(asker, visible),
+        access,
+        shared: Arc::clone(&api.shared),
+    };
+    Ok((Arc::new(own), Request::from_parts(head, body)))
+}
+
+/// Guards what is not in the table of routes: `/metrics`, the pages, and paths that do not exist.
+pub(super) async fn guard_others(
+    State(api): State<Arc<Api>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let caller = caller_of(&request);
+    let (head, body) = request.into_parts();
+    let admitted = match head.uri.path() {
+        "/metrics" => (api
+            .guard
+            .admit(Class::Metrics, &caller, &head.headers)
+            .await)
+            .map(drop),
+        _ => api.guard.admit_to_page(&caller).await,
+    };
+    match admitted {
+        Ok(()) => next.run(Request::from_parts(head, body)).await,
+        Err(refusal) => refuse(refusal, &caller),
+    }
+}
+
+fn caller_of(request: &Request) -> Caller {
+    let caller = request.extensions().get::<Caller>();
+    caller.cloned().unwrap_or_default()
+}
+
+pub(super) fn refuse(refusal: Refusal, caller: &Caller) -> Response {
+    let error_type = match refusal {
+        Refusal::NoPassword => return web::password_required(),
+        Refusal::Unauthenticated(_) => ErrorType::Unauthorized,
+        Refusal::Forbidden(_) => ErrorType::Forbidden,
+        Refusal::Choice(_) => ErrorType::BadData,
+        Refusal::Unavailable(_) => ErrorType::Unavailable,
+    };
+    let message = refusal.to_string();
+    let mut response = ApiError {
+        error_type,
+        message,
+    }
+    .into_response();
+    if error_type == ErrorType::Unauthorized {
+        // A browser asks for a password only after `Basic`.
+        let scheme = if caller.has_users { "Basic" } else { "Bearer" };
+        (response.headers_mut()).insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
+    }
+    response
+}
