@@ -1,6 +1,7 @@
 //! Generates the messages, clients and servers from `proto/*.proto`.
 fn main() -> std::io::Result<()> {
     let files = [
+        "activity",
         "archive",
         "common",
         "cluster",

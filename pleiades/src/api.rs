@@ -24,6 +24,15 @@ impl Api {
         Ok(Self { client, root })
     }
 
+    /// Makes the reads of this client count as no use of their metrics, since it reads all of them.
+    #[must_use]
+    pub(crate) fn only_looking(self) -> Self {
+        Self {
+            root: self.root.with_headers([("X-Pleiades-Usage", "ignore")]),
+            ..self
+        }
+    }
+
     pub(crate) fn request(&self, path: &str) -> Request {
         Request {
             url: format!("{}{path}", self.root.url),

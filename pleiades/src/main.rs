@@ -28,7 +28,7 @@ use crate::{
     },
     run::{
         all, archive, certificates, flags, local, memory::WithMemory, ring, roles, scale, size,
-        test_alert,
+        test_alert, usage,
     },
 };
 
@@ -70,6 +70,8 @@ enum Command {
     Export(export::Export),
     /// Say whether Pleiades and a Prometheus that run side by side give the same results.
     Compare(compare::Compare),
+    /// Say which metrics nobody reads, what dropping them saves, and how to drop them. Needs --usage.record on the queriers.
+    Usage(usage::Usage),
     /// Show or check the archive in a bucket.
     #[command(subcommand)]
     Archive(archive::Command),
@@ -179,6 +181,7 @@ async fn main() -> ExitCode {
         Command::Import(args) => import::run(args).await,
         Command::Export(args) => export::run(args).await,
         Command::Compare(args) => return compare::run(args).await,
+        Command::Usage(args) => usage::run(args).await,
         Command::Archive(command) => archive::run(command).await,
         Command::Ring(args) => ring::run(args).await,
         Command::Scale(args) => scale::run(args).await,

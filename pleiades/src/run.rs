@@ -13,3 +13,4 @@ pub(crate) mod scale;
 pub(crate) mod shutdown;
 pub(crate) mod size;
 pub(crate) mod test_alert;
+pub(crate) mod usage;

@@ -63,6 +63,8 @@ pub(crate) enum Class {
 pub(crate) struct Access {
     /// The name of the caller, as the teams file would have it.
     pub(crate) login: Option<String>,
+    /// Whether the file names the caller as an admin.
+    pub(crate) is_admin: bool,
     /// The file, if it is enforced.
     pub(crate) file: Option<Arc<Teams>>,
     /// `None` if the request is for all series.

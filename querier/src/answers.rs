@@ -7,8 +7,10 @@
 mod archive;
 mod cluster;
 mod history;
+mod queries;
 mod senders;
 mod teams;
+mod usage;
 
 use std::collections::BTreeMap;
 
@@ -16,7 +18,7 @@ use model::{Labels, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-pub use self::{archive::*, cluster::*, history::*, senders::*, teams::*};
+pub use self::{archive::*, cluster::*, history::*, queries::*, senders::*, teams::*, usage::*};
 
 // A whole number is written without a fraction, since clients may read it as an integer.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]

@@ -10,6 +10,7 @@ mod body;
 mod cardinality;
 mod cluster;
 mod cors;
+mod drop;
 mod error;
 mod exemplars;
 mod explanation;
@@ -19,12 +20,14 @@ mod import;
 mod labels;
 mod lifecycle;
 mod local_replay;
+mod members;
 mod metadata;
 mod notifications;
 mod openapi;
 mod otlp;
 mod params;
 mod push;
+mod queries;
 mod query;
 mod relabelling;
 mod remote_read;
@@ -34,7 +37,6 @@ mod result;
 mod routes;
 mod routing;
 mod rule_check;
-mod rulers;
 mod rules;
 mod search;
 mod self_metrics;
@@ -45,6 +47,7 @@ mod targets;
 mod trace;
 mod tree;
 mod tsdb;
+mod usage;
 mod whoami;
 mod write;
 
@@ -89,6 +92,8 @@ impl Deref for Api {
 /// The state that all requests share.
 pub(crate) struct ApiState {
     pub(crate) guard: Arc<Guard>,
+    /// Reads all series, for answers that depend on those of other teams.
+    pub(crate) whole: Engine,
     /// The active series of each team.
     pub(crate) team_series: watch::Receiver<HashMap<String, u64>>,
     /// Calls the leading discoverer.

@@ -144,6 +144,9 @@ pub struct QueryArgs {
         default_value_t = 50_000_000
     )]
     pub query_max_samples: usize,
+    /// Record who reads which metrics, as the series pleiades_usage_reads. The Cardinality page and `pleiades usage` then show what nobody reads.
+    #[arg(long = "usage.record", env = "PLEIADES_USAGE_RECORD")]
+    pub usage_record: bool,
     /// Maximum memory of a single query, such as 2GB. Queries fail if they need more. Defaults to --query.max-total-memory.
     #[arg(
         long = "query.max-memory",
@@ -245,6 +248,7 @@ impl From<QueryArgs> for QuerySettings {
             metadata_labels: args.features.has(Feature::TypeAndUnitLabels),
             delayed_name_removal: args.features.has(Feature::PromqlDelayedNameRemoval),
             per_step_stats: args.features.has(Feature::PromqlPerStepStats),
+            records_usage: args.usage_record,
         }
     }
 }

@@ -8,6 +8,7 @@
 //! rulers.
 
 mod access;
+mod activity;
 pub mod answers;
 mod api;
 mod args;
@@ -23,12 +24,14 @@ mod number;
 mod page;
 mod query;
 mod read;
+mod read_counts;
 mod ready;
 mod settings;
 #[cfg(test)]
 mod testing;
 mod times;
 mod union;
+mod usage;
 mod visible;
 mod write;
 
@@ -43,7 +46,7 @@ use std::{sync::Arc, time::Duration};
 use cluster::{Cluster, Load, Membership, Past};
 use futures::{FutureExt as _, future::BoxFuture};
 use prometheus_client::registry::Registry;
-use proto::v1::querier_server::QuerierServer;
+use proto::v1::{activity_server::ActivityServer, querier_server::QuerierServer};
 use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
@@ -129,6 +132,12 @@ pub fn run(
         });
         let service = QuerierServer::new(grpc::Service(engine.for_rules()))
             .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
+        let activity = ActivityServer::new(activity::Service(engine.clone()))
+            .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
+        if let Some(counts) = engine.read_counts.clone() {
+            let (engine, id) = (engine.clone(), settings.member.identity.id.clone());
+            tasks.spawn("usage", |stop| usage::saving::run(engine, counts, id, stop));
+        }
         let shared = Arc::new(ApiState {
             notifications: Notifications::start(
                 &mut tasks,
@@ -144,6 +153,7 @@ pub fn run(
             })),
             shutdown,
             guard,
+            whole: engine.clone(),
             team_series: membership.team_series(),
             discoverers: membership.discoverers().clone(),
             receiver,
@@ -159,7 +169,7 @@ pub fn run(
         tasks.spawn("http", |stop| {
             http.with_further_logins().serve(router, stop)
         });
-        let routes = tonic::service::Routes::new(service);
+        let routes = tonic::service::Routes::new(service).add_service(activity);
         tasks.spawn("grpc", |stop| serve_grpc(listeners.grpc, routes, stop));
         Ok(tasks.run(GRACE).await?)
     })

@@ -18,7 +18,7 @@ use flate2::read::GzDecoder;
 
 /// The paths that show the page, which chooses the view by the path. Some are Prometheus' names for a view, since links in alerts
 /// use them.
-const PATHS: [&str; 16] = [
+const PATHS: [&str; 17] = [
     "/",
     "/alertmanager-discovery",
     "/alerts",
@@ -29,6 +29,7 @@ const PATHS: [&str; 16] = [
     "/flags",
     "/graph",
     "/licenses",
+    "/queries",
     "/query",
     "/rules",
     "/service-discovery",

@@ -4,6 +4,7 @@
 //! text -> Expr -> Plan -> data from the ingesters --> merge -> evaluate
 //!         └─ on the reactor ──────────────────────┘   └─ off it ──────┘
 //! ```
+pub(crate) mod activity;
 mod asker;
 mod cached;
 pub(crate) mod evaluate;
@@ -13,6 +14,7 @@ pub(crate) mod log;
 mod pieces;
 mod queue;
 mod select;
+mod shape;
 
 use std::{
     collections::HashMap,
@@ -31,6 +33,7 @@ use tracing::Instrument as _;
 
 pub(crate) use self::asker::Asker;
 use self::{
+    activity::{Activity, Running},
     execution::Execution,
     queue::{Place, Queue},
 };
@@ -40,6 +43,7 @@ use crate::{
     configuration::Configuration,
     metrics::{ByOutcome, ByTeam, Metrics, Outcome},
     read::{DataState, ReadError, Reader, explain::Explanation},
+    read_counts::ReadCounts,
     visible::Visible,
 };
 
@@ -176,6 +180,9 @@ pub(crate) struct Engine {
     pub(crate) view: View,
     pub(crate) reader: Reader,
     pub(crate) asker: Arc<Asker>,
+    pub(crate) activity: Arc<Activity>,
+    /// `None` without `--usage.record`.
+    pub(crate) read_counts: Option<Arc<ReadCounts>>,
     /// The memory of the queries of each team that has any.
     team_memory: Arc<Mutex<HashMap<String, Arc<MemoryShare>>>>,
     settings: QuerySettings,
@@ -208,6 +215,8 @@ impl Engine {
             components,
             view,
             asker: Arc::default(),
+            activity: Arc::new(Activity::new()),
+            read_counts: settings.records_usage.then(Arc::default),
             team_memory: Arc::default(),
             settings,
             permits: Queue::new(settings.max_concurrency, MAX_WAITING),
@@ -223,6 +232,11 @@ impl Engine {
     pub(crate) fn for_rules(&self) -> Self {
         Self {
             reader: self.reader.for_rules(),
+            asker: Arc::new(Asker {
+                reader: "rules".to_owned(),
+                is_rule: true,
+                ..Asker::default()
+            }),
             permits: Queue::new(self.settings.max_concurrency, usize::MAX),
             parsers: Queue::new(self.threads.get().div_ceil(4), usize::MAX),
             ..self.clone()
@@ -247,6 +261,13 @@ impl Engine {
             .restrict(visible, memory, asker.limits.query_memory);
         engine.asker = Arc::new(asker);
         engine
+    }
+
+    /// Records that the asker uses the metrics of `selectors`.
+    pub(crate) fn count_reads<'a>(&self, selectors: impl IntoIterator<Item = &'a Vec<Matcher>>) {
+        if let Some(counts) = self.read_counts.as_ref().filter(|_| self.asker.is_counted) {
+            counts.add(selectors, &self.asker.reader, &self.asker.teams.join("|"));
+        }
     }
 
     /// Returns the series that this engine reads.
@@ -277,16 +298,22 @@ impl Engine {
     /// # Errors
     /// [`QueryError`]
     pub(crate) async fn answer(&self, query: Query) -> Result<Answer, QueryError> {
-        let begun = Instant::now();
+        let whole = self.reader.share.clone();
+        let running = (self.activity).begin(&query.text, query.steps, &self.asker, whole);
+        let mut own = self.clone();
+        own.reader.share = Some(Arc::clone(&running.memory));
         let mut record = Record {
-            metrics: Arc::clone(&self.metrics),
-            asker: Arc::clone(&self.asker),
-            begun,
+            engine: self,
+            running: &running,
+            n_samples: 0,
             outcome: Outcome::Canceled,
         };
         self.metrics.queries_active.inc();
         let span = tracing::info_span!("query", text = %query.text, steps = query.steps.count());
-        let answer = self.answer_within(&query, begun).instrument(span).await;
+        let work = own.answer_within(&query, &running).instrument(span);
+        let answer = running.canceled.run_until_cancelled(work).await;
+        let answer = answer.unwrap_or(Err(EvalError::Canceled.into()));
+        record.n_samples = answer.as_ref().map_or(0, |one| one.costs.samples.total);
         self.log(&query, &answer).await;
         if let Err(QueryError::QueueFull(_) | QueryError::Eval(EvalError::TooMuchMemory)) = &answer
             && let Some(team) = self.asker.teams.first().cloned()
@@ -301,6 +328,7 @@ impl Engine {
             Ok(answer) if answer.is_complete => Outcome::Success,
             Ok(_) => Outcome::Partial,
             Err(QueryError::Parse(_)) => Outcome::Invalid,
+            Err(QueryError::Eval(EvalError::Canceled)) => Outcome::Canceled,
             Err(QueryError::Eval(_)) => Outcome::Execution,
             Err(QueryError::Timeout(_)) => Outcome::Timeout,
             Err(QueryError::Unavailable(_) | QueryError::QueueFull(_)) => Outcome::Unavailable,
@@ -308,8 +336,8 @@ impl Engine {
         answer
     }
 
-    async fn answer_within(&self, query: &Query, begun: Instant) -> Result<Answer, QueryError> {
-        let limit = self.settings.timeout;
+    async fn answer_within(&self, query: &Query, running: &Running) -> Result<Answer, QueryError> {
+        let (limit, begun) = (self.settings.timeout, running.begun);
         let deadline = begun + query.timeout.map_or(limit, |asked| asked.min(limit));
         let (options, language, steps) = (self.options(query), self.settings.language, query.steps);
         let plan = move |text: &str| -> Result<(Plan, Expr), QueryError> {
@@ -320,6 +348,7 @@ impl Engine {
         if !query.is_ordered && plan.order == ResultOrder::ByLabels {
             plan.order = ResultOrder::Unspecified;
         }
+        self.count_reads(plan.selections.iter().map(|one| &one.matchers));
         let patterns = self.new_request();
         let reserved = patterns.reserve(plan.n_pattern_bytes);
         reserved.map_err(|_| EvalError::TooMuchMemory)?;
@@ -332,6 +361,7 @@ impl Engine {
                 .await?,
             engine: self,
             query,
+            running,
             permit: Arc::new(self.permits.enter(&self.asker, deadline).await?),
             queued: begun.elapsed(),
             deadline,
@@ -426,27 +456,28 @@ impl Engine {
 }
 
 /// Records a query when it ends or is dropped because its client is gone.
-struct Record {
-    metrics: Arc<Metrics>,
-    asker: Arc<Asker>,
-    begun: Instant,
+struct Record<'a> {
+    engine: &'a Engine,
+    running: &'a Running,
+    n_samples: u64,
     outcome: Outcome,
 }
 
-impl Drop for Record {
+impl Drop for Record<'_> {
     fn drop(&mut self) {
-        let outcome = self.outcome;
-        self.metrics.queries_active.dec();
-        self.metrics
-            .queries
-            .get_or_create(&ByOutcome { outcome })
-            .inc();
-        let seconds = self.begun.elapsed().as_secs_f64();
-        self.metrics.query_duration.observe(seconds);
-        if let Some(team) = self.asker.teams.first().cloned() {
+        let (metrics, outcome) = (&self.engine.metrics, self.outcome);
+        self.engine.activity.end(self.running, self.n_samples);
+        metrics.queries_active.dec();
+        metrics.queries.get_or_create(&ByOutcome { outcome }).inc();
+        let seconds = self.running.begun.elapsed().as_secs_f64();
+        metrics.query_duration.observe(seconds);
+        if let Some(team) = self.running.asker.teams.first().cloned() {
             let team = ByTeam { team };
-            self.metrics.team_queries.get_or_create(&team).inc();
-            (self.metrics.team_query_seconds.get_or_create(&team)).inc_by(seconds);
+            metrics.team_queries.get_or_create(&team).inc();
+            metrics
+                .team_query_seconds
+                .get_or_create(&team)
+                .inc_by(seconds);
         }
     }
 }

@@ -132,6 +132,8 @@ pub struct QuerySettings {
     pub metadata_labels: bool,
     /// `--enable-feature=promql-per-step-stats`
     pub per_step_stats: bool,
+    /// Whether it is recorded who reads which metrics.
+    pub records_usage: bool,
 }
 
 impl Default for QuerySettings {
@@ -153,6 +155,7 @@ impl Default for QuerySettings {
             start_timestamps: false,
             metadata_labels: false,
             per_step_stats: false,
+            records_usage: false,
         }
     }
 }

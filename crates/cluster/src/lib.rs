@@ -26,6 +26,7 @@ mod role;
 mod seen;
 mod state;
 mod teams;
+mod usage;
 mod watch;
 mod write;
 
@@ -50,5 +51,6 @@ pub use role::{check_role, role_name};
 pub use seen::Seen;
 pub use state::{Cluster, ring_members};
 pub use teams::{CommittedTeams, TeamsCache, check_release};
+pub use usage::{MEMORY_PER_SERIES, USAGE_READS, USAGE_RECORDING, is_usage_metric};
 pub use watch::follow;
 pub use write::{KnownSeries, Push, PushedSeries, WriteError, WriteOutcome, write, write_observed};

@@ -52,6 +52,7 @@ impl QueueSettings {
     /// Returns the labels under which a series goes to the [encoder](Self::encoder), or `None` if it is dropped.
     pub(super) fn labels(&self, own: &Labels) -> Option<Labels> {
         let labels = match &self.remote.relabel[..] {
+            _ if cluster::is_usage_metric(own.metric_name()) => None,
             [] => Some(own.clone()),
             rules if self.external_labels.is_empty() => relabel(own, rules),
             rules => relabel(&own.with_defaults(&self.external_labels), rules),

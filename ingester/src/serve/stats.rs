@@ -5,9 +5,9 @@ use coverage::ShardSet;
 use model::Matcher;
 use proto::{WireError, v1};
 use tonic::Status;
-use tsdb::{CardinalityStats, LabelCardinality, LabelUsage};
+use tsdb::{CardinalityStats, LabelCardinality, LabelUsage, Tsdb};
 
-use crate::serve::Serving;
+use crate::{error::status, serve::Serving};
 
 /// Returns the statistics of the database, with the cardinality of the shards in `request`.
 pub(super) async fn stats(
@@ -21,6 +21,16 @@ pub(super) async fn stats(
     };
     let selectors = request.selectors.iter().map(Vec::<Matcher>::try_from);
     let selectors = selectors.collect::<Result<Vec<_>, _>>()?;
+    let mut bytes_per_day = None;
+    if let Some(shards) = shards.clone().filter(|_| request.estimates_disk) {
+        let selectors = selectors.clone();
+        let estimate =
+            move |db: &Tsdb| db.estimate_bytes(|shard| shards.contains(shard), &selectors);
+        let share = serving.storage.in_background(estimate).await;
+        bytes_per_day = share
+            .map_err(|error| status(&error))?
+            .map(|share| share.bytes_per_day);
+    }
     let db = serving.storage.db.clone();
     let collect = move || {
         let limit = request.n_pairs as usize;
@@ -48,6 +58,7 @@ pub(super) async fn stats(
         max_time_millis: times.map_or(0, |range| range.end().as_millis()),
         index: cardinality.map(index_stats),
         usage,
+        bytes_per_day,
     })
 }
 

@@ -3,7 +3,7 @@
 //! Targets come first, then the definitions of rules, series, queries, and the history. A difference gets the cause of an earlier one from which it follows.
 mod bounds;
 mod comparison;
-mod dashboards;
+pub(crate) mod dashboards;
 mod history;
 pub(crate) mod nearest;
 mod noise;
@@ -102,7 +102,7 @@ impl Compare {
                 &ClientArgs::of_file(self.against_http.clone()),
                 &self.against,
             )?,
-            pleiades: Api::new(&self.client, &self.url)?,
+            pleiades: Api::new(&self.client, &self.url)?.only_looking(),
         };
         let (targets, groups) = (
             servers::get(&apis, "targets?state=active").await?,
@@ -147,6 +147,7 @@ impl Compare {
         .await?;
         let mut names = BTreeSet::from_iter(names.iter().flat_map(items).map(text));
         names.retain(|name| !["up", "ALERTS", "ALERTS_FOR_STATE"].contains(name));
+        names.retain(|name| !cluster::is_usage_metric(name));
         let (recorded, scraped): (Vec<&str>, Vec<&str>) = names.iter().partition(|name| {
             shared_rules
                 .iter()

@@ -76,7 +76,7 @@ impl Export {
             "--start is after the end, {}",
             date(end)
         );
-        let api = Api::new(&self.client, &self.url)?;
+        let api = Api::new(&self.client, &self.url)?.only_looking();
         let server = Server::new(&api);
         wait(server.check())?;
         let scope = Scope {

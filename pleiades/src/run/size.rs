@@ -14,7 +14,7 @@ const GIB: f64 = 1024.0 * MIB;
 /// CPU time to scrape and store a sample, in seconds.
 const CPU_PER_SAMPLE: f64 = 1.74e-6;
 /// Resident memory for an active series.
-const MEMORY_PER_SERIES: f64 = 781.0;
+const MEMORY_PER_SERIES: f64 = cluster::MEMORY_PER_SERIES as f64;
 /// Resident memory of an ingester without its series, once rules and dashboards over days have filled its caches.
 const MEMORY_PER_INGESTER: f64 = 192.0 * MIB;
 /// Further memory for each series of a target while that is compacted, sealed or copied.

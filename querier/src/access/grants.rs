@@ -44,6 +44,7 @@ impl Grants {
         };
         Ok(Access {
             login: self.login.name(&self.file),
+            is_admin: self.is_admin(),
             file: Some(self.file),
             teams,
         })

@@ -3,18 +3,21 @@ use std::sync::Arc;
 
 use axum::{
     extract::{Request, State},
-    http::{HeaderValue, header},
+    http::{HeaderMap, HeaderValue, header},
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
 use web::Caller;
 
-use super::{Api, ApiError, error::ErrorType};
+use super::{Api, ApiError, error::ErrorType, push::header_text};
 use crate::{
     access::{Class, Refusal},
     query::Asker,
     visible::Visible,
 };
+
+/// Longer names of readers and panels are cut.
+const MAX_NAME_BYTES: usize = 64;
 
 /// Returns the state for the handler of `request`, or the response that refuses it.
 pub(super) async fn admit(
@@ -29,6 +32,9 @@ pub(super) async fn admit(
     let mut asker = Asker {
         login: access.login.clone(),
         address: caller.address,
+        reader: reader(&head.headers, access.login.as_deref()),
+        panel: short(&head.headers, "x-panel-id").to_owned(),
+        is_counted: short(&head.headers, "x-pleiades-usage") != "ignore",
         ..Asker::default()
     };
     let mut visible = Visible::default();
@@ -66,6 +72,30 @@ pub(super) async fn guard_others(
         Ok(()) => next.run(Request::from_parts(head, body)).await,
         Err(refusal) => refuse(refusal, &caller),
     }
+}
+
+/// Returns the name under which the reads of a request are recorded.
+fn reader(headers: &HeaderMap, login: Option<&str>) -> String {
+    let product = short(headers, "user-agent").split(['/', ' ']).next();
+    match (
+        short(headers, "x-dashboard-uid"),
+        short(headers, "x-rule-uid"),
+        login,
+    ) {
+        ("", "", Some(login)) => login.to_owned(),
+        ("", "", None) => format!(
+            "agent:{}",
+            product.filter(|name| !name.is_empty()).unwrap_or("unknown")
+        ),
+        ("", rule, _) => format!("grafana-rule:{rule}"),
+        (dashboard, ..) => format!("dashboard:{dashboard}"),
+    }
+}
+
+/// Returns the beginning of a header, or nothing.
+fn short<'h>(headers: &'h HeaderMap, name: &str) -> &'h str {
+    let text = header_text(headers, name);
+    &text[..text.len().min(MAX_NAME_BYTES)]
 }
 
 fn caller_of(request: &Request) -> Caller {

@@ -20,12 +20,13 @@ pub(super) async fn query(State(api): State<Arc<Api>>, params: Params) -> Answer
         .map_err(|_| ApiError::bad_data("end timestamp must not be before start timestamp"))?;
     let expr = api.engine.parse(params.get("query")).await?;
     let expr = expr.map_err(|error| ApiError::bad_data(error.to_string()))?;
-    let restricted = |selector: &[Matcher]| {
-        let mut selector = selector.to_vec();
+    let written = Vec::from_iter(expr.selectors().into_iter().map(<[_]>::to_vec));
+    api.engine.count_reads(&written);
+    let restricted = |mut selector: Vec<Matcher>| {
         api.engine.visible().restrict(&mut selector);
         v1::Selector::from(&selector[..])
     };
-    let selectors: Vec<_> = expr.selectors().into_iter().map(restricted).collect();
+    let selectors: Vec<_> = written.into_iter().map(restricted).collect();
     if selectors.is_empty() {
         return Ok(Reply::of(|json| json.raw("[]")));
     }

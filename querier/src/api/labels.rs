@@ -199,8 +199,10 @@ async fn series_query(
 ) -> Result<SeriesQuery, ApiError> {
     let limit = params.limit()?;
     let range = params.range()?;
+    let selectors = params.selectors(&api.engine, invalid).await?;
+    api.engine.count_reads(&selectors);
     Ok(SeriesQuery {
-        selectors: params.selectors(&api.engine, invalid).await?,
+        selectors,
         range,
         limit,
     })

@@ -11,10 +11,10 @@ use futures::future::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::{
-    Api, admin, admission, archive, backfill, backtest, cardinality, cluster, exemplars, features,
-    federate, import, labels, lifecycle, metadata, notifications, openapi, otlp, query,
-    relabelling, remote_read, routing, rule_check, rules, search, self_metrics, senders, status,
-    storage, targets, trace, tree, tsdb, whoami, write,
+    Api, admin, admission, archive, backfill, backtest, cardinality, cluster, drop, exemplars,
+    features, federate, import, labels, lifecycle, metadata, notifications, openapi, otlp, queries,
+    query, relabelling, remote_read, routing, rule_check, rules, search, self_metrics, senders,
+    status, storage, targets, trace, tree, tsdb, usage, whoami, write,
 };
 use crate::{
     access::Class::{self, Admin, Login, Read, Status, Write},
@@ -183,6 +183,15 @@ pub(super) fn all() -> Vec<Route> {
         route(Read, GET, "/api/v1/status/tsdb", tsdb::tsdb, "Counts the active series.")
             .takes("limit"),
         route(Status, GET, "/api/v1/status/tsdb/blocks", storage::blocks, "Lists the stored days of each ingester."),
+        route(Read, GET, "/api/v1/status/active_queries", queries::active, "Lists the running queries of all queriers.").answers::<Vec<answers::ActiveQuery>>(),
+        route(Read, GET, "/api/v1/status/top_queries", queries::top, "Lists the most expensive queries of all queriers.")
+            .takes("topN maxLifetime").answers::<answers::TopQueries>(),
+        route(Read, ACTION, "/api/v1/admin/queries/cancel", queries::cancel, "Ends a running query.")
+            .takes("id!").returns(""),
+        route(Read, GET, "/api/v1/status/usage", usage::usage, "Says who reads each metric, and what nobody reads.")
+            .takes("days").answers::<answers::UsageReport>(),
+        route(Read, FORM, "/api/v1/status/usage/drop", drop::effect, "Says what dropping series saves, who would notice, and how to do it.")
+            .takes("match[]! days").answers::<answers::DropEffect>(),
         route(Login, GET, "/api/v1/status/walreplay", status::wal_replay, "Returns zeros, since a querier has no log."),
         route(Status, GET, "/api/v1/notifications", notifications::active, "Lists the notices about the server itself."),
         route(Status, GET, "/api/v1/notifications/live", notifications::live, "Streams these notices.").returns("text/event-stream"),

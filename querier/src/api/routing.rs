@@ -12,7 +12,7 @@ use proto::v1;
 
 use super::{
     Answered, Api, Reply,
-    rulers::{RulerRpc, ask_rulers},
+    members::{RulerRpc, ask_rulers},
 };
 use crate::json::Fields;
 

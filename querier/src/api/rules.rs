@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::{
     Answered, Api, ApiError, Params, Reply,
-    rulers::{RulerRpc, ask_rulers},
+    members::{RulerRpc, ask_rulers},
 };
 use crate::{
     json::{Fields, Json},

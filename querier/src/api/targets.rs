@@ -199,6 +199,12 @@ async fn discovered(api: &Api) -> Result<Discovered, String> {
 
 /// Returns the last scrapes of the caller's targets on all ingesters, and warnings if some did not answer.
 pub(super) async fn scrapes(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
+    let (mut scrapes, warnings) = scrapes_of_all_teams(api).await?;
+    scrapes.retain(|_, (target, _)| api.engine.visible().has(&target.labels));
+    Ok((scrapes, warnings))
+}
+
+pub(super) async fn scrapes_of_all_teams(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
     let now = api.engine.components.clock.now();
     let asked = api
         .engine
@@ -213,11 +219,7 @@ pub(super) async fn scrapes(api: &Api) -> Result<(Scrapes, Vec<String>), ApiErro
         of_node.map(move |status| (node, status))
     });
     for (node, status) in statuses {
-        let target = status
-            .target
-            .as_ref()
-            .and_then(|one| Target::try_from(one).ok());
-        let Some(target) = target.filter(|one| api.engine.visible().has(&one.labels)) else {
+        let Some(Ok(target)) = status.target.as_ref().map(Target::try_from) else {
             continue;
         };
         let mut scrape = Scrape {

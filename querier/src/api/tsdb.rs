@@ -11,7 +11,7 @@ use std::{
 use axum::extract::State;
 use cluster::{Cluster, IngesterClient, IngesterRpc};
 use coverage::ShardSet;
-use model::{CardinalitySketch, NodeId, Shard, TimeRange};
+use model::{CardinalitySketch, Matcher, NodeId, Shard, TimeRange};
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
@@ -86,19 +86,31 @@ pub(super) async fn ask(
     limit: usize,
     usage_by: Option<&str>,
 ) -> Result<Answers<v1::StatsResponse>, ApiError> {
+    let request = v1::StatsRequest {
+        n_pairs: limit.max(MIN_PAIRS) as u32,
+        usage_by: usage_by.map(str::to_owned),
+        ..v1::StatsRequest::default()
+    };
+    ask_about(api, Vec::new(), request).await
+}
+
+/// Like [`ask`], with the shards and the visible part of `selectors` added to `request`.
+pub(super) async fn ask_about(
+    api: &Api,
+    selectors: Vec<Vec<Matcher>>,
+    mut request: v1::StatsRequest,
+) -> Result<Answers<v1::StatsResponse>, ApiError> {
     let mut cluster = api.engine.cluster()?;
     let now = TimeRange::at(api.engine.components.clock.now());
     let mut lost = BTreeSet::new();
-    let selectors = api.engine.visible().restrict_list(Vec::new());
-    let selectors = Vec::from_iter(selectors.iter().map(|one| v1::Selector::from(&one[..])));
+    let selectors = api.engine.visible().restrict_list(selectors);
+    request.selectors = Vec::from_iter(selectors.iter().map(|one| v1::Selector::from(&one[..])));
     loop {
         let shares = shares(&cluster, &lost);
         let ask = |node: NodeId, ingester: IngesterClient| {
             let request = v1::StatsRequest {
                 shards: shares.get(&node).map_or_else(Vec::new, ShardSet::encode),
-                n_pairs: limit.max(MIN_PAIRS) as u32,
-                usage_by: usage_by.map(str::to_owned),
-                selectors: selectors.clone(),
+                ..request.clone()
             };
             let call = |mut rpc: IngesterRpc| async move { rpc.stats(request).await };
             ingester.call(call)

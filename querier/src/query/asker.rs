@@ -12,6 +12,13 @@ pub(crate) struct Asker {
     pub(crate) limits: TeamLimits,
     pub(crate) login: Option<String>,
     pub(crate) address: Option<IpAddr>,
+    /// The dashboard, the rule of Grafana, the login or the program that reads.
+    pub(crate) reader: String,
+    /// The panel of that dashboard.
+    pub(crate) panel: String,
+    /// Whether its selectors count as a use of their metrics.
+    pub(crate) is_counted: bool,
+    pub(crate) is_rule: bool,
 }
 
 /// Who has a queue of their own.
@@ -23,6 +30,12 @@ pub(super) enum QueueOwner {
 }
 
 impl Asker {
+    /// Returns true if somebody who has `teams`, or all series if that is empty, may see the queries of this asker.
+    pub(super) fn is_seen_by(&self, teams: &[String]) -> bool {
+        teams.is_empty()
+            || !self.teams.is_empty() && self.teams.iter().all(|own| teams.contains(own))
+    }
+
     pub(super) fn queue_owner(&self) -> QueueOwner {
         match (self.teams.first(), &self.login) {
             (Some(team), _) => QueueOwner::Team(team.as_str().into()),

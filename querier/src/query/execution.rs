@@ -9,6 +9,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     Answer, Completeness, Costs, EVALUATION, Engine, Place, Query, QueryError,
+    activity::Running,
     evaluate::{evaluate, is_small},
 };
 use crate::{
@@ -20,6 +21,7 @@ use crate::{
 pub(super) struct Execution<'a> {
     pub(super) engine: &'a Engine,
     pub(super) query: &'a Query,
+    pub(super) running: &'a Running,
     /// Released when all work has ended, even if the caller is gone.
     pub(super) permit: Arc<Place>,
     /// `None` if no other server was asked.
@@ -68,6 +70,7 @@ impl Execution<'_> {
         begun: Instant,
     ) -> Result<Answer, QueryError> {
         let query = self.query;
+        self.running.set_phase("reading");
         let request = Request {
             selections: &plan.selections,
             aggregation: self.overlay(plan).is_none().then(|| Aggregation {
@@ -163,6 +166,7 @@ impl Execution<'_> {
         data: Data,
         memory: &Arc<RequestMemory>,
     ) -> Result<Evaluation, QueryError> {
+        self.running.set_phase("evaluating");
         let canceled = Canceled::default();
         let _guard = canceled.on_drop();
         let overlay = self.overlay(plan).cloned();

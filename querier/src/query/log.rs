@@ -24,6 +24,10 @@ impl Engine {
                     .string("level", "INFO")
                     .string("msg", "promql query logged");
                 write_query(fields, query);
+                fields.string("reader", &self.asker.reader);
+                if !self.asker.teams.is_empty() {
+                    fields.string("team", &self.asker.teams.join("|"));
+                }
                 match answer {
                     Ok(answer) => fields
                         .key("stats")

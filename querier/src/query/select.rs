@@ -57,6 +57,7 @@ impl Engine {
         memory: &Arc<RequestMemory>,
         convert: impl Fn(&Series) -> (T, usize) + Send + 'static,
     ) -> Result<Vec<T>, QueryError> {
+        self.count_reads([&matchers]);
         let permit = self.permit().await?;
         let (mut response, read) = self.read_whole(vec![matchers], range).await?;
         let (canceled, memory) = (Canceled::default(), Arc::clone(memory));

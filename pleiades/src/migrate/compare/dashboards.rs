@@ -12,10 +12,10 @@ use crate::api::{Api, items, text};
 const MAX_DEPTH: usize = 8;
 
 /// The JSON of a dashboard.
-pub(super) struct Dashboard(Value);
+pub(crate) struct Dashboard(Value);
 
 /// Reads a file, or the `.json` files in a folder and below it.
-pub(super) fn read(path: &Path) -> anyhow::Result<Vec<Dashboard>> {
+pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Dashboard>> {
     let (mut all, mut left) = (Vec::new(), vec![(path.to_owned(), 0)]);
     while let Some((path, depth)) = left.pop() {
         let context = || format!("cannot read {}", path.display());
@@ -106,8 +106,29 @@ impl Dashboard {
         contents
     }
 
+    /// Returns the texts that may select metrics, with their variables unfilled: those of the panels, and all that define a variable.
+    pub(crate) fn texts(&self) -> Vec<&str> {
+        let mut all = Vec::from_iter(self.contents().queries.into_iter().map(|(_, query)| query));
+        let mut left = vec![
+            &self.0["templating"],
+            &self.0["variables"],
+            &self.0["annotations"],
+        ];
+        while let Some(value) = left.pop() {
+            all.extend(value.as_str());
+            left.extend(
+                value
+                    .as_object()
+                    .into_iter()
+                    .flat_map(|fields| fields.values()),
+            );
+            left.extend(items(value));
+        }
+        all
+    }
+
     /// Returns the places of the panels that the file only refers to. An export for sharing includes them.
-    pub(super) fn missing_panels(&self) -> Vec<String> {
+    pub(crate) fn missing_panels(&self) -> Vec<String> {
         let included = self.0["__elements"].as_object().into_iter().flatten();
         let included: Vec<&str> = included.map(|(_, panel)| text(&panel["name"])).collect();
         let all = self.contents().library_panels.into_iter();
