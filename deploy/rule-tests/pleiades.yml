@@ -331,6 +331,56 @@ tests:
           - exp_labels: {pair: east, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "3 senders push as the HA pair east, and the samples of only one are stored"}
       - {alertname: PleiadesHaPairThirdReplica, eval_time: 45m}
+  - name: PleiadesTeamNearSeriesLimit
+    input_series:
+      - {series: 'pleiades_team_active_series{job="pleiades", namespace="pleiades", pod="ingester-0", team="shop"}', values: 400x30}
+      - {series: 'pleiades_team_active_series{job="pleiades", namespace="pleiades", pod="ingester-1", team="shop"}', values: 450x20 400x9}
+      - {series: 'pleiades_team_series_limit{job="pleiades", namespace="pleiades", pod="ingester-0", team="shop"}', values: 1000x30}
+      - {series: 'pleiades_team_series_limit{job="pleiades", namespace="pleiades", pod="ingester-1", team="shop"}', values: 1000x30}
+      - {series: 'pleiades_team_active_series{job="pleiades", namespace="pleiades", pod="ingester-0", team="unlimited"}', values: 5000x30}
+    alert_rule_test:
+      - {alertname: PleiadesTeamNearSeriesLimit, eval_time: 14m}
+      - alertname: PleiadesTeamNearSeriesLimit
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {team: shop, namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "The team shop has 85% of the series that it may have"}
+      - {alertname: PleiadesTeamNearSeriesLimit, eval_time: 25m}
+  - name: PleiadesTeamSeriesRefused
+    input_series:
+      - {series: 'pleiades_team_refused_series_total{job="pleiades", namespace="pleiades", pod="ingester-0", team="shop"}', values: 0+5x20 100x9}
+      - {series: 'pleiades_team_refused_series_total{job="pleiades", namespace="pleiades", pod="ingester-0", team="bank"}', values: 7x30}
+    alert_rule_test:
+      - {alertname: PleiadesTeamSeriesRefused, eval_time: 10m}
+      - alertname: PleiadesTeamSeriesRefused
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {team: shop, namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "The team shop is at its limit of series, and its new series are rejected"}
+      - {alertname: PleiadesTeamSeriesRefused, eval_time: 30m}
+  - name: PleiadesTenantHeadersIgnored
+    input_series:
+      - {series: 'pleiades_querier_ignored_tenant_headers_total{job="pleiades", namespace="pleiades", pod="querier-a"}', values: 0+1x40 40x19}
+    alert_rule_test:
+      - {alertname: PleiadesTenantHeadersIgnored, eval_time: 30m}
+      - alertname: PleiadesTenantHeadersIgnored
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "Clients send X-Scope-OrgID, but Pleiades has no teams file. All tenants share their series"}
+      - {alertname: PleiadesTenantHeadersIgnored, eval_time: 60m}
+  - name: PleiadesLoginsUnverifiable
+    input_series:
+      - {series: 'pleiades_querier_refused_requests_total{job="pleiades", namespace="pleiades", pod="querier-a", reason="unavailable"}', values: 0+1x20 20x9}
+      - {series: 'pleiades_querier_refused_requests_total{job="pleiades", namespace="pleiades", pod="querier-a", reason="forbidden"}', values: 0+1x30}
+    alert_rule_test:
+      - {alertname: PleiadesLoginsUnverifiable, eval_time: 10m}
+      - alertname: PleiadesLoginsUnverifiable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "Queriers of Pleiades cannot verify tokens, and answer their callers with status 503"}
+      - {alertname: PleiadesLoginsUnverifiable, eval_time: 30m}
   - name: PleiadesRemoteWriteBehind
     input_series:
       - {series: 'prometheus_remote_storage_queue_highest_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0", remote_name="central", url="http://central/write"}', values: 1121x25 1120x9}

@@ -163,6 +163,33 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} senders push as the HA pair {{ $labels.pair }}, and the samples of only one are stored"
+      - alert: PleiadesTeamNearSeriesLimit
+        expr: |
+          sum by (namespace, team) (pleiades_team_active_series)
+            / max by (namespace, team) (pleiades_team_series_limit)
+            > 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The team {{ $labels.team }} has {{ $value | humanizePercentage }} of the series that it may have"
+      - alert: PleiadesTeamSeriesRefused
+        expr: sum by (namespace, team) (increase(pleiades_team_refused_series_total[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The team {{ $labels.team }} is at its limit of series, and its new series are rejected"
+      - alert: PleiadesTenantHeadersIgnored
+        expr: sum by (namespace) (increase(pleiades_querier_ignored_tenant_headers_total[15m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Clients send X-Scope-OrgID, but Pleiades has no teams file. All tenants share their series"
+      - alert: PleiadesLoginsUnverifiable
+        expr: sum by (namespace) (increase(pleiades_querier_refused_requests_total{reason="unavailable"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queriers of Pleiades cannot verify tokens, and answer their callers with status 503"
       - alert: PleiadesRemoteWriteBehind
         expr: |
           max by (namespace, remote_name, url) (

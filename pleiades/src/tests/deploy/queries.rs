@@ -63,6 +63,14 @@ const SECOND_RELEASE: [(&str, &str); 3] = [
     ),
 ];
 
+/// What the page of Pleiades lacks, since the recorded cluster had no teams.
+const OF_TEAMS: &str = r#"pleiades_team_active_series{team="shop"} 900
+pleiades_team_series_limit{team="shop"} 1000
+pleiades_team_refused_series_total{team="shop"} 0
+pleiades_team_query_seconds_total{team="shop"} 1
+pleiades_querier_refused_requests_total{reason="forbidden"} 1
+pleiades_querier_ignored_tenant_headers_total 0"#;
+
 /// The time of the queries: two hours after the first samples.
 const NOW: Timestamp = Timestamp::from_millis(7_200_000);
 const STEP: u64 = 60_000;
@@ -88,6 +96,7 @@ impl Storage {
             let mut script = format!("load {}s\n", STEP / 1000);
             for line in page
                 .lines()
+                .chain(OF_TEAMS.lines().filter(|_| name == "pleiades"))
                 .chain([&*up])
                 .filter(|line| !line.starts_with('#'))
             {
