@@ -121,6 +121,15 @@ web:
   basicAuthUsers: {}
   basicAuthSecret: ""
   config: {}
+# Callers of the queriers need a login, and get only the series of their teams.
+teams:
+  enabled: false
+  # Your own teams file. The default is files/teams.yml, in which each namespace is a team.
+  config: null
+  # Answer everybody, and log the requests that would be refused.
+  dryRun: false
+  # A Secret with the username and password of Grafana's data source. Every visitor of Grafana reads what this user may read.
+  grafanaSecret: ""
 networkPolicy:
   enabled: true
   querierFrom: []
@@ -148,6 +157,9 @@ enableOTLPReceiver: false
 enableFeatures: []
 # Send no alerts and no samples, while Prometheus still does.
 shadow: false
+usage:
+  # Record who reads which metric.
+  record: true
 
 # The resources of Prometheus Operator. By default, all are selected: see serviceMonitorSelector and the other selectors in README.md.
 operator:

@@ -82,7 +82,7 @@ affinity:
             matchLabels: {{ toJson . }}
 {{- end }}
 
-{{/* Binds a ClusterRole. Takes the root context, the name of the role, and that of a service account. */}}
+{{/* Binds a ClusterRole. Takes the root context, the name of the binding, that of a service account, and that of the role if it is another one. */}}
 {{- define "pleiades.clusterRoleBinding" -}}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -90,9 +90,9 @@ kind: ClusterRoleBinding
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ index . 1 }}
+  name: {{ index (append . (index . 1)) 3 }}
 subjects:
   - kind: ServiceAccount
-    name: {{ last . }}
+    name: {{ index . 2 }}
     namespace: {{ (first .).Release.Namespace | quote }}
 {{- end }}

@@ -15,12 +15,15 @@
 {{- mergeOverwrite $annotations (dig (last .) "serviceAccount" "annotations" dict $values) | toJson }}
 {{- end }}
 
-{{/* The service account. A workload without permissions has one only for its annotations. A third argument is the namespace. */}}
+{{/* The service account. A workload that needs no token has one only for its annotations. A third argument is the namespace. */}}
 {{- define "pleiades.serviceAccount" }}
 {{- $root := first . }}
 {{- $workload := slice . 0 2 }}
 {{- $annotations := include "pleiades.serviceAccount.annotations" $workload | fromJson }}
-{{- if or $annotations (has (index . 1) (list "discoverer" "ingester" "certificates" "kubeStateMetrics")) -}}
+{{- $withToken := list "discoverer" "ingester" "certificates" "kubeStateMetrics" }}
+{{- if $root.Values.teams.enabled }}{{ $withToken = append $withToken "querier" }}{{ end }}
+{{- if include "pleiades.teams.acceptsTokens" $root }}{{ $withToken = append $withToken "import" }}{{ end }}
+{{- if or $annotations (has (index . 1) $withToken) -}}
 apiVersion: v1
 kind: ServiceAccount
 {{ include "pleiades.metadata" (list $root (include "pleiades.serviceAccount.name" $workload) (dict "annotations" $annotations "namespace" (index (append . $root.Release.Namespace) 2))) }}

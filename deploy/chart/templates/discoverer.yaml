@@ -37,6 +37,9 @@ container:
     {{- if .Values.operator.enabled }}
     - --operator.prometheus-file=/etc/pleiades-operator/prometheus.yaml
     {{- end }}
+    {{- if .Values.teams.enabled }}
+    - --teams.file=/etc/pleiades-teams/teams.yml
+    {{- end }}
   env:
     - name: PLEIADES_WEB_ADVERTISE_ADDRESS
       value: $(PLEIADES_ID).{{ $name }}.$(NAMESPACE):9090
@@ -57,11 +60,18 @@ container:
     {{- if .Values.operator.enabled }}
     - {name: operator, mountPath: /etc/pleiades-operator}
     {{- end }}
+    {{- if .Values.teams.enabled }}
+    - {name: teams, mountPath: /etc/pleiades-teams}
+    {{- end }}
 volumes:
   - name: config
     configMap: {name: {{ .Fullname }}-config}
   {{- if .Values.operator.enabled }}
   - name: operator
     configMap: {name: {{ .Fullname }}-operator}
+  {{- end }}
+  {{- if .Values.teams.enabled }}
+  - name: teams
+    configMap: {name: {{ .Fullname }}-teams}
   {{- end }}
 {{- end }}

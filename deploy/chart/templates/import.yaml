@@ -1,7 +1,7 @@
 {{- include "pleiades.init" . }}
 {{- if .Values.import.enabled }}
 {{- $namespace := .Values.import.namespace | default .Release.Namespace }}
-{{- $pod := include "pleiades.pod" (list . "import" (include "pleiades.import.pod" .)) }}
+{{- $pod := include "pleiades.client.pod" (list . "import" (include "pleiades.import.pod" .)) }}
 {{ include "pleiades.serviceAccount" (list . "import" $namespace) }}
 ---
 apiVersion: batch/v1
@@ -16,7 +16,6 @@ spec:
 
 {{- define "pleiades.import.pod" }}
 {{- $import := .Values.import }}
-{{- $hasWeb := include "pleiades.web.isSet" . }}
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
@@ -36,8 +35,8 @@ spec:
       args:
         - import
         - --url={{ .QuerierUrl }}
-        {{- if $hasWeb }}
-        - --http.config.file=/etc/pleiades-web/client.yml
+        {{- with include "pleiades.client.file" . }}
+        - --http.config.file={{ . }}
         {{- end }}
         - {{ ternary $import.source (print "/source/" $import.source | clean) (empty $import.existingClaim) | quote }}
       resources:
@@ -48,9 +47,6 @@ spec:
         {{- else }}
         - {name: scratch, mountPath: /tmp}
         {{- end }}
-        {{- if $hasWeb }}
-        - {name: web, mountPath: /etc/pleiades-web}
-        {{- end }}
   volumes:
     {{- if $import.existingClaim }}
     - name: source
@@ -58,8 +54,5 @@ spec:
     {{- else }}
     - name: scratch
       emptyDir: {}
-    {{- end }}
-    {{- if $hasWeb }}
-    - {{ include "pleiades.web.volume" (list . "client") | fromYaml | toJson }}
     {{- end }}
 {{- end }}

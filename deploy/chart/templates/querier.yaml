@@ -14,7 +14,10 @@ spec:
     {{- include "pleiades.member.pod" (list . "querier") | nindent 4 }}
 
 {{- define "pleiades.querier.pod" }}
-automountServiceAccountToken: false
+automountServiceAccountToken: {{ .Values.teams.enabled }}
+{{- if .Values.teams.enabled }}
+serviceAccountName: {{ .Fullname }}-querier
+{{- end }}
 terminationGracePeriodSeconds: 60
 container:
   args:
@@ -30,6 +33,9 @@ container:
     {{- if .Values.enableOTLPReceiver }}
     - --web.enable-otlp-receiver
     {{- end }}
+    {{- if .Values.teams.dryRun }}
+    - --teams.dry-run
+    {{- end }}
   env:
     - name: POD_IP
       valueFrom: {fieldRef: {fieldPath: status.podIP}}
@@ -41,6 +47,10 @@ container:
       value: {{ include "pleiades.member.addresses" (list . "discoverer" 3) }}
     - name: PLEIADES_INGESTERS
       value: {{ include "pleiades.member.addresses" (list . "ingester" 2) }}
+    {{- if .Values.usage.record }}
+    - name: PLEIADES_USAGE_RECORD
+      value: "true"
+    {{- end }}
   lifecycle:
     preStop: {sleep: {seconds: 5}}
   resources:

@@ -53,6 +53,16 @@
     {{- fail "web.config must not require a login or a client certificate, or Pleiades cannot scrape itself: use web.basicAuthUsers" }}
   {{- end }}
 {{- end }}
+{{- with $values.teams }}
+  {{- range $name, $value := omit . "enabled" }}
+    {{- if and $value (not $values.teams.enabled) }}
+      {{- fail (printf "teams.%s has no effect without teams: set teams.enabled=true" $name) }}
+    {{- end }}
+  {{- end }}
+  {{- if and .grafanaSecret (not $values.web.basicAuthUsers) }}
+    {{- fail "teams.grafanaSecret needs a user with its password: add that to web.basicAuthUsers" }}
+  {{- end }}
+{{- end }}
 {{- with $values.import }}
   {{- if and .enabled (not $values.enableAdminAPI) }}
     {{- fail "import.enabled needs the admin API of the queriers: set enableAdminAPI=true for the time of the import" }}

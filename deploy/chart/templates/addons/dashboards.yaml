@@ -25,7 +25,7 @@ data:
 {{- if .Values.web.tlsSecret }}
   {{- $_ := merge $source (dict "jsonData" (dict "tlsAuthWithCACert" true "serverName" (include "pleiades.web.serverName" .)) "secureJsonData" (dict "tlsCACert" "$PLEIADES_CA")) }}
 {{- end }}
-{{- if .Values.web.basicAuthSecret }}
+{{- if include "pleiades.grafana.secret" . }}
   {{- $_ := merge $source (dict "basicAuth" true "basicAuthUser" "$PLEIADES_USERNAME" "secureJsonData" (dict "basicAuthPassword" "$PLEIADES_PASSWORD")) }}
 {{- end }}
 {{- toYaml $file }}

@@ -49,7 +49,7 @@ spec:
         - name: PLEIADES_CA
           valueFrom: {secretKeyRef: {name: {{ quote . }}, key: ca.crt}}
         {{- end }}
-        {{- with $web.basicAuthSecret }}
+        {{- with include "pleiades.grafana.secret" . }}
         - name: PLEIADES_USERNAME
           valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}
         - name: PLEIADES_PASSWORD

@@ -1,13 +1,42 @@
 {{- include "pleiades.init" . }}
+{{- $name := print .Fullname "-test" }}
+{{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" }}
+{{- if include "pleiades.teams.acceptsTokens" . }}
+# The test reads the namespace of the release, as a team would.
+apiVersion: v1
+kind: ServiceAccount
+{{ include "pleiades.metadata" (list . $name) }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+{{ include "pleiades.metadata" (list . $name) }}
+rules:
+  - apiGroups: [metrics.k8s.io]
+    resources: [pods]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+{{ include "pleiades.metadata" (list . $name) }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $name }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ $name }}
+    namespace: {{ quote .Release.Namespace }}
+---
+{{- end }}
 apiVersion: v1
 kind: Pod
-{{- $pod := include "pleiades.pod" (list . "test" (include "pleiades.test.pod" .)) | fromYaml }}
-{{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" }}
-{{ include "pleiades.metadata" (list . (print .Fullname "-test") (merge (dict "annotations" $hook) $pod.metadata)) }}
+{{- $pod := include "pleiades.client.pod" (list . "test" (include "pleiades.test.pod" .)) | fromYaml }}
+{{ include "pleiades.metadata" (list . $name (merge (dict "annotations" $hook) $pod.metadata)) }}
 {{ toYaml (pick $pod "spec") }}
 
 {{- define "pleiades.test.pod" }}
-{{- $hasWeb := include "pleiades.web.isSet" . }}
+{{- $flags := "" }}
+{{- with include "pleiades.client.file" . }}{{ $flags = printf "--http.config.file=%s " . }}{{ end }}
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
@@ -15,12 +44,17 @@ spec:
   containers:
     - name: query
       # A result shows that discoverers have assigned a target, that ingesters have scraped it, and that queriers reach them.
+      # If the teams file accepts no token of this pod, nothing says that it may read.
       command:
         - sh
         - -c
         - |
           for attempt in $(seq 24); do
-            pleiades query instant {{ if $hasWeb }}--http.config.file=/etc/pleiades-web/client.yml {{ end }}{{ .QuerierUrl }} 'count(up == 1)' | grep '=>' && exit 0
+            {{- if and (include "pleiades.teams.isEnforced" .) (not (include "pleiades.teams.acceptsTokens" .)) }}
+            pleiades check ready {{ $flags }}--url={{ .QuerierUrl }} && exit 0
+            {{- else }}
+            pleiades query instant {{ $flags }}{{ .QuerierUrl }} 'count(up == 1)' | grep '=>' && exit 0
+            {{- end }}
             sleep 5
           done
           echo "no target is up, or the queriers do not answer"
@@ -28,10 +62,4 @@ spec:
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
-  {{- if $hasWeb }}
-      volumeMounts:
-        - {name: web, mountPath: /etc/pleiades-web}
-  volumes:
-    - {{ include "pleiades.web.volume" (list . "client") | fromYaml | toJson }}
-  {{- end }}
 {{- end }}

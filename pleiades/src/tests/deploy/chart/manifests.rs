@@ -133,6 +133,7 @@ fn each_switch_equals_a_component() {
         "components/kube-state-metrics": {"kubeStateMetrics.enabled": true},
         "components/load-balancer": {"service.type": "LoadBalancer"},
         "components/no-network-policies": {"networkPolicy.enabled": false},
+        "components/no-usage-record": {"usage.record": false},
         "components/node-exporter": {"nodeExporter.enabled": true},
         "components/openshift": {"fixedUsers": false},
         "components/operator": {
@@ -144,6 +145,8 @@ fn each_switch_equals_a_component() {
         "components/otlp-receiver": {"enableOTLPReceiver": true},
         "components/remote-write-receiver": {"enableRemoteWriteReceiver": true},
         "components/shadow": {"shadow": true},
+        "components/teams": {"teams.enabled": true},
+        "components/teams components/teams-dry-run": {"teams.enabled": true, "teams.dryRun": true},
         "components/admin-api import": {
             "enableAdminAPI": true,
             "import.enabled": true,

@@ -158,6 +158,23 @@ fn the_retention_of_the_archive_is_valid_and_restarts_no_pod() {
 }
 
 #[test]
+fn with_teams_grafana_does_not_get_the_login_of_pleiades() {
+    if !has_helm() {
+        return;
+    }
+    let users = json!({"own": format!("$2y$10${:053}", 0)});
+    let web = json!({"basicAuthSecret": "own-login", "basicAuthUsers": users});
+    let has_login = |teams: Value| {
+        let objects = render(&json!({"web": web, "teams": teams}));
+        let grafana = named(&objects, "Deployment", "grafana");
+        grafana.to_string().contains("own-login")
+    };
+    assert!(has_login(json!({"enabled": false})));
+    assert!(!has_login(json!({"enabled": true})));
+    assert!(!has_login(json!({"enabled": true, "grafanaSecret": "a"})));
+}
+
+#[test]
 fn the_replication_factor_restarts_no_pod() {
     if !has_helm() {
         return;

@@ -20,6 +20,7 @@ fn every_value_changes_what_is_rendered() {
             "httpRoute": {"enabled": true, "parentRefs": [{"name": "a"}]},
             "import": {"enabled": true, "source": "a"},
             "enableAdminAPI": true,
+            "teams": {"enabled": true},
             "service": {"type": "LoadBalancer"},
             "web": {"tlsSecret": "a", "basicAuthSecret": "a", "basicAuthUsers": {"a": format!("$2y$10${:053}", 0)}},
         }),
@@ -126,7 +127,13 @@ fn wrong_values_are_refused_by_name() {
         [{"archive": {"url": "s3://a", "adopt": true, "readOnly": true}}, "exclude each other"],
         [{"archive": {"url": "s3://a", "readOnly": true, "retention": {"default": "1y"}}}, "no effect with archive.readOnly"],
     ]);
-    for case in [&cases, &of_archive]
+    let of_teams = json!([
+        [{"teams": {"dryRun": true}}, "teams.dryRun has no effect without teams"],
+        [{"teams": {"config": "admins: [user:a]"}}, "teams.config has no effect without teams"],
+        [{"teams": {"enabled": true, "config": "["}}, "teams.config is not valid YAML"],
+        [{"teams": {"enabled": true, "grafanaSecret": "a"}}, "teams.grafanaSecret needs"],
+    ]);
+    for case in [&cases, &of_archive, &of_teams]
         .into_iter()
         .flat_map(|all| all.as_array().unwrap())
     {
