@@ -3,6 +3,7 @@ mod chart;
 mod discovery;
 mod queries;
 mod released;
+mod teams;
 mod version;
 
 use std::{
@@ -165,7 +166,10 @@ fn command_lines_and_environment_variables_are_accepted_by_the_program() {
                 continue;
             };
             let value = variable["value"].as_str().unwrap_or("pod-0");
-            line.push(format!("--{flag}={value}"));
+            line.push(match value {
+                "true" => format!("--{flag}"),
+                _ => format!("--{flag}={value}"),
+            });
         }
         if let Err(error) = Cli::try_parse_from(&line) {
             panic!("{line:?}: {error}");
