@@ -224,6 +224,50 @@ def test_releases_side_by_side() -> None:
     second.upgrade()
 
 
+def test_teams() -> None:
+    release = Release("teams", "--set nodeExporter=false")
+
+    def review(account: str, group: str, kind: str, spec: Any) -> Any:
+        """Returns the status of a review that the service account has created, or None if it may not."""
+        text = json.dumps({"apiVersion": f"{group}.k8s.io/v1", "kind": kind, "spec": spec})
+        result = attempt(f"kubectl create --as=system:serviceaccount:teams:{account} --validate=false -o json -f -", text)
+        return json.loads(result.stdout)["status"] if result.returncode == 0 else None
+
+    assert review("pleiades-querier", "authentication", "TokenReview", {"token": "none"}) is None
+    assert "create token pleiades-admin" in release.upgrade("--reuse-values --set teams.enabled=true")
+    querier = release.get("deployment/querier")["spec"]["template"]["spec"]
+    assert querier["automountServiceAccountToken"]
+    account, token = querier["serviceAccountName"], run(f"{release.kubectl} create token pleiades-admin").strip()
+    until("queriers may review tokens", lambda: review(account, "authentication", "TokenReview", {"token": token}))
+    admin = review(account, "authentication", "TokenReview", {"token": token})["user"]["username"]
+    assert f'"kubernetes:{admin}"' in release.get("configmap/pleiades-teams")["data"]["teams.yml"]
+    for namespace, is_allowed in [("teams", True), ("other", False), ("", False)]:
+        attributes = {"namespace": namespace, "verb": "get", "group": "metrics.k8s.io", "resource": "pods"}
+        spec = {"user": "system:serviceaccount:teams:pleiades-test", "resourceAttributes": attributes}
+        assert review(account, "authorization", "SubjectAccessReview", spec)["allowed"] == is_allowed
+
+    def pods() -> list[Any]:
+        return [workload["spec"]["template"] for workload in release.get("statefulsets,deployments")["items"]]
+
+    before = pods()
+    release.upgrade("--reuse-values --set teams.config.kubernetes.label=tenant")
+    assert "label: tenant" in release.get("configmap/pleiades-teams")["data"]["teams.yml"]
+    assert pods() == before
+    release.upgrade("--reuse-values --set enableAdminAPI=true,import.enabled=true,import.source=http://prometheus:9090")
+    until("the import is admitted", lambda: release.uids("pods -l app.kubernetes.io/name=pleiades-import"))
+    release.rollback("1")
+    until("queriers may not review tokens", lambda: review(account, "authentication", "TokenReview", {"token": token}) is None)
+
+
+def test_many_clusters() -> None:
+    page = (ROOT / "docs/guides/many-clusters.md").read_text().replace("$…", "$" + "a" * 53)
+    for name in ["central", "edge"]:
+        with tempfile.NamedTemporaryFile("w") as values:
+            print(page.split(f"# {name}.yaml\n")[1].split("```")[0], file=values, flush=True)
+            release = Release(name, f"--values {values.name}")
+        assert release.scale() == (3, 2)
+
+
 def test_without_a_release() -> None:
     run(f"{HELM} lint --strict {CHART}")
     run("kubectl create namespace plain")
@@ -252,6 +296,8 @@ def test_all_values() -> None:
     # The API server lacks the definition of this kind.
     values["httpRoute"]["enabled"] = False
     values["import"]["namespace"] = ""
+    # This excludes `adopt` and `retention`.
+    values["archive"]["readOnly"] = False
     run("kubectl create namespace all-values")
     run("kubectl create priorityclass monitoring")
     until("the namespace has its service account", lambda: "default" in run("kubectl -n all-values get serviceaccounts"))
