@@ -37,7 +37,8 @@ fn comparable(objects: Vec<Value>) -> BTreeMap<String, Value> {
         remove(&mut object, "/metadata/labels", "app.kubernetes.io/part-of");
         match key.as_str() {
             // Helm creates the namespace, and runs the test.
-            "Namespace pleiades" | "Pod pleiades-test" => continue,
+            "Namespace pleiades" => continue,
+            _ if key.ends_with(" pleiades-test") => continue,
             "StatefulSet ingester" => {
                 // Only the chart declares the replication factor.
                 remove(&mut object, "/metadata", "annotations");
