@@ -1,19 +1,24 @@
 // What could go without anybody noticing?
 import { useState } from "preact/hooks";
-import { loadRules } from "../../core/alerts";
-import { bytes, capital, percent, short, whole } from "../../core/format";
+import { bytes, capital, count, percent, short, whole } from "../../core/format";
 import { labelName } from "../../core/labels";
 import { useLoad } from "../../core/load";
-import { link, param } from "../../core/place";
+import { link, param, place, setParams } from "../../core/place";
 import { now, refreshes } from "../../core/range";
 import { matches } from "../../core/search";
 import { Answer, Filter, Note, Segments, Skeleton } from "../../parts/basics";
-import { MetricDetails } from "./MetricDetails";
-import { growthBy, growthOfMetrics, loadTotals, loadUsage, type By, type Usage } from "./usage";
+import { MetricLabels } from "./MetricLabels";
+import { Savings } from "./Savings";
+import { growthBy, growthOfMetrics, loadEntries, loadTotals, type By, type Entry } from "./series";
+import { dayOfRead, hasRecords, loadUsage, notReadSince, recordedTime, type MetricUsage, type Recording, type State, type Usage } from "./usage";
 
 const KINDS = (["metric", "label", "job", "namespace"] as const).map((by) => [by, capital(by)] as const);
 /** The number of rows that are added at a time. The growth of each metric takes a query. */
 const FEW = 24;
+/** The server calls no metric unused before it has recorded this many days. */
+const LEAST_DAYS = 7;
+
+const seriesOf = (entries: Entry[]) => entries.reduce((n, { series }) => n + series, 0);
 
 export function Cardinality() {
   const [wanted, setBy] = param<By>("by", "metric");
@@ -22,32 +27,60 @@ export function Cardinality() {
   // Counting is expensive, so the page is refreshed by hand only.
   const version = String(refreshes.value);
   const { data: totals, error } = useLoad(version, (signal) => loadTotals(now.peek(), signal));
-  const usage = useLoad(`${wanted} ${version}`, (signal) => loadUsage(wanted, signal));
-  const rules = useLoad(version, loadRules).data?.groups.flatMap((group) => group.rules);
-  const { by = wanted, entries = [], warnings = [] } = usage.data ?? {};
-  const weight = ({ name, series }: Usage) => (by === "label" ? (totals?.nValues.get(name) ?? 0) : series);
-  const found = matches(entries, filter, ({ name }) => name).sort((a, b) => weight(b) - weight(a));
+  const counted = useLoad(`${wanted} ${version}`, (signal) => loadEntries(wanted, signal));
+  const { by = wanted, entries = [], warnings = [] } = counted.data ?? {};
+  const report = useLoad(version, loadUsage);
+  const usage = by === "metric" ? report.data : undefined;
+  const recording = usage && hasRecords(usage.recording) ? usage.recording : undefined;
+  const inState = (state: State) => entries.filter(({ name }) => usage?.metrics.get(name)?.state === state);
+  // Short or incomplete records cannot show that a metric is unused.
+  const idleState = recording && recording.days >= LEAST_DAYS && recording.gaps.length === 0 ? "unused" : "unread";
+  const idle = recording ? inState(idleState) : [];
+  const isIdleShown = recording !== undefined && place.value.params.get("show") === "idle";
+  const weight = ({ name, series }: Entry) => (by === "label" ? (totals?.nValues.get(name) ?? 0) : series);
+  const found = matches(isIdleShown ? idle : entries, filter, ({ name }) => name).sort((a, b) => weight(b) - weight(a));
   const shown = found.slice(0, nRows);
   const hasGrowth = totals?.growthByJob !== undefined && by !== "label";
   const growth = useLoad(hasGrowth ? JSON.stringify([by, shown]) : null, (signal) => (by === "metric" ? growthOfMetrics(shown, now.peek(), signal) : growthBy(by, now.peek(), signal))).data;
-  const [chosen, choose] = param("metric", entries[0]?.name ?? "");
-  const failure = error ?? usage.error;
-  if (!totals || !usage.data) return failure ? <Note level="now" title="No answer">{failure.message}</Note> : <Skeleton />;
+  const isAllUnused = isIdleShown && idleState === "unused" && idle.length > 1;
+  const [chosen, choose] = param("metric", isAllUnused ? "" : ((isIdleShown ? idle : entries)[0]?.name ?? ""));
+  const failure = error ?? counted.error;
+  if (!totals || !counted.data) return failure ? <Note level="now" title="No answer">{failure.message}</Note> : <Skeleton />;
   const most = entries.reduce((n, entry) => Math.max(n, weight(entry)), 1);
-  const rulesOf = (metric: string) => rules?.filter(({ query }) => query.split(/[^\w:.]+/).includes(metric)).map(({ name }) => name);
   const details = by === "metric" ? entries.find(({ name }) => name === chosen) : undefined;
   const urlOf = (name: string) => (by === "label" ? link("query", { "g0.expr": `sort_desc(count by (__name__) ({${labelName(name)}!=""}))`, "g0.tab": "table" }) : link("explore", { [by]: name }));
   return (
     <>
-      <Sentence {...totals} largest={by === "label" ? undefined : entries[0]} />
-      {warnings.map((text) => (
+      <Sentence {...totals} largest={by === "label" ? undefined : entries[0]} nUnused={seriesOf(inState("unused"))} />
+      {[...new Set([...warnings, ...(usage?.warnings ?? [])])].map((text) => (
         <Note key={text} level="soon" title="Incomplete">
           {text}
         </Note>
       ))}
+      {by === "metric" && report.error && (
+        <Note level="soon" title="Incomplete">
+          Rules and reads are missing: {report.error.message}
+        </Note>
+      )}
+      {recording && recording.gaps.length > 0 && (
+        <Note level="soon" title="Incomplete">
+          Reads may be missing, so no metric counts as unused: {recording.gaps.join("; ")}
+        </Note>
+      )}
       <section class="panel what" aria-label="Series">
         <header>
           <Segments label="By" value={wanted} options={KINDS} onChange={setBy} />
+          {recording && (
+            <Segments
+              label="Show"
+              value={isIdleShown ? "idle" : "all"}
+              options={[
+                ["all", "All"],
+                ["idle", `${idleState === "unused" ? "Unused" : "Not read"} ${short(seriesOf(idle))}`],
+              ]}
+              onChange={(show) => setParams({ show: show === "all" ? undefined : show, metric: undefined }, { replace: true })}
+            />
+          )}
           <span class="push" />
           <Filter label={`Filter ${whole(entries.length)} ${by}s`} value={filter} onChange={setFilter} width={200} />
         </header>
@@ -63,11 +96,14 @@ export function Cardinality() {
                 Label bytes
               </th>
               {by === "metric" && <th class="num wide-only">Rules</th>}
+              {recording && <th class="num wide-only">Reads {recordedTime(recording)}</th>}
+              {recording && <th class="num">Last read</th>}
             </tr>
           </thead>
           <tbody>
             {shown.map((entry) => {
               const { name, series } = entry;
+              const use = usage?.metrics.get(name);
               const added = hasGrowth ? growth?.get(name) : undefined;
               const isGrowing = added !== undefined && added > series / 5 && added > totals.nSeries / 100;
               return (
@@ -92,7 +128,9 @@ export function Cardinality() {
                   {by === "label" && <td class="num">{short(series)}</td>}
                   {hasGrowth && <td class={`num ${isGrowing ? "soon" : "quiet"}`}>{added === undefined ? "–" : added === 0 ? "same" : `${added > 0 ? "+" : ""}${short(added)}`}</td>}
                   <td class="num wide-only">{bytes(entry.bytes)}</td>
-                  {by === "metric" && <td class="num wide-only quiet">{rulesOf(name)?.length ?? "–"}</td>}
+                  {by === "metric" && <td class="num wide-only quiet">{use?.nRules ?? "–"}</td>}
+                  {recording && <td class={`num wide-only ${use?.reads ? "" : "quiet"}`}>{use ? short(use.reads) : "–"}</td>}
+                  {recording && <td class="num last-read">{use && <LastRead use={use} recording={recording} />}</td>}
                 </tr>
               );
             })}
@@ -106,18 +144,55 @@ export function Cardinality() {
             </button>
           )}
         </p>
+        {usage && <Caveats usage={usage} />}
       </section>
-      {details && <MetricDetails key={chosen} usage={details} total={totals.nSeries} rules={rulesOf(chosen)} />}
+      {details && (report.data || report.error) && (
+        <Savings key={chosen} title={<code>{chosen}</code>} metrics={[chosen]} total={totals.nSeries} isOwn={usage?.metrics.get(chosen)?.state === "own"}>
+          <MetricLabels name={chosen} />
+        </Savings>
+      )}
+      {!details && isAllUnused && <Savings title={`Without ${count(idle.length, "unused metric")}`} metrics={idle.map(({ name }) => name)} total={totals.nSeries} />}
     </>
   );
 }
 
-function Sentence({ nSeries, growthByJob, largest }: { nSeries: number; growthByJob: Map<string, number> | undefined; largest: Usage | undefined }) {
+function LastRead({ use: { state, lastRead }, recording }: { use: MetricUsage; recording: Recording }) {
+  if (state === "unused") return <span class="tag">unused</span>;
+  if (state === "unread") return <span class="quiet">{notReadSince(recording)}</span>;
+  if (lastRead !== undefined) return <>{dayOfRead(lastRead, now.peek())}</>;
+  return <span class="quiet">{state === "own" ? "built in" : "by rules"}</span>;
+}
+
+/** Says what the records of reads cannot tell. */
+function Caveats({ usage: { recording, isSent } }: { usage: Usage }) {
+  if (!recording.isOn) {
+    return (
+      <Note level="fine" title="Reads are not recorded">
+        To see which metrics nobody reads, start the queriers or <code>pleiades all</code> with <code>--usage.record</code>.
+      </Note>
+    );
+  }
+  const isShort = recording.days < LEAST_DAYS;
+  if (!isShort && !isSent) return null;
+  return (
+    <Note level="fine" title="Reads">
+      {isShort && `A metric can count as unused after ${count(LEAST_DAYS, "recorded day")}. `}
+      {isSent && (
+        <>
+          What <code>remote_write</code> sends may be read elsewhere.
+        </>
+      )}
+    </Note>
+  );
+}
+
+function Sentence({ nSeries, growthByJob, largest, nUnused }: { nSeries: number; growthByJob: Map<string, number> | undefined; largest: Entry | undefined; nUnused: number }) {
   const jobs = [...(growthByJob ?? [])];
   const added = jobs.reduce((sum, [, n]) => sum + n, 0);
   const [cause] = jobs.sort(([, a], [, b]) => (b - a) * Math.sign(added));
   if (!cause || Math.abs(added) <= nSeries / 200) {
-    return <Answer more={largest && `${largest.name} has ${percent(largest.series / nSeries)} of them.`}>{`${short(nSeries)} series${cause ? ", as many as yesterday" : ""}.`}</Answer>;
+    const more = nUnused > 0 ? `${percent(nUnused / nSeries)} of them are unused.` : largest && `${largest.name} has ${percent(largest.series / nSeries)} of them.`;
+    return <Answer more={more}>{`${short(nSeries)} series${cause ? ", as many as yesterday" : ""}.`}</Answer>;
   }
   return (
     <Answer more={`The job ${cause[0]} ${added > 0 ? "added" : "lost"} ${short(Math.abs(cause[1]))}.`}>

@@ -1,58 +1,102 @@
-// Series and bytes by metric, label, job or namespace, and their growth since yesterday.
-import { get } from "../../core/api";
-import { DAY } from "../../core/clock";
+// Who reads which metrics, and what dropping some would do: the answers of /api/v1/status/usage and status/usage/drop.
+import { get, post } from "../../core/api";
+import { date, DAY, midnight, when } from "../../core/clock";
+import { count, duration } from "../../core/format";
 import { quote } from "../../core/labels";
-import { Queue } from "../../core/load";
-import { instant, numbers, numbersBy } from "../../core/promql";
-
-export type By = "metric" | "label" | "job" | "namespace";
 
 export interface Usage {
+  recording: Recording;
+  metrics: Map<string, MetricUsage>;
+  /** Whether `remote_write` sends samples, which may be read elsewhere. */
+  isSent: boolean;
+  warnings: string[];
+}
+
+export interface Recording {
+  isOn: boolean;
+  /** Seconds since the epoch. Absent while nothing is recorded. */
+  since?: number;
+  days: number;
+  /** Why reads may be missing. */
+  gaps: string[];
+}
+
+/** A metric is `unread` in place of `unused` if the records are too short or have gaps. Pleiades writes its `own` ones itself. */
+export type State = "used" | "unread" | "unused" | "own";
+
+export interface MetricUsage extends Users {
   name: string;
   series: number;
-  /** The size of the labels as text. */
-  bytes: number;
+  state: State;
 }
 
-/** The number of series that the last scrape of each target had. It is much cheaper than counting series. */
-const SCRAPED = "scrape_samples_post_metric_relabeling";
-const LIMIT = 10_000;
-
-export async function loadUsage(by: By, signal: AbortSignal) {
-  const label = { metric: "__name__", label: "", job: "job", namespace: "namespace" }[by];
-  const { data, warnings } = await get<Usage[]>("status/cardinality", { by: label, limit: LIMIT }, signal);
-  return { by, entries: data, warnings };
+/** A team gets the names of its own rules and readers, and the numbers of all. */
+export interface Users {
+  nRules: number;
+  rules: { name: string; group: string; isAlert: boolean }[];
+  reads: number;
+  /** The end of its hour or day. */
+  lastRead?: number;
+  readers: Reader[];
 }
 
-export async function loadTotals(time: number, signal: AbortSignal) {
-  const [{ data }, before, jobs] = await Promise.all([
-    get<{ headStats: { numSeries: number }; labelValueCountByLabelName: { name: string; value: number }[] }>("status/tsdb", { limit: 1000 }, signal),
-    numbers(`sum(${SCRAPED})`, time - DAY, signal),
-    growthBy("job", time, signal),
-  ]);
-  return {
-    nSeries: data.headStats.numSeries,
-    nValues: new Map(data.labelValueCountByLabelName.map(({ name, value }) => [name, value])),
-    /** Undefined if the cluster has no data of yesterday. */
-    growthByJob: before.length > 0 ? jobs : undefined,
-  };
+export interface Reader {
+  name: string;
+  team: string;
+  reads: number;
+  lastRead: number;
 }
 
-/** Returns the number of additional series by a label of targets. */
-export function growthBy(label: string, time: number, signal: AbortSignal): Promise<Map<string, number>> {
-  const [today, yesterday] = ["", " offset 1d"].map((offset) => `sum by (${label}) (${SCRAPED}${offset})`);
-  return numbersBy(label, `${today} - ${yesterday} or ${today} or -${yesterday}`, time, signal);
+export interface DropEffect extends Users {
+  recording: Recording;
+  series: number;
+  memoryBytes: number;
+  diskBytesPerDay?: number;
+  /** Over the retention time. */
+  diskBytes?: number;
+  /** Selectors without a metric name that may match some of the series. */
+  broadReads: { selector: string; readers: Reader[] }[];
+  isSent: boolean;
+  steps: DropStep[];
+  warnings: string[];
 }
 
-/** Returns the number of additional series of each metric, except those that exceed a limit of queries. */
-export async function growthOfMetrics(metrics: Usage[], time: number, signal: AbortSignal): Promise<Map<string, number>> {
-  const queue = new Queue(2);
-  const found = new Map<string, number>();
-  const load = async ({ name }: Usage) => {
-    const [today, yesterday] = ["", " offset 1d"].map((offset) => `(count({${quote(name)}}${offset}) or vector(0))`);
-    const { data } = await instant(`scalar(${today} - ${yesterday})`, time, signal);
-    found.set(name, Number(data.result[1]));
-  };
-  await Promise.allSettled(metrics.map((metric) => queue.run(() => load(metric))));
-  return found;
+export interface DropStep {
+  kind: "job" | "monitor" | "sender" | "rule" | "archive";
+  names: string[];
+  yaml: string;
+}
+
+const DAYS = 30;
+
+export async function loadUsage(signal: AbortSignal): Promise<Usage> {
+  const { data, warnings } = await get<{ recording: Recording; metrics: MetricUsage[]; isSent: boolean }>("status/usage", { days: DAYS }, signal);
+  return { ...data, metrics: new Map(data.metrics.map((metric) => [metric.name, metric])), warnings };
+}
+
+export async function loadDropEffect(metrics: string[], signal: AbortSignal): Promise<DropEffect> {
+  const { data, warnings } = await post<DropEffect>("status/usage/drop", { "match[]": selectorOf(metrics), days: DAYS }, signal);
+  return { ...data, warnings };
+}
+
+/** Returns a selector for exactly these metrics. */
+export function selectorOf(metrics: string[]): string {
+  if (metrics.length === 1) return `{__name__=${quote(metrics[0] ?? "")}}`;
+  return `{__name__=~${quote(metrics.map((name) => name.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&")).join("|"))}}`;
+}
+
+export const hasRecords = ({ isOn, since }: Recording): boolean => isOn || since !== undefined;
+
+/** Such as "in 12 days": the time that is recorded, which may be less than was asked for. */
+export function recordedTime({ days }: Recording): string {
+  if (days * DAY < 3600) return "so far";
+  return `in ${days >= 2 ? count(Math.round(days), "day") : duration(Math.round(days * 24) * 3600)}`;
+}
+
+export const notReadSince = ({ since }: Recording): string => (since === undefined ? "not read yet" : `not read since ${when(since)}`);
+
+/** Such as "today" or "17 Dec". `lastRead` is the end of a period, which may not be over yet. */
+export function dayOfRead(lastRead: number, now: number): string {
+  const time = Math.min(lastRead - 1, now);
+  return time >= midnight(now) ? "today" : time >= midnight(now) - DAY ? "yesterday" : date(time);
 }
