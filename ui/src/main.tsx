@@ -1,21 +1,23 @@
 // The entry: shows the page that the URL names.
 import { render } from "preact";
 import { useEffect } from "preact/hooks";
+import { teamName, unauthorized } from "./core/api";
+import { caller } from "./core/caller";
 import { followDay } from "./core/day";
 import { listenToKeys } from "./core/keys";
 import { useLoad } from "./core/load";
-import { followLinks, PAGES, place, type Page } from "./core/place";
+import { followLinks, mayOpen, PAGES, place, type Page } from "./core/place";
 import { keepFresh } from "./core/range";
+import { identify } from "./core/team";
 import "./core/theme";
 import { Frame } from "./frame/Frame";
+import { Gate, Login, NoTeam } from "./frame/Login";
 import { Alerts } from "./pages/alerts/Alerts";
-import { Cardinality } from "./pages/cardinality/Cardinality";
-import { Cluster } from "./pages/cluster/Cluster";
 import { Overview } from "./pages/overview/Overview";
 import { Licenses } from "./pages/status/Licenses";
 import { Status } from "./pages/status/Status";
 import { Targets } from "./pages/targets/Targets";
-import { Note, Skeleton } from "./parts/basics";
+import { Answer, Note, Skeleton } from "./parts/basics";
 import "./style/main.css";
 
 const CONTENT: Record<Page, () => preact.JSX.Element> = {
@@ -24,8 +26,9 @@ const CONTENT: Record<Page, () => preact.JSX.Element> = {
   explore: onDemand(async () => (await import("./pages/explore/Explore")).Explore),
   targets: Targets,
   alerts: Alerts,
-  cardinality: Cardinality,
-  cluster: Cluster,
+  cardinality: onDemand(async () => (await import("./pages/cardinality/Cardinality")).Cardinality),
+  queries: onDemand(async () => (await import("./pages/queries/Queries")).Queries),
+  cluster: onDemand(async () => (await import("./pages/cluster/Cluster")).Cluster),
   status: Status,
   licenses: Licenses,
 };
@@ -39,14 +42,20 @@ function onDemand(load: () => Promise<() => preact.JSX.Element>): () => preact.J
   };
 }
 
+function ForAdmins() {
+  return <Answer more="It describes the installation, which all teams share.">This page is for admins.</Answer>;
+}
+
 function App() {
   const { page, params } = place.value;
   // Tabs with different queries have different names.
   const expression = page === "query" ? params.get("g0.expr") : null;
-  const Content = CONTENT[page];
+  const Content = mayOpen(page) ? CONTENT[page] : ForAdmins;
   useEffect(() => {
     document.title = `${expression || (page === "licenses" ? "Licences" : PAGES[page])} – Pleiades`;
   }, [page, expression]);
+  // A token can expire at any time.
+  if (unauthorized.value !== undefined) return <Login reason={unauthorized.value} />;
   return (
     <Frame>
       <Content key={page} />
@@ -54,8 +63,24 @@ function App() {
   );
 }
 
-followLinks();
-listenToKeys();
-keepFresh();
-followDay();
-render(<App />, document.getElementById("app") ?? document.body);
+/** How long the UI waits before it asks again who the caller is, in milliseconds. */
+const RETRY_PAUSE = 3000;
+
+/** No page is shown before the caller is known, so that none makes a request that would be refused. */
+async function start(root: HTMLElement): Promise<void> {
+  try {
+    await identify();
+  } catch (error) {
+    if (unauthorized.value !== undefined) return render(<Login reason={unauthorized.value} />, root);
+    setTimeout(() => void start(root), RETRY_PAUSE);
+    return render(<Gate><Note level="now" title="No answer">{(error as Error).message}</Note></Gate>, root);
+  }
+  if (!caller.value.readsAll && !teamName.value) return render(<NoTeam />, root);
+  followLinks();
+  listenToKeys();
+  keepFresh();
+  followDay();
+  render(<App />, root);
+}
+
+void start(document.getElementById("app") ?? document.body);

@@ -10,9 +10,10 @@ test("pages are small", () => {
   const html = readFileSync("dist/index.html").toString();
   const page = size(all.filter((name) => html.includes(name.replace(".gz", ""))));
   ok(page < 90_000, `a page has ${page} bytes`);
-  // The editor, Explore and the backtest are on different pages.
-  const without = (parts: RegExp) => size(all.filter((name) => !parts.test(name)));
-  ok(without(/^(code|Query|Explore)-/) < 90_000, `a page with the backtest has ${without(/^(code|Query|Explore)-/)} bytes`);
-  ok(without(/^(code|Query|Backtest)-/) < 90_000, `Explore has ${without(/^(code|Query|Backtest)-/)} bytes`);
-  ok(without(/^(Backtest|Explore)-/) < 250_000, `a page with the editor has ${without(/^(Backtest|Explore)-/)} bytes`);
+  // These parts are loaded on demand, and are on different pages.
+  const parts = ["Backtest", "Cardinality", "Cluster", "Explore", "Queries"];
+  const common = all.filter((name) => ![...parts, "Query", "code"].some((part) => name.startsWith(`${part}-`)));
+  const withParts = (...own: string[]) => size([...common, ...all.filter((name) => own.some((part) => name.startsWith(`${part}-`)))]);
+  for (const part of parts) ok(withParts(part) < 90_000, `a page with ${part} has ${withParts(part)} bytes`);
+  ok(withParts("Query", "code") < 250_000, `a page with the editor has ${withParts("Query", "code")} bytes`);
 });

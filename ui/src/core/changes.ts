@@ -1,5 +1,6 @@
 // The changes of the last 24 hours that may cause alerts: rollouts, restarts, reloads, new series, members.
 import { get, type Labels } from "./api";
+import { isAdmin } from "./caller";
 import { DAY } from "./clock";
 import type { ClusterState } from "./cluster";
 import { count, list, short } from "./format";
@@ -36,7 +37,7 @@ export async function loadChanges(time: number): Promise<Change[]> {
     numbers(`max by (job, instance, pod) (process_start_time_seconds) > ${since}`, time),
     overDay("max(pleiades_discoverer_config_version)").catch(() => []),
     overDay("sum by (job) (scrape_samples_post_metric_relabeling)").catch(() => []),
-    memberChanges(since).catch(() => []),
+    isAdmin() ? memberChanges(since).catch(() => []) : [],
   ]);
   const processes = starts.map(({ labels, value }) => ({ job: labels["job"] ?? "", instance: labels["pod"] ?? labels["instance"] ?? "", at: value }));
   const isRolledOut = (pod: string, at: number) => rollouts.some(({ labels, value }) => pod.startsWith(`${labels["owner_name"]}-`) && Math.abs(at - value) < STEP);

@@ -1,6 +1,6 @@
 // Keys that work everywhere. Single letters do nothing while a field has the focus, and can be switched off.
 import { signal } from "@preact/signals";
-import { go, link, type Page } from "./place";
+import { go, link, mayOpen, type Page } from "./place";
 import { move, refresh, zoom } from "./range";
 import { stored } from "./settings";
 import { toggleTheme } from "./theme";
@@ -8,7 +8,7 @@ import { toggleTheme } from "./theme";
 export const areKeysOn = stored("keys", true);
 export const isHelpOpen = signal(false);
 
-const PAGES: Record<string, Page> = { o: "", q: "query", e: "explore", t: "targets", a: "alerts", c: "cardinality", m: "cluster", s: "status" };
+const PAGES: Record<string, Page> = { o: "", q: "query", e: "explore", t: "targets", a: "alerts", c: "cardinality", u: "queries", m: "cluster", s: "status" };
 
 const ACTIONS: Record<string, () => void> = {
   "/": () => document.querySelector<HTMLElement>("[data-find]")?.focus(),
@@ -26,7 +26,7 @@ const ACTIONS: Record<string, () => void> = {
 /** What the keys do, for the list of them. */
 export const HELP: [string[], string][] = [
   [["/"], "find a metric, a target or an alert"],
-  [["g", "o"], "Overview; g with q e t a c m s: Query, Explore, Targets, Alerts, Cardinality, Cluster, Status"],
+  [["g", "o"], "Overview; g with q e t a c u m s: Query, Explore, Targets, Alerts, Cardinality, Queries, Cluster, Status"],
   [["j", "k"], "next and previous row; Enter opens it"],
   [["[", "]"], "move the time range"],
   [["+", "-"], "show less or more time"],
@@ -45,7 +45,7 @@ export function listenToKeys(): void {
     const page = isGoing ? PAGES[event.key] : undefined;
     isGoing = event.key === "g" && !isGoing;
     const action = page === undefined ? ACTIONS[event.key] : () => go(link(page));
-    if (!action) return;
+    if (!action || (page !== undefined && !mayOpen(page))) return;
     event.preventDefault();
     action();
   });

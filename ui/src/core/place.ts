@@ -1,5 +1,6 @@
 // The page and its parameters, which are the URL: every view can be shared.
 import { signal } from "@preact/signals";
+import { isAdmin } from "./caller";
 
 /** The pages, in the order of the navigation. */
 export const PAGES = {
@@ -9,11 +10,15 @@ export const PAGES = {
   targets: "Targets",
   alerts: "Alerts",
   cardinality: "Cardinality",
+  queries: "Queries",
   cluster: "Cluster",
   status: "Status",
 } as const;
 
 export type Page = keyof typeof PAGES | "licenses";
+
+export const mayOpen = (page: Page): boolean => page !== "cluster" || isAdmin();
+export const visiblePages = (): [Page, string][] => (Object.entries(PAGES) as [Page, string][]).filter(([page]) => mayOpen(page));
 
 /** Prometheus' own URLs, which alerts and bookmarks contain. */
 const OTHER_NAMES: Record<string, Page> = {
@@ -27,7 +32,7 @@ const OTHER_NAMES: Record<string, Page> = {
 };
 
 /** These parameters stay when the page changes. */
-const KEPT = ["range", "end"];
+const KEPT = ["team", "range", "end"];
 
 export interface Place {
   page: Page;
@@ -44,7 +49,7 @@ function current(): Place {
   return { page, name, params: new URLSearchParams(location.search) };
 }
 
-/** Returns the relative URL of a page with the time range in view. */
+/** Returns the relative URL of a page with the team and the time range in view. */
 export function link(page: Page, params: Record<string, string> | URLSearchParams = {}): string {
   const all = new URLSearchParams(params);
   for (const name of KEPT) {

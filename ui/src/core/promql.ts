@@ -75,8 +75,9 @@ export interface Part {
 
 export type Result = Value & { explanation?: Explanation };
 
-export function instant(query: string, time: number, signal?: AbortSignal, explain = false): Promise<Answer<Result>> {
-  return post("query", { query, time, explain: explain || undefined }, signal);
+/** A query that `isTyped` by the user is explained, and counts as a use of its metrics. */
+export function instant(query: string, time: number, signal?: AbortSignal, isTyped = false): Promise<Answer<Result>> {
+  return post("query", { query, time, explain: isTyped || undefined }, signal, isTyped);
 }
 
 export function overTime(
@@ -84,9 +85,9 @@ export function overTime(
   { start, end }: Range,
   step: number,
   signal?: AbortSignal,
-  explain = false,
+  isTyped = false,
 ): Promise<Answer<Result & { resultType: "matrix" }>> {
-  return post("query_range", { query, start, end, step, explain: explain || undefined }, signal);
+  return post("query_range", { query, start, end, step, explain: isTyped || undefined }, signal, isTyped);
 }
 
 /** Parses a number of the API, which writes infinity as +Inf. */

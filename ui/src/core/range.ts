@@ -1,5 +1,6 @@
 // The time range in view, which all charts of a page share.
 import { batch, computed, signal } from "@preact/signals";
+import { unauthorized } from "./api";
 import { formatDuration, parseDuration } from "./duration";
 import { isLoading } from "./load";
 import { place, setParams } from "./place";
@@ -90,6 +91,6 @@ export function keepFresh(): void {
   computed(() => `${place.value.page} ${span.value}`).subscribe(() => (now.value = Date.now() / 1000));
   setInterval(() => {
     const isDue = refreshInterval.value > 0 && Date.now() / 1000 - now.value >= refreshInterval.value;
-    if (isDue && !isLoading() && !document.hidden && fixedEnd.value === null) now.value = Date.now() / 1000;
+    if (isDue && !isLoading() && !document.hidden && fixedEnd.value === null && unauthorized.value === undefined) now.value = Date.now() / 1000;
   }, 1000);
 }

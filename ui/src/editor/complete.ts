@@ -3,7 +3,7 @@ import type { Completion, CompletionContext } from "@codemirror/autocomplete";
 import { insertCompletionText, pickedCompletion } from "@codemirror/autocomplete";
 import type { EditorView } from "@codemirror/view";
 import { newCompleteStrategy, type CompleteStrategy } from "@prometheus-io/codemirror-promql";
-import { get } from "../core/api";
+import { get, headers } from "../core/api";
 import { short } from "../core/format";
 
 export interface Sized extends Completion {
@@ -15,7 +15,7 @@ export interface Sized extends Completion {
 const NEEDS_RANGE = /\b(rate|irate|increase|delta|idelta|deriv|changes|resets|predict_linear|[a-z]+_over_time)\s*\(\s*$/;
 
 export function completions(): CompleteStrategy {
-  const server = newCompleteStrategy({ remote: { url: new URL(".", document.baseURI).href.replace(/\/$/, ""), lookbackInterval: 3_600_000 } });
+  const server = newCompleteStrategy({ remote: { url: new URL(".", document.baseURI).href.replace(/\/$/, ""), lookbackInterval: 3_600_000, requestHeaders: headers() } });
   return {
     async promQL(context: CompletionContext) {
       const [result, sizes] = await Promise.all([server.promQL(context), metricSizes()]);

@@ -1,7 +1,7 @@
 // Finds metrics, targets and alerts by a part of their name.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { get } from "../core/api";
-import { go, link, PAGES, type Page } from "../core/place";
+import { go, link, visiblePages } from "../core/place";
 import { matches } from "../core/search";
 import type { RuleGroups } from "../core/rules";
 
@@ -88,7 +88,7 @@ export function Find() {
 
 async function everything(): Promise<Found[]> {
   const values = async (label: string) => (await get<string[]>(`label/${label}/values`, { limit: 20_000 })).data;
-  const pages = (Object.entries(PAGES) as [Page, string][]).map(([page, name]) => ({ kind: "page", name, url: () => link(page) }));
+  const pages = visiblePages().map(([page, name]) => ({ kind: "page", name, url: () => link(page) }));
   const parts = await Promise.all([
     ...PLACES.map(async (label) => (await values(label)).map((name) => ({ kind: label, name, url: () => link("explore", { [label]: name }) }))),
     get<RuleGroups>("rules", { type: "alert", exclude_alerts: true }).then(({ data }) =>

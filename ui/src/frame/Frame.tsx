@@ -2,15 +2,17 @@
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import { isOffline } from "../core/api";
+import { isAdmin } from "../core/caller";
 import { failingTargets, firingAlerts } from "../core/day";
-import { link, PAGES, place, type Page } from "../core/place";
+import { link, place, visiblePages, type Page } from "../core/place";
 import { Note } from "../parts/basics";
 import { Day } from "./Day";
 import { Find } from "./Find";
 import { Help } from "./Help";
+import { Mark } from "./Mark";
+import { Notices } from "./Notices";
 import { Shadow } from "./Shadow";
-
-const STARS = [[2, 9.2, 1.5], [1.9, 7.4, 0.9], [8.8, 8.2, 2.1], [13.6, 11, 1.5], [15.7, 3.5, 1.6], [19.6, 8, 1.6], [18.2, 1.7, 1.3]];
+import { RefusedTeam, TeamMenu } from "./TeamMenu";
 
 export function Frame({ children }: { children: ComponentChildren }) {
   const counts: Partial<Record<Page, number>> = { targets: failingTargets.value, alerts: firingAlerts.value };
@@ -24,15 +26,11 @@ export function Frame({ children }: { children: ComponentChildren }) {
       </a>
       <header class="top">
         <a class="mark" href={link("")} aria-label="Pleiades, overview">
-          <svg width="22" height="13" aria-hidden="true">
-            {STARS.map(([x, y, r]) => (
-              <circle key={x} cx={x} cy={y} r={r} />
-            ))}
-          </svg>
-          Pleiades
+          <Mark />
         </a>
+        <TeamMenu />
         <nav aria-label="Pages">
-          {(Object.entries(PAGES) as [Page, string][]).map(([page, name]) => (
+          {visiblePages().map(([page, name]) => (
             <a key={page} href={link(page)} aria-current={page === place.value.page ? "page" : undefined}>
               {name}
               {!!counts[page] && (
@@ -54,7 +52,9 @@ export function Frame({ children }: { children: ComponentChildren }) {
               Pleiades does not answer. This page may show old data.
             </Note>
           )}
-          <Shadow />
+          <RefusedTeam />
+          {isAdmin() && <Shadow />}
+          {isAdmin() && <Notices />}
         </div>
         {children}
       </main>

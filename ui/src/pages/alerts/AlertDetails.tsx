@@ -4,6 +4,7 @@ import { Chart } from "../../chart/Chart";
 import { linesOf, Palette } from "../../chart/lines";
 import { isOfAlert } from "../../core/alerts";
 import { get } from "../../core/api";
+import { isAdmin } from "../../core/caller";
 import { quantity } from "../../core/format";
 import { quote } from "../../core/labels";
 import { useLoad } from "../../core/load";
@@ -36,7 +37,7 @@ export function AlertDetails({ alert, rule, threshold }: { alert: Alert; rule: R
     const own = data.result.filter(({ metric }) => isOfAlert(alert)(metric));
     return { range, ...linesOf(own.length > 0 ? own : data.result, range, step, palette.current) };
   });
-  const manager = useLoad("alertmanagers", managerUrl).data;
+  const manager = useLoad(isAdmin() ? "alertmanagers" : null, managerUrl).data;
   const unit = unitOf(expression);
   const { summary, description, runbook_url: runbook, ...others } = alert.annotations;
   return (

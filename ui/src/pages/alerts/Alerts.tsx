@@ -1,5 +1,6 @@
 // What fires, and is the rule any good?
 import { activeAlerts, loadRules, type ActiveAlert } from "../../core/alerts";
+import { teamName } from "../../core/api";
 import { capital, count } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { param, place } from "../../core/place";
@@ -76,7 +77,7 @@ function Sentence({ active, history, nRules }: { active: ActiveAlert[]; history:
   const pending = active.filter(({ alert }) => alert.state === "pending").length;
   const warnings = active.length - urgent - muted - pending;
   const often = history?.mostOften;
-  const more = often && often.times > 2 ? `${often.name} fired ${often.times} times this week.` : nRules === 0 ? "There are no rules: add rule_files to the configuration." : "";
+  const more = often && often.times > 2 ? `${often.name} fired ${often.times} times this week.` : nRules === 0 ? (teamName.value ? "No rule is about this team." : "There are no rules: add rule_files to the configuration.") : "";
   if (active.length === 0) return <Answer more={more}>Nothing fires.</Answer>;
   const parts = [
     urgent > 0 ? count(urgent, "alert needs you", "alerts need you") : "no alert is urgent",

@@ -1,5 +1,6 @@
 // The cluster in five figures.
-import { get } from "../../core/api";
+import { get, teamName } from "../../core/api";
+import { isAdmin } from "../../core/caller";
 import type { ClusterState } from "../../core/cluster";
 import { DAY } from "../../core/clock";
 import { duration, short, whole } from "../../core/format";
@@ -21,7 +22,7 @@ export function Facts() {
     const time = now.peek();
     const one = async (query: string, at = time) => (await numbers(query, at, signal))[0]?.value;
     const [state, targets, up, series, before, rate, latency] = await Promise.all([
-      get<ClusterState>("status/cluster", {}, signal).then(({ data }) => data).catch(() => undefined),
+      isAdmin() ? get<ClusterState>("status/cluster", {}, signal).then(({ data }) => data).catch(() => undefined) : undefined,
       one("count(up)"),
       one("sum(up)"),
       one(SERIES),
@@ -44,11 +45,13 @@ export function Facts() {
   ];
   return (
     <Panel
-      title="Pleiades"
+      title={teamName.value ? `Team ${teamName.value}` : "Pleiades"}
       actions={
-        <a class={`push ${active.length < ingesters.length ? "now" : "quiet"}`} href={link("cluster")}>
-          {active.length} of {ingesters.length} ingesters
-        </a>
+        isAdmin() && (
+          <a class={`push ${active.length < ingesters.length ? "now" : "quiet"}`} href={link("cluster")}>
+            {active.length} of {ingesters.length} ingesters
+          </a>
+        )
       }
     >
       <dl class="facts">

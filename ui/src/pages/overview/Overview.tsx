@@ -1,5 +1,7 @@
 // Does anything need me, and what changed before it began?
 import { activeAlerts, loadRules, type ActiveAlert } from "../../core/alerts";
+import { teamName } from "../../core/api";
+import { isAdmin } from "../../core/caller";
 import { possibleCauses } from "../../core/changes";
 import { changes } from "../../core/day";
 import { capital, count, elapsed, list, whole } from "../../core/format";
@@ -38,7 +40,7 @@ export function Overview() {
   if (!data) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
   const { rules, jobs, isAlone } = data;
   const active = activeAlerts(rules.groups).filter(({ level }) => level !== "fine");
-  if (isAlone && active.length === 0) return <FirstSteps jobs={jobs} />;
+  if (isAlone && active.length === 0 && isAdmin() && !teamName.value) return <FirstSteps jobs={jobs} />;
   return (
     <>
       <Sentence active={active} jobs={jobs} />
@@ -73,7 +75,7 @@ function Sentence({ active, jobs }: { active: ActiveAlert[]; jobs: Job[] }) {
     const firing = active.filter(({ alert }) => alert.state === "firing").length;
     const soon = firing > 0 ? `${capital(count(firing, "warning"))} ${firing === 1 ? "fires" : "fire"}.` : "";
     if (down > 0) return <Answer more={soon}>{capital(targets)}</Answer>;
-    return <Answer more={soon || `All ${whole(all)} targets are scraped.`}>Nothing needs you.</Answer>;
+    return <Answer more={soon || (all > 1 ? `All ${whole(all)} targets are scraped.` : `${capital(count(all, "target"))} is scraped.`)}>Nothing needs you.</Answer>;
   }
   const began = Math.min(...urgent.map(({ alert }) => Date.parse(alert.activeAt) / 1000));
   const earlier = changes.value.filter(({ at }) => at < began && at > began - BEFORE);

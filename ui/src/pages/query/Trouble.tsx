@@ -2,7 +2,7 @@
 import { get } from "../../core/api";
 import { capital } from "../../core/format";
 import { useLoad } from "../../core/load";
-import { link } from "../../core/place";
+import { link, mayOpen } from "../../core/place";
 import { gapOf, type Explanation } from "../../core/promql";
 import { markOf, withoutPlace } from "../../editor/marks";
 import { Note } from "../../parts/basics";
@@ -19,7 +19,7 @@ export function Trouble(props: { expression: string; error: Error | undefined; w
       {error && <Failure expression={expression} error={error} onFix={onFix} />}
       {!error &&
         warnings.map((text) => (
-          <Note key={text} level="soon" title={MISSING.test(text) ? "Incomplete" : "Check"} action={MISSING.test(text) && <a class="push" href={link("cluster")}>What happened</a>}>
+          <Note key={text} level="soon" title={MISSING.test(text) ? "Incomplete" : "Check"} action={MISSING.test(text) && mayOpen("cluster") && <a class="push" href={link("cluster")}>What happened</a>}>
             {MISSING.test(text) && gap ? gap : withoutPlace(text)}
           </Note>
         ))}

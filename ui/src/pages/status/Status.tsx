@@ -1,5 +1,6 @@
 // Build, configuration, flags, storage, discovery and Alertmanagers: plain tables.
 import { get } from "../../core/api";
+import { isAdmin } from "../../core/caller";
 import { stamp } from "../../core/clock";
 import { elapsed } from "../../core/format";
 import { useLoad } from "../../core/load";
@@ -9,6 +10,7 @@ import { routing } from "../../core/routing";
 import { Answer, Copy, Filter, Note, Panel, Skeleton } from "../../parts/basics";
 import { Discovery } from "./Discovery";
 import { Storage } from "./Storage";
+import { Teams } from "./Teams";
 
 interface Runtime {
   startTime: string;
@@ -30,12 +32,30 @@ async function load(signal: AbortSignal) {
   return { build, runtime, flags, config: config.yaml, alertmanagers };
 }
 
+const versionOf = (build: Record<string, string>) => (build["revision"] ?? "").replace("pleiades-", "");
+
 export function Status() {
+  return isAdmin() ? <StatusForAdmins /> : <StatusForTeams />;
+}
+
+function StatusForTeams() {
+  const { data: build, error } = useLoad(String(refreshes.value), async (signal) => (await get<Record<string, string>>("status/buildinfo", {}, signal)).data);
+  if (!build) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
+  return (
+    <>
+      <Answer more="Only admins see its configuration, flags and storage.">This is Pleiades {versionOf(build)}.</Answer>
+      <Teams />
+      <Discovery />
+    </>
+  );
+}
+
+function StatusForAdmins() {
   const { data, error } = useLoad(String(refreshes.value), load);
   if (!data) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
   const { build, runtime, flags, config, alertmanagers } = data;
   const started = Date.parse(runtime.startTime) / 1000;
-  const version = (build["revision"] ?? "").replace("pleiades-", "");
+  const version = versionOf(build);
   const facts: [string, string][] = [
     ["Version", version],
     ["Prometheus API", build["version"] ?? ""],
@@ -70,6 +90,7 @@ export function Status() {
       </div>
       <div class="half">
         {other("alertmanager-discovery")}
+        <Teams />
         <Discovery />
       </div>
       {other("config")}

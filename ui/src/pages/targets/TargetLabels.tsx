@@ -1,5 +1,6 @@
 // The labels of a target, and what each relabeling step did to get them.
 import { get, type Labels } from "../../core/api";
+import { isAdmin } from "../../core/caller";
 import { capital, count } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { Skeleton } from "../../parts/basics";
@@ -20,7 +21,8 @@ export interface Rule {
 }
 
 export function TargetLabels({ job, discovered, labels }: { job: string; discovered: Labels; labels?: Labels }) {
-  const key = JSON.stringify([job, discovered]);
+  // The steps reveal the configuration, which only admins may read.
+  const key = isAdmin() ? JSON.stringify([job, discovered]) : null;
   const { data: steps, error } = useLoad(key, async (signal) => {
     const asked = await get<{ steps: RelabelStep[] }>("targets/relabel_steps", { scrapePool: job, labels: JSON.stringify(discovered) }, signal);
     return asked.data.steps;
@@ -36,7 +38,7 @@ export function TargetLabels({ job, discovered, labels }: { job: string; discove
           ))}
         </p>
       )}
-      <details>
+      <details open={!isAdmin() && !labels}>
         <summary>Found with {Object.keys(discovered).length} labels</summary>
         <p>
           {Object.entries(discovered).map(([name, value]) => (
@@ -47,7 +49,7 @@ export function TargetLabels({ job, discovered, labels }: { job: string; discove
         </p>
       </details>
       {error && <p class="second">{error.message}</p>}
-      {!steps && !error && <Skeleton rows={2} />}
+      {key && !steps && !error && <Skeleton rows={2} />}
       {steps && <Steps steps={steps} before={discovered} />}
     </div>
   );

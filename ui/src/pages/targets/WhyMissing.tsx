@@ -1,6 +1,7 @@
 // Type the name of a pod, service or address and see how far it came.
 import { useState } from "preact/hooks";
 import { get } from "../../core/api";
+import { isAdmin } from "../../core/caller";
 import { quote } from "../../core/labels";
 import { useLoad } from "../../core/load";
 import { param } from "../../core/place";
@@ -74,7 +75,7 @@ function Step({ title, text, state, differences, target, error }: TrailStep) {
       ))}
       {target && (
         <button type="button" class="link second" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-          All relabeling steps
+          {isAdmin() ? "All relabeling steps" : "Discovered labels"}
         </button>
       )}
       {target && isOpen && <TargetLabels job={target.job} discovered={target.discoveredLabels} />}
