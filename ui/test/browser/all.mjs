@@ -8,6 +8,7 @@ import { oneProcess } from "./oneProcess.mjs";
 import { pages } from "./pages.mjs";
 import { queries } from "./queries.mjs";
 import { queryPath, runChecks } from "./session.mjs";
+import { teams } from "./teams.mjs";
 
 /** These checks break the cluster, so they run last. */
 const failures = {
@@ -55,3 +56,5 @@ test("the cluster of make run", (parent) =>
   }));
 
 test("pleiades all", oneProcess);
+
+test("teams", teams);

@@ -6,7 +6,7 @@ export const essentials = {
   async "the keyboard opens every page"({ page, open, sees }) {
     await open("/licenses");
     await sees("uplot");
-    const pages = { o: "alerts need you", e: "HTTP requests, failed", t: "Connection refused", a: "HighErrorRate", c: "Label bytes", m: "Every shard", s: "/api/v2/alerts", q: "Targets of each job" };
+    const pages = { o: "alerts need you", e: "HTTP requests, failed", t: "Connection refused", a: "HighErrorRate", c: "Label bytes", u: "Most expensive", m: "Every shard", s: "/api/v2/alerts", q: "Targets of each job" };
     for (const [key, text] of Object.entries(pages)) {
       await page.keyboard.type(`g${key}`);
       await sees(text);
@@ -116,8 +116,9 @@ export const essentials = {
     await sees("node=node-10");
   },
 
-  async "a metric has its series, bytes and rules"({ page, open }) {
+  async "a metric has its series, bytes and rules"({ page, open, sees }) {
     await open("/cardinality?search=kube_node_status");
     await page.getByRole("row", { name: /kube_node_status_condition [12]0 .*KiB 1$/ }).waitFor();
+    await sees("--usage.record");
   },
 };

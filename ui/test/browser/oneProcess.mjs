@@ -34,6 +34,14 @@ const checks = {
     assert.ok((await top("text=Shadow mode")) < (await top("h1")));
   },
 
+  async "an ignored tenant header gets a notice"({ page, open, sees, cluster }) {
+    await fetch(`${cluster.url}/api/v1/query?query=1`, { headers: { "X-Scope-OrgID": "shop" } });
+    await cluster.until("notifications", (notices) => notices.length > 0);
+    await open("/targets");
+    await sees("X-Scope-OrgID, which is ignored");
+    assert.equal(await page.getByRole("button", { name: /^Team/ }).count(), 0);
+  },
+
   async "a node exporter shows its machine, and other jobs their processes"({ page, open }) {
     await open("/");
     const machine = page.getByRole("row", { name: /^node whole machine .* 3(\.0+)?\sGiB/ });

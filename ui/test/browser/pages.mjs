@@ -24,7 +24,7 @@ export const pages = {
   },
 
   async "the keyboard opens rows"({ page, open, sees, assertAccessible }) {
-    const rows = { "/alerts": "Look into it", "/service-discovery": "drops it", "/targets": "Found with", "/rules": "ingesters answered", "/cardinality": "SlowRequests uses it", "/explore": /catalog-api (is as|differ)/ };
+    const rows = { "/alerts": "Look into it", "/service-discovery": "drops it", "/targets": "Found with", "/rules": "ingesters answered", "/cardinality": "SlowRequests", "/explore": /catalog-api (is as|differ)/ };
     for (const [path, text] of Object.entries(rows)) {
       await open(path);
       await page.locator("[data-row]").nth(2).waitFor();
@@ -69,6 +69,15 @@ export const pages = {
     await open("/cardinality?search=client_requests");
     await page.getByRole("row", { name: /http_client_requests_total .*\+1\s000/ }).waitFor();
     await page.getByRole("row", { name: /^path .* 1\s002 2$/ }).waitFor();
+  },
+
+  async "a query is not cancelled without the admin API, and the page says why"({ page, open, sees, click }) {
+    const query = { id: "querier-0/1", query: "<b>", start: 0, end: 0, duration: "3.5s", remote_addr: "", reader: "agent:curl", login: "", team: "", panel: "", phase: "reading", memoryBytes: 0, isRule: false, querier: "querier-0" };
+    await page.route("**/status/active_queries", (route) => route.fulfill({ json: { status: "success", data: [query] } }));
+    await open("/queries");
+    await page.getByRole("row", { name: /^<b> client curl/ }).waitFor();
+    await click("Cancel");
+    await page.getByRole("alert").getByText(/admin.API/i).waitFor();
   },
 
   async "members have their versions and figures"({ page, open }) {

@@ -16,8 +16,8 @@ export async function withBrowser(use) {
 }
 
 /** Opens a new tab. `problems` collects its exceptions and violations of the Content-Security-Policy. */
-export async function openSession(browser, url) {
-  const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, colorScheme: "light", reducedMotion: "reduce" });
+export async function openSession(browser, url, httpCredentials) {
+  const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, colorScheme: "light", reducedMotion: "reduce", httpCredentials });
   page.setDefaultTimeout(PATIENCE);
   const problems = [];
   page.on("pageerror", (error) => problems.push(error.stack));
@@ -43,7 +43,7 @@ export async function runChecks(parent, cluster, checks) {
   await withBrowser(async (browser) => {
     for (const [name, check] of Object.entries(checks).filter(([name]) => name.match(process.env.ONLY))) {
       await parent.test(name, async (test) => {
-        const session = await openSession(browser, cluster.url);
+        const session = await openSession(browser, cluster.url, check.httpCredentials);
         try {
           await check({ ...session, cluster, test });
           assert.deepEqual(session.problems, []);
@@ -51,6 +51,7 @@ export async function runChecks(parent, cluster, checks) {
           test.diagnostic(JSON.stringify([session.page.url(), await session.page.innerText("body"), ...session.problems]));
           throw error;
         } finally {
+          await session.page.unrouteAll({ behavior: "ignoreErrors" });
           await session.page.close();
         }
       });

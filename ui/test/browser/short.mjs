@@ -5,6 +5,7 @@ import { backtests } from "./backtests.mjs";
 import { essentials } from "./essentials.mjs";
 import { oneProcess } from "./oneProcess.mjs";
 import { runChecks } from "./session.mjs";
+import { teams } from "./teams.mjs";
 
 test("a small shop", (parent) =>
   withCluster(async (cluster) => {
@@ -13,3 +14,5 @@ test("a small shop", (parent) =>
   }));
 
 test("pleiades all", oneProcess);
+
+test("teams", (parent) => teams(parent, { isShort: true }));

@@ -17,6 +17,7 @@ export const VIEWS = {
   unmatched: ["/alerts?show=unmatched", "the closest is"],
   rules: ["/rules", "job:http_requests:rate5m"],
   cardinality: ["/tsdb-status", "The job checkout-api added"],
+  queries: ["/queries", "Most expensive"],
   cluster: ["/cluster", "Every shard"],
   status: ["/status", "annotated-pods"],
 };

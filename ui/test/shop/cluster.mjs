@@ -43,6 +43,8 @@ class Cluster {
   directory = mkdtempSync(join(tmpdir(), "pleiades-ui-"));
   processes = [];
   output = "";
+  /** The credentials with which `until` calls the API. */
+  headers = {};
 
   spawn(program, args) {
     const child = spawn(program, args, { cwd: this.directory });
@@ -65,12 +67,13 @@ class Cluster {
     });
   }
 
-  /** Starts `pleiades all`, which scrapes itself and `targets`, a map from job to address. */
-  async startOneProcess(targets, flags) {
+  /** Starts `pleiades all`, which scrapes itself and `targets`, a map from job to address. `more` is added to its configuration. */
+  async startOneProcess(targets, flags, more = {}) {
     const address = `127.0.0.1:${await freePort()}`;
     this.url = `http://${address}`;
     const jobs = Object.entries({ ...targets, pleiades: address }).map(([job_name, target]) => ({ job_name, static_configs: [{ targets: [target] }] }));
-    writeFileSync(join(this.directory, "prometheus.yml"), JSON.stringify({ global: { scrape_interval: "2s" }, scrape_configs: jobs }));
+    jobs.push(...(more.scrape_configs ?? []));
+    writeFileSync(join(this.directory, "prometheus.yml"), JSON.stringify({ global: { scrape_interval: "2s", evaluation_interval: "2s" }, ...more, scrape_configs: jobs }));
     this.spawn(BINARY, ["all", "--config.file=prometheus.yml", `--web.listen-address=${address}`, ...flags]);
     await this.until("query?query=sum_over_time(up[5m])>1", ({ result }) => result.length === jobs.length);
     await this.until("status/cluster", ({ members }) => members.every(({ lackingShards, memoryBytes }) => lackingShards === 0 && memoryBytes > 0));
@@ -79,7 +82,7 @@ class Cluster {
   /** Waits until the data of an API response passes `test`. */
   until(path, test) {
     return eventually(async () => {
-      const text = await (await fetch(`${this.url}/api/v1/${path}`)).text();
+      const text = await (await fetch(`${this.url}/api/v1/${path}`, { headers: this.headers })).text();
       if (!test(JSON.parse(text).data)) throw new Error(`unexpected response to ${path}: ${text.slice(0, 2000)}`);
     });
   }
