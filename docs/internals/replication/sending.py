@@ -446,9 +446,10 @@ class Cluster:
                 self.note_end(me, SHARD["new"], "last-rows-unnoted")
                 rows |= later
                 me.end = max(later) + step if MUTATION != "last-rows-asked-once" else END
-            elif len(others) == len(self.nodes) - 1 or MUTATION == "silence-is-final":
-                if all(node.has_heard for node in others) or MUTATION == "scraper-is-final":
-                    me.end = END
+            elif (len(others) == len(self.nodes) - 1 or MUTATION == "silence-is-final") and (
+                all(node.has_heard for node in others) or MUTATION == "scraper-is-final"
+            ):
+                me.end = END
 
     def push(self) -> None:
         for series, newest in self.newest.items():

@@ -137,8 +137,10 @@ impl ScrapedRows {
                     .get(&series)
                     .is_some_and(|last| row.slot <= *last)
             };
+            // Another replica has sent a row that this end does not know of. A later end follows when that row is copied.
+            let is_outdated = row.slot < self.ended_until || row.at < sent.scraped_until();
             !(is_sent(row.slot)
-                || is_end(row) && !is_early && row.slot < self.ended_until
+                || is_end(row) && !is_early && is_outdated
                 || !point.is_single && !sent.series.is_empty() && is_marked())
         });
         let mut part = Part::new(slice, points, mark, sent);

@@ -252,15 +252,9 @@ async fn rows_that_one_replica_scrapes_after_the_removal_of_their_target_leave_b
 
 #[tokio::test(start_paused = true)]
 async fn rows_after_a_removal_leave_once_whichever_replica_restarts_meanwhile() {
-    // The longest stop outlasts the notes of rounds.
-    for (late, stopped, downtime) in [
-        (0, 0, 40),
-        (0, 1, 40),
-        (1, 0, 40),
-        (1, 1, 40),
-        (0, 0, 1100),
-        (1, 1, 1100),
-    ] {
+    // In `make long-test`, the stop outlasts the notes of rounds.
+    let downtime = std::env::var("STOP_SECONDS").map_or(40, |text| text.parse().unwrap());
+    for (late, stopped) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
         let mut target = target("a", "/metrics");
         target.settings.timeout = Millis::from_seconds(1);
         let mut pair = Harness::pair(&config("a", ""), vec![target.clone()]).await;
@@ -284,7 +278,11 @@ async fn rows_after_a_removal_leave_once_whichever_replica_restarts_meanwhile() 
             assert!(receiver.assert_complete(harness, "m").await > n_before + 1);
         }
         let received = receiver.of("m");
-        assert!(received.is_sorted_by_key(|one| one.at) && received.last().unwrap().is_marker);
+        let seen = Vec::from_iter(received.iter().map(|one| (one.at, one.is_marker)));
+        assert!(
+            received.is_sorted_by_key(|one| one.at) && received.last().unwrap().is_marker,
+            "late {late}, stopped {stopped} for {downtime} s: {seen:?}"
+        );
     }
 }
 
