@@ -85,6 +85,8 @@ struct Cache {
     values: Values,
     reported: BTreeSet<(Kind, String, String, String)>,
     reported_sections: Vec<String>,
+    /// Whether it was logged that monitors and rules can cross the borders of teams.
+    is_unconfined: bool,
 }
 
 impl Generator {
@@ -138,6 +140,12 @@ impl Generator {
     ) -> Result<(), GenerateError> {
         let offload = self.components.offload;
         let settings = self.settings.borrow_and_update().clone();
+        let is_unconfined = self.group.current().has_teams() && !settings.enforces_namespaces();
+        if !std::mem::replace(&mut cache.is_unconfined, is_unconfined) && is_unconfined {
+            warn!(
+                "without enforcedNamespaceLabel, whoever writes a rule or a monitor can read and forge the series of every team"
+            );
+        }
         // A kind that the manifest no longer selects is removed, even if it cannot be read.
         unreadable.retain(|kind| settings.selects(*kind));
         let needed = Arc::clone(&settings);

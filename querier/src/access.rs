@@ -193,6 +193,14 @@ impl Guard {
             .filter(|_| matches!(self.committed(), CommittedTeams::None))
     }
 
+    /// Returns the teams file, if it is known and enforced.
+    pub(crate) fn enforced(&self) -> Option<Arc<Teams>> {
+        match self.committed() {
+            CommittedTeams::Some(file) if !self.is_dry_run => Some(file),
+            _ => None,
+        }
+    }
+
     fn committed(&self) -> CommittedTeams {
         self.teams.of(&self.cluster.borrow())
     }

@@ -1,14 +1,23 @@
 //! The gRPC service `Querier`, which rulers call.
+use std::sync::Arc;
+
 use foldhash::HashMap;
-use model::{Labels, Millis, Steps, Timestamp, Value};
+use model::{Labels, Matcher, Millis, Steps, Timestamp, Value};
 use promql::{EvalError, QueryValue, VectorSample};
 use proto::v1::{self, querier_server::Querier};
 use tonic::{Request, Response, Status};
 
-use crate::query::{Answer, Completeness, Engine, Query, QueryError};
+use crate::{
+    access::Guard,
+    query::{Answer, Completeness, Engine, Query, QueryError},
+    visible::Visible,
+};
 
 /// Answers with the query engine.
-pub(crate) struct Service(pub(crate) Engine);
+pub(crate) struct Service {
+    pub(crate) engine: Engine,
+    pub(crate) guard: Arc<Guard>,
+}
 
 #[tonic::async_trait]
 impl Querier for Service {
@@ -17,6 +26,11 @@ impl Querier for Service {
         request: Request<v1::InstantRequest>,
     ) -> Result<Response<v1::InstantResponse>, Status> {
         let request = request.into_inner();
+        let mut engine = self.engine.clone();
+        if let Some((own, file)) = request.confined_to.zip(self.guard.enforced()) {
+            let own = Vec::<Matcher>::try_from(&own)?;
+            engine.reader.visible = Visible::only(&own, file.shared_metrics.as_ref());
+        }
         let query = Query {
             text: request.query,
             steps: Steps::Instant(Timestamp::from_millis(request.time_millis)),
@@ -35,7 +49,7 @@ impl Querier for Service {
                 (true, true) => Completeness::Described,
             },
         };
-        let answer = self.0.answer(query).await.map_err(status)?;
+        let answer = engine.answer(query).await.map_err(status)?;
         response(answer, &request.known).map(Response::new)
     }
 }

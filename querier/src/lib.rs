@@ -130,8 +130,11 @@ pub fn run(
             readiness.set(false);
             Ok::<_, TaskError>(())
         });
-        let service = QuerierServer::new(grpc::Service(engine.for_rules()))
-            .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
+        let service = QuerierServer::new(grpc::Service {
+            engine: engine.for_rules(),
+            guard: Arc::clone(&guard),
+        })
+        .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
         let activity = ActivityServer::new(activity::Service(engine.clone()))
             .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
         if let Some(counts) = engine.read_counts.clone() {

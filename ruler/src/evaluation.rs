@@ -23,7 +23,7 @@ use crate::{
     notify::{Notifier, PostableAlert},
     outbox::Outbox,
     presence::Pulse,
-    queriers::Queriers,
+    queriers::{GroupSource, Queriers},
     slots,
     states::States,
 };
@@ -132,7 +132,10 @@ impl Evaluator {
             n_samples: 0,
             n_stored: 0,
         };
-        let source = &*self.queriers;
+        let source = &GroupSource {
+            queriers: &self.queriers,
+            confined_to: current.config.generated.confined.get(&group.config.file),
+        };
         rules::evaluate(
             group,
             &mut states,

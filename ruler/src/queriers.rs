@@ -54,9 +54,13 @@ impl Queriers {
 
     /// Returns true if a query for recent samples gets a complete answer.
     pub(crate) async fn probe(&self) -> bool {
-        let answer = self.instant(
+        let source = GroupSource {
+            queriers: self,
+            confined_to: None,
+        };
+        let answer = source.instant(
             r#"ALERTS{alertname=""}"#,
-            self.now(),
+            source.now(),
             Completeness::Required,
             &[],
         );
@@ -132,7 +136,14 @@ impl Queriers {
     }
 }
 
-impl Source for Queriers {
+/// The queriers for one group of rules.
+pub(crate) struct GroupSource<'a> {
+    pub(crate) queriers: &'a Queriers,
+    /// The namespace to which the operator's resources confine the group. Only the queries of its templates do not have that matcher yet.
+    pub(crate) confined_to: Option<&'a Matcher>,
+}
+
+impl Source for GroupSource<'_> {
     async fn instant(
         &self,
         expr: &str,
@@ -147,8 +158,9 @@ impl Source for Queriers {
             describe_incomplete: completeness == Completeness::Described,
             lookback_millis: 0,
             known: known.iter().flat_map(|fingerprint| fingerprint.0).collect(),
+            confined_to: self.confined_to.map(|own| std::slice::from_ref(own).into()),
         };
-        self.ask(request).await
+        self.queriers.ask(request).await
     }
 
     /// A selector with `range` as its lookback returns exactly these samples, and `timestamp` their times.
@@ -170,7 +182,7 @@ impl Source for Queriers {
                 lookback_millis: (range.end() - range.start() + Millis::new(1)).as_millis(),
                 ..Default::default()
             };
-            let series = self.ask(request).await?.series.into_iter();
+            let series = self.queriers.ask(request).await?.series.into_iter();
             Ok(series.map(|(labels, value)| match value {
                 Value::Float(value) => (labels, value),
                 Value::Histogram(histogram) => (labels, histogram.sum),
@@ -194,7 +206,7 @@ impl Source for Queriers {
     }
 
     fn now(&self) -> Timestamp {
-        self.components.clock.now()
+        self.queriers.components.clock.now()
     }
 }
 

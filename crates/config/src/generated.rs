@@ -8,7 +8,7 @@ use std::{
     path::Path,
 };
 
-use model::quote::quote;
+use model::{Matcher, quote::quote};
 
 use crate::{
     Config, Error, ParseContext,
@@ -26,6 +26,9 @@ pub const GENERATED_ALERTING: &str = "alerting.yaml";
 pub const GENERATED_REMOTE_WRITE: &str = "remote_write.yaml";
 /// The prefix of the names of generated rule files.
 pub const GENERATED_RULES: &str = "rules/";
+/// Begins the last line of a generated rule file whose rules are confined to a namespace. `label=namespace` follows.
+/// As a comment, it does not keep earlier releases from reading the file.
+pub const CONFINED_MARK: &str = "# pleiades:confined ";
 /// The prefix of generated files in messages and in the API.
 const ORIGIN: &str = "operator/";
 
@@ -36,6 +39,8 @@ pub struct GeneratedSummary {
     pub jobs: BTreeSet<String>,
     /// The jobs and rule files that were skipped.
     pub skipped: Vec<SkippedPart>,
+    /// The only series that the templates of a rule file may query if there are teams, by the name of the file.
+    pub confined: BTreeMap<String, Matcher>,
 }
 
 /// A generated job or rule file that was skipped.
@@ -115,7 +120,17 @@ fn add_receivers(config: &mut Config, name: &str, text: &str, directory: &Path) 
 
 fn add_rules(config: &mut Config, file: &str, text: &str, context: &ParseContext<'_>) {
     match parse_rules(file, text, config.global.names, context) {
-        Ok(mut groups) => config.rule_groups.append(&mut groups),
+        Ok(mut groups) => {
+            config.rule_groups.append(&mut groups);
+            let mark = text
+                .lines()
+                .next_back()
+                .and_then(|line| line.strip_prefix(CONFINED_MARK));
+            if let Some((label, namespace)) = mark.and_then(|pair| pair.rsplit_once('=')) {
+                let own = Matcher::equal(label, namespace);
+                config.generated.confined.insert(file.to_owned(), own);
+            }
+        }
         Err(errors) => {
             let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
             config.generated.skip(file, errors.join("; "));
@@ -242,6 +257,21 @@ mod tests {
         let invalid = self::bundle("", &[(GENERATED_ALERTING, "alerting: 3")]);
         let config = Config::from_bundle(&invalid, &ParseContext::default()).unwrap();
         assert_eq!(config.generated.skipped.len(), 1);
+    }
+
+    #[test]
+    fn the_last_line_of_a_rule_file_confines_its_groups() {
+        let rules = r#"{"groups": [{"name": "g", "rules": [{"record": "x", "expr": "up"}]}]}"#;
+        let confined = format!("{rules}\n{CONFINED_MARK}ns=shop");
+        let bundle = bundle("", &[("rules/a.yaml", rules), ("rules/b.yaml", &confined)]);
+        let config = Config::from_bundle(&bundle, &ParseContext::default()).unwrap();
+        let of = |index: usize| {
+            config
+                .generated
+                .confined
+                .get(&config.rule_groups[index].file)
+        };
+        assert_eq!([of(0), of(1)], [None, Some(&Matcher::equal("ns", "shop"))]);
     }
 
     #[test]

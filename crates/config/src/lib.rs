@@ -56,8 +56,8 @@ pub use discovery::{
 pub use error::{Error, FieldError, UnreadDocument};
 pub use exposition::EscapingScheme as Escaping;
 pub use generated::{
-    GENERATED_ALERTING, GENERATED_JOBS, GENERATED_REMOTE_WRITE, GENERATED_RULES, GeneratedSummary,
-    SkippedPart,
+    CONFINED_MARK, GENERATED_ALERTING, GENERATED_JOBS, GENERATED_REMOTE_WRITE, GENERATED_RULES,
+    GeneratedSummary, SkippedPart,
 };
 pub use global::{Global, Limits};
 pub use http::{

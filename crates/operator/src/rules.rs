@@ -45,8 +45,11 @@ pub(crate) fn file(settings: &Settings, object: &Object<'_>) -> Result<(String, 
         groups.push(Value::Object(written));
     }
     let name = format!("{}-{}-{}.yaml", object.namespace, object.name, object.uid);
-    let text = serde_json::to_string_pretty(&json!({"groups": groups}))
+    let mut text = serde_json::to_string_pretty(&json!({"groups": groups}))
         .expect("a tree of values can be written");
+    if let Some(label) = label {
+        text += &format!("\n{}{label}={}", config::CONFINED_MARK, object.namespace);
+    }
     Ok((name, text))
 }
 

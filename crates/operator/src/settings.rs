@@ -183,6 +183,12 @@ impl Settings {
         found.ok_or_else(unknown)
     }
 
+    /// Returns true if monitors and rules are confined to their namespaces.
+    pub fn enforces_namespaces(&self) -> bool {
+        let label = self.spec().get("enforcedNamespaceLabel").text();
+        label.is_ok_and(|label| label.is_some())
+    }
+
     /// Returns the label that must contain the namespace in all series of `object`, if that is enforced.
     pub(crate) fn enforced_label(&self, object: &Object<'_>) -> Result<Option<&str>> {
         let spec = self.spec();

@@ -48,6 +48,7 @@ pub(crate) struct Setup {
     lifecycle: bool,
     remote_write: bool,
     admin: bool,
+    teams: Option<&'static str>,
 }
 
 impl Setup {
@@ -84,6 +85,11 @@ impl Setup {
 
     pub(crate) fn admin(mut self) -> Self {
         self.admin = true;
+        self
+    }
+
+    pub(crate) fn teams(mut self, text: &'static str) -> Self {
+        self.teams = Some(text);
         self
     }
 
@@ -131,7 +137,7 @@ impl Setup {
             members.push(member);
             states.push(members);
         }
-        let routes = discoverer::routes(states, &map.encode());
+        let routes = discoverer::routes(states, &map.encode(), self.teams);
         serve("discoverer.inside:1".to_owned(), routes).await;
 
         let settings = Settings {

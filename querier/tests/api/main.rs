@@ -5,6 +5,7 @@ mod failures;
 mod introspection;
 mod queries;
 mod rulers;
+mod teams;
 mod write;
 
 use double::{Behaviour, Cluster, NOW_SECONDS, Setup, group};

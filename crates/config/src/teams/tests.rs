@@ -101,6 +101,32 @@ fn an_invalid_file_names_its_line() {
         "teams:\n  a:\n    labels: {namespace: a}\n    limits: {query_memory: much}",
         "admins: [user:a]\nshared_metrics: ['.*']",
     ];
-    let error = |text: &str| parse(text).unwrap_err().to_string().replace('\n', "") + "\n";
-    expect![[""]].assert_eq(&String::from_iter(files.map(error)));
+    let error = |text: &str| {
+        let error = parse(text).unwrap_err();
+        format!(
+            "{}: {}\n",
+            error.line(),
+            error.to_string().replace('\n', "")
+        )
+    };
+    expect![[r#"
+        1: the file grants nothing: name admins or teams, or add kubernetes
+        1: the file grants nothing: name admins or teams, or add kubernetes
+        2: yaml: unmarshal errors:  line 2: field team not found in type teams.File
+        2: write user:NAME, cert:NAME, oidc:NAME, group:NAME, kubernetes:NAME or kubernetes-group:NAME without a space, or anonymous
+        2: "alice": write user:NAME, cert:NAME, oidc:NAME, group:NAME, kubernetes:NAME or kubernetes-group:NAME without a space, or anonymous
+        2: group:b needs the section oidc
+        1: "id.example.com" must begin with https://
+        1: oidc needs an audience, such as the client ID of Grafana
+        1: the settings of an HTTP client need api_server
+        2: team "a": labels must name a value, such as {namespace: [shop]}
+        2: team "a": labels must name a value, such as {namespace: [shop]}
+        4: ".*": this also matches series without the label; write .+ for any value
+        4: a label needs at least one value
+        2: "a(": missing closing ): `a(`
+        2: team "a|b": a name must fit into X-Scope-OrgID: use ASCII without spaces and without |
+        3: yaml: unmarshal errors:  line 3: field a already set in type teams.Teams
+        4: units: invalid much
+        2: ".*": this also matches series without the label; write .+ for any value
+    "#]].assert_eq(&String::from_iter(files.map(error)));
 }

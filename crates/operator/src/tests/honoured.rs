@@ -195,7 +195,7 @@ fn the_deprecated_exclusion_of_rules_is_supported() {
         let all = format!("  enforcedNamespaceLabel: ns\n{exclusion}");
         let generated = generate_from(&settings(&all), &[rules]);
         assert_eq!(generated.rejected, []);
-        let file: Value = serde_json::from_str(&generated.files["rules/shop-r-1.yaml"]).unwrap();
+        let file: Value = serde_saphyr::from_str(&generated.files["rules/shop-r-1.yaml"]).unwrap();
         file["groups"][0]["rules"][0]["expr"].clone()
     };
     assert_eq!(expr(""), "b{ns=\"shop\"}");

@@ -25,13 +25,18 @@ alerting:
 "#;
 
 /// Serves a state of the cluster for each list of members: the first one at once, and each later one after another second.
-pub(super) fn routes(members: Vec<Vec<v1::Member>>, map: &[u8]) -> Routes {
+pub(super) fn routes(members: Vec<Vec<v1::Member>>, map: &[u8], teams: Option<&str>) -> Routes {
     let states = (1..).zip(members);
-    let states = states.map(|(version, members)| state(version, members, map.to_vec()));
+    let states = states.map(|(version, members)| state(version, members, map.to_vec(), teams));
     Routes::new(ClusterServer::new(Discoverer(states.collect())))
 }
 
-fn state(version: u64, members: Vec<v1::Member>, map: Vec<u8>) -> v1::ClusterState {
+fn state(
+    version: u64,
+    members: Vec<v1::Member>,
+    map: Vec<u8>,
+    teams: Option<&str>,
+) -> v1::ClusterState {
     v1::ClusterState {
         version,
         epoch: 1,
@@ -46,6 +51,10 @@ fn state(version: u64, members: Vec<v1::Member>, map: Vec<u8>) -> v1::ClusterSta
             version: 1,
             path: "prometheus.yml".to_owned(),
             main: CONFIG.to_owned(),
+            teams: teams.map(|text| v1::TeamsFile {
+                path: "teams.yml".to_owned(),
+                text: text.to_owned(),
+            }),
             ..Default::default()
         }),
         leader: "discoverer-0".to_owned(),
