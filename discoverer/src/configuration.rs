@@ -56,6 +56,9 @@ pub(crate) enum ReloadError {
     /// The files cannot be used.
     #[error(transparent)]
     Invalid(#[from] ConfigurationError),
+    /// Nobody can tell yet whether this member would enforce the teams file.
+    #[error("the member {0} has not reported its release yet; try again")]
+    UnknownRelease(String),
     /// The Raft group did not commit the configuration.
     #[error("commit the configuration")]
     Write(#[from] WriteError),
@@ -136,8 +139,11 @@ impl Reloader {
 
     async fn commit(&self, bundle: ConfigBundle) -> Result<u64, ReloadError> {
         if let Some(file) = &bundle.teams {
-            teams::check_members(file, &self.group.current(), &self.leases)
-                .inspect_err(|_| self.metrics.reloaded(false))?;
+            let checked = teams::check_members(file, &self.group.current(), &self.leases);
+            if let Err(ReloadError::Invalid(_)) = checked {
+                self.metrics.reloaded(false);
+            }
+            checked?;
         }
         let outcome = self.group.write(&Command::SetConfig(bundle)).await?;
         let state = self.group.current();

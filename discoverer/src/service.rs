@@ -223,6 +223,9 @@ impl cluster_server::Cluster for Service {
             Err(ReloadError::Invalid(error)) => {
                 Err(Status::invalid_argument(Chain(&error).to_string()))
             }
+            Err(error @ ReloadError::UnknownRelease(_)) => {
+                Err(Status::unavailable(error.to_string()))
+            }
             Err(ReloadError::Write(error)) => Err(error.into()),
         }
     }

@@ -1,10 +1,10 @@
 //! Reads and checks the teams file.
 use std::path::Path;
 
-use config::Teams;
+use config::{Error, Teams};
 use proto::v1::TeamsFile;
 
-use super::ConfigurationError;
+use super::{ConfigurationError, ReloadError};
 use crate::{
     lease::{LeaseStatus, LeaseTable},
     state::State,
@@ -30,7 +30,11 @@ pub(super) fn read(path: &Path) -> Result<TeamsFile, ConfigurationError> {
 
 pub(super) fn check(file: &TeamsFile) -> Result<(), ConfigurationError> {
     let parsed = Teams::parse(&file.text, Path::new(&file.path));
-    parsed.map(drop).map_err(|cause| error(&file.path, cause))
+    parsed.map(drop).map_err(|cause| match cause {
+        // The others have their lines in the text.
+        Error::Invalid { line, .. } => error(&file.path, format!("line {line}: {cause}")),
+        _ => error(&file.path, cause),
+    })
 }
 
 /// Fails if `file` would be the first teams file, and a running member may be of a release that ignores it.
@@ -38,21 +42,22 @@ pub(super) fn check_members(
     file: &TeamsFile,
     state: &State,
     leases: &LeaseTable,
-) -> Result<(), ConfigurationError> {
+) -> Result<(), ReloadError> {
     // Earlier releases cannot join once there are teams.
     if state.has_teams() {
         return Ok(());
     }
     leases.with(|leases, now| {
         for (node, member) in &state.members {
-            let why = match leases.status(*node, now) {
+            let id = &member.id;
+            match leases.status(*node, now) {
                 LeaseStatus::Valid if !leases.knows_teams(*node) => {
-                    "is of a release that would ignore the file; upgrade it first"
+                    let why = "is of a release that would ignore the file; upgrade it first";
+                    return Err(error(&file.path, format!("the member {id} {why}")).into());
                 }
-                LeaseStatus::Unknown => "has not reported its release yet",
-                LeaseStatus::Valid | LeaseStatus::Expired => continue,
-            };
-            return Err(error(&file.path, format!("the member {} {why}", member.id)));
+                LeaseStatus::Unknown => return Err(ReloadError::UnknownRelease(id.to_string())),
+                LeaseStatus::Valid | LeaseStatus::Expired => {}
+            }
         }
         Ok(())
     })

@@ -28,7 +28,7 @@ pub(super) async fn admit(
     let caller = caller_of(&request);
     let (head, body) = request.into_parts();
     let access = api.guard.admit(class, &caller, &head.headers).await;
-    let access = access.map_err(|refusal| refuse(refusal, &caller))?;
+    let access = access.map_err(|refusal| refuse(refusal, &caller, &head.headers))?;
     let mut asker = Asker {
         login: access.login.clone(),
         address: caller.address,
@@ -70,7 +70,7 @@ pub(super) async fn guard_others(
     };
     match admitted {
         Ok(()) => next.run(Request::from_parts(head, body)).await,
-        Err(refusal) => refuse(refusal, &caller),
+        Err(refusal) => refuse(refusal, &caller, &head.headers),
     }
 }
 
@@ -103,7 +103,7 @@ fn caller_of(request: &Request) -> Caller {
     caller.cloned().unwrap_or_default()
 }
 
-pub(super) fn refuse(refusal: Refusal, caller: &Caller) -> Response {
+pub(super) fn refuse(refusal: Refusal, caller: &Caller, headers: &HeaderMap) -> Response {
     let error_type = match refusal {
         Refusal::NoPassword => return web::password_required(),
         Refusal::Unauthenticated(_) => ErrorType::Unauthorized,
@@ -118,8 +118,14 @@ pub(super) fn refuse(refusal: Refusal, caller: &Caller) -> Response {
     }
     .into_response();
     if error_type == ErrorType::Unauthorized {
-        // A browser asks for a password only after `Basic`.
-        let scheme = if caller.has_users { "Basic" } else { "Bearer" };
+        // A browser asks for a password after `Basic`, which is of no use to somebody whose token has expired.
+        let given = header_text(headers, "authorization").split(' ').next();
+        let has_token = given.is_some_and(|scheme| scheme.eq_ignore_ascii_case("bearer"));
+        let scheme = if caller.has_users && !has_token {
+            "Basic"
+        } else {
+            "Bearer"
+        };
         (response.headers_mut()).insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
     }
     response

@@ -65,9 +65,11 @@ pub(super) async fn trace(State(api): State<Arc<Api>>, params: Params) -> Answer
     let dropped = api.engine.components.offload.run(closest).await;
 
     let reply = Reply::object(|fields| {
-        fields
-            .integer("nJobs", n_jobs as i64)
-            .integer("nUnsearched", found.n_unsearched as i64);
+        // The number includes the jobs of other teams.
+        if api.engine.visible().is_all() {
+            fields.integer("nJobs", n_jobs as i64);
+        }
+        fields.integer("nUnsearched", found.n_unsearched as i64);
         fields
             .key("watchedNamespaces")
             .strings(&found.watched_namespaces);

@@ -32,7 +32,7 @@ pub(super) async fn whoami(
     if let Some(file) = &api.access.file {
         let choices = match api.guard.choices(Arc::clone(file), &caller, &headers).await {
             Ok(choices) => choices,
-            Err(refusal) => return refuse(refusal, &caller),
+            Err(refusal) => return refuse(refusal, &caller, &headers),
         };
         answer.teams = teams(&api, file, &choices);
         (answer.is_admin, answer.reads_all) = (choices.is_admin, choices.reads_all);

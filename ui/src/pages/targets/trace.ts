@@ -3,7 +3,8 @@ import type { Labels } from "../../core/api";
 import type { Rule } from "./TargetLabels";
 
 export interface Trace {
-  nJobs: number;
+  /** A team is not told. */
+  nJobs?: number;
   /** The number of dropped targets that were not searched because of keep_dropped_targets. */
   nUnsearched: number;
   /** The namespaces in which discovery watches pods or services. An empty name stands for all. */

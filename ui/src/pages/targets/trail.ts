@@ -63,7 +63,8 @@ function undiscovered(name: string, { objects, watchedNamespaces: watched, nJobs
     return { answer: `${name} exists, but no job looks for it.`, steps: [reported, why, ...notReached(1)] };
   }
   const kubernetes = watched.length > 0 ? `, and the watched pods and services in ${scope}` : "";
-  const why = stop("Not found", `Searched the targets of ${count(nJobs, "job")}${kubernetes}. Is the name right, and does a job look where it runs?`);
+  const jobs = nJobs === undefined ? "your team" : count(nJobs, "job");
+  const why = stop("Not found", `Searched the targets of ${jobs}${kubernetes}. Is the name right, and does a job look where it runs?`);
   return { answer: `No discovery has found ${name}.`, steps: [why, ...notReached(1)] };
 }
 
