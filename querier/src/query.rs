@@ -354,11 +354,14 @@ impl Engine {
         reserved.map_err(|_| EvalError::TooMuchMemory)?;
         // A query takes no place in the queue while it waits for other servers.
         let configuration = self.configuration();
+        running.set_phase("reading");
+        let foreign = self
+            .reader
+            .read_sources(&configuration.sources, plan.written_selections(), deadline)
+            .await?;
+        running.set_phase("queued");
         let execution = Execution {
-            foreign: self
-                .reader
-                .read_sources(&configuration.sources, plan.written_selections(), deadline)
-                .await?,
+            foreign,
             engine: self,
             query,
             running,

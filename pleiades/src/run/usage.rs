@@ -158,12 +158,12 @@ fn note(metric: &MetricUsage) -> String {
 
 fn suggestion(effect: &DropEffect) -> String {
     let disk = match (effect.disk_bytes, effect.disk_bytes_per_day) {
-        (Some(all), _) => format!("{} of disk", size(all)),
-        (None, Some(per_day)) => format!("{} of disk for each day", size(per_day)),
-        (None, None) => "disk space that is known once a day with them is sealed".to_owned(),
+        (Some(all), _) => format!(" and {} of disk", size(all)),
+        (None, Some(per_day)) => format!(" and {} of disk for each day", size(per_day)),
+        (None, None) => ". Their disk space is known after their first day".to_owned(),
     };
     let mut lines = vec![format!(
-        "Dropping the {} metrics that no rule selects or records saves {} series, and an estimated {} of memory and {disk}.",
+        "Dropping the {} metrics that no rule selects or records saves {} series, and an estimated {} of memory{disk}.",
         effect.metrics.len(),
         effect.series,
         size(effect.memory_bytes),

@@ -104,7 +104,9 @@ pub(super) async fn cancel(
 ) -> Result<StatusCode, ApiError> {
     let teams = api.engine.asker.teams.clone();
     if api.access.file.is_none() {
-        admin::enabled(&api)?;
+        admin::enabled(&api).map_err(|_| {
+            ApiError::unavailable("admin APIs disabled; cancelling needs --web.enable-admin-api")
+        })?;
     } else if teams.is_empty() && !api.access.is_admin {
         return Err(ApiError::bad_data(
             "name the team of the query in X-Scope-OrgID",

@@ -2,7 +2,7 @@
 use std::{collections::BTreeMap, num::NonZeroU64};
 
 use cluster::{USAGE_READS, USAGE_RECORDING};
-use model::{METRIC_NAME, Matcher, Millis, Series, Steps, TimeRange, Timestamp};
+use model::{METRIC_NAME, Matcher, Millis, Sample, Series, Steps, TimeRange, Timestamp};
 use proto::v1;
 
 use crate::{
@@ -27,7 +27,7 @@ pub(crate) struct ReadCount {
 /// What was recorded.
 #[derive(Debug, Default)]
 pub(crate) struct Records {
-    /// The start of the first hour in which a querier has recorded.
+    /// The time of the first record.
     pub(crate) since: Option<Timestamp>,
     pub(crate) n_hours: usize,
     /// Why reads may be missing.
@@ -46,9 +46,18 @@ impl Records {
     ) -> Result<Self, QueryError> {
         let (mut records, now) = (Self::default(), engine.components.clock.now());
         let skipped = format!("sum(sum_over_time({USAGE_RECORDING}[1h]))");
-        let hours = records.query(engine, skipped, HOUR, 24 * n_days).await?;
+        let hours = records
+            .query(engine, skipped, now, HOUR, 24 * n_days)
+            .await?;
         let hours = hours.first().map_or(&[][..], |series| &series.samples);
-        (records.since, records.n_hours) = (hours.first().map(|hour| hour.at - HOUR), hours.len());
+        records.n_hours = hours.len();
+        if let Some(hour) = hours.first() {
+            let first = format!("min(min_over_time(timestamp({USAGE_RECORDING})[1h:1m]))");
+            let first = records.query(engine, first, hour.at, HOUR, 1).await?;
+            let first = first.first().and_then(|series| series.samples.first());
+            let time = |first: &Sample| Timestamp::from_millis((first.value * 1e3) as i64);
+            records.since = Some(first.map_or(hour.at, time));
+        }
         let n_skipped = hours.iter().map(|hour| hour.value as u64).sum::<u64>()
             + unsaved.iter().map(|one| one.n_skipped).sum::<u64>();
         if n_skipped > 0 {
@@ -60,9 +69,9 @@ impl Records {
             format!("sum by (metric, reader, team) (sum_over_time({USAGE_READS}[{window}]))")
         };
         // The last day is read by the hour, and the days before it as wholes.
-        let mut all = records.query(engine, sums("1h"), HOUR, 24).await?;
+        let mut all = records.query(engine, sums("1h"), now, HOUR, 24).await?;
         if n_days > 1 {
-            let mut earlier = records.query(engine, sums("1d"), DAY, n_days).await?;
+            let mut earlier = records.query(engine, sums("1d"), now, DAY, n_days).await?;
             (earlier.iter_mut())
                 .for_each(|series| series.samples.retain(|day| day.at < now - HOUR));
             all.extend(earlier);
@@ -93,17 +102,17 @@ impl Records {
         Ok(records)
     }
 
-    /// Evaluates `text` at the last `n_steps` multiples of `step` before now.
+    /// Evaluates `text` at `n_steps` times, of which the last is `end`.
     async fn query(
         &mut self,
         engine: &Engine,
         text: String,
+        end: Timestamp,
         step: Millis,
         n_steps: i64,
     ) -> Result<Vec<Series>, QueryError> {
-        let now = engine.components.clock.now();
         let steps = Steps::Range {
-            range: TimeRange::between(now - Millis::new(step.as_millis() * (n_steps - 1)), now),
+            range: TimeRange::between(end - Millis::new(step.as_millis() * (n_steps - 1)), end),
             step: NonZeroU64::new(step.as_millis() as u64).expect("a step has a length"),
         };
         let query = Query {

@@ -77,7 +77,7 @@ export const pages = {
     await open("/queries");
     await page.getByRole("row", { name: /^<b> client curl/ }).waitFor();
     await click("Cancel");
-    await page.getByRole("alert").getByText(/admin.API/i).waitFor();
+    await page.getByRole("alert").getByText(/--web\.enable-admin-api/).waitFor();
   },
 
   async "members have their versions and figures"({ page, open }) {
