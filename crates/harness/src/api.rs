@@ -21,6 +21,8 @@ pub struct Api {
     url: String,
     client: Client<HttpConnector, Full<Bytes>>,
     timeout: Duration,
+    /// For every request.
+    headers: Vec<(String, String)>,
 }
 
 impl Api {
@@ -38,6 +40,7 @@ impl Api {
                 .pool_idle_timeout(Duration::from_secs(20))
                 .build_http(),
             timeout: TIMEOUT,
+            headers: Vec::new(),
         }
     }
 
@@ -45,6 +48,14 @@ impl Api {
     #[must_use]
     pub fn with_timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
+    }
+
+    /// Returns a client that also sends this header with every request.
+    #[must_use]
+    pub fn with_header(&self, name: &str, value: &str) -> Self {
+        let mut own = self.clone();
+        own.headers.push((name.to_owned(), value.to_owned()));
+        own
     }
 
     /// Returns the URL of the server, without a trailing slash.
@@ -62,8 +73,9 @@ impl Api {
     ) -> anyhow::Result<(u16, Bytes)> {
         let url = format!("{}{path}", self.url);
         let mut request = Request::builder().method(&method).uri(&url);
-        for (name, value) in headers {
-            request = request.header(*name, *value);
+        let own = self.headers.iter().map(|(name, value)| (&**name, &**value));
+        for (name, value) in own.chain(headers.iter().copied()) {
+            request = request.header(name, value);
         }
         let exchange = async {
             let response = self.client.request(request.body(Full::new(body))?).await?;

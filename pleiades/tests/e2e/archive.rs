@@ -3,6 +3,7 @@ mod history;
 mod recovery;
 mod release;
 mod s3;
+mod teams;
 
 use std::{
     fs::{self, File},

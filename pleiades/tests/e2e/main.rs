@@ -35,6 +35,8 @@ mod shipping;
 mod support;
 mod surface;
 mod targets;
+mod teams;
 mod tls;
 mod tools;
 mod traces;
+mod usage;

@@ -19,7 +19,7 @@ const OF_ALL_ROLES: &str = "/-/healthy /-/ready /metrics";
 const OF_DISCOVERERS: &str = "/ /status";
 const OF_INGESTERS: &str = "/ /status /targets";
 const OF_QUERIERS: &str = "/ /alertmanager-discovery /alerts /cardinality /cluster /config /explore /flags /graph /licenses \
-    /query /rules /service-discovery /status /targets /tsdb-status /-/reload";
+    /queries /query /rules /service-discovery /status /targets /tsdb-status /-/reload";
 /// The requests below `/api/v1/`. RANGE stands for the last minute.
 const OF_THE_API: &str = "
     query?query=1 query?query=sum( query?query=level query?query=native query?query=level[1m] query?query=native[1m]
@@ -34,6 +34,7 @@ const OF_THE_API: &str = "
     targets/relabel_steps?scrapePool=dropped&labels=%7B%22job%22:%22a%22%7D
     rules rules?group_limit=1 alerts alerts/routing alertmanagers notifications features
     status/buildinfo status/cardinality?by=job status/cluster status/config status/flags status/runtimeinfo status/senders status/tsdb
+    whoami status/active_queries status/top_queries status/usage status/usage/drop?match[]=level
     status/walreplay write admin/tsdb/snapshot admin/tsdb/clean_tombstones admin/tsdb/delete_series?match[]=nothing";
 
 const CONFIG: &str = "\

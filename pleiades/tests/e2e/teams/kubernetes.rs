@@ -1,0 +1,173 @@
+//! Tokens and permissions of a real API server.
+use std::{fs, path::Path, time::Duration};
+
+use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
+use harness::{Process, Wait, command, equal, free_address, run, until};
+use serde_json::Value;
+
+use super::{
+    as_team, login,
+    oidc::{Key, RSA_KEY},
+    push, seen, start, with_token,
+};
+use crate::support::{now, turn};
+
+/// Starts etcd and the API server in `dir`, and returns the URL of the latter. Its administrator has the token `admin`.
+fn start_api_server(dir: &Path) -> ([Process; 2], String) {
+    let [etcd, peer, server] = [(); 3].map(|()| free_address());
+    fs::write(
+        dir.join("tokens.csv"),
+        "admin,admin,1,system:masters\nann,ann,2,developers\n",
+    )
+    .unwrap();
+    let (ip, port) = (server.ip(), server.port());
+    let commands = [
+        format!(
+            "etcd --listen-client-urls=http://{etcd} --advertise-client-urls=http://{etcd} --listen-peer-urls=http://{peer} --unsafe-no-fsync"
+        ),
+        format!(
+            "kube-apiserver --etcd-servers=http://{etcd} --bind-address={ip} --advertise-address={ip} --secure-port={port} \
+             --endpoint-reconciler-type=none --cert-dir=. --token-auth-file=tokens.csv --authorization-mode=RBAC \
+             --service-cluster-ip-range=10.96.0.0/16 --service-account-issuer=https://{server} \
+             --service-account-key-file=accounts.key --service-account-signing-key-file=accounts.key"
+        ),
+    ];
+    fs::copy(RSA_KEY, dir.join("accounts.key")).unwrap();
+    let processes = commands.map(|line| {
+        let (name, args) = line.split_once(' ').unwrap();
+        let mut command = command(testdata::program(name).unwrap());
+        command.current_dir(dir).args(args.split_whitespace());
+        Process::start(&mut command, &dir.join(name).with_extension("log")).unwrap()
+    });
+    (processes, format!("https://{server}"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_role_binding_grants_a_namespace_and_its_removal_ends_that_within_a_minute() {
+    if !["kube-apiserver", "etcd", "kubectl"]
+        .into_iter()
+        .all(testdata::has_program)
+    {
+        return;
+    }
+    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let (processes, url) = start_api_server(dir.path());
+    let kubectl = async |args: &str| {
+        let mut kubectl = command(testdata::program("kubectl").unwrap());
+        let flags = [
+            "--token=admin",
+            "--cache-dir=cache",
+            "--certificate-authority=apiserver.crt",
+            "--kubeconfig=/dev/null",
+        ];
+        kubectl
+            .current_dir(dir.path())
+            .args(flags)
+            .args(["--server", &url]);
+        run(kubectl.args(args.split(' '))).await
+    };
+    let ready = Wait::default().every(Duration::from_secs(1));
+    ready
+        .until("the API server is ready", async || {
+            kubectl("get --raw=/readyz").await
+        })
+        .await
+        .unwrap();
+    let role = r#"{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "metrics"},
+        "rules": [{"apiGroups": ["metrics.k8s.io"], "resources": ["pods"], "verbs": ["get"]}]}"#;
+    fs::write(dir.path().join("role.json"), role).unwrap();
+    for args in [
+        "create --validate=false -f role.json",
+        "create namespace shop",
+        "create serviceaccount querier",
+        "create serviceaccount grafana",
+        "create serviceaccount app -n shop",
+        "create serviceaccount other -n shop",
+        "create clusterrolebinding querier --clusterrole=system:auth-delegator --serviceaccount=default:querier",
+        "create clusterrolebinding grafana --clusterrole=metrics --serviceaccount=default:grafana",
+        "create rolebinding app -n shop --clusterrole=metrics --serviceaccount=shop:app --group=developers",
+    ] {
+        kubectl(args).await.unwrap();
+    }
+    let token = async |account: &str| {
+        kubectl(&format!("create token {account}"))
+            .await
+            .unwrap()
+            .trim()
+            .to_owned()
+    };
+    fs::write(dir.path().join("token"), token("querier").await).unwrap();
+    let teams = format!(
+        "admins: [user:root]\nkubernetes: {{api_server: '{url}', authorization: {{credentials_file: token}}, tls_config: {{ca_file: apiserver.crt}}}}\n\
+         teams: {{bank: {{labels: {{namespace: bank}}, read: [kubernetes-group:developers]}}}}"
+    );
+    let (_server, api) = start(dir.path(), &teams, &[]).await;
+    let of_app = token("app -n shop").await;
+    let [app, ann] = [&*of_app, "ann"].map(|token| with_token(&api, token));
+    let grafana = with_token(&api, &token("grafana").await);
+    let other = with_token(&api, &token("other -n shop").await);
+    for (caller, wanted) in [
+        (&app, "shop"),
+        (&ann, "bank"),
+        (&as_team(&ann, "shop|bank"), "bank shop"),
+        (&grafana, "bank shop web"),
+        (&as_team(&grafana, "web"), "web"),
+        (
+            &as_team(&app, "web"),
+            r#"403 kubernetes:system:serviceaccount:shop:app may not read the team "web""#,
+        ),
+        (
+            &other,
+            "403 kubernetes:system:serviceaccount:shop:other may read no team; name a namespace in X-Scope-OrgID",
+        ),
+    ] {
+        assert_eq!(seen(caller, "namespace").await, wanted);
+    }
+    assert_eq!(push(&grafana, &["m"]).await.0, 403);
+    assert_eq!(
+        grafana.get("/api/v1/status/config").await.unwrap()["errorType"],
+        "forbidden"
+    );
+
+    let claims = BASE64.decode(of_app.split('.').nth(1).unwrap()).unwrap();
+    let claims: Value = serde_json::from_slice(&claims).unwrap();
+    let mut expired = claims.clone();
+    expired["exp"] = (now() as u64 - 1).into();
+    assert_eq!(
+        seen(
+            &with_token(&api, &Key::rsa().token(None, &claims)),
+            "namespace"
+        )
+        .await,
+        "shop"
+    );
+    for invalid in [
+        Key::rsa().token(None, &expired),
+        Key::None("none").token(None, &claims),
+        Key::elliptic().token(None, &claims),
+        token("app -n shop --audience=other").await,
+        "unknown".to_owned(),
+    ] {
+        let refusal = seen(&with_token(&api, &invalid), "namespace").await;
+        assert!(refusal.starts_with("401 "), "{refusal}");
+    }
+
+    kubectl("delete rolebinding app -n shop").await.unwrap();
+    let minute = Wait::at_most(Duration::from_secs(60)).every(Duration::from_millis(500));
+    let is_refused = async || equal(&seen(&app, "namespace").await[..3], "403");
+    minute
+        .until("the permission has ended", is_refused)
+        .await
+        .unwrap();
+
+    assert_eq!(seen(&grafana, "namespace").await, "bank shop web");
+    drop(processes);
+    until("the API server is down", async || {
+        let unknown = with_token(&api, &now().to_string());
+        equal(&seen(&unknown, "namespace").await[..3], "503")
+    })
+    .await;
+    for caller in [&grafana, &login(&api, "root")] {
+        assert_eq!(seen(caller, "namespace").await, "bank shop web");
+    }
+}
