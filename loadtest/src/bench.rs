@@ -26,6 +26,7 @@ mod scraper;
 mod send;
 mod server;
 mod system;
+mod teams;
 mod upkeep;
 
 use std::path::PathBuf;
@@ -68,6 +69,8 @@ pub enum Command {
     Packs(packs::Args),
     /// Measure a long history in an archive: packing, size, and queries through a slow bucket.
     Archive(history::archive::Args),
+    /// Measure what logins and teams cost a dashboard, and what one team's flood of queries and series does to another.
+    Teams(teams::Args),
 }
 
 /// The systems to measure.
@@ -156,6 +159,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Upkeep(args) => upkeep::run(args).await,
         Command::Packs(args) => packs::run(&args),
         Command::Archive(args) => history::archive::run(args).await,
+        Command::Teams(args) => teams::run(args).await,
         Command::Restart(args) => restart::run(args).await,
     }
 }
