@@ -38,7 +38,8 @@ const QUERIES: [&str; 12] = [
     "topk(2, max_over_time(level[6h]))",
     "level / on (instance) group_left node_size",
     "max(level) - min(level offset 1d)",
-    "max_over_time(sum(rate(work_total[2h]))[1d:1h])",
+    // No step is at the edge of the window, where the Prometheus of Debian differs.
+    "max_over_time(sum(rate(work_total[2h]))[23h30m:1h])",
     "absent(level{namespace='bank'})",
     "count(level{namespace=~'bank|shop'} or work_total{namespace!='shop'})",
     "count_values('value', level > bool 500)",
