@@ -22,6 +22,10 @@ impl RemovedTargets {
             None => all.remove(&group),
         };
     }
+
+    pub(super) fn has(&self, group: GroupKey) -> bool {
+        self.0.lock().contains_key(&group)
+    }
 }
 
 impl Forwarding {

@@ -121,6 +121,13 @@ impl ScrapedRows {
         let mark = self.mark(&slice.rows[first..end], is_early);
         let is_continued = |labels: &Labels, at| relatives.continue_after(labels, at);
         let mut points = points(&slice, first as u32..end as u32, is_continued);
+        if forwarding.removed_targets.has(self.group) {
+            // Another replica may have a row of the time of these markers, which a receiver would refuse after them.
+            let of_end = |point: &&mut Point| is_end(&slice.rows[point.row as usize]);
+            for marker in points.iter_mut().filter(of_end) {
+                marker.sample.at = marker.sample.at - Millis::new(1);
+            }
+        }
         let records = queue.journal.read(self.group, &slots)?;
 
         let (marks, none) = (queue.marks.lock(), Mark::default());

@@ -259,8 +259,6 @@ async fn rows_after_a_removal_leave_once_whichever_replica_restarts_meanwhile() 
         target.settings.timeout = Millis::from_seconds(1);
         let mut pair = Harness::pair(&config("a", ""), vec![target.clone()]).await;
         let receiver = start_receiver(&pair[0]).await;
-        // The first late row has the time of the staleness markers, if these are sent before it.
-        receiver.log.lock().takes_any_order = true;
         seconds(25).await;
         pair[1 - late].discoverer.unassign(&target, Reason::Removed);
         let n_before = pair[late].values("m").await.len();
@@ -280,9 +278,10 @@ async fn rows_after_a_removal_leave_once_whichever_replica_restarts_meanwhile() 
         let received = receiver.of("m");
         let seen = Vec::from_iter(received.iter().map(|one| (one.at, one.is_marker)));
         assert!(
-            received.is_sorted_by_key(|one| one.at) && received.last().unwrap().is_marker,
+            received.is_sorted_by(|a, b| a.at < b.at) && received.last().unwrap().is_marker,
             "late {late}, stopped {stopped} for {downtime} s: {seen:?}"
         );
+        assert_eq!(receiver.log.lock().n_refusals, 0);
     }
 }
 
