@@ -1,8 +1,14 @@
 //! Clusters of discoverers over an in-memory network with paused time.
 mod streams;
+mod teams;
 mod voters;
 
-use std::{fs, path::Path, sync::Arc, time::Duration};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 use cluster::{Cluster, Disk, Load, MemberSettings, Membership};
 use discoverer::{Settings, raft::Peer};
@@ -17,6 +23,7 @@ struct TestCluster {
     network: InProcess,
     directory: tempfile::TempDir,
     peers: Vec<Peer>,
+    teams_file: Option<PathBuf>,
     nodes: Vec<Option<(CancellationToken, tokio::task::JoinHandle<()>)>>,
 }
 
@@ -30,6 +37,7 @@ impl TestCluster {
             network: InProcess::default(),
             directory: tempfile::tempdir().unwrap(),
             peers: (0..n_nodes).map(peer).collect(),
+            teams_file: None,
             nodes: Vec::new(),
         };
         running.write("prometheus.yml", config);
@@ -68,7 +76,7 @@ impl TestCluster {
             skip_unsupported_sd: false,
             replication: ReplicationFactor::new(2).unwrap(),
             operator_file: None,
-            teams_file: None,
+            teams_file: self.teams_file.clone(),
         };
         let stop = CancellationToken::new();
         let store = Arc::new(MemoryStore::new());

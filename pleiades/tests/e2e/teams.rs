@@ -1,4 +1,5 @@
 //! Logins, permissions and limits of teams. `archive/teams.rs` shows that no answer depends on another team.
+mod certificates;
 mod kubernetes;
 mod oidc;
 

@@ -145,6 +145,9 @@ async fn applying_all_suggestions_changes_no_rule_and_no_recorded_query() {
     };
     assert_prints(usage().await, 0, "suggested after seven days");
     assert_eq!(usage_of(&api, "idle").await["state"], "unread");
+    let report = api.data("/api/v1/status/usage").await.unwrap();
+    let age = now() - report["recording"]["since"].as_f64().unwrap();
+    assert!((0.0..1800.0).contains(&age), "recording for {age} s");
 
     let mut week = String::new();
     for hour in 1..=8 * 24 {
