@@ -7,7 +7,7 @@
 
     S1  after healing, every accepted sample was received
     S2  unless marks were lost, nothing is received twice
-    S3  unless marks were lost, the samples of a series that were accepted in order arrive in order
+    S3  unless marks were lost, the samples of a series that were accepted in order arrive in order; the rows after a removal do so always
     S4  while all is well but for other targets, a sample of a target without relatives, or of a push, arrives within BOUND of its commit
 
 Time is compressed into ticks. Every ingester is a replica of both shards, knows its holes at once, and has the same watermark.
@@ -31,6 +31,7 @@ MUTATIONS = {
     "marks-not-given": "an ingester that stops only saves its marks",
     "marks-before-answer": "marks grow before the receiver has answered",
     "rows-jump": "a row leaves although the one before it is missing",
+    "returns-wait": "the first row after an interruption waits for the watermark",
     "first-despite-mark": "a row counts as the first of its target although the target has a mark",
     "pushes-jump": "pushed samples leave up to a hole that may have earlier ones",
     "pushes-near-hole": "pushed samples leave up to the lookback before a hole",
@@ -68,6 +69,11 @@ MUTATIONS = {
     "scraper-is-final": "it stops asking although a replica still has the target",
     "ends-unnoted": "a holder does not note its removed targets in the position",
     "old-ends-untold": "an ingester that takes a shard is not told of the targets that were removed long ago",
+    "return-forgets": "a replica stops asking when the target returns",
+    "asks-behind-copies": "it asks only for the slots after the rows that it has copied",
+    "last-rows-unshared": "it does not give the last rows to the other replicas",
+    "shared-rows-unnoted": "a replica that has these rows already does not note them",
+    "noted-rows-passed": "noted rows are not sent if a later row was",
 }
 MUTATION = ""
 NOTICE, SPREAD, LOOKBACK, RESERVE = 1, 3, 8, 10  # 1 s, 6 s, 45 s, and the 60 s for which a late note outlasts its arrival
@@ -94,11 +100,16 @@ AIMED: dict[str, list[Event]] = {
     "first-despite-mark": [(15, "miss-rows", 1, 20), (28, "stop", 0, 20)],
     "last-rows-uncopied": [(20, "deaf", 0, 20)],
     "last-rows-asked-once": [(20, "deaf", 0, 20)],
-    "last-rows-unnoted": [(20, "deaf", 0, 8), (28, "stop", 0, 30), (20, "rank", 0, 60)],
+    "last-rows-unnoted": [(20, "deaf", 2, 40), (30, "stop", 0, 20)],
     "silence-is-final": [(20, "deaf", 0, 8), (28, "stop", 0, 30), (20, "rank", 0, 60)],
     "scraper-is-final": [(20, "deaf", 0, 40), (24, "stop", 0, 19), (20, "rank", 0, 60)],
     "ends-unnoted": [(20, "deaf", 0, 20), (30, "crash", 1, 20)],
     "old-ends-untold": [(20, "deaf", 1, 60), (28, "stop", 1, 28)],
+    "shared-rows-unnoted": [(20, "deaf", 0, 8), (28, "stop", 0, 28), (67, "crash", 1, 20)],
+    "return-forgets": [(20, "deaf", 0, 20)],
+    "noted-rows-passed": [(20, "deaf", 0, 20), (28, "stop", 0, 30)],
+    "last-rows-unshared": [(20, "deaf", 1, 20), (20, "stop", 2, 12), (20, "deaf", 2, 20), (28, "stop", 1, 30)],
+    "asks-behind-copies": [(20, "deaf", 1, 20), (20, "stop", 2, 12), (20, "deaf", 2, 20), (28, "stop", 1, 30)],
     "notes-not-copied": [(20, "miss-pushes", 0, 25), (40, "stall", 0, 22), (40, "stall", 1, 22), (61, "crash", 1, 20)],
 }
 
@@ -111,7 +122,7 @@ class Violation(Exception):
 class Marks:
     slots: dict[str, tuple[int, int]] = field(default_factory=dict)
     newest: dict[str, int] = field(default_factory=dict)
-    done: set[Sample] = field(default_factory=set)
+    done: set[Sample] = field(default_factory=set)  # rows and records
 
     def of(self, shard: int) -> "Marks":
         slots = {target: mark for target, mark in self.slots.items() if SHARD[target] == shard}
@@ -144,8 +155,9 @@ class Ingester:
     introduced: set[int] = field(default_factory=set)  # the held shards of which it has announced all targets
     index: set[str] = field(default_factory=set)  # the targets whose series it has ever announced
     is_related: bool = False  # whether it knows that a and b are relatives
-    end: int = END  # the first slot of the removed target for which it has no row, until no other replica can have a later one
-    has_heard: bool = False  # of that removal
+    has_heard: bool = False  # of the removal of the target `new`
+    since: int = END  # the first slot that it has not scraped because of that
+    end: int = END  # the slot after the last row that it has of this target, until all replicas have the same rows
     rounds: Iterator[None] | None = None  # None while it is down
     until: Counter[str] = field(default_factory=Counter)  # when each kind of trouble ends
 
@@ -184,10 +196,9 @@ class Cluster:
         first = {"fast": 1, "slow": 1, "new": start, "a": self.rng.choice((1, start + 1)), "b": start}
         first["b"] += (first["a"] - start + self.rng.choice((-1, 1))) % INTERVAL["b"]  # next to a slot of a
         ends = {"a": self.rng.choice((first["b"], WRITTEN))}  # b succeeds a, or they run side by side.
-        ends["new"] = self.rng.choice((start + 6, WRITTEN))
         self.slots = {target: range(first[target], ends.get(target, WRITTEN), step) for target, step in INTERVAL.items()}
-        for node in self.nodes:
-            node.end = self.slots["new"][-1] + INTERVAL["new"]
+        # The time in which the target `new` is removed.
+        self.gone = self.rng.choice((range(start + 5, END), range(start + 5, start + self.rng.choice((10, 30))), range(WRITTEN, END)))
         self.groups = self.rng.sample(list(SHARD), len(SHARD))  # in the order in which a round reads them
         self.scrapes: dict[Sample, int] = {}  # with the tick of the commit
         self.pushes: dict[Sample, dict[Ingester, int]] = {}  # with the arrivals to come
@@ -277,24 +288,31 @@ class Cluster:
         first, last = mark if mark and mark[1] > sent else (0, sent)
         noted = [time for series, time in me.late if series == target]
         last = min(last, max(mark[1] if mark else 0, min(noted, default=END) - 1))
-        unsent = sorted(slot for slot in rows if last < slot <= end or (sent < slot < first and (target, slot) not in me.marks.done))
-        slots = []
+        passed = range(min(noted), max(noted) + 1) if noted and MUTATION != "noted-rows-passed" else ()
+        early = {slot for slot in rows if slot <= last and (sent < slot < first or slot in passed)}
+        unsent = sorted(slot for slot in rows if last < slot <= end or (slot in early and (target, slot) not in me.marks.done))
+        slots, since = [], first
         for slot in unsent:
             is_first = (not mark or MUTATION == "first-despite-mark") and slot == min(rows)
             is_first &= MUTATION == "first-unasked" or not any(sent < other < slot for node in self.up(me) for other in node.stored[target])
             follows = slot - INTERVAL[target] in rows or is_first or MUTATION == "rows-jump"
+            is_alone = len(self.up()) == len(self.nodes) and all(
+                other in rows for node in self.nodes for other in node.stored[target] if covered < other < slot
+            )
+            if slot > max(covered, last) and not follows and is_alone and early.issuperset(slots) and MUTATION != "returns-wait":
+                follows, since = True, slot
             if slot > covered and (not follows or MUTATION == "wait-for-watermark"):
                 break
             slots.append(slot)
         if target in RELATIVE and unsent:
             slots = self.wait_for_relative(me, target, slots)
-        early = {(target, slot) for slot in slots if slot < first and MUTATION != "early-rows-unmarked"}
-        since = first or min(slots, default=0)
+        done = {(target, slot) for slot in slots if slot not in early or MUTATION != "early-rows-unmarked"}
+        since = since if since in slots else first or min((slot for slot in slots if slot not in early), default=0)
         if slots and not mark:
             # A holder that has missed the first rows of a target cannot know of them while their replicas are down.
             known = {slot for node in self.up() for slot in node.stored[target]}
             self.excuse("S3", "first rows away", ((target, slot) for slot in self.slots[target] if slot < min(rows) and slot not in known))
-        return slots, Marks(slots={target: (since, max([last, *slots]))}, done=early), [*unsent, END][len(slots)]
+        return slots, Marks(slots={target: (since, max([last, *slots]))}, done=done), [*unsent, END][len(slots)]
 
     def look_back(self, me: Ingester, shard: int) -> None:
         """Rule 4, after taking a shard or a change of the coverage."""
@@ -396,7 +414,7 @@ class Cluster:
             if kind == "crash":
                 me.marks, self.marks_lost = Marks(), True
                 if me.has_heard and self.now >= me.end + NOTED:
-                    self.excuse("S1", "crash after a long silence", ((series, time) for series, time in self.surplus if time >= me.end))
+                    self.excuse("S3", "crash after a long silence", (row for row in self.surplus if row[1] >= me.since))
             else:
                 self.hand_over(me)
             me.held, me.rounds, me.until["down"] = {}, None, self.now + length
@@ -406,7 +424,7 @@ class Cluster:
 
     def scrape(self) -> None:
         for target, slots in self.slots.items():
-            if self.now in slots:
+            if self.now in slots and (target != "new" or self.now not in self.gone):
                 self.scrapes[target, self.now] = self.now + self.rng.choice((0, (1 + NOTICE) * (target in RELATIVE), slots.step - 1))
         for target, slot in [row for row, commit in self.scrapes.items() if commit == self.now]:
             del self.scrapes[target, slot]
@@ -423,33 +441,51 @@ class Cluster:
 
     def note_end(self, me: Ingester, shard: int, mutation: str) -> None:
         """Rule 10: notes the first slot in which another replica may have scraped the removed target."""
-        if shard == SHARD["new"] and me.has_heard and me.end < END and mutation != MUTATION:
+        if shard == SHARD["new"] and me.end < END and self.now in self.gone and mutation != MUTATION:
             me.late["new", me.end] = self.now
+
+    def copy_rows(self, me: Ingester, sources: list[Ingester], since: int, mutation: str) -> list[int]:
+        """Rule 10: copies the rows that `me` lacks of the removed target, and returns their slots."""
+        rows = me.stored["new"]
+        lacking = {slot: at for node in sources for slot, at in node.stored["new"].items() if since <= slot < self.gone.stop and slot not in rows}
+        me.late |= {("new", slot): self.now for slot in lacking if mutation != MUTATION}
+        rows |= lacking
+        return list(lacking)
+
+    def share_rows(self, me: Ingester) -> None:
+        """Rule 10: every replica copies and notes the rows that were scraped after the removal."""
+        for node in self.nodes:
+            self.copy_rows(node, [me], me.since, "")
+            if MUTATION != "shared-rows-unnoted":
+                node.late |= {("new", slot): self.now for slot in me.stored["new"] if me.since <= slot < self.gone.stop}
 
     def end_target(self, me: Ingester) -> None:
         """Rule 10, for the target `new`. A deaf replica has not heard of its removal."""
-        rows, step, last = me.stored["new"], INTERVAL["new"], self.slots["new"][-1]
-        if self.now <= last or me.end == END:
-            return
-        if not me.has_heard:
-            me.has_heard = me.until["deaf"] <= self.now
-            me.end = self.now + (last - self.now) % step
-            if not me.has_heard and self.now == me.end:
-                rows[self.now] = self.accepted["new", self.now] = self.now
-                self.surplus.add(("new", self.now))
+        step, is_gone = INTERVAL["new"], self.now in self.gone
+        if not me.has_heard and is_gone:
+            slot = self.now + (self.slots["new"].start - self.now) % step
+            if me.until["deaf"] <= self.now:
+                me.has_heard, me.since, me.end = True, slot, slot
+            elif slot == self.now:
+                me.stored["new"][slot] = self.accepted["new", slot] = slot
+                self.surplus.add(("new", slot))
                 if len(self.nodes) > 2 and any(not node.rounds and not node.has_heard for node in self.nodes):
-                    self.excuse("S1", "third replica away", [("new", self.now)])
-        elif self.now in range(me.end + END_DELAY, END, ASKING) and MUTATION != "last-rows-uncopied":
+                    self.excuse("S3", "removal missed", [("new", slot)])
+        elif me.end < END and not is_gone and MUTATION == "return-forgets":
+            me.end = END
+        elif me.end < END and self.now in (self.gone.stop, *range(me.end + END_DELAY, END, ASKING)) and MUTATION != "last-rows-uncopied":
             others = self.up(me)
-            later = {slot: at for node in others for slot, at in node.stored["new"].items() if slot >= me.end}
-            if later:
-                self.note_end(me, SHARD["new"], "last-rows-unnoted")
-                rows |= later
-                me.end = max(later) + step if MUTATION != "last-rows-asked-once" else END
+            if copied := self.copy_rows(me, others, me.end if MUTATION == "asks-behind-copies" else me.since, "last-rows-unnoted"):
+                me.end = max(me.end, max(copied) + step) if MUTATION != "last-rows-asked-once" else END
             elif (len(others) == len(self.nodes) - 1 or MUTATION == "silence-is-final") and (
-                all(node.has_heard for node in others) or MUTATION == "scraper-is-final"
+                not is_gone or all(node.has_heard for node in others) or MUTATION == "scraper-is-final"
             ):
                 me.end = END
+                if MUTATION != "last-rows-unshared":
+                    self.share_rows(me)
+        if self.now == self.gone.stop:
+            uncopied = (row for row in self.surplus if any(row[1] not in node.stored["new"] for node in self.nodes))
+            self.excuse("S3", "return beside a silent replica", uncopied if len(self.up()) < len(self.nodes) else ())
 
     def push(self) -> None:
         for series, newest in self.newest.items():
@@ -554,9 +590,10 @@ class Cluster:
             series = min(group, RELATIVE.get(group, group))
             if not self.marks_lost:
                 judge("S2", sample not in arrived, sample, f"is received again at {now}")
-                if sample not in arrived and sample not in self.out_of_order:
+            if sample not in arrived and sample not in self.out_of_order:
+                if not self.marks_lost or sample in self.surplus:
                     judge("S3", time > newest[series], sample, f"is received after {newest[series]}")
-                    newest[series] = max(newest[series], time)
+                newest[series] = max(newest[series], time)
             arrived.setdefault(sample, now)
         for sample, commit in self.accepted.items():
             judge("S1", sample in arrived, sample, "is never received")
