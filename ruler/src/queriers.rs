@@ -139,7 +139,7 @@ impl Queriers {
 /// The queriers for one group of rules.
 pub(crate) struct GroupSource<'a> {
     pub(crate) queriers: &'a Queriers,
-    /// The namespace to which the operator's resources confine the group. Only the queries of its templates do not have that matcher yet.
+    /// The matcher of the namespace to which the operator confines the group. Its expressions contain it, and queriers add it to the queries of its templates.
     pub(crate) confined_to: Option<&'a Matcher>,
 }
 

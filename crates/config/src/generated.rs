@@ -26,8 +26,8 @@ pub const GENERATED_ALERTING: &str = "alerting.yaml";
 pub const GENERATED_REMOTE_WRITE: &str = "remote_write.yaml";
 /// The prefix of the names of generated rule files.
 pub const GENERATED_RULES: &str = "rules/";
-/// Begins the last line of a generated rule file whose rules are confined to a namespace. `label=namespace` follows.
-/// As a comment, it does not keep earlier releases from reading the file.
+/// A generated rule file whose rules are confined to a namespace ends with this text and `label=namespace`.
+/// The line is a YAML comment, so that earlier releases can read the file.
 pub const CONFINED_MARK: &str = "# pleiades:confined ";
 /// The prefix of generated files in messages and in the API.
 const ORIGIN: &str = "operator/";

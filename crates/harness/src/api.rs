@@ -21,7 +21,7 @@ pub struct Api {
     url: String,
     client: Client<HttpConnector, Full<Bytes>>,
     timeout: Duration,
-    /// For every request.
+    /// The headers that it sends with every request.
     headers: Vec<(String, String)>,
 }
 

@@ -31,7 +31,7 @@ pub(super) fn read(path: &Path) -> Result<TeamsFile, ConfigurationError> {
 pub(super) fn check(file: &TeamsFile) -> Result<(), ConfigurationError> {
     let parsed = Teams::parse(&file.text, Path::new(&file.path));
     parsed.map(drop).map_err(|cause| match cause {
-        // The others have their lines in the text.
+        // The messages of all other errors name their lines.
         Error::Invalid { line, .. } => error(&file.path, format!("line {line}: {cause}")),
         _ => error(&file.path, cause),
     })

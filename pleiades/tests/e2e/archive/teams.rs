@@ -45,7 +45,7 @@ const QUERIES: [&str; 12] = [
     "count_values('value', level > bool 500)",
     "quantile(0.5, level)",
 ];
-/// What differs from one call to the next, or tells of the reads of others on purpose.
+/// The JSON fields that are not compared: they differ from one call to the next, or count the reads of all teams.
 const VOLATILE: &str = "lastScrape lastScrapeDuration lastEvaluation evaluationTime recording reads lastRead nRules readers state \
     diskBytes diskBytesPerDay";
 
@@ -243,7 +243,7 @@ async fn answer(site: &Site, api: &Api, path: &str) -> Value {
     fn strip(value: &mut Value) {
         match value {
             Value::Object(fields) => {
-                // The state of an alert stays.
+                // Only a metric has a volatile `state`. That of an alert is compared.
                 let is_metric = fields.contains_key("nRules");
                 fields.retain(|key, _| {
                     !VOLATILE.split(' ').any(|one| one == key) || key == "state" && !is_metric
