@@ -2,12 +2,15 @@
 use std::{
     fs,
     path::PathBuf,
-    sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
 use anyhow::ensure;
-use futures::future::{join, join_all, join3};
+use futures::future::{join, join_all};
 use harness::{Api, Process, Query, write_request};
 use http::Method;
 use model::{Labels, Millis};
@@ -96,7 +99,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     add("dashboard without teams", of_plain);
     add("dashboard with a password and a team", of_teams);
 
-    let (n_sent, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
+    let (n_sent, is_over) = (AtomicU64::new(0), Arc::<AtomicBool>::default());
     add(
         "small query alone",
         work_on(&shop, end, Duration::from_secs(15), &n_sent).await?,
@@ -106,18 +109,14 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         is_over.store(true, Relaxed);
         seconds
     };
-    let queries =
-        join_all((0..args.clients).map(|client| flood_queries(&flood, end, client, &is_over)));
-    let (seconds, n_queries, n_offered) =
-        join3(beside, queries, flood_series(&flood, &is_over)).await;
+    let (url, n_clients, stop) = (api.url().to_owned(), args.clients, Arc::clone(&is_over));
+    let flooding = tokio::task::spawn_blocking(move || send_flood(&url, end, n_clients, &stop));
+    let (seconds, sent) = join(beside, flooding).await;
     add("small query beside the flood", seconds?);
     print_line(&table.to_string());
 
-    let n_queries: u64 = n_queries.into_iter().sum::<anyhow::Result<_>>()?;
-    let (n_offered, n_admitted) = (
-        n_offered?,
-        flood.value("count(count_over_time(new[1h]))").await?,
-    );
+    let (n_queries, n_offered) = sent??;
+    let n_admitted = flood.value("count(count_over_time(new[1h]))").await?;
     let (n_sent, n_stored) = (
         n_sent.into_inner(),
         shop.value("sum(count_over_time(live[1h]))").await?,
@@ -265,6 +264,28 @@ async fn work_on(
     };
     let (pushed, seconds) = join(push, ask).await;
     pushed.and(seconds)
+}
+
+/// Returns the numbers of answered queries and offered series. Blocks: with a thread and connections of its own, building
+/// these requests does not count as the latency of others.
+fn send_flood(
+    url: &str,
+    end: i64,
+    n_clients: usize,
+    is_over: &AtomicBool,
+) -> anyhow::Result<(u64, u64)> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    runtime.block_on(async {
+        let api = Api::from_url(url).with_header("authorization", FLOOD);
+        let queries = (0..n_clients).map(|client| flood_queries(&api, end, client, is_over));
+        let (n_queries, n_offered) = join(join_all(queries), flood_series(&api, is_over)).await;
+        Ok((
+            n_queries.into_iter().sum::<anyhow::Result<_>>()?,
+            n_offered?,
+        ))
+    })
 }
 
 /// Returns the number of queries that were answered.
