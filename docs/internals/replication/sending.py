@@ -31,7 +31,6 @@ MUTATIONS = {
     "marks-not-given": "an ingester that stops only saves its marks",
     "marks-before-answer": "marks grow before the receiver has answered",
     "rows-jump": "a row leaves although the one before it is missing",
-    "returns-wait": "the first row after an interruption waits for the watermark",
     "first-despite-mark": "a row counts as the first of its target although the target has a mark",
     "pushes-jump": "pushed samples leave up to a hole that may have earlier ones",
     "pushes-near-hole": "pushed samples leave up to the lookback before a hole",
@@ -291,23 +290,18 @@ class Cluster:
         passed = range(min(noted), max(noted) + 1) if noted and MUTATION != "noted-rows-passed" else ()
         early = {slot for slot in rows if slot <= last and (sent < slot < first or slot in passed)}
         unsent = sorted(slot for slot in rows if last < slot <= end or (slot in early and (target, slot) not in me.marks.done))
-        slots, since = [], first
+        slots = []
         for slot in unsent:
             is_first = (not mark or MUTATION == "first-despite-mark") and slot == min(rows)
             is_first &= MUTATION == "first-unasked" or not any(sent < other < slot for node in self.up(me) for other in node.stored[target])
             follows = slot - INTERVAL[target] in rows or is_first or MUTATION == "rows-jump"
-            is_alone = len(self.up()) == len(self.nodes) and all(
-                other in rows for node in self.nodes for other in node.stored[target] if covered < other < slot
-            )
-            if slot > max(covered, last) and not follows and is_alone and early.issuperset(slots) and MUTATION != "returns-wait":
-                follows, since = True, slot
-            if slot > covered and (not follows or MUTATION == "wait-for-watermark"):
+            if (slot > covered and not follows) or (slot > self.watermark and MUTATION == "wait-for-watermark"):
                 break
             slots.append(slot)
         if target in RELATIVE and unsent:
             slots = self.wait_for_relative(me, target, slots)
         done = {(target, slot) for slot in slots if slot not in early or MUTATION != "early-rows-unmarked"}
-        since = since if since in slots else first or min((slot for slot in slots if slot not in early), default=0)
+        since = first or min((slot for slot in slots if slot not in early), default=0)
         if slots and not mark:
             # A holder that has missed the first rows of a target cannot know of them while their replicas are down.
             known = {slot for node in self.up() for slot in node.stored[target]}
@@ -354,7 +348,7 @@ class Cluster:
                 end = {"pushes-jump": whole, "pushes-near-hole": whole - LOOKBACK}.get(MUTATION, 0)
             goals[shard] = min(present if MUTATION == "past-hole" else end, END if MUTATION == "past-watermark" else self.watermark)
             if group in INTERVAL:
-                slots, marks, waiting = self.read_rows(me, group, min(whole, self.watermark), present)
+                slots, marks, waiting = self.read_rows(me, group, whole, present)
                 requests.append((group, slots, marks))
                 left = min(left, waiting)
             else:
