@@ -35,6 +35,7 @@ mod sender;
 mod service;
 mod settings;
 mod shared_series;
+mod slot_set;
 mod takeover;
 mod unread;
 

@@ -160,6 +160,7 @@ pub fn run(
         let archive =
             archive.map(|(settings, metrics)| Archive::new(settings, &node, &storage, metrics));
         let serving = Arc::new(Serving {
+            replica: Arc::clone(&replica),
             archive: archive.clone(),
             forwarding: Arc::clone(&forwarding),
             node: Arc::clone(&node),

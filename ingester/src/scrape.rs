@@ -17,6 +17,7 @@ mod cycle;
 mod ends;
 mod error;
 mod failure_log;
+mod gaps;
 mod job;
 mod labels;
 mod metrics;
@@ -42,6 +43,7 @@ use self::{
     assignment::AssignmentFollower,
     buffers::PageBuffers,
     configuration::ConfigFollower,
+    ends::Ends,
     overflow::OverflowQueue,
     pool::{Changes, Pool},
 };
@@ -111,7 +113,8 @@ pub(crate) fn start(
     });
     let (changes_to, changes) = mpsc::channel(MAX_PENDING_CHANGES);
     let configuration = ConfigFollower::new(Arc::clone(&scraping), settings, saved.config.as_ref());
-    let pool = Pool::new(Arc::clone(&scraping), configuration.jobs(), saved.ends);
+    let ends = Ends::new(Arc::clone(&scraping), saved.ends, saved.gaps);
+    let pool = Pool::new(Arc::clone(&scraping), configuration.jobs(), ends);
     let targets = Changes {
         changes: saved.targets,
         starts: saved.starts,

@@ -40,7 +40,7 @@ use crate::{
     limits::SeriesLimiter,
     metrics::{ByReason, Registrar},
     node::Node,
-    replication::{deletions, ship::Shipping},
+    replication::{Replica, deletions, ship::Shipping},
     storage::Storage,
     targets::Targets,
 };
@@ -54,6 +54,7 @@ pub(crate) struct Serving {
     pub(crate) targets: Targets,
     pub(crate) limiter: Arc<SeriesLimiter>,
     pub(crate) shipping: Arc<Shipping>,
+    pub(crate) replica: Arc<Replica>,
     pub(crate) metrics: ServeMetrics,
     pub(crate) declined: Declined,
     pub(crate) pairs: Pairs,

@@ -7,10 +7,14 @@ use model::{Exemplar, GroupKey, Labels, Millis, Timestamp, protocol::PUSH_SPREAD
 use proto::v1;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use super::slot_set::SlotSet;
+
 /// How long marks are kept after the position has passed them. Older pushed samples are sent only by the journal.
 pub(super) const MARK_LIFETIME: Millis = Millis::from_seconds(3600);
 /// How far the position advances before old marks are looked for again.
 const SWEEP_PERIOD: Millis = Millis::from_seconds(600);
+/// The mark of a target whose rows may still arrive is renewed at this age.
+const RENEWAL: Millis = Millis::from_seconds(1800);
 /// A page of marks ends after this many series.
 const PAGE_SERIES: usize = 1 << 18;
 
@@ -22,8 +26,6 @@ pub(super) fn series_hash(labels: &Labels) -> u64 {
 /// Something that has left out of the order of its series, so that neither a range of slots nor the newest time of the series tells of it.
 #[derive(Clone, Copy)]
 pub(super) enum Single {
-    /// All samples of the row of this slot.
-    Row(Timestamp),
     /// The sample or staleness marker of this time.
     Sample(Timestamp),
     /// The exemplar with this hash.
@@ -37,10 +39,9 @@ impl Single {
         Self::Exemplar(hash)
     }
 
-    /// Returns its key in [`Mark::records`]. `series` is the hash of its series, or 0 for a row.
+    /// Returns its key in [`Mark::records`]. `series` is the hash of its series.
     pub(super) fn key(self, series: u64) -> u64 {
         let numbers = match self {
-            Self::Row(slot) => [0, slot.as_millis() as u64],
             Self::Sample(at) => [1, at.as_millis() as u64],
             Self::Exemplar(hash) => [2, hash],
         };
@@ -57,6 +58,10 @@ pub(super) struct Mark {
     pub(super) until: Timestamp,
     /// The end of the last scraped row, if the row that ends the target is later. Another replica may have scraped slots between both.
     pub(super) scraped_until: Option<Timestamp>,
+    /// The rows of a target that were sent, also before `since`. One that arrives late may lie between them.
+    pub(super) rows: SlotSet,
+    /// The position at which such a row was last expected. Only this process knows it.
+    pub(super) renewed: Timestamp,
     /// The newest sample of each pushed series. For a target, the last slot of each series that an unfinished round has sent beyond `until`.
     pub(super) series: HashMap<u64, Timestamp>,
     /// The records of the journal and the keys of [`Single`]s, each with the time that the position must pass before it can be forgotten.
@@ -89,6 +94,7 @@ impl Mark {
         }
         self.until = self.until.max(other.until);
         self.scraped_until = Some(scraped_until).filter(|end| *end < self.until);
+        self.rows.merge(other.rows);
         for (own, new) in [
             (&mut self.series, other.series),
             (&mut self.records, other.records),
@@ -113,6 +119,7 @@ impl Mark {
             since_millis: self.since.as_millis(),
             until_millis: self.until.as_millis(),
             scraped_until_millis: self.scraped_until.map(Timestamp::as_millis),
+            rows: self.rows.messages(),
             series: times(&self.series),
             records: times(&self.records),
         }
@@ -129,6 +136,8 @@ impl Mark {
             since: Timestamp::from_millis(message.since_millis),
             until,
             scraped_until: message.scraped_until_millis.map(Timestamp::from_millis),
+            rows: SlotSet::of_messages(&message.rows),
+            renewed: Timestamp::default(),
             series: times(message.series),
             records: times(message.records),
         }
@@ -170,7 +179,7 @@ impl Marks {
             .filter(|(group, _)| shards.contains(group.shard()));
         let fitting = wanted.take_while(|(_, mark)| {
             let has_room = n_series < PAGE_SERIES;
-            n_series += 1 + mark.series.len() + mark.records.len();
+            n_series += 1 + mark.rows.n_runs() + mark.series.len() + mark.records.len();
             has_room
         });
         fitting.map(|(group, mark)| mark.message(*group)).collect()
@@ -180,6 +189,7 @@ impl Marks {
     pub(super) fn follow_clock(&mut self, now: Timestamp) {
         self.swept_at = self.swept_at.min(now);
         self.groups.retain(|group, mark| {
+            mark.renewed = mark.renewed.min(now);
             if !mark.until.is_ahead_of(now) {
                 return true;
             }
@@ -189,21 +199,31 @@ impl Marks {
         });
     }
 
-    /// Forgets what is no longer needed if everything before `sent_until` was sent.
-    pub(super) fn expire(&mut self, sent_until: Timestamp) {
+    /// Forgets what is no longer needed if everything before `sent_until` was sent. Keeps the marks of targets that `may_get_rows` before that time.
+    pub(super) fn expire(
+        &mut self,
+        sent_until: Timestamp,
+        may_get_rows: impl Fn(GroupKey) -> bool,
+    ) {
         let oldest = sent_until - MARK_LIFETIME;
         let sweeps = self.swept_at + SWEEP_PERIOD < sent_until;
         if sweeps {
             self.swept_at = sent_until;
         }
-        self.groups.retain(|_, mark| {
+        self.groups.retain(|group, mark| {
             // Another replica may have got the record later, and may know an older position.
             mark.records
                 .retain(|_, due| *due + PUSH_SPREAD + PUSH_SPREAD >= sent_until);
             if sweeps {
                 mark.series.retain(|_, at| *at >= oldest);
             }
-            mark.until >= oldest || !mark.records.is_empty()
+            if mark.until.max(mark.renewed) + RENEWAL < sent_until
+                && !group.is_pushed()
+                && may_get_rows(*group)
+            {
+                mark.renewed = sent_until;
+            }
+            mark.until.max(mark.renewed) >= oldest || !mark.records.is_empty()
         });
     }
 }

@@ -166,10 +166,11 @@ impl Position {
         is_new
     }
 
-    /// Returns the first time of the late samples of `group`.
-    pub(super) fn first_late(&self, group: GroupKey) -> Option<Timestamp> {
+    /// Returns the time of the late samples of `group` that belong to this queue.
+    pub(super) fn noted(&self, group: GroupKey) -> Option<TimeRange> {
         let records = self.late.get(&group)?.iter();
-        records.map(|late| late.sampled.start()).min()
+        let all = records.map(|late| late.sampled).reduce(TimeRange::union)?;
+        all.intersection(TimeRange::between(self.since, Timestamp::MAX))
     }
 
     /// Returns the times of the late samples that may not have been sent.

@@ -18,6 +18,7 @@ use super::{
     keys::{FAMILY, Keys},
     marks::{Marks, next_page},
     position::{HEAD_START, Position},
+    removed::RemovedTargets,
     shared_series::SharedSeries,
     unread::Unread,
 };
@@ -178,10 +179,12 @@ impl Queue {
     }
 
     /// Forgets what is no longer needed if everything before `sent_until` was sent. Blocks.
-    pub(super) fn expire(&self, sent_until: Timestamp) {
+    pub(super) fn expire(&self, sent_until: Timestamp, removed: &RemovedTargets) {
         // Without its marks, a record that is still there would be sent again.
         if logged(self.journal.trim(sent_until)).is_some() {
-            self.marks.lock().expire(sent_until);
+            let may_get_rows =
+                |group| removed.has(group) || self.position.lock().noted(group).is_some();
+            self.marks.lock().expire(sent_until, may_get_rows);
         }
         self.shared.lock().expire(sent_until);
     }

@@ -11,7 +11,8 @@ use tsdb::TsdbError;
 use super::{
     Forwarding,
     chunk::{Part, Point, closed, pieces},
-    marks::{Mark, Single, series_hash},
+    journal::half_open,
+    marks::{Mark, series_hash},
     plan::Window,
     queue::Queue,
     relatives::Relatives,
@@ -25,6 +26,8 @@ pub(super) struct ScrapedRows {
     pieces: VecDeque<Range<Timestamp>>,
     /// Where this round continues the mark.
     marked_from: Timestamp,
+    /// The slots in which rows have arrived after the position had passed them.
+    noted: Range<Timestamp>,
     /// A row before this slot that ends the target was sent.
     ended_until: Timestamp,
     /// The slot of the last row that was sent.
@@ -54,18 +57,35 @@ impl ScrapedRows {
         drop(marks);
         let sent = marked.clone().unwrap_or(window.start..window.start);
         let ended_until = window.start.max(sent.end);
-        let late = queue.position.lock().first_late(group);
-        let late = late.map(|late| scraped_until.map_or(late, |end| end.max(late)));
-        let marked_from = late.map_or(ended_until, |late| late.min(ended_until));
-        let of = |time| pieces(&forwarding.storage.db, &[group, group.overflow()], time);
-        let early = of(window.start..sent.start.min(marked_from).min(window.end))?;
+        let noted = queue.position.lock().noted(group).map(half_open);
+        let noted = noted.unwrap_or(Timestamp::MAX..Timestamp::MAX);
+        let marked_from =
+            (noted.start.max(scraped_until.unwrap_or(Timestamp::MIN))).min(ended_until);
+        // The rows before `marked_from` are early: they leave after later ones, unless the mark has them.
+        let early_end = sent
+            .start
+            .min(marked_from)
+            .min(window.end)
+            .max(window.start);
+        let noted_end = noted.end.min(marked_from).min(window.end);
+        let mut all = VecDeque::new();
+        for slots in [
+            noted.start..noted_end.min(window.start),
+            window.start..early_end,
+            noted.start.max(early_end)..noted_end,
+            marked_from..window.end,
+        ] {
+            all.extend(pieces(
+                &forwarding.storage.db,
+                &[group, group.overflow()],
+                slots,
+            )?);
+        }
         Ok(Self {
             group,
             window,
-            pieces: early
-                .into_iter()
-                .chain(of(marked_from..window.end)?)
-                .collect(),
+            pieces: all,
+            noted,
             marked_from,
             ended_until,
             previous: marked.map(|sent| sent.end - Millis::new(1)),
@@ -122,7 +142,7 @@ impl ScrapedRows {
         let is_continued = |labels: &Labels, at| relatives.continue_after(labels, at);
         let mut points = points(&slice, first as u32..end as u32, is_continued);
         if forwarding.removed_targets.has(self.group) {
-            // Another replica may have a row of the time of these markers, which a receiver would refuse after them.
+            // The end is not confirmed. After markers of its own time, a receiver would refuse a row that another replica has of that slot.
             let of_end = |point: &&mut Point| is_end(&slice.rows[point.row as usize]);
             for marker in points.iter_mut().filter(of_end) {
                 marker.sample.at = marker.sample.at - Millis::new(1);
@@ -132,7 +152,7 @@ impl ScrapedRows {
 
         let (marks, none) = (queue.marks.lock(), Mark::default());
         let sent = marks.get(self.group).unwrap_or(&none);
-        let is_sent = |slot| is_early && sent.records.contains_key(&Single::Row(slot).key(0));
+        let is_sent = |slot| is_early && sent.rows.contains(slot);
         points.retain_mut(|point| {
             let row = &slice.rows[point.row as usize];
             // Merged with overflow, rows that allow any order may not leave in the order of their slots.
@@ -144,10 +164,11 @@ impl ScrapedRows {
                     .get(&series)
                     .is_some_and(|last| row.slot <= *last)
             };
-            // Another replica has sent a row that this end does not know of. A later end follows when that row is copied.
-            let is_outdated = row.slot < self.ended_until || row.at < sent.scraped_until();
+            // The receiver has a scraped row after this end, so its markers would end series that went on.
+            let is_outdated = (row.slot < self.ended_until || row.at < sent.scraped_until())
+                && (!is_early || self.noted.contains(&row.slot));
             !(is_sent(row.slot)
-                || is_end(row) && !is_early && is_outdated
+                || is_end(row) && is_outdated
                 || !point.is_single && !sent.series.is_empty() && is_marked())
         });
         let mut part = Part::new(slice, points, mark, sent);
@@ -157,14 +178,14 @@ impl ScrapedRows {
         Ok(Some(part))
     }
 
-    /// Returns what was sent when the receiver has `rows`, of which there is one at least. Rows that are early precede the range of the mark.
+    /// Returns what was sent when the receiver has `rows`, of which there is one at least. Rows that are early leave the range of the mark as it is.
     fn mark(&self, rows: &[RowHeader], is_early: bool) -> Mark {
+        let only_rows = Mark {
+            rows: rows.iter().map(|row| row.slot).collect(),
+            ..Mark::default()
+        };
         if is_early {
-            let record = |row: &RowHeader| (Single::Row(row.slot).key(0), row.slot);
-            return Mark {
-                records: rows.iter().map(record).collect(),
-                ..Mark::default()
-            };
+            return only_rows;
         }
         let after = |row: &RowHeader| row.slot + Millis::new(1);
         let until = after(&rows[rows.len() - 1]);
@@ -173,7 +194,7 @@ impl ScrapedRows {
             since: self.marked_from,
             until,
             scraped_until: Some(scraped_until.unwrap_or_default()).filter(|end| *end < until),
-            ..Mark::default()
+            ..only_rows
         }
     }
 

@@ -170,8 +170,9 @@ impl Sender {
         }
         let mut turn = self.turn(&cluster, &reports);
         *queue.sent_until.lock() = turn.first;
-        let (expiring, first) = (Arc::clone(&queue), turn.first);
-        forwarding.compute(move || expiring.expire(first)).await;
+        let (expiring, all, first) = (Arc::clone(&queue), Arc::clone(&forwarding), turn.first);
+        let expire = move || expiring.expire(first, &all.removed_targets);
+        forwarding.compute(expire).await;
         let next = match self.hold(&mut turn, &reports).await {
             Held::All => began + period.to_std(),
             Held::NotAll => retry,

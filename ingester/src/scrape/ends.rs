@@ -3,7 +3,7 @@
 //! The row that ends them is written some time after the removal, so that a series has no gap if its target returns or another one
 //! continues it. Every replica writes one, after the last row that any of them has. An end is pending until it is written and all replicas
 //! have confirmed that they have no later row. Pending ends are saved, and survive a restart.
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{collections::HashMap, ops::Range, sync::Arc};
 
 use model::{GroupKey, Millis, Outcome, RowHeader, TimeRange, Timestamp, end_delay};
 use tokio::{
@@ -12,8 +12,9 @@ use tokio::{
 };
 use tsdb::{RowValues, Tsdb, TsdbError};
 
+use super::gaps::Gaps;
 use crate::{
-    replication::last_rows::{self, LastRows},
+    replication::last_rows::{self, LastRows, Search, Wanted},
     scrape::Scraping,
     storage::state::{PendingEnd, StateStore},
     targets::TargetState,
@@ -24,35 +25,40 @@ const LEAD: Millis = Millis::from_seconds(1);
 /// How long before its slot the other replicas are asked for later rows.
 const ASKING_LEAD: Millis =
     Millis::new(LEAD.as_millis() + last_rows::ANSWER_TIME.as_millis() as i64);
-/// The pause before a replica that has not confirmed an end is asked again doubles from the first of these to the second.
-const PAUSES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(60)];
 
 /// The pending ends.
 pub(super) struct Ends {
     scraping: Arc<Scraping>,
-    pending: HashMap<GroupKey, AbortHandle>,
+    /// The task of each end, and its [`PendingEnd::since`].
+    pending: HashMap<GroupKey, (AbortHandle, Timestamp)>,
     due: JoinSet<DueEnd>,
+    gaps: Gaps,
 }
 
 /// An end that has to be written, or forgotten, or both.
 pub(super) struct DueEnd {
     key: GroupKey,
     end: PendingEnd,
-    /// Whether no other replica has a later row.
-    is_confirmed: bool,
+    /// `None` if no other replica has a later row.
+    search: Option<Search>,
 }
 
 impl Ends {
-    /// Begins with the ends that the previous process saved.
-    pub(super) fn new(scraping: Arc<Scraping>, saved: Vec<(GroupKey, PendingEnd)>) -> Self {
+    /// Begins with the ends and the `gaps` that the previous process saved.
+    pub(super) fn new(
+        scraping: Arc<Scraping>,
+        saved: Vec<(GroupKey, PendingEnd)>,
+        gaps: Vec<(GroupKey, TimeRange)>,
+    ) -> Self {
         let mut ends = Self {
+            gaps: Gaps::new(Arc::clone(&scraping), gaps),
             scraping,
             pending: HashMap::new(),
             due: JoinSet::new(),
         };
         for (key, end) in saved {
             (ends.scraping.forwarding.removed_targets).set(key, Some(end.at));
-            ends.follow(key, end);
+            ends.follow(key, end, Search::new(key, end.since));
         }
         ends
     }
@@ -70,15 +76,24 @@ impl Ends {
         let last = last.map_or(now, |at| at.max(now));
         let end = end_after(key, interval, last);
         save(&self.scraping, key, Some(end)).await;
-        self.follow(key, end);
+        self.follow(key, end, Search::new(key, end.since));
     }
 
-    /// Forgets the end of a target that has returned.
-    pub(super) async fn cancel(&mut self, key: GroupKey) {
-        if let Some(task) = self.pending.remove(&key) {
+    /// Forgets the end of a target that has returned, and is scraped from `start` on at the earliest.
+    pub(super) async fn cancel(&mut self, key: GroupKey, start: Timestamp) {
+        if let Some((task, since)) = self.pending.remove(&key) {
             task.abort();
-            save(&self.scraping, key, None).await;
+            let start = start.max(self.scraping.node.now());
+            self.forget(key, since..start).await;
         }
+    }
+
+    /// Forgets an end. Another replica may have scraped the `slots` before it.
+    async fn forget(&mut self, key: GroupKey, slots: Range<Timestamp>) {
+        if let Ok(slots) = TimeRange::new(slots.start, slots.end - Millis::new(1)) {
+            self.gaps.add(key, slots).await;
+        }
+        save(&self.scraping, key, None).await;
     }
 
     /// Waits until an end is due, and returns it; `None` if no end is pending.
@@ -89,7 +104,7 @@ impl Ends {
                 && self
                     .pending
                     .get(&due.key)
-                    .is_some_and(|task| task.id() == id)
+                    .is_some_and(|(task, _)| task.id() == id)
             {
                 self.pending.remove(&due.key);
                 return Some(due);
@@ -99,13 +114,19 @@ impl Ends {
 
     /// Does what is due for an end that [`Ends::next`] has returned.
     pub(super) async fn finish(&mut self, due: DueEnd) {
-        let DueEnd { key, mut end, .. } = due;
+        let DueEnd {
+            key,
+            mut end,
+            search,
+        } = due;
         if !std::mem::replace(&mut end.is_written, true) {
             self.write(key, end).await;
         }
-        save(&self.scraping, key, Some(end).filter(|_| !due.is_confirmed)).await;
-        if !due.is_confirmed {
-            self.follow(key, end);
+        if let Some(search) = search {
+            save(&self.scraping, key, Some(end)).await;
+            self.follow(key, end, search);
+        } else {
+            self.forget(key, end.since..end.at).await;
         }
     }
 
@@ -128,10 +149,10 @@ impl Ends {
     }
 
     /// Starts the task that waits until `end` is due.
-    fn follow(&mut self, key: GroupKey, end: PendingEnd) {
+    fn follow(&mut self, key: GroupKey, end: PendingEnd, search: Search) {
         let scraping = Arc::clone(&self.scraping);
-        let task = self.due.spawn(after_last_rows(scraping, key, end));
-        if let Some(replaced) = self.pending.insert(key, task) {
+        let task = self.due.spawn(after_last_rows(scraping, key, end, search));
+        if let Some((replaced, _)) = self.pending.insert(key, (task, end.since)) {
             replaced.abort();
         }
     }
@@ -141,6 +162,7 @@ impl Ends {
 fn end_after(key: GroupKey, interval: Millis, last: Timestamp) -> PendingEnd {
     let at = key.slot_at_or_after(last + Millis::new(1), interval);
     PendingEnd {
+        since: at,
         at,
         slot: at + end_delay(interval),
         interval,
@@ -148,41 +170,45 @@ fn end_after(key: GroupKey, interval: Millis, last: Timestamp) -> PendingEnd {
     }
 }
 
-/// Copies the rows that other replicas have scraped since `end`, and moves the end behind them. Returns when its row is due or it is confirmed.
-async fn after_last_rows(scraping: Arc<Scraping>, key: GroupKey, mut end: PendingEnd) -> DueEnd {
-    let (node, replica, mut pause) = (&scraping.node, &scraping.replica, PAUSES[0]);
+/// Copies the rows that other replicas have scraped since the removal, and moves the end behind them. Returns when its row is due or it is confirmed.
+async fn after_last_rows(
+    scraping: Arc<Scraping>,
+    key: GroupKey,
+    mut end: PendingEnd,
+    mut search: Search,
+) -> DueEnd {
+    let (node, replica) = (&scraping.node, &scraping.replica);
     loop {
         let due = sleep((end.slot - LEAD - node.now()).to_std());
         if end.is_written {
-            sleep(pause).await;
-            pause = PAUSES[1].min(2 * pause);
+            search.pause().await;
         } else {
             sleep((end.slot - ASKING_LEAD - node.now()).to_std()).await;
         }
-        let last_rows = match TimeRange::new(end.at, node.now()) {
-            // Boxed, so that an end takes little memory while it waits.
-            Ok(slots) => Box::pin(last_rows::copy(replica, key, slots)).await,
-            // The clock was set back.
-            Err(_) => {
-                break DueEnd {
-                    key,
-                    end,
-                    is_confirmed: true,
-                };
-            }
-        };
-        let is_confirmed = last_rows == LastRows::None;
-        if let LastRows::Copied(last) = last_rows {
-            end = end_after(key, end.interval, last);
-            end.slot = end.slot.max(node.now() + ASKING_LEAD);
-            save(&scraping, key, Some(end)).await;
-        } else if is_confirmed || !end.is_written {
-            due.await;
+        // The clock was set back.
+        if node.now() < end.at {
             break DueEnd {
                 key,
                 end,
-                is_confirmed,
+                search: None,
             };
+        }
+        // Boxed, so that an end takes little memory while it waits.
+        match Box::pin(search.copy(replica, Wanted::All)).await {
+            LastRows::Copied(last) if last >= end.at => {
+                end = PendingEnd {
+                    since: end.since,
+                    ..end_after(key, end.interval, last)
+                };
+                end.slot = end.slot.max(node.now() + ASKING_LEAD);
+                save(&scraping, key, Some(end)).await;
+            }
+            last_rows if last_rows == LastRows::None || !end.is_written => {
+                due.await;
+                let search = Some(search).filter(|_| last_rows != LastRows::None);
+                break DueEnd { key, end, search };
+            }
+            _ => {}
         }
     }
 }

@@ -19,10 +19,7 @@ use tokio_util::{
 use tracing::error;
 
 use super::{ends::Ends, job::Job, plan::Plan, target::scrape_target};
-use crate::{
-    scrape::Scraping, storage::state::PendingEnd, storage::target_change::TargetChange,
-    targets::TargetState,
-};
+use crate::{scrape::Scraping, storage::target_change::TargetChange, targets::TargetState};
 
 /// The scrape jobs by name.
 pub(crate) type Jobs = HashMap<String, Arc<Job>>;
@@ -77,10 +74,10 @@ impl Pool {
     pub(crate) fn new(
         scraping: Arc<Scraping>,
         jobs: watch::Receiver<Arc<Jobs>>,
-        ends: Vec<(GroupKey, PendingEnd)>,
+        ends: Ends,
     ) -> Self {
         Self {
-            ends: Ends::new(Arc::clone(&scraping), ends),
+            ends,
             scraping,
             jobs,
             assigned: BTreeMap::new(),
@@ -129,8 +126,8 @@ impl Pool {
                     rank,
                     zone,
                 } => {
-                    self.ends.cancel(key).await;
                     let start = all.starts.get(&key).copied().unwrap_or_default();
+                    self.ends.cancel(key, start).await;
                     self.upsert(key, target, rank, zone, start);
                 }
                 TargetChange::Moved(key) => self.set_moved(key, Millis::ZERO),

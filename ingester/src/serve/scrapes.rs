@@ -1,7 +1,7 @@
 //! The gRPC service `Scrapes`.
 use std::time::Duration;
 
-use model::{GroupKey, Timestamp};
+use model::{GroupKey, NodeId, Timestamp};
 use proto::v1::{self, Role, scrapes_server::Scrapes};
 use tonic::{Request, Response, Status};
 
@@ -52,17 +52,32 @@ impl Scrapes for Service {
         let v1::LastSlotRequest { group, slots } = request.into_inner();
         let (group, slots) = (GroupKey(group), time_range(slots)?);
         // Before the rows, so that none is stored in between.
-        let has_target = (self
-            .0
-            .targets
-            .get(group)
-            .or_else(|| self.0.targets.moved(group)))
-        .is_some();
+        let target = (self.0.targets.get(group)).or_else(|| self.0.targets.moved(group));
+        let next_slot = target.as_ref().and_then(|state| state.slots().next);
         let last = (self.0.storage).with_db(move |db| last_rows::last_slot(db, group, slots));
         let last = last.await.map_err(|error| status(&error))?;
         Ok(Response::new(v1::LastSlotResponse {
             slot_millis: last.map(Timestamp::as_millis),
-            has_target,
+            has_target: target.is_some(),
+            next_slot_millis: next_slot.map(Timestamp::as_millis),
         }))
+    }
+
+    async fn copy_rows(
+        &self,
+        request: Request<v1::CopyRowsRequest>,
+    ) -> Result<Response<v1::CopyRowsResponse>, Status> {
+        cluster::check_role(&request, Role::Ingester)?;
+        let v1::CopyRowsRequest { group, slots, node } = request.into_inner();
+        let caller = self.0.node.cluster.borrow().member(NodeId(node)).cloned();
+        let caller = caller.ok_or_else(|| Status::unavailable("the caller is no known member"))?;
+        last_rows::take(
+            &self.0.replica,
+            &caller,
+            GroupKey(group),
+            time_range(slots)?,
+        )
+        .await?;
+        Ok(Response::new(v1::CopyRowsResponse {}))
     }
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use cluster::{Cluster, Disk};
 use coverage::{Checkpoint, Coverage, ShardSet};
-use model::{GroupKey, Millis, NodeId, Timestamp};
+use model::{GroupKey, Millis, NodeId, TimeRange, Timestamp};
 use prost::Message as _;
 use proto::v1;
 use store::{Batch, KeyRange, Store, StoreError};
@@ -29,12 +29,16 @@ const SCRUBBING: &[u8] = b"scrubbing";
 const TARGET: &[u8] = b"target/";
 /// The prefix of the keys of pending ends.
 const END: &[u8] = b"end/";
+/// The prefix of the keys of the times in which targets were removed, while replicas may differ in their rows. The values are empty.
+const GAP: &[u8] = b"gap/";
 /// The prefix of the keys of the positions of remote write.
 const QUEUE: &[u8] = b"queue/";
 
 /// The row that will end the series of a removed target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PendingEnd {
+    /// The first slot that this ingester has not scraped.
+    pub(crate) since: Timestamp,
     /// When the series end.
     pub(crate) at: Timestamp,
     pub(crate) slot: Timestamp,
@@ -74,6 +78,7 @@ pub(crate) struct SavedState {
     /// The times before which no replica scrapes the targets that were new when they were saved.
     pub(crate) starts: BTreeMap<GroupKey, Timestamp>,
     pub(crate) ends: Vec<(GroupKey, PendingEnd)>,
+    pub(crate) gaps: Vec<(GroupKey, TimeRange)>,
 }
 
 impl SavedState {
@@ -130,7 +135,11 @@ impl StateStore {
             targets: Vec::new(),
             starts: BTreeMap::new(),
             ends: Vec::new(),
+            gaps: Vec::new(),
         };
+        for entry in store.scan(FAMILY, KeyRange::prefix(GAP))? {
+            saved.gaps.extend(decode_gap(&entry?.0[GAP.len()..]));
+        }
         for entry in store.scan(FAMILY, KeyRange::prefix(END))? {
             let (key, value) = entry?;
             saved.ends.extend(decode_end(&key[END.len()..], &value));
@@ -242,11 +251,37 @@ impl StateStore {
         let (key, mut batch) = ([END, &key.0.to_be_bytes()].concat(), Batch::new());
         match end {
             Some(end) => {
-                let [at, slot] = [end.at, end.slot].map(Timestamp::as_millis);
-                let numbers = [at, slot, end.interval.as_millis(), end.is_written.into()];
+                let [at, slot, since] = [end.at, end.slot, end.since].map(Timestamp::as_millis);
+                let numbers = [
+                    at,
+                    slot,
+                    end.interval.as_millis(),
+                    end.is_written.into(),
+                    since,
+                ];
                 batch.put(FAMILY, key, numbers.map(i64::to_be_bytes).concat());
             }
             None => batch.delete(FAMILY, key),
+        }
+        self.store.write(batch)
+    }
+
+    /// Saves that the replicas may differ in the rows of `slots`, or forgets that.
+    pub(crate) fn save_gap(
+        &self,
+        key: GroupKey,
+        slots: TimeRange,
+        is_open: bool,
+    ) -> Result<(), StoreError> {
+        let [start, end] = [slots.start(), slots.end()].map(|time| time.as_millis().to_be_bytes());
+        let (key, mut batch) = (
+            [GAP, &key.0.to_be_bytes(), &start, &end].concat(),
+            Batch::new(),
+        );
+        if is_open {
+            batch.put(FAMILY, key, Vec::new());
+        } else {
+            batch.delete(FAMILY, key);
         }
         self.store.write(batch)
     }
@@ -332,8 +367,18 @@ fn decode_end(key: &[u8], value: &[u8]) -> Option<(GroupKey, PendingEnd)> {
         // Earlier releases save only the two times, which are about an interval apart.
         interval: Millis::new(numbers.next().unwrap_or(slot - at).max(1)),
         is_written: numbers.next() == Some(1),
+        since: Timestamp::from_millis(numbers.next().unwrap_or(at)),
     };
     Some((GroupKey(u64::from_be_bytes(key.try_into().ok()?)), end))
+}
+
+fn decode_gap(key: &[u8]) -> Option<(GroupKey, TimeRange)> {
+    let [group, start, end] = <[[u8; 8]; 3]>::try_from(key.as_chunks().0).ok()?;
+    let [start, end] = [start, end].map(|time| Timestamp::from_millis(i64::from_be_bytes(time)));
+    Some((
+        GroupKey(u64::from_be_bytes(group)),
+        TimeRange::new(start, end).ok()?,
+    ))
 }
 
 fn target_key(key: GroupKey) -> Vec<u8> {
@@ -424,12 +469,19 @@ mod tests {
             .save_changes(4, &[removed], &BTreeMap::new(), None)
             .unwrap();
         let end = PendingEnd {
+            since: at(7),
             at: at(9),
             slot: at(10),
             interval: Millis::new(2),
             is_written: true,
         };
         state_store.save_end(GroupKey(1), Some(end)).unwrap();
+        let gaps = [2, 5].map(|start| (GroupKey(1), TimeRange::between(at(start), at(6))));
+        for (index, is_open) in [(0, true), (1, true), (0, false)] {
+            state_store
+                .save_gap(gaps[index].0, gaps[index].1, is_open)
+                .unwrap();
+        }
         state_store
             .save_config(&v1::ConfigBundle::default())
             .unwrap();
@@ -444,8 +496,9 @@ mod tests {
             config 
             coverage \n\x12\x01\x01\x00\x00\x00\x05\x00\x00\x00\x00\x00\x00\x00\x02\x01\x00\xcd8\x18\x10
             disk version \x00\x00\x00\x00\x00\x00\x00\x06
-            end/\x00\x00\x00\x00\x00\x00\x00\x01 \x00\x00\x00\x00\x00\x00\x00\t\x00\x00\x00\x00\x00\x00\x00\n\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x01
+            end/\x00\x00\x00\x00\x00\x00\x00\x01 \x00\x00\x00\x00\x00\x00\x00\t\x00\x00\x00\x00\x00\x00\x00\n\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x07
             epoch \x00\x00\x00\x00\x00\x00\x00\x04
+            gap/\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x05\x00\x00\x00\x00\x00\x00\x00\x06 
             node \x00\x00\x00\x00\x00\x00\x00\x07
             shards \x02\x01\x00\xcd8
             target/\x85\x80\x16\x99\xc8\x96\xbe\xa2 \nQ\n\x1b\n\x0f\n\x08instance\x12\x03a:1\n\x08\n\x03job\x12\x01a\x12\x14\n\x12\n\x0b__address__\x12\x03a:1\x1a\x01a\"\x04http*\x03a:12\x08/metrics@\xd0\x0fH\xe8\x07\x11\xa2\xbe\x96\xc8\x99\x16\x80\x85\x18\x01*\x04east
@@ -455,9 +508,10 @@ mod tests {
         assert_eq!(saved.epoch, 4);
         assert_eq!(saved.targets, [a]);
         assert_eq!(saved.ends, [(GroupKey(1), end)]);
+        assert_eq!(saved.gaps, gaps[1..]);
         let earlier = decode_end(&[0; 8], [9, 10].map(i64::to_be_bytes).as_flattened());
-        let times = earlier.map(|(_, end)| (end.at, end.slot, end.is_written));
-        assert_eq!(times, Some((at(9), at(10), false)));
+        let times = earlier.map(|(_, end)| (end.since, end.at, end.slot, end.is_written));
+        assert_eq!(times, Some((at(9), at(9), at(10), false)));
         assert_eq!((saved.shards, saved.coverage), (shards, coverage));
         assert_eq!(saved.checkpoint, checkpoint);
     }

@@ -24,8 +24,12 @@ pub(crate) const EXPORTER: &str = "exporter.inside:9100";
 pub(crate) const CONFIG: &str = "scrape_configs: [{job_name: a}]";
 /// The number of the ingester.
 pub(crate) const NODE: NodeId = NodeId(7);
-/// The names and numbers of the ingesters. Only [`Harness::pair`] has the second one.
-const MEMBERS: [(&str, NodeId); 2] = [("ingester", NODE), ("peer", NodeId(8))];
+/// The names and numbers of the ingesters. Only [`Harness::replicas`] has more than the first one.
+const MEMBERS: [(&str, NodeId); 3] = [
+    ("ingester", NODE),
+    ("peer", NodeId(8)),
+    ("third", NodeId(9)),
+];
 pub(crate) const INGESTER: &str = "ingester.inside:1";
 
 /// Advances the clock.
@@ -214,6 +218,14 @@ impl Harness {
         task.await.unwrap().unwrap();
     }
 
+    /// Ends all tasks of the ingester at once.
+    pub(crate) async fn kill_ingester(&mut self) {
+        let (_, task) = self.ingester.take().expect("the ingester is running");
+        task.abort();
+        assert!(task.await.unwrap_err().is_cancelled());
+        seconds(1).await;
+    }
+
     /// Waits until the ingester ends by itself.
     pub(crate) async fn ended(&mut self) -> Result<(), ingester::Error> {
         let (_, task) = self.ingester.take().expect("the ingester is running");
@@ -241,23 +253,23 @@ impl Harness {
         harness
     }
 
-    /// Starts two replicas of all shards, which scrape the exporter of the first one. Each has a discoverer of its own.
-    pub(crate) async fn pair(config: &str, targets: Vec<Target>) -> [Self; 2] {
-        let first = Self::new().await;
-        let Components { clock, network, .. } = first.components.clone();
-        let components = Components::new(clock, network, Offload::Inline);
-        let mut pair = [
-            first,
-            Self::with_components(components, "unused.inside:1").await.0,
-        ];
-        for (harness, member) in pair.iter_mut().zip(MEMBERS) {
-            (harness.discoverer.member, harness.discoverer.members) = (member, &MEMBERS);
+    /// Starts `N` replicas of all shards, which scrape the exporter of the first one. Each has a discoverer of its own.
+    pub(crate) async fn replicas<const N: usize>(config: &str, targets: Vec<Target>) -> [Self; N] {
+        let mut all = vec![Self::new().await];
+        for (name, _) in &MEMBERS[1..N] {
+            let Components { clock, network, .. } = all[0].components.clone();
+            let components = Components::new(clock, network, Offload::Inline);
+            let unused = format!("exporter.{name}.inside:1");
+            all.push(Self::with_components(components, &unused).await.0);
+        }
+        for (harness, member) in all.iter_mut().zip(MEMBERS) {
+            (harness.discoverer.member, harness.discoverer.members) = (member, &MEMBERS[..N]);
             harness.discoverer.set_config(config);
             harness.discoverer.assign(targets.clone());
             harness.start_discoverer().await;
             harness.start_ingester();
         }
-        pair
+        all.try_into().ok().unwrap()
     }
 
     pub(crate) fn client(&self) -> IngesterClient<TracedChannel> {

@@ -1,140 +1,18 @@
 //! Every accepted sample leaves by remote write once, soon, and in the order of its series.
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+mod receiver;
+mod removal;
 
-use axum::{Router, body::Bytes, extract::State, http::StatusCode, response::Response};
-use model::{Labels, Matcher, Millis, Target, Timestamp, is_stale_nan};
-use parking_lot::Mutex;
+use std::{sync::Arc, time::Duration};
+
+use axum::response::Response;
+use model::{Labels, Millis, Target};
 use proto::{
     WriteKind,
     v1::{self, unassignment::Reason},
 };
-use runtime::Clock;
-use tokio_util::sync::CancellationToken;
 
+use self::receiver::{RECEIVER, Receiver, start_receiver};
 use crate::harness::{CONFIG, Harness, seconds, target};
-
-const RECEIVER: &str = "receiver.inside:1";
-
-/// A receiver that takes a request whole or not at all, like Prometheus.
-#[derive(Clone)]
-struct Receiver {
-    clock: Arc<dyn Clock>,
-    log: Arc<Mutex<Log>>,
-}
-
-#[derive(Default)]
-struct Log {
-    is_down: bool,
-    takes_any_order: bool,
-    /// Requests with a series of this name are refused.
-    unwanted: &'static str,
-    /// Requests with a series of this name fail, and are repeated.
-    stalled: &'static str,
-    latency: Duration,
-    samples: BTreeMap<Labels, Vec<Received>>,
-    n_exemplars: usize,
-    n_refusals: usize,
-    n_busy: usize,
-    max_busy: usize,
-}
-
-#[derive(Clone, Copy)]
-struct Received {
-    at: Timestamp,
-    is_marker: bool,
-    delay: Millis,
-}
-
-impl Receiver {
-    async fn respond(State(this): State<Self>, body: Bytes) -> (StatusCode, &'static str) {
-        let latency = {
-            let mut log = this.log.lock();
-            if log.is_down {
-                return (StatusCode::SERVICE_UNAVAILABLE, "down");
-            }
-            log.n_busy += 1;
-            log.max_busy = log.max_busy.max(log.n_busy);
-            log.latency
-        };
-        tokio::time::sleep(latency).await;
-        let request = remote::decompress(&body, usize::MAX, &mut |_| true).unwrap();
-        let (mut log, now) = (this.log.lock(), this.clock.now());
-        log.n_busy -= 1;
-        let (mut samples, mut n_exemplars, mut is_refused) = (log.samples.clone(), 0, false);
-        let mut is_stalled = false;
-        remote::read(
-            &request,
-            &mut |_| true,
-            |series: &mut remote::TimeSeries| {
-                let labels = remote::decode_labels(&request[series.labels.clone()]).unwrap();
-                is_refused |= labels.metric_name() == log.unwanted;
-                is_stalled |= labels.metric_name() == log.stalled;
-                n_exemplars += series.exemplars.len();
-                let all = samples.entry(labels).or_default();
-                for sample in &series.samples {
-                    is_refused |=
-                        !log.takes_any_order && all.last().is_some_and(|last| last.at >= sample.at);
-                    all.push(Received {
-                        at: sample.at,
-                        is_marker: is_stale_nan(sample.value),
-                        delay: now - sample.at,
-                    });
-                }
-                Ok(())
-            },
-        )
-        .unwrap();
-        if is_stalled {
-            return (StatusCode::SERVICE_UNAVAILABLE, "stalled");
-        }
-        if is_refused {
-            log.n_refusals += 1;
-            return (StatusCode::BAD_REQUEST, "out of order sample");
-        }
-        (log.samples, log.n_exemplars) = (samples, log.n_exemplars + n_exemplars);
-        (StatusCode::NO_CONTENT, "")
-    }
-
-    /// Returns the samples of the metric `name`, in the order in which each series has got them.
-    fn of(&self, name: &str) -> Vec<Received> {
-        let log = self.log.lock();
-        let series = log
-            .samples
-            .iter()
-            .filter(|(labels, _)| labels.metric_name() == name);
-        series.flat_map(|(_, all)| all.clone()).collect()
-    }
-
-    /// Asserts that it has each stored sample of the metric `name` once, but for the last seconds. Returns their number.
-    async fn assert_complete(&self, harness: &Harness, name: &str) -> usize {
-        let end = harness.now() - Millis::from_seconds(3);
-        let mut stored = Vec::new();
-        for slice in harness.select(&[Matcher::equal("__name__", name)]).await {
-            for series in &slice.series {
-                let at = |(index, row): (usize, u32)| {
-                    series
-                        .times
-                        .get(index)
-                        .copied()
-                        .unwrap_or(slice.rows[row as usize].at)
-                };
-                stored.extend(series.rows.iter().enumerate().map(at));
-            }
-        }
-        let mut received = Vec::from_iter(
-            self.of(name)
-                .iter()
-                .filter(|one| !one.is_marker)
-                .map(|one| one.at),
-        );
-        for times in [&mut stored, &mut received] {
-            times.retain(|at| *at < end);
-            times.sort();
-        }
-        assert_eq!(received, stored, "{name}");
-        stored.len()
-    }
-}
 
 /// Returns a configuration whose queue has the further settings `queue`, and the external label `site`.
 fn config(site: &str, queue: &str) -> String {
@@ -149,24 +27,6 @@ async fn start(queue: &str, targets: Vec<Target>) -> (Harness, Receiver) {
     let harness = Harness::running(&config("a", queue), targets).await;
     let receiver = start_receiver(&harness).await;
     (harness, receiver)
-}
-
-async fn start_receiver(harness: &Harness) -> Receiver {
-    let receiver = Receiver {
-        clock: Arc::clone(&harness.components.clock),
-        log: Arc::default(),
-    };
-    let listener = harness.components.network.listen(RECEIVER.to_owned());
-    let routes = Router::new()
-        .fallback(Receiver::respond)
-        .with_state(receiver.clone());
-    tokio::spawn(web::serve(
-        listener.await.unwrap(),
-        routes,
-        CancellationToken::new(),
-    ));
-    harness.exporter.page("/metrics", "m 1\n");
-    receiver
 }
 
 /// Pushes samples of the series `pushed` that have these ages in seconds.
@@ -209,79 +69,23 @@ async fn a_hanging_target_delays_no_other() {
         (Millis::from_seconds(60), Millis::from_seconds(59));
     let (harness, receiver) = start("", vec![target("a", "/metrics"), hanging]).await;
     harness.exporter.hang("/hanging");
-    for _ in 0..20 {
+    for step in 0..26 {
         seconds(10).await;
         push(&harness, &[0]).await;
+        // The other target returns before its end is written, and after that.
+        match step {
+            4 | 14 => harness
+                .discoverer
+                .unassign(&target("a", "/metrics"), Reason::Removed),
+            5 | 19 => harness.discoverer.assign(vec![target("a", "/metrics")]),
+            _ => {}
+        }
     }
     for name in ["m", "pushed"] {
         assert!(receiver.assert_complete(&harness, name).await >= 19);
-        assert!(
-            receiver
-                .of(name)
-                .iter()
-                .all(|one| one.delay <= Millis::new(2100))
-        );
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn rows_that_one_replica_scrapes_after_the_removal_of_their_target_leave_before_its_end() {
-    // Below 5 s, both replicas scrape. Otherwise, one ships its rows.
-    for (interval, n_late) in [(2, 1), (10, 3)] {
-        for late in 0..2 {
-            let mut target = target("a", "/metrics");
-            target.settings.interval = Millis::from_seconds(interval);
-            target.settings.timeout = Millis::from_seconds(1);
-            let pair = Harness::pair(&config("a", ""), vec![target.clone()]).await;
-            let receiver = start_receiver(&pair[0]).await;
-            seconds(25).await;
-            pair[1 - late].discoverer.unassign(&target, Reason::Removed);
-            let n_before = pair[late].values("m").await.len();
-            seconds((n_late * interval) as u64).await;
-            pair[late].discoverer.unassign(&target, Reason::Removed);
-            seconds(3 * interval as u64 + 8).await;
-            for harness in &pair {
-                assert!(receiver.assert_complete(harness, "m").await >= n_before + n_late as usize);
-            }
-            let mut received = receiver.of("m");
-            assert!(received.pop().unwrap().is_marker && !received.iter().any(|one| one.is_marker));
-            assert_eq!(receiver.log.lock().n_refusals, 0);
-        }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn rows_after_a_removal_leave_once_whichever_replica_restarts_meanwhile() {
-    // In `make long-test`, the stop outlasts the notes of rounds.
-    let downtime = std::env::var("STOP_SECONDS").map_or(40, |text| text.parse().unwrap());
-    for (late, stopped) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
-        let mut target = target("a", "/metrics");
-        target.settings.timeout = Millis::from_seconds(1);
-        let mut pair = Harness::pair(&config("a", ""), vec![target.clone()]).await;
-        let receiver = start_receiver(&pair[0]).await;
-        seconds(25).await;
-        pair[1 - late].discoverer.unassign(&target, Reason::Removed);
-        let n_before = pair[late].values("m").await.len();
-        while pair[late].values("m").await.len() == n_before {
-            seconds(1).await;
-        }
-        seconds(5).await;
-        pair[stopped].stop_ingester().await;
-        seconds(downtime).await;
-        pair[stopped].start_ingester();
-        seconds(25).await;
-        pair[late].discoverer.unassign(&target, Reason::Removed);
-        seconds(120).await;
-        for harness in &pair {
-            assert!(receiver.assert_complete(harness, "m").await > n_before + 1);
-        }
-        let received = receiver.of("m");
-        let seen = Vec::from_iter(received.iter().map(|one| (one.at, one.is_marker)));
-        assert!(
-            received.is_sorted_by(|a, b| a.at < b.at) && received.last().unwrap().is_marker,
-            "late {late}, stopped {stopped} for {downtime} s: {seen:?}"
-        );
-        assert_eq!(receiver.log.lock().n_refusals, 0);
+        let samples = receiver.of(name).into_iter().filter(|one| !one.is_marker);
+        let longest = samples.map(|one| one.delay).max().unwrap();
+        assert!(longest <= Millis::new(2100), "{name}: {longest:?}");
     }
 }
 

@@ -84,11 +84,17 @@ impl Discoverer {
     }
 
     pub(crate) fn assign(&self, targets: Vec<Target>) {
+        self.assign_from(targets, Timestamp::default());
+    }
+
+    /// Assigns targets of which no replica scrapes a slot before `start`.
+    pub(crate) fn assign_from(&self, targets: Vec<Target>, start: Timestamp) {
         let assignments: Vec<_> = targets
             .iter()
             .map(|target| v1::Assignment {
                 target: Some(target.into()),
                 key: target.key().0,
+                from_millis: start.as_millis(),
                 ..Default::default()
             })
             .collect();
