@@ -51,7 +51,7 @@ setup:
 	@scripts/setup
 
 build: setup
-	@echo "==> Compiling Pleiades and its web UI (the first time, about 13 minutes on two cores)"
+	@echo "==> Compiling Pleiades and its web UI (the first time, about 19 minutes on two cores)"
 	cargo build --profile $(PROFILE) --locked -p pleiades
 	@mkdir -p bin
 	@ln -sfn "$$(scripts/target-dir)/$(PROFILE)/pleiades" bin/pleiades
