@@ -11,7 +11,7 @@
     S4  while all is well but for other targets, a sample of a target without relatives, or of a push, arrives within BOUND of its commit
 
 Time is compressed into ticks. Every ingester is a replica of both shards, knows its holes at once, and has the same watermark.
-The writer of a series waits for each acknowledgement. Marks never expire, and neither does the wait for a repair or a relative.
+The writer of a series waits for each acknowledgement. Only the marks of records expire. The wait for a repair or a relative has no end.
 Partitions, failed scrapes, exemplars, staleness markers and rule 9 are left out, so a position is one time.
 
 Each call of `excuse` is a known case in which the rules violate a property. A run prints how many schedules have had each.
@@ -92,6 +92,7 @@ Event = tuple[int, str, int, int]  # tick, kind, ingester, length
 
 # Random schedules rarely find these mutations, so only their noise is random.
 AIMED: dict[str, list[Event]] = {
+    "position-not-fetched": [(20, "rank", 2, 60), (21, "stall", 2, 20), (30, "rank", 0, 40)],
     "early-rows-unmarked": [(20, "miss-rows", 0, 8), (24, "stop", 1, 8), (48, "rank", 0, 8), (50, "rank", 0, 8)],
     "unannounced-ignored": [(13, "rank", 2, 20), (25, "stop", 0, 1), (28, "stop", 1, 1), (30, "stop", 2, 1), (36, "rank", 1, 8)],
     "sent-rows-unlearned": [(12, "rank", 0, 1), (33, "stop", 0, 1), (35, "stop", 1, 1)],
@@ -373,6 +374,7 @@ class Cluster:
                 me.late |= {s: max(at, me.late.get(s, 0)) for s, at in other.late.items() if s[0] in INTERVAL}
             trimmed = min(me.sent) - SPREAD * (MUTATION != "trim-early")
             me.journal = {s: at for s, at in me.journal.items() if at > trimmed}
+            me.marks.done = {s for s in me.marks.done if s[0] in INTERVAL or self.accepted[s] + 2 * SPREAD >= min(me.sent)}
             me.late = {s: at for s, at in me.late.items() if at + RESERVE > me.sent[SHARD[s[0]]]}
             wanted = [shard for shard in SHARDS if self.turn(me, shard, self.now - began > SPREAD) is me]
             me.held = kept = {shard: since for shard, since in me.held.items() if shard in wanted}
