@@ -4,7 +4,7 @@
 # run           Run a local cluster in the foreground. DATA=dir, WEB=host:port
 # test          Run all tests, with a short form of ui-test.
 # long-test     Run simulations, mutations, fuzz targets, the twin and chaos with new seeds. SEED=n, SCALE=n, STEPS="names"
-# conformance   Run test data of Prometheus and other projects, which is not part of this repository. CORPUS=dir
+# conformance   Run test data of Prometheus and other projects, which is not part of this repository. CORPUS=dir, SKIP="test names"
 # kills         Repeat kill -9 under load and during sealing, and verify the stored data each time. KILLS=n
 # soak          Check that memory stays flat during half an hour of series churn.
 # chaos         Inject faults into a local cluster under load and check that nothing is lost. CHAOS="flags"
@@ -84,7 +84,7 @@ conformance:
 	    exit 2; \
 	fi
 	@scripts/setup $(TEST_PACKAGES)
-	PLEIADES_CORPUS="$(abspath $(CORPUS))" cargo test --workspace --locked --lib --bins --tests -- --ignored
+	PLEIADES_CORPUS="$(abspath $(CORPUS))" cargo test --workspace --locked --lib --bins --tests -- --ignored $(addprefix --skip=,$(SKIP))
 
 kills: setup
 	KILLS=$(KILLS) cargo test -p pleiades --locked --test e2e killed
