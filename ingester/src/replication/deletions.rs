@@ -55,16 +55,59 @@ pub(crate) fn apply(
 /// # Errors
 /// UNAVAILABLE if the discoverers have not sent it in time.
 pub(crate) async fn wait_for(node: &Node, db: &Tsdb, last: u64) -> Result<(), Status> {
-    let is_applied = || db.last_deletion() >= last;
-    if is_applied() {
+    wait_until(node.cluster.clone(), last, |_| db.last_deletion() >= last).await
+}
+
+/// Like [`wait_for`], for reads of the archive. They take the deletions from the state of the `cluster`, which has each a moment after the database.
+///
+/// A process that has no state yet relies on the deletions in the bucket.
+pub(crate) async fn wait_for_state(
+    cluster: watch::Receiver<Arc<Cluster>>,
+    last: u64,
+) -> Result<(), Status> {
+    wait_until(cluster, last, |state| {
+        state.last_deletion >= last || state.version == 0
+    })
+    .await
+}
+
+async fn wait_until(
+    mut cluster: watch::Receiver<Arc<Cluster>>,
+    last: u64,
+    is_applied: impl Fn(&Cluster) -> bool,
+) -> Result<(), Status> {
+    if is_applied(&cluster.borrow()) {
         return Ok(());
     }
-    let mut cluster = node.cluster.clone();
-    let applied = cluster.wait_for(|_| is_applied());
+    let applied = cluster.wait_for(|state| is_applied(state));
     if matches!(tokio::time::timeout(MAX_WAIT, applied).await, Ok(Ok(_))) {
         Ok(())
     } else {
         let message = format!("deletion {last} has not arrived from the discoverers");
         Err(Status::unavailable(message))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_read_of_the_archive_waits_for_the_state_with_its_deletion() {
+        let state = |version, last_deletion| {
+            Arc::new(Cluster {
+                version,
+                last_deletion,
+                ..Cluster::default()
+            })
+        };
+        let (to, cluster) = watch::channel(state(7, 1));
+        let mut read = wait_for_state(cluster.clone(), 2).boxed();
+        assert!((&mut read).now_or_never().is_none());
+        to.send_replace(state(8, 2));
+        read.await.unwrap();
+        assert!(wait_for_state(cluster, 3).await.is_err());
     }
 }
