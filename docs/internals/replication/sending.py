@@ -8,7 +8,7 @@
     S1  after healing, every accepted sample was received
     S2  unless marks were lost, nothing is received twice
     S3  unless marks were lost, the samples of a series that were accepted in order arrive in order; the rows after a removal do so always
-    S4  while all is well but for other targets, a sample of a target without relatives, or of a push, arrives within BOUND of its commit
+    S4  while all is well but for other targets, a sample arrives within BOUND of its commit, or of that of an earlier row of its family
 
 Time is compressed into ticks. Every ingester is a replica of both shards, knows its holes at once, and has the same watermark.
 The writer of a series waits for each acknowledgement. Only the marks of records expire. The wait for a repair or a relative has no end.
@@ -20,7 +20,7 @@ import argparse
 import random
 import sys
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from dataclasses import dataclass, field
 
 MUTATIONS = {
@@ -50,17 +50,21 @@ MUTATIONS = {
     "late-without-spread": "a sample is late only if it is older than the whole lookback",
     "past-watermark": "the position grows up to the present",
     "past-hole": "the position passes a hole of the holder",
-    "no-waiting": "a row does not wait for its relative",
+    "no-family": "each holder sends the rows of a family that it has",
+    "no-claims": "a leader borrows rows that another ingester has claimed",
+    "alone-unclaimed": "a holder does not claim a target that it sends alone",
+    "loan-marks-not-fetched": "a survey brings no marks",
+    "lent-rows-passed": "the position of a holder passes rows that the leader has not sent",
     "no-notice": "a row leaves as soon as it is stored",
-    "due-slot-ignored": "a row waits only for the stored rows of its relative",
+    "due-slot-ignored": "a loan ends only where a stored row has to wait",
     "no-announcement": "new series are not announced to the others",
     "learn-in-rounds": "new series are not learned while a round waits for the receiver",
-    "moving-ignored": "a row does not wait for a relative whose shard is between two holders",
+    "moving-ignored": "a family does not wait for a member whose shard is between two holders",
     "unannounced-ignored": "a round begins although a shard has no holder that has announced its series",
     "only-holders-announce": "a replica announces no series of shards that it does not hold",
     "ended-unannounced": "a target that has ended is announced only by the next round",
     "sent-rows-unlearned": "a new holder announces only the targets that have unsent rows",
-    "relative-hole-ignored": "a row waits only for the rows of its relative that the holder has",
+    "relative-hole-ignored": "a loan does not end at a hole of a holder",
     "last-rows-uncopied": "a replica ends a removed target without asking the others for later rows",
     "last-rows-asked-once": "it does not ask again after it has copied some",
     "last-rows-unnoted": "the rows that it copies are not noted in the position",
@@ -73,6 +77,9 @@ MUTATIONS = {
     "last-rows-unshared": "it does not give the last rows to the other replicas",
     "shared-rows-unnoted": "a replica that has these rows already does not note them",
     "noted-rows-passed": "noted rows are not sent if a later row was",
+    "skipped-slots-unasked": "a holder does not ask the other replicas for the slots that a row skips",
+    "oldest-ends-unnoted": "rounds do not note the removals from the beginning of a silence",
+    "return-unnoticed": "rounds do not note all removals when a member has returned",
 }
 MUTATION = ""
 NOTICE, SPREAD, LOOKBACK, RESERVE = 1, 3, 8, 10  # 1 s, 6 s, 45 s, and the 60 s for which a late note outlasts its arrival
@@ -88,6 +95,7 @@ KINDS = ("stop", "edit", "crash", "outage", "rank", "stall", "miss-rows", "miss-
 THEMES = ("miss-pushes outage", "miss-pushes stall", "miss-pushes crash stop", "miss-rows rank", "edit rank stall", "outage stop rank", "deaf stop rank")
 
 Sample = tuple[str, int]  # series, timestamp
+Request = tuple[list[Sample], "Marks"]
 Event = tuple[int, str, int, int]  # tick, kind, ingester, length
 
 # Random schedules rarely find these mutations, so only their noise is random.
@@ -110,6 +118,11 @@ AIMED: dict[str, list[Event]] = {
     "noted-rows-passed": [(20, "deaf", 0, 20), (28, "stop", 0, 30)],
     "last-rows-unshared": [(20, "deaf", 1, 20), (20, "stop", 2, 12), (20, "deaf", 2, 20), (28, "stop", 1, 30)],
     "asks-behind-copies": [(20, "deaf", 1, 20), (20, "stop", 2, 12), (20, "deaf", 2, 20), (28, "stop", 1, 30)],
+    "no-claims": [(20, "outage", 0, 0), (21, "stall", 1, 10)],
+    "alone-unclaimed": [(20, "outage", 0, 0), (21, "stall", 1, 10)],
+    "skipped-slots-unasked": [(20, "deaf", 0, 8), (20, "stop", 2, 7), (20, "deaf", 2, 40), (20, "rank", 2, 0)],
+    "oldest-ends-unnoted": [(20, "deaf", 1, 60), (28, "stop", 1, 20), (47, "stall", 0, 10), (54, "crash", 0, 20)],
+    "return-unnoticed": [(15, "stop", 1, 32), (20, "deaf", 1, 60), (53, "crash", 0, 20), (20, "rank", 1, 60)],
     "notes-not-copied": [(20, "miss-pushes", 0, 25), (40, "stall", 0, 22), (40, "stall", 1, 22), (61, "crash", 1, 20)],
 }
 
@@ -124,10 +137,10 @@ class Marks:
     newest: dict[str, int] = field(default_factory=dict)
     done: set[Sample] = field(default_factory=set)  # rows and records
 
-    def of(self, shard: int) -> "Marks":
-        slots = {target: mark for target, mark in self.slots.items() if SHARD[target] == shard}
-        newest = {series: time for series, time in self.newest.items() if SHARD[series] == shard}
-        return Marks(slots, newest, {sample for sample in self.done if SHARD[sample[0]] == shard})
+    def of(self, *groups: str) -> "Marks":
+        slots = {target: mark for target, mark in self.slots.items() if target in groups}
+        newest = {series: time for series, time in self.newest.items() if series in groups}
+        return Marks(slots, newest, {sample for sample in self.done if sample[0] in groups})
 
     def merge(self, other: "Marks") -> None:
         for target, theirs in other.slots.items():
@@ -154,7 +167,14 @@ class Ingester:
     announced: set[str] = field(default_factory=set)  # the targets whose series it has announced since it started, or took their shards
     introduced: set[int] = field(default_factory=set)  # the held shards of which it has announced all targets
     index: set[str] = field(default_factory=set)  # the targets whose series it has ever announced
-    is_related: bool = False  # whether it knows that a and b are relatives
+    is_related: bool = False  # whether it knows that a and b are a family
+    is_quiet: bool = False  # whether its last survey has found at most one live member
+    claimed: set[str] = field(default_factory=set)  # the targets whose rows its round may send
+    covered: dict[int, int] = field(default_factory=dict)  # held shard: how far the last plan has found it without holes
+    is_old_end: bool = False  # whether the removal of the target `new` is among its oldest ones
+    n_answering: int = 0  # the ingesters that have answered its last exchange
+    stopped: int = 0  # when it has last gone down
+    returned: int = -END  # when their number has last grown
     has_heard: bool = False  # of the removal of the target `new`
     since: int = END  # the first slot that it has not scraped because of that
     end: int = END  # the slot after the last row that it has of this target, until all replicas have the same rows
@@ -167,6 +187,9 @@ class Ingester:
     def lose(self, shard: int, times: range) -> None:
         self.holes[shard].update(times)
         self.lost[shard].update(times)
+
+    def is_sending(self, shard: int) -> bool:
+        return shard in self.held or any(SHARD[target] == shard for target in self.claimed)
 
     def has_unsent_rows(self, target: str) -> bool:
         return SHARD[target] in self.held and max(self.stored[target], default=0) > self.sent[SHARD[target]]
@@ -184,7 +207,7 @@ class Ingester:
     def add_page(self, other: "Ingester", shard: int, verb: str) -> None:
         self.add_unsent(other, shard, verb)
         if f"marks-not-{verb}" != MUTATION:
-            self.marks.merge(other.marks.of(shard))
+            self.marks.merge(other.marks.of(*(group for group in SHARD if SHARD[group] == shard)))
 
 
 class Cluster:
@@ -197,6 +220,8 @@ class Cluster:
         first["b"] += (first["a"] - start + self.rng.choice((-1, 1))) % INTERVAL["b"]  # next to a slot of a
         ends = {"a": self.rng.choice((first["b"], WRITTEN))}  # b succeeds a, or they run side by side.
         self.slots = {target: range(first[target], ends.get(target, WRITTEN), step) for target, step in INTERVAL.items()}
+        if seed % 3 == 2:  # The newer target leads the family.
+            self.slots["a"], self.slots["b"] = self.slots["b"], self.slots["a"]
         # The time in which the target `new` is removed.
         self.gone = self.rng.choice((range(start + 5, END), range(start + 5, start + self.rng.choice((10, 30))), range(WRITTEN, END)))
         self.groups = self.rng.sample(list(SHARD), len(SHARD))  # in the order in which a round reads them
@@ -237,7 +262,7 @@ class Cluster:
         me.announced = {target for target in me.announced if SHARD[target] != shard}
         for other in self.up(me):
             yield
-            if not other.rounds or (shard in other.held and MUTATION != "two-holders"):
+            if not other.rounds or (other.is_sending(shard) and MUTATION != "two-holders"):
                 del me.held[shard]
                 return
             self.note_end(other, shard, "old-ends-untold")
@@ -257,40 +282,92 @@ class Cluster:
                 for node in [me] if MUTATION == "no-announcement" else self.up():
                     if relative in node.index or (node.index and node.is_related):
                         me.is_related = node.is_related = True
+                        me.is_quiet = node.is_quiet = False
 
-    def wait_for_relative(self, me: Ingester, target: str, slots: list[int]) -> list[int]:
-        """Rule 8: returns those of `slots` that may leave."""
-        self.learn(me, target)
-        other, bound = RELATIVE[target], END
-        holder = next((node for node in (me, *self.up(me)) if SHARD[other] in node.held), None)
-        due = [slot for slot in self.slots[other] if slot > self.now or (other, slot) in self.scrapes]
-        if me.is_related and holder:
-            last = max(holder.marks.slots.get(other, (0, 0))[1], min(holder.sent))
-            holes = holder.holes[SHARD[other]] if MUTATION != "relative-hole-ignored" else ()
-            bound = min([END, *(slot for slot in (*holder.stored[other], *holes) if slot > last), *due * (MUTATION != "due-slot-ignored")])
-        elif me.is_related and MUTATION != "moving-ignored":
-            bound = 0
-        slots = [slot for slot in slots if slot <= bound or MUTATION == "no-waiting"]
+    def excuse_unknown_relative(self, me: Ingester, other: str, newest: int) -> None:
+        """A target is announced by its first row, which a slow scrape brings after the notice."""
+        earlier = [(other, slot) for slot in self.slots[other] if slot < newest]
+        holder = next((node for node in self.up() if SHARD[other] in node.held), None)
+        if not holder or not holder.stored[other]:
+            self.excuse("S3", "slow first scrape", (row for row in earlier if self.scrapes.get(row, 0) > row[1] + 1 + NOTICE * bool(self.up(me))))
+        if not any(node.stored[other] for node in self.up()):
+            self.excuse("S3", "rows away", (row for row in earlier if row in self.accepted))
 
-        earlier = [(other, slot) for slot in self.slots[other] if slot < max(slots, default=0)]
-        # A target is announced by its first row, which a slow scrape brings after the notice.
-        if not me.is_related:
-            notice = NOTICE * bool(self.up(me))
-            if not holder or not holder.stored[other]:
-                self.excuse("S3", "slow first scrape", (row for row in earlier if self.scrapes.get(row, 0) > row[1] + 1 + notice))
-            if not any(node.stored[other] for node in self.up()):
-                self.excuse("S3", "first rows away", (row for row in earlier if row in self.accepted))
-        return slots
+    def survey(self, me: Ingester) -> dict[str, Ingester] | None:
+        """Rule 8: returns the holder of each live member, unless the family has to wait."""
+        for other in self.up(me) if MUTATION != "loan-marks-not-fetched" else ():
+            me.marks.merge(other.marks.of(*RELATIVE))
+        holders = {target: node for target in RELATIVE for node in self.up() if SHARD[target] in node.covered}
+        is_claimed = any(other.claimed for other in self.up(me)) and MUTATION != "no-claims"
+        if is_claimed or (len(holders) < len(RELATIVE) and MUTATION != "moving-ignored"):
+            return None
 
-    def read_rows(self, me: Ingester, target: str, covered: int, end: int) -> tuple[list[int], Marks, int]:
-        """Rule 3. Also returns the first slot that has to wait."""
+        def is_live(target: str, holder: Ingester) -> bool:
+            unsent = (slot for slot in self.unsent_rows(holder, target, END)[0] if (target, slot) not in me.marks.done)
+            return self.is_running(target) or self.complete_until(holder, target) < END or any(unsent)
+
+        live = {target: holder for target, holder in holders.items() if is_live(target, holder)}
+        for holder in live.values() if len(live) > 1 else ():
+            holder.is_related, holder.is_quiet = True, False
+        me.is_quiet = len(live) < 2
+        return live
+
+    def complete_until(self, holder: Ingester, target: str) -> int:
+        """Rule 8: returns the time before which `holder` will get no further row of `target`."""
+        last = max(holder.marks.slots.get(target, (0, 0))[1], min(holder.sent))
+        holes = [slot for slot in holder.holes[SHARD[target]] if slot > last and MUTATION != "relative-hole-ignored"]
+        due = [slot for slot in self.slots[target] if slot > self.now or (target, slot) in self.scrapes]
+        return min([END, *holes, *due * (MUTATION != "due-slot-ignored")])
+
+    def lead(self, me: Ingester, present: int) -> Generator[None, None, Request]:
+        """Rule 8: returns the rows of the family if `me` is its leader."""
+        request: Request = ([], Marks())
+        for claims in (RELATIVE, ()):
+            live = self.survey(me)
+            if not live or live[min(live)] is not me:
+                me.claimed = set()
+                return request
+            me.claimed |= set(claims)
+            until = min(present, *(self.complete_until(holder, target) for target, holder in live.items()))
+            yield
+        for target, holder in live.items():
+            if SHARD[target] not in holder.covered or (holder is not me and holder.claimed and MUTATION != "no-claims"):
+                return request
+            holder.marks.merge(me.marks.of(*RELATIVE))
+            self.learn(holder, target)
+            waiting = self.read_rows(holder, target, holder.covered[SHARD[target]], until)[2]
+            until = min(until, waiting - 1)
+        for target, holder in live.items():
+            slots, marks, _ = self.read_rows(holder, target, holder.covered[SHARD[target]], until)
+            request[0].extend((target, slot) for slot in slots)
+            request[1].merge(marks if slots else Marks())
+        request[0].sort(key=lambda row: row[1])
+        return request
+
+    def unsent_rows(self, me: Ingester, target: str, end: int) -> tuple[list[int], set[int], tuple[int, int]]:
+        """Rule 3. Also returns the slots of the rows that leave after later ones, and the range that the others continue."""
         rows, sent, mark = me.stored[target], me.sent[SHARD[target]], me.marks.slots.get(target)
         first, last = mark if mark and mark[1] > sent else (0, sent)
         noted = [time for series, time in me.late if series == target]
         last = min(last, max(mark[1] if mark else 0, min(noted, default=END) - 1))
         passed = range(min(noted), max(noted) + 1) if noted and MUTATION != "noted-rows-passed" else ()
         early = {slot for slot in rows if slot <= last and (sent < slot < first or slot in passed)}
-        unsent = sorted(slot for slot in rows if last < slot <= end or (slot in early and (target, slot) not in me.marks.done))
+        return sorted(slot for slot in rows if last < slot <= end or (slot in early and (target, slot) not in me.marks.done)), early, (first, last)
+
+    def copy_skipped(self, me: Ingester, covered: int) -> None:
+        """Rule 3: copies the rows that the other replicas have of the removed target in the slots that its unsent rows skip."""
+        for slot in self.unsent_rows(me, "new", covered)[0] if MUTATION != "skipped-slots-unasked" else ():
+            previous = max((other for other in me.stored["new"] if other < slot), default=0)
+            self.copy_rows(me, self.up(me), range(previous + 1, slot), "")
+            away = (row for row in self.surplus if row[1] < slot and not any(row[1] in node.stored["new"] for node in self.up()))
+            self.excuse("S3", "rows away", away)
+
+    def read_rows(self, me: Ingester, target: str, covered: int, end: int) -> tuple[list[int], Marks, int]:
+        """Rule 3. Also returns the first slot that has to wait."""
+        if target == "new":
+            self.copy_skipped(me, covered)
+        rows, sent, mark = me.stored[target], me.sent[SHARD[target]], me.marks.slots.get(target)
+        unsent, early, (first, last) = self.unsent_rows(me, target, end)
         slots = []
         for slot in unsent:
             is_first = (not mark or MUTATION == "first-despite-mark") and slot == min(rows)
@@ -299,14 +376,12 @@ class Cluster:
             if (slot > covered and not follows) or (slot > self.watermark and MUTATION == "wait-for-watermark"):
                 break
             slots.append(slot)
-        if target in RELATIVE and unsent:
-            slots = self.wait_for_relative(me, target, slots)
         done = {(target, slot) for slot in slots if slot not in early or MUTATION != "early-rows-unmarked"}
         since = first or min((slot for slot in slots if slot not in early), default=0)
         if slots and not mark:
             # A holder that has missed the first rows of a target cannot know of them while their replicas are down.
             known = {slot for node in self.up() for slot in node.stored[target]}
-            self.excuse("S3", "first rows away", ((target, slot) for slot in self.slots[target] if slot < min(rows) and slot not in known))
+            self.excuse("S3", "rows away", ((target, slot) for slot in self.slots[target] if slot < min(rows) and slot not in known))
         return slots, Marks(slots={target: (since, max([last, *slots]))}, done=done), [*unsent, END][len(slots)]
 
     def look_back(self, me: Ingester, shard: int) -> None:
@@ -328,8 +403,10 @@ class Cluster:
     def send(self, me: Ingester) -> Iterator[None]:
         """Reads the held shards, sends one request for each group, and makes progress by rule 5."""
         present = self.now - NOTICE * (MUTATION != "no-notice" and bool(self.up(me)))
-        goals, left, requests = [0, 0], END, []
-        for shard in me.held if self.now < me.end + NOTED else ():
+        goals, left, requests = [0, 0], END, list[Request]()
+        me.covered = {shard: min(present, me.first_hole(shard, me.sent[shard]) - 1) for shard in me.held}
+        is_old = me.is_old_end and MUTATION != "oldest-ends-unnoted"
+        for shard in me.held if is_old or self.now < max(me.end, me.returned * (MUTATION != "return-unnoticed")) + NOTED else ():
             self.note_end(me, shard, "ends-unnoted")
         for shard in me.held.keys() - me.searched:
             self.look_back(me, shard)
@@ -341,34 +418,47 @@ class Cluster:
         if MUTATION != "unannounced-ignored" and not all(any(shard in node.introduced for node in self.up()) for shard in SHARDS):
             self.troubled.add(self.now)
             return
+        family = []
         for group in (group for group in self.groups if SHARD[group] in me.held):
             shard = SHARD[group]
-            whole = min(present, me.first_hole(shard, me.sent[shard]) - 1)
-            end = whole
+            end = whole = me.covered[shard]
             if max(me.lost[shard], default=0) > me.sent[shard]:  # The pushes that it lacks may have any timestamp.
                 end = {"pushes-jump": whole, "pushes-near-hole": whole - LOOKBACK}.get(MUTATION, 0)
             goals[shard] = min(present if MUTATION == "past-hole" else end, END if MUTATION == "past-watermark" else self.watermark)
-            if group in INTERVAL:
+            if group in RELATIVE and me.is_related and not me.is_quiet and MUTATION != "no-family":
+                family.append(group)
+            elif group in INTERVAL:
                 slots, marks, waiting = self.read_rows(me, group, whole, present)
-                requests.append((group, slots, marks))
+                requests.append(([(group, slot) for slot in slots], marks))
                 left = min(left, waiting)
+                if group in RELATIVE and slots:
+                    me.claimed |= {group} if MUTATION != "alone-unclaimed" else set()
+                    self.excuse_unknown_relative(me, RELATIVE[group], slots[-1] * (not me.is_related))
             else:
-                requests.append((group, *self.read_pushes(me, group, end)))
+                times, marks = self.read_pushes(me, group, end)
+                requests.append(([(group, time) for time in times], marks))
                 me.held[shard] = max(me.held[shard], end + 1)
-        for group, times, marks in (request for request in requests if request[1]):
+        if family:
+            requests.append((yield from self.lead(me, present)))
+            unsent = ((target, slot) for target in family for slot in self.unsent_rows(me, target, present)[0])
+            left = min([left, *(row[1] for row in unsent if row not in requests[-1][0] and MUTATION != "lent-rows-passed")])
+        for samples, marks in (request for request in requests if request[0]):
             if MUTATION == "marks-before-answer":
                 me.marks.merge(marks)
             yield
             while self.outage > self.now:
                 yield
-            self.received += [((group, time), self.now) for time in times]
+            self.received += [(sample, self.now) for sample in samples]
             me.marks.merge(marks)
         yield
+        me.claimed = set()
         me.merge_position([min(goal, left - 1) for goal in goals])
 
     def run_rounds(self, me: Ingester) -> Iterator[None]:
-        began = self.now
+        began, me.claimed, me.covered, me.n_answering = self.now, set(), {}, 0
         while True:
+            me.returned = self.now if len(self.up()) > me.n_answering else me.returned
+            me.n_answering = len(self.up())
             for other in self.up(me):  # The others merge, too, but no rule relies on that.
                 me.merge_position(other.sent)
                 me.late |= {s: max(at, me.late.get(s, 0)) for s, at in other.late.items() if s[0] in INTERVAL}
@@ -380,6 +470,7 @@ class Cluster:
             me.held = kept = {shard: since for shard, since in me.held.items() if shard in wanted}
             me.searched &= kept.keys()
             me.introduced &= kept.keys()
+            me.covered = {shard: until for shard, until in me.covered.items() if shard in kept}
             new = [shard for shard in wanted if shard not in kept]
             for shard in new:
                 yield from self.take(me, shard)
@@ -409,11 +500,11 @@ class Cluster:
         elif me.rounds:
             if kind == "crash":
                 me.marks, self.marks_lost = Marks(), True
-                if me.has_heard and self.now >= me.end + NOTED:
-                    self.excuse("S3", "crash after a long silence", (row for row in self.surplus if row[1] >= me.since))
+                if me.has_heard and not me.is_old_end and self.now >= me.end + NOTED and len(self.nodes) > 2:
+                    self.excuse("S3", "crash after two long silences", (row for row in self.surplus if row[1] >= me.since))
             else:
                 self.hand_over(me)
-            me.held, me.rounds, me.until["down"] = {}, None, self.now + length
+            me.held, me.covered, me.rounds, me.until["down"], me.stopped = {}, {}, None, self.now + length, self.now
             me.scraped, me.announced, me.index, me.introduced, me.is_related = set(), set(), set(), set(), False
             for shard in SHARDS:
                 me.lose(shard, range(self.watermark + 1, self.now + length + SPREAD))
@@ -440,10 +531,10 @@ class Cluster:
         if shard == SHARD["new"] and me.end < END and self.now in self.gone and mutation != MUTATION:
             me.late["new", me.end] = self.now
 
-    def copy_rows(self, me: Ingester, sources: list[Ingester], since: int, mutation: str) -> list[int]:
+    def copy_rows(self, me: Ingester, sources: list[Ingester], slots: range, mutation: str) -> list[int]:
         """Rule 10: copies the rows that `me` lacks of the removed target, and returns their slots."""
         rows = me.stored["new"]
-        lacking = {slot: at for node in sources for slot, at in node.stored["new"].items() if since <= slot < self.gone.stop and slot not in rows}
+        lacking = {slot: at for node in sources for slot, at in node.stored["new"].items() if slot in slots and slot in self.gone and slot not in rows}
         me.late |= {("new", slot): self.now for slot in lacking if mutation != MUTATION}
         rows |= lacking
         return list(lacking)
@@ -451,7 +542,7 @@ class Cluster:
     def share_rows(self, me: Ingester) -> None:
         """Rule 10: every replica copies and notes the rows that were scraped after the removal."""
         for node in self.nodes:
-            self.copy_rows(node, [me], me.since, "")
+            self.copy_rows(node, [me], range(me.since, END), "")
             if MUTATION != "shared-rows-unnoted":
                 node.late |= {("new", slot): self.now for slot in me.stored["new"] if me.since <= slot < self.gone.stop}
 
@@ -462,16 +553,15 @@ class Cluster:
             slot = self.now + (self.slots["new"].start - self.now) % step
             if me.until["deaf"] <= self.now:
                 me.has_heard, me.since, me.end = True, slot, slot
+                me.is_old_end = all(node.rounds or self.now < node.stopped + NOTED for node in self.nodes)
             elif slot == self.now:
                 me.stored["new"][slot] = self.accepted["new", slot] = slot
                 self.surplus.add(("new", slot))
-                if len(self.nodes) > 2 and any(not node.rounds and not node.has_heard for node in self.nodes):
-                    self.excuse("S3", "removal missed", [("new", slot)])
         elif me.end < END and not is_gone and MUTATION == "return-forgets":
             me.end = END
         elif me.end < END and self.now in (self.gone.stop, *range(me.end + END_DELAY, END, ASKING)) and MUTATION != "last-rows-uncopied":
             others = self.up(me)
-            if copied := self.copy_rows(me, others, me.end if MUTATION == "asks-behind-copies" else me.since, "last-rows-unnoted"):
+            if copied := self.copy_rows(me, others, range(me.end if MUTATION == "asks-behind-copies" else me.since, END), "last-rows-unnoted"):
                 me.end = max(me.end, max(copied) + step) if MUTATION != "last-rows-asked-once" else END
             elif (len(others) == len(self.nodes) - 1 or MUTATION == "silence-is-final") and (
                 not is_gone or all(node.has_heard for node in others) or MUTATION == "scraper-is-final"
@@ -479,9 +569,6 @@ class Cluster:
                 me.end = END
                 if MUTATION != "last-rows-unshared":
                     self.share_rows(me)
-        if self.now == self.gone.stop:
-            uncopied = (row for row in self.surplus if any(row[1] not in node.stored["new"] for node in self.nodes))
-            self.excuse("S3", "return beside a silent replica", uncopied if len(self.up()) < len(self.nodes) else ())
 
     def push(self) -> None:
         for series, newest in self.newest.items():
@@ -593,8 +680,10 @@ class Cluster:
             arrived.setdefault(sample, now)
         for sample, commit in self.accepted.items():
             judge("S1", sample in arrived, sample, "is never received")
-            if sample in arrived and sample[0] not in RELATIVE and sample not in self.surplus and self.troubled.isdisjoint(range(commit - BOUND, commit + BOUND + 1)):
-                judge("S4", arrived[sample] <= commit + BOUND, sample, f"is received only at {arrived[sample]}")
+            earlier = [at for (target, slot), at in self.accepted.items() if sample[0] in RELATIVE and target in RELATIVE and slot <= sample[1]]
+            due = max([commit, *earlier]) + BOUND
+            if sample in arrived and sample not in self.surplus and self.troubled.isdisjoint(range(commit - BOUND, due + 1)):
+                judge("S4", arrived[sample] <= due, sample, f"is received only at {arrived[sample]}")
         return stats
 
 
