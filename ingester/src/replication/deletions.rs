@@ -58,9 +58,9 @@ pub(crate) async fn wait_for(node: &Node, db: &Tsdb, last: u64) -> Result<(), St
     wait_until(node.cluster.clone(), last, |_| db.last_deletion() >= last).await
 }
 
-/// Like [`wait_for`], for reads of the archive. They take the deletions from the state of the `cluster`, which has each a moment after the database.
+/// Waits until the state of the `cluster` has the deletion `last`. Reads of the archive take their deletions from that state, which gets each one a moment after the database.
 ///
-/// A process that has no state yet relies on the deletions in the bucket.
+/// Returns at once in a process that has no state yet, whose reads take the deletions from the bucket.
 pub(crate) async fn wait_for_state(
     cluster: watch::Receiver<Arc<Cluster>>,
     last: u64,

@@ -1,16 +1,19 @@
 //! State that survives a restart: the node's number, its targets, and the configuration.
 //!
 //! With it an ingester scrapes right after a start, before any discoverer answers.
+mod removals;
+
 use std::{collections::BTreeMap, sync::Arc};
 
 use cluster::{Cluster, Disk};
 use coverage::{Checkpoint, Coverage, ShardSet};
-use model::{GroupKey, Millis, NodeId, TimeRange, Timestamp};
+use model::{GroupKey, NodeId, TimeRange, Timestamp};
 use prost::Message as _;
 use proto::v1;
 use store::{Batch, KeyRange, Store, StoreError};
 use tracing::warn;
 
+pub(crate) use self::removals::PendingEnd;
 use super::target_change::{AssignmentError, TargetChange, upsert};
 
 /// The store family of the saved state. Every ingester's store has it.
@@ -27,26 +30,8 @@ const CHECKPOINT: &[u8] = b"checkpoint";
 const SCRUBBING: &[u8] = b"scrubbing";
 /// The prefix of the keys of targets.
 const TARGET: &[u8] = b"target/";
-/// The prefix of the keys of pending ends.
-const END: &[u8] = b"end/";
-/// The prefix of the keys of the times in which targets were removed, while replicas may differ in their rows. The values are empty.
-const GAP: &[u8] = b"gap/";
 /// The prefix of the keys of the positions of remote write.
 const QUEUE: &[u8] = b"queue/";
-
-/// The row that will end the series of a removed target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PendingEnd {
-    /// The first slot that this ingester has not scraped.
-    pub(crate) since: Timestamp,
-    /// When the series end.
-    pub(crate) at: Timestamp,
-    pub(crate) slot: Timestamp,
-    /// The scrape interval of the target.
-    pub(crate) interval: Millis,
-    /// Whether the row is written, and only the answer of a replica about later rows is missing.
-    pub(crate) is_written: bool,
-}
 
 /// Saves state in the store.
 #[derive(Clone, Debug)]
@@ -134,16 +119,9 @@ impl StateStore {
             scrubbing: store.get(FAMILY, SCRUBBING)?.unwrap_or_default(),
             targets: Vec::new(),
             starts: BTreeMap::new(),
-            ends: Vec::new(),
-            gaps: Vec::new(),
+            ends: removals::ends(&*store)?,
+            gaps: removals::gaps(&*store)?,
         };
-        for entry in store.scan(FAMILY, KeyRange::prefix(GAP))? {
-            saved.gaps.extend(decode_gap(&entry?.0[GAP.len()..]));
-        }
-        for entry in store.scan(FAMILY, KeyRange::prefix(END))? {
-            let (key, value) = entry?;
-            saved.ends.extend(decode_end(&key[END.len()..], &value));
-        }
         for entry in store.scan(FAMILY, KeyRange::prefix(TARGET))? {
             let (_, value) = entry?;
             match decode(&value) {
@@ -242,50 +220,6 @@ impl StateStore {
         self.store.write(batch)
     }
 
-    /// Saves or deletes the pending end of a group.
-    pub(crate) fn save_end(
-        &self,
-        key: GroupKey,
-        end: Option<PendingEnd>,
-    ) -> Result<(), StoreError> {
-        let (key, mut batch) = ([END, &key.0.to_be_bytes()].concat(), Batch::new());
-        match end {
-            Some(end) => {
-                let [at, slot, since] = [end.at, end.slot, end.since].map(Timestamp::as_millis);
-                let numbers = [
-                    at,
-                    slot,
-                    end.interval.as_millis(),
-                    end.is_written.into(),
-                    since,
-                ];
-                batch.put(FAMILY, key, numbers.map(i64::to_be_bytes).concat());
-            }
-            None => batch.delete(FAMILY, key),
-        }
-        self.store.write(batch)
-    }
-
-    /// Saves that the replicas may differ in the rows of `slots`, or forgets that.
-    pub(crate) fn save_gap(
-        &self,
-        key: GroupKey,
-        slots: TimeRange,
-        is_open: bool,
-    ) -> Result<(), StoreError> {
-        let [start, end] = [slots.start(), slots.end()].map(|time| time.as_millis().to_be_bytes());
-        let (key, mut batch) = (
-            [GAP, &key.0.to_be_bytes(), &start, &end].concat(),
-            Batch::new(),
-        );
-        if is_open {
-            batch.put(FAMILY, key, Vec::new());
-        } else {
-            batch.delete(FAMILY, key);
-        }
-        self.store.write(batch)
-    }
-
     fn put(&self, key: &[u8], value: Vec<u8>) -> Result<(), StoreError> {
         let mut batch = Batch::new();
         batch.put(FAMILY, key, value);
@@ -358,29 +292,6 @@ fn decode_checkpoint(bytes: &[u8]) -> Option<Checkpoint> {
     })
 }
 
-fn decode_end(key: &[u8], value: &[u8]) -> Option<(GroupKey, PendingEnd)> {
-    let mut numbers = value.as_chunks().0.iter().copied().map(i64::from_be_bytes);
-    let (at, slot) = (numbers.next()?, numbers.next()?);
-    let end = PendingEnd {
-        at: Timestamp::from_millis(at),
-        slot: Timestamp::from_millis(slot),
-        // Earlier releases save only the two times, which are about an interval apart.
-        interval: Millis::new(numbers.next().unwrap_or(slot - at).max(1)),
-        is_written: numbers.next() == Some(1),
-        since: Timestamp::from_millis(numbers.next().unwrap_or(at)),
-    };
-    Some((GroupKey(u64::from_be_bytes(key.try_into().ok()?)), end))
-}
-
-fn decode_gap(key: &[u8]) -> Option<(GroupKey, TimeRange)> {
-    let [group, start, end] = <[[u8; 8]; 3]>::try_from(key.as_chunks().0).ok()?;
-    let [start, end] = [start, end].map(|time| Timestamp::from_millis(i64::from_be_bytes(time)));
-    Some((
-        GroupKey(u64::from_be_bytes(group)),
-        TimeRange::new(start, end).ok()?,
-    ))
-}
-
 fn target_key(key: GroupKey) -> Vec<u8> {
     [TARGET, &key.0.to_be_bytes()].concat()
 }
@@ -401,7 +312,7 @@ fn decode(value: &[u8]) -> Result<(TargetChange, Option<(GroupKey, Timestamp)>),
 #[cfg(test)]
 mod tests {
     use coverage::ShardTimes;
-    use model::{Labels, Target, TargetSettings};
+    use model::{Labels, Millis, Target, TargetSettings};
     use store::MemoryStore;
 
     use super::*;
@@ -509,9 +420,6 @@ mod tests {
         assert_eq!(saved.targets, [a]);
         assert_eq!(saved.ends, [(GroupKey(1), end)]);
         assert_eq!(saved.gaps, gaps[1..]);
-        let earlier = decode_end(&[0; 8], [9, 10].map(i64::to_be_bytes).as_flattened());
-        let times = earlier.map(|(_, end)| (end.since, end.at, end.slot, end.is_written));
-        assert_eq!(times, Some((at(9), at(9), at(10), false)));
         assert_eq!((saved.shards, saved.coverage), (shards, coverage));
         assert_eq!(saved.checkpoint, checkpoint);
     }
