@@ -16,7 +16,7 @@ pub(super) fn first_slot(
 ) -> Result<Timestamp, TsdbError> {
     for day in parts(time.clone(), DAY) {
         let mut first = None;
-        for group in db.groups(shards.iter(), day)? {
+        for group in db.groups(|shard| shards.contains(shard), day)? {
             for slots in parts(
                 day.start()..first.unwrap_or(day.end() + Millis::new(1)),
                 step,

@@ -33,10 +33,10 @@ impl Forwarding {
         late.extend(queue.journal.times());
         for (of_window, window) in windows {
             let time = TimeRange::between(window.start - LOOKBACK, self.node.now() + MAX_AHEAD);
-            let groups = self
-                .storage
-                .db
-                .groups(of_window.intersection(shards).iter(), time)?;
+            let groups = self.storage.db.groups(
+                |shard| of_window.contains(shard) && shards.contains(shard),
+                time,
+            )?;
             late.extend(groups.into_iter().map(|group| (group, time)));
         }
         let mut unread = queue.unread.lock();
@@ -58,7 +58,7 @@ impl Forwarding {
         let late = Vec::from_iter(queue.position.lock().late().map(|(group, _)| group));
         for (shards, window) in windows {
             let stored = closed(&(window.start..window.end))
-                .map(|time| self.storage.db.groups(shards.iter(), time));
+                .map(|time| self.storage.db.groups(|shard| shards.contains(shard), time));
             let mut groups = stored.transpose()?.unwrap_or_default();
             groups.extend(
                 queue
@@ -85,7 +85,11 @@ impl Forwarding {
         for (shards, window) in windows {
             let end = window.end + MAX_LEAD;
             let time = TimeRange::between(window.start - MARK_LIFETIME, end);
-            let groups = self.storage.db.groups(shards.iter(), time)?.into_iter();
+            let groups = self
+                .storage
+                .db
+                .groups(|shard| shards.contains(shard), time)?
+                .into_iter();
             let groups = groups.map(|group| (group, Window { end, ..*window }));
             self.learn_targets(queue, &groups.collect(), has_peers)?;
         }

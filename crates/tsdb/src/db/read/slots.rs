@@ -84,17 +84,17 @@ impl StoreReader<'_> {
         Ok((!slice.rows.is_empty()).then_some(slice))
     }
 
-    /// Returns the groups in `shards` that may have data with slots in `range`, each with the days of that data.
+    /// Returns the groups of each shard that `is_wanted` which may have data with slots in `range`, each with the days of that data.
     ///
     /// Memory comes first, then segments, blocks and volumes: data moves in this order, so that none is missed.
     pub(crate) fn group_days(
         &self,
-        shards: &BTreeSet<Shard>,
+        is_wanted: impl Fn(Shard) -> bool,
         range: TimeRange,
     ) -> Result<BTreeSet<(GroupKey, i64)>, TsdbError> {
         let shelf = self.db.families.volumes.shelf();
         let mut found = self.db.head.days_in_memory();
-        found.retain(|(group, _)| shards.contains(&group.shard()));
+        found.retain(|(group, _)| is_wanted(group.shard()));
         for family in self.db.families.with_slots_in(&shelf, range) {
             let (slots, day) = (FamilyKind::range_of(&family), |at| {
                 FamilyKind::Blocks.span_at(at)
@@ -105,13 +105,13 @@ impl StoreReader<'_> {
                 let Some(group) = self.first_group(&family, from)? else {
                     break;
                 };
-                next = if shards.contains(&group.shard()) {
+                next = if is_wanted(group.shard()) {
                     found.extend(days.clone().map(|day| (group, day)));
                     group.0.checked_add(1).map(GroupKey)
                 } else {
                     // Skips the groups of all shards that are not wanted.
-                    let mut later = shards.range(group.shard()..);
-                    later.next().map(|shard| GroupKey(u64::from(shard.0) << 48))
+                    let later = (group.shard().0..=u16::MAX).find(|shard| is_wanted(Shard(*shard)));
+                    later.map(|shard| GroupKey(u64::from(shard) << 48))
                 };
             }
         }

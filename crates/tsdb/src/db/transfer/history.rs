@@ -9,7 +9,7 @@ use std::{
 use foldhash::HashMap;
 use model::{
     GroupKey, GroupSlice, Labels, LeftOut, Matcher, Presence, RowHeader, Sample, Series,
-    SeriesSlice, Shard, SparseColumn, Stamp, TimeRange, Timestamp,
+    SeriesSlice, SparseColumn, Stamp, TimeRange, Timestamp,
 };
 use store::Batch;
 
@@ -173,7 +173,7 @@ impl Tsdb {
         let reader = self.reader(ReadPurpose::Maintenance);
         let mut found = BTreeSet::new();
         for group in self
-            .groups(Shard::all(), TimeRange::ALL)?
+            .groups(|_| true, TimeRange::ALL)?
             .into_iter()
             .filter(|group| group.is_pushed())
         {

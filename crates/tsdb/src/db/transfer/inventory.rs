@@ -142,7 +142,9 @@ impl Tsdb {
         range: TimeRange,
     ) -> Result<Vec<InventoryEntry>, TsdbError> {
         let mut entries = Vec::new();
-        for group in self.groups(shards, range)?.into_iter().take(MAX_ENTRIES) {
+        let shards = BTreeSet::from_iter(shards);
+        let groups = self.groups(|shard| shards.contains(&shard), range)?;
+        for group in groups.into_iter().take(MAX_ENTRIES) {
             entries.extend(self.describe(group, &[range], Trust::Heads)?);
         }
         Ok(entries)

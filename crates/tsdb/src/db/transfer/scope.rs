@@ -62,7 +62,7 @@ impl Scope {
     ) -> Result<BTreeSet<(GroupKey, i64)>, TsdbError> {
         let mut found = BTreeSet::new();
         for range in &self.sampled {
-            found.extend(reader.group_days(&self.shards, *range)?);
+            found.extend(reader.group_days(|shard| self.shards.contains(&shard), *range)?);
         }
         Ok(found)
     }

@@ -10,18 +10,18 @@ use crate::{
 };
 
 impl Tsdb {
-    /// Returns the groups in `shards` that may have rows in `slots`.
+    /// Returns the groups that may have rows in `slots`, of each shard that `is_wanted`.
     ///
     /// # Errors
     /// An error of the store.
     pub fn groups(
         &self,
-        shards: impl IntoIterator<Item = Shard>,
+        is_wanted: impl Fn(Shard) -> bool,
         slots: TimeRange,
     ) -> Result<BTreeSet<GroupKey>, TsdbError> {
         let days = self
             .reader(ReadPurpose::Maintenance)
-            .group_days(&BTreeSet::from_iter(shards), slots)?;
+            .group_days(is_wanted, slots)?;
         Ok(days.into_iter().map(|(group, _)| group).collect())
     }
 
