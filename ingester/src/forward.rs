@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! sender: whose turn -> round: groups -> reader: chunks -> packer: requests by series -> lanes -> endpoint
-//!    └ exchange, takeover                 └ scraped, pushed, journal, relatives           └ marks
+//!    └ exchange, takeover  │              └ scraped, pushed, journal, question            └ marks
+//!                          └ leader: survey, loan
 //! ```
 //!
 //! `docs/internals/replication/sending.md` has the protocol, and `docs/guides/remote-write.md` what users can rely on.
@@ -11,11 +12,15 @@ mod batch;
 mod chunk;
 mod endpoint;
 mod exchange;
+mod families;
 mod idle;
 mod journal;
 mod keys;
 mod lanes;
+mod leader;
+mod lent_part;
 mod listing;
+mod loan;
 mod marks;
 mod metadata;
 mod metrics;
@@ -23,8 +28,8 @@ mod packer;
 mod peers;
 mod plan;
 mod position;
-mod progress;
 mod pushed;
+mod question;
 mod queue;
 mod reader;
 mod relatives;
@@ -36,6 +41,7 @@ mod service;
 mod settings;
 mod shared_series;
 mod slot_set;
+mod survey;
 mod takeover;
 mod unread;
 
@@ -58,7 +64,7 @@ use self::{
     settings::QueueSettings,
 };
 pub(crate) use self::{arrivals::Order, metrics::ForwardMetrics, service::Service};
-use crate::{node::Node, storage::Storage, targets::Targets};
+use crate::{node::Node, replication::Replica, storage::Storage, targets::Targets};
 
 /// How long a sender that is stopped may take to finish its requests, so that nothing is repeated.
 const GRACE: Duration = Duration::from_secs(6);
@@ -169,7 +175,11 @@ impl Forwarding {
     }
 
     /// Runs a sender for each queue until `stop`, or until [`Self::stop`].
-    pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) -> Result<(), TaskError> {
+    pub(crate) async fn run(
+        self: Arc<Self>,
+        replica: Arc<Replica>,
+        stop: CancellationToken,
+    ) -> Result<(), TaskError> {
         let stopped = self.stopped.clone().drop_guard();
         let mut changes = self.settings.subscribe();
         let mut running = BTreeMap::<String, Running>::new();
@@ -183,7 +193,7 @@ impl Forwarding {
                 if let Some(queue) = queue {
                     running
                         .entry(name)
-                        .or_insert_with(|| self.start(queue, settings));
+                        .or_insert_with(|| Running::start(&replica, queue, settings));
                 }
             }
             tokio::select! {
@@ -214,20 +224,6 @@ impl Forwarding {
         self.queues.read().values().cloned().collect()
     }
 
-    fn start(self: &Arc<Self>, queue: Arc<Queue>, settings: QueueSettings) -> Running {
-        let (stop, span) = (
-            CancellationToken::new(),
-            info_span!("remote write", remote_name = queue.name),
-        );
-        let sender = Sender::new(self, queue, settings.clone(), stop.clone()).run();
-        let task = AbortOnDropHandle::new(tokio::spawn(sender.instrument(span)));
-        Running {
-            settings,
-            stop,
-            task,
-        }
-    }
-
     /// Runs blocking `work` when no other work of the queues does.
     async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let _core = self.core.acquire().await;
@@ -236,6 +232,20 @@ impl Forwarding {
 }
 
 impl Running {
+    fn start(replica: &Arc<Replica>, queue: Arc<Queue>, settings: QueueSettings) -> Self {
+        let (stop, span) = (
+            CancellationToken::new(),
+            info_span!("remote write", remote_name = queue.name),
+        );
+        let sender = Sender::new(replica, queue, settings.clone(), stop.clone()).run();
+        let task = AbortOnDropHandle::new(tokio::spawn(sender.instrument(span)));
+        Self {
+            settings,
+            stop,
+            task,
+        }
+    }
+
     async fn finish(mut self) {
         self.stop.cancel();
         if tokio::time::timeout(GRACE, &mut self.task).await.is_err() {

@@ -193,7 +193,7 @@ pub fn run(
         );
         replication::start(
             &mut tasks,
-            replica,
+            Arc::clone(&replica),
             &settings,
             &membership,
             readiness,
@@ -202,7 +202,7 @@ pub fn run(
         storage::start(&mut tasks, &storage, disk_versions);
         archive.iter().for_each(|archive| archive.start(&mut tasks));
         tasks.spawn_until_stopped("shipping", ship::run(shipping));
-        tasks.spawn("remote write", |stop| forwarding.run(stop));
+        tasks.spawn("remote write", |stop| forwarding.run(replica, stop));
         tasks.spawn_until_stopped("load", refresh);
         serve::start(&mut tasks, &serving, &membership, listeners.grpc);
         let _registration = node

@@ -1,5 +1,5 @@
 //! Samples that were read together, in the order in which they are sent.
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
 
 use foldhash::HashMap;
 use model::{Exemplar, GroupKey, GroupSlice, Labels, Millis, Sample, TimeRange, Timestamp};
@@ -9,6 +9,7 @@ use super::{
     journal::{Record, half_open},
     marks::{Mark, Single},
 };
+use crate::storage::metadata::MetricMetadata;
 
 /// A shorter time of a group is read at once, without looking at its size.
 const MIN_PIECE: Millis = Millis::from_seconds(60);
@@ -22,7 +23,7 @@ pub(super) struct Point {
     /// The index among the values of the series; for a marker, that of the sample before it.
     pub(super) index: u32,
     /// The index of its part in the chunk.
-    pub(super) part: u8,
+    pub(super) part: u32,
     /// Whether its part has no later point of the series.
     pub(super) is_last: bool,
     /// Whether the mark of its series cannot tell if it was sent.
@@ -38,6 +39,8 @@ pub(super) struct Part {
     pub(super) exemplars: HashMap<Labels, Vec<Exemplar>>,
     /// What was sent of the group when the receiver has this part.
     pub(super) mark: Mark,
+    /// The metadata of its target, if another ingester has lent it.
+    pub(super) metadata: Vec<Arc<MetricMetadata>>,
 }
 
 impl Part {
@@ -58,6 +61,7 @@ impl Part {
             points,
             exemplars: HashMap::default(),
             mark,
+            metadata: Vec::new(),
         }
     }
 

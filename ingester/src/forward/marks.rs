@@ -58,9 +58,9 @@ pub(super) struct Mark {
     pub(super) until: Timestamp,
     /// The end of the last scraped row, if the row that ends the target is later. Another replica may have scraped slots between both.
     pub(super) scraped_until: Option<Timestamp>,
-    /// The rows of a target that were sent, also before `since`. One that arrives late may lie between them.
+    /// The slot of each row of a target that was sent. Unlike the range, it tells a sent row from one that has arrived late.
     pub(super) rows: SlotSet,
-    /// The position at which such a row was last expected. Only this process knows it.
+    /// The last position at which late rows were still expected, which keeps the mark. Only this process knows it.
     pub(super) renewed: Timestamp,
     /// The newest sample of each pushed series. For a target, the last slot of each series that an unfinished round has sent beyond `until`.
     pub(super) series: HashMap<u64, Timestamp>,
@@ -78,6 +78,16 @@ impl Mark {
     /// Returns the slot after the last scraped row that was sent.
     pub(super) fn scraped_until(&self) -> Timestamp {
         self.scraped_until.unwrap_or(self.until)
+    }
+
+    /// Returns a mark that has only its range.
+    pub(super) fn range(&self) -> Self {
+        Self {
+            since: self.since,
+            until: self.until,
+            scraped_until: self.scraped_until,
+            ..Self::default()
+        }
     }
 
     /// Returns true if `single` of `series` was sent.
@@ -106,7 +116,7 @@ impl Mark {
         }
     }
 
-    fn message(&self, group: GroupKey) -> v1::Mark {
+    pub(super) fn message(&self, group: GroupKey) -> v1::Mark {
         let times = |all: &HashMap<u64, Timestamp>| {
             let aged = all
                 .iter()
@@ -125,7 +135,7 @@ impl Mark {
         }
     }
 
-    fn of_message(message: v1::Mark) -> Self {
+    pub(super) fn of_message(message: v1::Mark) -> Self {
         let until = Timestamp::from_millis(message.until_millis);
         let times = |all: Option<v1::Times>| {
             let v1::Times { keys, ages } = all.unwrap_or_default();
@@ -168,6 +178,13 @@ impl Marks {
         for message in messages {
             self.add(GroupKey(message.group), Mark::of_message(message), now);
         }
+    }
+
+    /// Returns the marks of the targets `groups` and of their overflow.
+    pub(super) fn of_targets(&self, groups: &[GroupKey]) -> Vec<v1::Mark> {
+        let all = groups.iter().flat_map(|group| [*group, group.overflow()]);
+        all.filter_map(|group| Some(self.get(group)?.message(group)))
+            .collect()
     }
 
     /// Returns some marks of `shards`, from the group `first` on.
@@ -216,6 +233,9 @@ impl Marks {
                 .retain(|_, due| *due + PUSH_SPREAD + PUSH_SPREAD >= sent_until);
             if sweeps {
                 mark.series.retain(|_, at| *at >= oldest);
+                if mark.rows.is_large() && !may_get_rows(*group) {
+                    mark.rows.forget_before(oldest);
+                }
             }
             if mark.until.max(mark.renewed) + RENEWAL < sent_until
                 && !group.is_pushed()

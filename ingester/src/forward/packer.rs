@@ -30,7 +30,7 @@ pub(super) struct Packer {
     n_packed: usize,
     /// Numbers the runs of entries that a refused request is first divided into.
     row: u64,
-    last_row: (u8, u32, bool),
+    last_row: (u32, u32, bool),
     pub(super) ready: Vec<Parcel>,
     /// The mark of each part, in order, as far as they were not taken.
     pub(super) marks: Vec<(GroupKey, Mark)>,
@@ -98,7 +98,6 @@ impl Packer {
                     part: number,
                     ..*point
                 }));
-                points.sort_by_key(|point| point.sample.at);
             }
             self.marks.push((part.slice.group, part.mark));
             let metadata = self.pushed_metadata.as_ref().map(|pushed| {
@@ -107,6 +106,7 @@ impl Packer {
                     .targets
                     .get(GroupKey::for_target(part.slice.group.0))
                 {
+                    _ if !part.metadata.is_empty() => MetadataIndex::new(part.metadata),
                     Some(target) => MetadataIndex::new(target.metadata().to_vec()),
                     None => Arc::clone(pushed),
                 }
@@ -118,6 +118,9 @@ impl Packer {
                 exemplars: part.exemplars,
                 metadata,
             });
+        }
+        if self.sources.len() > 1 {
+            points.sort_by_key(|point| point.sample.at);
         }
         (self.points, self.row) = (points.into_iter(), self.row + 1);
     }
@@ -155,12 +158,13 @@ impl Packer {
         }
     }
 
-    /// Adds a sample to its request, with the exemplars of its series if it is the last one. Returns its lane unless it is dropped.
+    /// Adds a sample to its request, with the exemplars of its series that are due. Returns its lane unless it is dropped.
     fn add(&mut self, point: Point, oldest: Timestamp) -> Option<usize> {
         let Endpoint {
             settings, metrics, ..
         } = &self.endpoint;
-        let source = &mut self.sources[usize::from(point.part)];
+        let is_merged = self.sources.len() > 1;
+        let source = &mut self.sources[point.part as usize];
         let series = &source.slice.series[point.series as usize];
         let histogram = series.histograms.get(point.index as usize);
         if histogram.is_some() && !settings.sends_histograms() {
@@ -182,9 +186,18 @@ impl Packer {
             dropped[usize::from(histogram.is_some())].inc();
             return None;
         };
-        let has_exemplars = point.is_last && !source.exemplars.is_empty();
-        let exemplars = has_exemplars.then(|| source.exemplars.remove(&series.labels));
-        let exemplars = exemplars.flatten().unwrap_or_default();
+        let exemplars = if source.exemplars.is_empty() || !(point.is_last || is_merged) {
+            None
+        } else if point.is_last {
+            source.exemplars.remove(&series.labels)
+        } else {
+            // Another part may have later exemplars of the series before its last sample here.
+            source.exemplars.get_mut(&series.labels).map(|all| {
+                let n_earlier = all.partition_point(|one| one.at <= point.sample.at);
+                all.drain(..n_earlier).collect()
+            })
+        };
+        let exemplars = exemplars.unwrap_or_default();
         let metadata = source.metadata.as_ref();
         let entry = Entry {
             labels: &route.labels,
@@ -207,7 +220,7 @@ impl Packer {
         } else {
             Extent::UpTo(source.slice.rows[point.row as usize].slot)
         };
-        let part = self.n_packed + usize::from(point.part);
+        let part = self.n_packed + point.part as usize;
         self.samples[lane].extend(sent(part, &series.labels, Some(extent), &exemplars));
         Some(lane)
     }

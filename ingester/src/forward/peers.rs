@@ -40,10 +40,19 @@ impl Peer {
         request: Q,
         method: impl FnOnce(ForwardingClient<TracedChannel>, Request<Q>) -> F,
     ) -> Result<A, Status> {
+        self.call_within(TIMEOUT, request, method).await
+    }
+
+    pub(super) async fn call_within<Q, A, F: Future<Output = Result<Response<A>, Status>>>(
+        &self,
+        time: Duration,
+        request: Q,
+        method: impl FnOnce(ForwardingClient<TracedChannel>, Request<Q>) -> F,
+    ) -> Result<A, Status> {
         let client = ForwardingClient::new(self.channel.clone()?)
             .max_decoding_message_size(MAX_MESSAGE_BYTES);
         let call = method(client, cluster::request_for(self.node, 0, request));
-        let answer = timeout(TIMEOUT, call).await;
+        let answer = timeout(time, call).await;
         let answer = answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time")));
         answer.map(Response::into_inner)
     }

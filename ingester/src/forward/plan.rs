@@ -42,6 +42,16 @@ pub(super) struct Window {
     pub(super) end: Timestamp,
     /// Where pushed samples end.
     pub(super) pushed_end: Timestamp,
+    /// Whether `end` was the present.
+    pub(super) is_open: bool,
+}
+
+impl Window {
+    /// Returns it with the rows up to `present`, unless it ends in a backlog.
+    pub(super) fn extended(self, present: Timestamp) -> Self {
+        let end = self.end.max(if self.is_open { present } else { self.end });
+        Self { end, ..self }
+    }
 }
 
 impl Forwarding {
@@ -112,6 +122,7 @@ impl Forwarding {
                 covered,
                 end,
                 pushed_end,
+                is_open: end == present,
             };
             // Another ingester may continue where the coverage of this one ends.
             plan.is_current &= awaits_repair || end.min(covered) >= present.min(watermark);

@@ -1,6 +1,6 @@
 //! The state of a queue that outlasts edits of its settings.
 use std::sync::{
-    Arc,
+    Arc, Weak,
     atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
 };
 
@@ -18,6 +18,7 @@ use super::{
     keys::{FAMILY, Keys},
     marks::{Marks, next_page},
     position::{HEAD_START, Position},
+    relatives::Relations,
     removed::RemovedTargets,
     shared_series::SharedSeries,
     unread::Unread,
@@ -41,6 +42,8 @@ pub(super) struct Queue {
     pub(super) sent_until: Mutex<Timestamp>,
     /// When and why a request has last failed.
     pub(super) last_error: Mutex<Option<(Timestamp, String)>>,
+    /// Those of its sender, while one runs.
+    relations: Mutex<Weak<Relations>>,
     sends_exemplars: AtomicBool,
     n_dropped_exemplars: AtomicU64,
     /// Locked while the queue is saved.
@@ -55,6 +58,26 @@ impl Queue {
     pub(super) fn introduced(&self) -> ShardSet {
         let held = self.held.lock().clone();
         self.shared.lock().introduced.intersection(&held)
+    }
+
+    /// Returns the shards that no other ingester may take: the held ones, and those of borrowed rows.
+    pub(super) fn busy_shards(&self) -> ShardSet {
+        let held = self.held.lock().clone();
+        held.union(&self.shared.lock().families.claimed_shards())
+    }
+
+    /// Returns a held member of each active family.
+    pub(super) fn active_families(&self) -> Vec<GroupKey> {
+        let held = self.held.lock().clone();
+        self.shared.lock().families.active(&held)
+    }
+
+    pub(super) fn relations(&self) -> Option<Arc<Relations>> {
+        self.relations.lock().upgrade()
+    }
+
+    pub(super) fn set_relations(&self, relations: &Arc<Relations>) {
+        *self.relations.lock() = Arc::downgrade(relations);
     }
 
     /// Continues at the saved position, or begins `now`.
@@ -76,6 +99,7 @@ impl Queue {
             journal: Journal::new(Arc::clone(&store), keys),
             shared: Mutex::default(),
             last_error: Mutex::default(),
+            relations: Mutex::default(),
             sends_exemplars: AtomicBool::new(false),
             n_dropped_exemplars: AtomicU64::new(0),
             is_deleted: Mutex::new(false),

@@ -9,9 +9,9 @@ use super::{
     chunk::Part,
     plan::Window,
     pushed::{Overtaken, PushedRows},
+    question::{Answer, Question},
     queue::Queue,
-    relatives::{Question, Relatives},
-    scraped::ScrapedRows,
+    scraped::{ScrapedRows, time_of},
 };
 
 /// Overflow that is this much older than the slots of its target has no row whose samples it could overtake.
@@ -27,6 +27,8 @@ pub(super) struct Reader {
     oldest_marked: Timestamp,
     /// Whether other ingesters must learn of new series.
     has_peers: bool,
+    /// If the groups are members of a family, the time of the last row that its leader borrows.
+    loan_end: Option<Timestamp>,
     pub(super) left: Left,
 }
 
@@ -35,15 +37,17 @@ pub(super) struct Reader {
 pub(super) struct Left {
     /// The earliest time of it.
     pub(super) since: Option<Timestamp>,
-    /// The targets that wait for their relatives, each with the time of its next row.
-    pub(super) behind_relatives: Vec<(GroupKey, Timestamp)>,
+    /// The [`time_of`] the earliest row that has to wait.
+    pub(super) first_waiting: Option<Timestamp>,
+    /// The targets whose rows the leaders of their families send.
+    in_families: Vec<(GroupKey, Window)>,
 }
 
 /// What the reader has found.
 pub(super) enum Next {
     /// Parts whose series may be the same.
     Chunk(Vec<Part>),
-    /// It goes on after [`Reader::set_relatives`] with the answer.
+    /// It goes on after [`Reader::set_answer`].
     Question(Question),
     End,
 }
@@ -53,14 +57,16 @@ struct Current {
     window: Window,
     target: Option<Target>,
     pushed: PushedRows,
+    /// Whether any of it is on the way to the receiver.
+    has_chunks: bool,
 }
 
 struct Target {
     rows: ScrapedRows,
     /// The next piece, if it was read.
     slice: Option<GroupSlice>,
-    /// `None` while they have to be asked for.
-    relatives: Option<Relatives>,
+    /// What other ingesters have said of that piece.
+    answer: Answer,
 }
 
 impl Reader {
@@ -86,14 +92,51 @@ impl Reader {
             current: None,
             oldest_marked,
             has_peers,
+            loan_end: None,
             left: Left::default(),
         }
     }
 
-    pub(super) fn set_relatives(&mut self, relatives: Relatives) {
-        if let Some(target) = self.current.as_mut().and_then(|one| one.target.as_mut()) {
-            target.relatives = Some(relatives);
+    /// Makes it read members of a family, up to the time `until`.
+    pub(super) fn for_loan(self, until: Timestamp) -> Self {
+        Self {
+            loan_end: Some(until),
+            ..self
         }
+    }
+
+    pub(super) fn now(&self) -> Timestamp {
+        self.forwarding.node.now()
+    }
+
+    pub(super) fn set_answer(&mut self, answer: Answer) {
+        if let Some(target) = self.current.as_mut().and_then(|one| one.target.as_mut()) {
+            target.answer = answer;
+        }
+    }
+
+    /// Returns what is left when the receiver has answered. That includes the rows of families that no leader is known to have sent. Blocks.
+    pub(super) fn finish(mut self) -> Result<Left, TsdbError> {
+        let (forwarding, queue) = (&*self.forwarding, &*self.queue);
+        for (group, window) in std::mem::take(&mut self.left.in_families) {
+            for row in
+                ScrapedRows::new(forwarding, queue, group, window)?.unsent(forwarding, queue)?
+            {
+                self.left.leave(row.slot, time_of(&row));
+            }
+        }
+        Ok(self.left)
+    }
+
+    /// Returns true if this reader may read `group`, or the overflow of a target. Otherwise, that is left to the leader of its family.
+    fn claim(&mut self, group: GroupKey, window: Window) -> bool {
+        let target = GroupKey::for_target(group.0);
+        let is_own =
+            self.loan_end.is_some() || self.queue.shared.lock().families.claim_alone(target);
+        if !is_own {
+            self.left.in_families.push((target, window));
+        }
+        is_own
     }
 
     /// Blocks. After an error, the unread timestamps of the queue are incomplete.
@@ -102,6 +145,7 @@ impl Reader {
             let mut current = match self.current.take() {
                 Some(current) => current,
                 None => match self.groups.pop_first() {
+                    Some((group, window)) if !self.claim(group, window) => continue,
                     Some((group, window)) => self.open(group, window)?,
                     None => return Ok(Next::End),
                 },
@@ -121,17 +165,19 @@ impl Reader {
         let target = if group.is_pushed() {
             None
         } else {
-            let is_alone = !queue.shared.lock().has_relatives(group);
+            let mut rows = ScrapedRows::new(forwarding, queue, group, window)?;
+            rows.until = self.loan_end.unwrap_or(Timestamp::MAX);
             Some(Target {
-                rows: ScrapedRows::new(forwarding, queue, group, window)?,
+                rows,
                 slice: None,
-                relatives: is_alone.then(Relatives::default),
+                answer: Answer::default(),
             })
         };
         Ok(Current {
             window,
             target,
             pushed: PushedRows::new(forwarding, queue, group.overflow(), window)?,
+            has_chunks: false,
         })
     }
 
@@ -140,17 +186,13 @@ impl Reader {
         if let Some(Target { rows, .. }) = current.target
             && let Some(waiting) = rows.waiting
         {
-            self.left.leave(waiting.row.slot);
-            if waiting.is_behind_relative {
-                let at = Relatives::time_of(&waiting.row);
-                self.left.behind_relatives.push((rows.group, at));
-            }
+            self.left.leave(waiting.slot, time_of(&waiting));
         }
     }
 
     /// Reads the next chunk of `current`. [`Next::End`] means the end of that group.
     fn step(&mut self, current: &mut Current) -> Result<Next, TsdbError> {
-        let (forwarding, queue) = (&*self.forwarding, &*self.queue);
+        let (forwarding, queue) = (&*Arc::clone(&self.forwarding), &*Arc::clone(&self.queue));
         let (window, first_pushed) = (current.window, current.pushed.next_piece());
         let mut parts = Vec::new();
         let end = if let Some(target) = &mut current.target {
@@ -159,22 +201,20 @@ impl Reader {
             };
             match first_pushed.filter(|old| old.end + MAX_ROW_AGE < piece.start) {
                 Some(old) => old.end,
-                None if !target.is_ready(forwarding, queue, self.has_peers)? => {
-                    return Ok(Next::Question(Question {
-                        group: target.rows.group,
-                        before_first_row: (target.slice.as_ref())
-                            .and_then(|slice| target.rows.before_first_row(slice)),
-                    }));
-                }
                 None => {
-                    let relatives = target.relatives.get_or_insert_default();
-                    parts.extend(target.rows.take(
-                        forwarding,
-                        queue,
-                        target.slice.take(),
-                        relatives,
-                    )?);
-                    let waiting = target.rows.waiting.map(|waiting| waiting.row.slot);
+                    if let Some(question) = target.read(forwarding, queue, self.has_peers)? {
+                        return Ok(Next::Question(question));
+                    }
+                    // Its new series may have given it a family.
+                    if !self.claim(target.rows.group, window) {
+                        if !current.has_chunks {
+                            queue.shared.lock().families.release(&[target.rows.group]);
+                        }
+                        return Ok(Next::End);
+                    }
+                    let (slice, answer) = (target.slice.take(), std::mem::take(&mut target.answer));
+                    parts.extend(target.rows.take(forwarding, queue, slice, &answer)?);
+                    let waiting = target.rows.waiting;
                     // The overflow of a row is older than its samples, and newer than those of the row before.
                     let newest = parts.first().and_then(newest_explicit);
                     newest.map_or(waiting.map_or(piece.end, |_| Timestamp::MIN), |at| {
@@ -197,43 +237,42 @@ impl Reader {
             {
                 Ok(part) => parts.extend(part),
                 Err(Overtaken) => {
-                    self.left.leave(window.start);
+                    self.left.leave(window.start, Timestamp::MIN);
                     return Ok(Next::End);
                 }
             }
         }
+        current.has_chunks |= !parts.is_empty();
         Ok(Next::Chunk(parts))
     }
 }
 
 impl Target {
-    /// Reads the next piece. Returns false if a [`Question`] has to be answered first.
-    fn is_ready(
+    /// Reads the next piece unless it has. Returns what has to be known before its rows leave.
+    fn read(
         &mut self,
         forwarding: &Forwarding,
         queue: &Queue,
         has_peers: bool,
-    ) -> Result<bool, TsdbError> {
+    ) -> Result<Option<Question>, TsdbError> {
         if self.slice.is_some() {
-            return Ok(self.relatives.is_some());
+            return Ok(None);
         }
-        self.slice = self.rows.read(forwarding)?;
+        self.slice = self.rows.read(forwarding, queue)?;
         let Some(slice) = &self.slice else {
-            return Ok(true);
+            return Ok(None);
         };
-        let mut shared = queue.shared.lock();
-        let has_news =
-            shared.learn(slice, has_peers) && (has_peers || shared.has_relatives(slice.group));
-        if has_news || self.rows.before_first_row(slice).is_some() {
-            self.relatives = None;
-        }
-        Ok(self.relatives.is_some())
+        let has_news = queue.shared.lock().learn(slice, has_peers) && has_peers;
+        let question = self.rows.question(forwarding, slice, has_peers);
+        Ok(Some(question).filter(|question| has_news || !question.is_empty()))
     }
 }
 
 impl Left {
-    fn leave(&mut self, at: Timestamp) {
-        self.since = Some(self.since.map_or(at, |since| since.min(at)));
+    fn leave(&mut self, slot: Timestamp, time: Timestamp) {
+        for (first, at) in [(&mut self.since, slot), (&mut self.first_waiting, time)] {
+            *first = Some(first.map_or(at, |first| first.min(at)));
+        }
     }
 }
 

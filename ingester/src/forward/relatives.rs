@@ -1,67 +1,40 @@
-//! Keeps the rows of targets that share series in the order of their times, whichever ingesters send them.
-//!
-//! A row waits until its relatives have no earlier row left, and no scrape under way that could bring one.
+//! What a sender knows of the other ingesters, and how it tells them the series of new targets so that all find their **relatives**.
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::BTreeMap,
     sync::{Arc, Weak},
     time::Duration,
 };
 
 use coverage::ShardSet;
-use foldhash::HashSet;
 use futures::future::join_all;
-use model::{GroupKey, Labels, Millis, RowHeader, TimeRange, Timestamp};
+use model::{GroupKey, Millis, NodeId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use proto::v1;
-use tokio::time::{Instant, sleep};
-use tonic::Code;
+use tokio::time::sleep;
+use tonic::{Code, Status};
+use tracing::debug;
 
-use super::{Forwarding, marks::series_hash, peers::Peer, queue::Queue};
-use crate::targets::TargetState;
+use super::{Forwarding, peers::Peer, plan::Window, queue::Queue};
+use crate::{replication::Replica, targets::TargetState};
 
 /// In a cluster, rows leave this long after their slots at the earliest. By then, all senders know the series of new targets.
 pub(super) const NOTICE: Millis = Millis::from_seconds(1);
 /// How often new targets are looked for.
 const LEARNING_PERIOD: Duration = Duration::from_millis(250);
-/// How often a waiting row asks how far its relatives are.
-const POLL: Duration = Duration::from_millis(50);
 /// The new series of one call.
 const MAX_NEWS: usize = 1 << 19;
-/// Relatives take turns only while that is this many times as fast as they are scraped. Otherwise a backlog would never end.
-const MIN_SPEED: u32 = 3;
-/// The speed is judged by the fastest of this many turns …
-const N_TURNS: usize = 8;
-/// … in this time.
-const TURN_LIFETIME: Duration = Duration::from_secs(600);
-
-/// What the relatives of one target mean for its rows.
-#[derive(Default)]
-pub(super) struct Relatives {
-    /// The time of the earliest row that they have left.
-    bound: Option<Timestamp>,
-    /// The series that it shares with each, and the time of a recent row of that relative.
-    shared: Vec<(Arc<HashSet<u64>>, Timestamp)>,
-    /// Whether another ingester has rows of the target itself before the first one here.
-    pub(super) has_earlier_rows: bool,
-}
-
-/// What the reader has to know of a target before it goes on.
-#[derive(Clone, Copy)]
-pub(super) struct Question {
-    pub(super) group: GroupKey,
-    /// The slots before its first row, if the coverage does not show that it has no others.
-    pub(super) before_first_row: Option<TimeRange>,
-}
 
 /// The part of a sender that knows the relatives of its targets.
 pub(super) struct Relations {
-    forwarding: Arc<Forwarding>,
-    queue: Arc<Queue>,
+    pub(super) forwarding: Arc<Forwarding>,
+    pub(super) replica: Arc<Replica>,
+    pub(super) queue: Arc<Queue>,
+    /// Whether metadata travels with the samples.
+    pub(super) sends_metadata: bool,
     view: Mutex<View>,
     /// Locked while new series are announced.
     new_targets: tokio::sync::Mutex<NewTargets>,
-    /// When the last rounds ended that only relatives have waited for, and how long they took.
-    turns: Mutex<VecDeque<(Instant, Duration)>>,
+    last_round: Mutex<LastRound>,
 }
 
 /// The targets that have no row yet. One that is removed may still get its first one.
@@ -72,50 +45,99 @@ struct NewTargets {
     version: Option<u64>,
 }
 
+/// What the current round knows of the other ingesters.
 #[derive(Default)]
-struct View {
-    peers: Vec<Peer>,
-    /// Whether every ingester with a lease answers, so that each shard is about to have a sender.
-    is_complete: bool,
+pub(super) struct View {
+    /// Those that answer.
+    pub(super) peers: Vec<Peer>,
+    /// Whether each shard is about to have a sender, since every ingester with a lease answers.
+    pub(super) is_complete: bool,
+    /// Whether one has only just fallen silent, and may still be sending.
+    pub(super) has_new_silence: bool,
 }
 
-impl Relatives {
-    /// Returns the time by which `row` is ordered. The end of a target comes after the first rows of its successor.
-    pub(super) fn time_of(row: &RowHeader) -> Timestamp {
-        row.at.max(row.slot)
-    }
-
-    pub(super) fn allow(&self, row: &RowHeader) -> bool {
-        self.bound.is_none_or(|bound| Self::time_of(row) <= bound)
-    }
-
-    /// Returns true if a relative with the series `labels` was scraped at the time `at` or later.
-    pub(super) fn continue_after(&self, labels: &Labels, at: Timestamp) -> bool {
-        let mut later = self.shared.iter().filter(|(_, scraped)| *scraped >= at);
-        later.any(|(series, _)| series.contains(&series_hash(labels)))
-    }
+/// What the last round has read, and a leader can borrow from.
+#[derive(Default)]
+pub(super) struct LastRound {
+    pub(super) windows: Vec<(ShardSet, Window)>,
+    /// Pushed samples before this time have no marks.
+    pub(super) oldest_marked: Timestamp,
 }
 
 impl Relations {
-    pub(super) fn new(forwarding: &Arc<Forwarding>, queue: &Arc<Queue>) -> Self {
-        Self {
-            forwarding: Arc::clone(forwarding),
+    /// Lasts as long as the sender, and lends the rows of `queue` meanwhile.
+    pub(super) fn new(
+        replica: &Arc<Replica>,
+        queue: &Arc<Queue>,
+        sends_metadata: bool,
+    ) -> Arc<Self> {
+        let relations = Arc::new(Self {
+            forwarding: Arc::clone(&replica.forwarding),
+            replica: Arc::clone(replica),
             queue: Arc::clone(queue),
+            sends_metadata,
             view: Mutex::default(),
             new_targets: tokio::sync::Mutex::default(),
-            turns: Mutex::default(),
+            last_round: Mutex::default(),
+        });
+        queue.set_relations(&relations);
+        relations
+    }
+
+    pub(super) fn set_view(&self, view: View) {
+        *self.view.lock() = view;
+    }
+
+    /// Lets the current round go on without the shards that have no sender.
+    pub(super) fn stop_awaiting_senders(&self) {
+        self.view.lock().is_complete = false;
+    }
+
+    pub(super) fn has_peers(&self) -> bool {
+        !self.view.lock().peers.is_empty()
+    }
+
+    pub(super) fn answering(&self) -> Vec<NodeId> {
+        self.view
+            .lock()
+            .peers
+            .iter()
+            .map(|peer| peer.node)
+            .collect()
+    }
+
+    /// Returns true if a family has to wait for a silent ingester, or for the next holder of a member if it `lacks_holders`.
+    pub(super) fn awaits_others(&self, lacks_holders: bool) -> bool {
+        let view = self.view.lock();
+        view.has_new_silence || lacks_holders && view.is_complete
+    }
+
+    pub(super) fn set_last_round(&self, round: LastRound) {
+        *self.last_round.lock() = round;
+    }
+
+    /// Lends no more rows of other shards than `kept`.
+    pub(super) fn keep(&self, kept: &ShardSet) {
+        for (shards, _) in &mut self.last_round.lock().windows {
+            *shards = shards.intersection(kept);
         }
     }
 
-    pub(super) fn set_peers(&self, peers: Vec<Peer>, is_complete: bool) {
-        *self.view.lock() = View { peers, is_complete };
+    pub(super) fn oldest_marked(&self) -> Timestamp {
+        self.last_round.lock().oldest_marked
     }
 
-    /// Records the duration of a round that only relatives have waited for.
-    pub(super) fn record_turn(&self, duration: Duration) {
-        let mut turns = self.turns.lock();
-        turns.truncate(N_TURNS - 1);
-        turns.push_front((Instant::now(), duration));
+    /// Returns the time that can be sent now of those `groups` that this ingester holds.
+    pub(super) fn windows(&self, groups: &[GroupKey]) -> BTreeMap<GroupKey, Window> {
+        let (held, now) = (self.queue.held.lock().clone(), self.forwarding.node.now());
+        let round = self.last_round.lock();
+        let window = |group: &GroupKey| {
+            let mut windows = round.windows.iter();
+            let (_, window) = windows.find(|(shards, _)| shards.contains(group.shard()))?;
+            Some((*group, window.extended(now - NOTICE)))
+        };
+        let groups = groups.iter().filter(|group| held.contains(group.shard()));
+        groups.filter_map(window).collect()
     }
 
     /// Learns the series of new targets as they are scraped, also while a round waits for the receiver.
@@ -146,7 +168,7 @@ impl Relations {
                 state.is_some() && slot.is_none()
             });
         }
-        let has_peers = !self.view.lock().peers.is_empty();
+        let has_peers = self.has_peers();
         for (group, slot) in scraped {
             let (forwarding, queue) = (Arc::clone(&self.forwarding), Arc::clone(&self.queue));
             // The round reports a store that fails.
@@ -166,24 +188,15 @@ impl Relations {
                 new_series: news,
                 ..Default::default()
             };
-            for one in self
-                .ask(request)
-                .await
-                .into_iter()
-                .flat_map(|answer| answer.shared)
-            {
-                (self.queue.shared.lock()).relate(
-                    GroupKey(one.group),
-                    GroupKey(one.relative),
-                    one.series,
-                );
+            for answer in self.ask(request).await {
+                self.queue.shared.lock().add_shared(&answer.shared);
             }
         }
     }
 
     /// Returns true if a shard is about to get a sender that has not announced its series yet, so that any target may have unknown relatives.
     pub(super) async fn lacks_introductions(&self) -> bool {
-        if self.view.lock().peers.is_empty() {
+        if !self.has_peers() {
             return false;
         }
         let answers = self.ask(v1::RelativesRequest::default()).await;
@@ -193,141 +206,54 @@ impl Relations {
         introduced != ShardSet::ALL && self.view.lock().is_complete
     }
 
-    /// Returns the answers of the peers. One that fails is not asked again until the next round.
-    async fn ask(&self, mut request: v1::RelativesRequest) -> Vec<v1::RelativesResponse> {
+    pub(super) async fn ask(
+        &self,
+        mut request: v1::RelativesRequest,
+    ) -> Vec<v1::RelativesResponse> {
         request.name.clone_from(&self.queue.name);
-        let peers = self.view.lock().peers.clone();
-        let ask = async |peer: &Peer| {
+        let request = &request;
+        let ask = |peer: Peer| async move {
             let call = peer.call(request.clone(), async |mut client, request| {
                 client.find_relatives(request).await
             });
-            let answer = call.await;
-            if let Err(status) = &answer {
-                let mut view = self.view.lock();
-                view.peers.retain(|other| other.node != peer.node);
-                // The next round finds out whether it has stopped or failed.
-                view.is_complete &=
-                    matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded);
-            }
-            answer.ok()
+            call.await
         };
-        join_all(peers.iter().map(ask))
-            .await
+        let answers = self.ask_all(ask).await.into_iter();
+        answers.map(|(_, answer)| answer).collect()
+    }
+
+    /// Returns the peers that have answered, with their answers.
+    pub(super) async fn ask_all<A, F: Future<Output = Result<A, Status>>>(
+        &self,
+        ask: impl Fn(Peer) -> F,
+    ) -> Vec<(Peer, A)> {
+        let peers = self.view.lock().peers.clone();
+        let answers = join_all(peers.iter().cloned().map(ask)).await;
+        let answered = |(peer, answer): (Peer, Result<A, Status>)| {
+            let answer = answer.inspect_err(|status| self.record_failure(&peer, status));
+            Some((peer, answer.ok()?))
+        };
+        peers
             .into_iter()
-            .flatten()
+            .zip(answers)
+            .filter_map(answered)
             .collect()
     }
 
-    /// Announces the new series, and returns what other targets and replicas mean for a target now.
-    pub(super) async fn answer(&self, question: Question) -> Relatives {
-        self.learn().await;
-        let mut relatives = self.current(question.group).await;
-        if let Some(slots) = question.before_first_row {
-            let request = v1::RelativesRequest {
-                before_first_row: Some(v1::TargetTime {
-                    group: question.group.0,
-                    slots: Some(slots.into()),
-                }),
-                ..Default::default()
-            };
-            relatives.has_earlier_rows = self
-                .ask(request)
-                .await
-                .iter()
-                .any(|answer| answer.has_earlier_row);
-        }
-        relatives
-    }
-
-    async fn current(&self, group: GroupKey) -> Relatives {
-        let shared = self.queue.shared.lock().relatives(group);
-        if shared.is_empty() {
-            return Relatives::default();
-        }
-        let mut groups: Vec<_> = shared.keys().copied().collect();
-        let (forwarding, queue, wanted) = (
-            Arc::clone(&self.forwarding),
-            Arc::clone(&self.queue),
-            groups.clone(),
+    /// Leaves `peer` out until the next round, which finds out whether it has stopped or failed.
+    pub(super) fn record_failure(&self, peer: &Peer, status: &Status) {
+        debug!(
+            node = peer.node.0,
+            error = status.message(),
+            "an ingester has not answered"
         );
-        let own = move || forwarding.progress(&queue, wanted.into_iter());
-        let mut progress = self
-            .forwarding
-            .node
-            .offload()
-            .run(own)
-            .await
-            .unwrap_or_default();
-        groups.retain(|group| progress.iter().all(|one| one.group != group.0));
-        if !groups.is_empty() {
-            let request = v1::RelativesRequest {
-                groups: groups.iter().map(|group| group.0).collect(),
-                ..Default::default()
-            };
-            progress.extend(
-                self.ask(request)
-                    .await
-                    .into_iter()
-                    .flat_map(|answer| answer.progress),
-            );
-        }
-        let progress: BTreeMap<_, _> = progress
-            .into_iter()
-            .map(|one| (GroupKey(one.group), one))
-            .collect();
-        let (mut relatives, is_complete) = (Relatives::default(), self.view.lock().is_complete);
-        let mut bounds = Vec::new();
-        for (other, series) in shared {
-            match progress.get(&other) {
-                Some(one) if one.is_finished => self.queue.shared.lock().separate(group, other),
-                Some(one) => {
-                    bounds.push(Timestamp::from_millis(one.sent_until_millis));
-                    relatives
-                        .shared
-                        .push((series, Timestamp::from_millis(one.scraped_millis)));
-                }
-                // Its shard is on the way to another sender.
-                None if is_complete => bounds.push(Timestamp::MIN),
-                None => {}
-            }
-        }
-        let n_waiting = bounds.iter().filter(|at| **at < Timestamp::MAX).count();
-        relatives.bound = bounds
-            .into_iter()
-            .min()
-            .filter(|_| self.can_take_turns(group, n_waiting + 1));
-        relatives
-    }
-
-    /// Returns false if `n_targets` with the interval of `group` would fall behind by taking turns.
-    fn can_take_turns(&self, group: GroupKey, n_targets: usize) -> bool {
-        let mut turns = self.turns.lock();
-        turns.retain(|(at, _)| at.elapsed() < TURN_LIFETIME);
-        let fastest = turns.iter().map(|(_, duration)| *duration).min();
-        let turn = POLL
-            + fastest
-                .filter(|_| turns.len() == N_TURNS)
-                .unwrap_or_default();
-        let target = self.forwarding.targets.get(group);
-        target.is_none_or(|state| {
-            turn * MIN_SPEED * n_targets as u32 <= state.target.settings.interval.to_std()
-        })
-    }
-
-    /// Returns when one of the `waiting` targets may send its row of the given time.
-    pub(super) async fn wait(&self, waiting: &[(GroupKey, Timestamp)]) {
-        loop {
-            for (group, at) in waiting {
-                if self
-                    .current(*group)
-                    .await
-                    .bound
-                    .is_none_or(|bound| *at <= bound)
-                {
-                    return;
-                }
-            }
-            sleep(POLL * waiting.len().max(1) as u32).await;
+        let mut view = self.view.lock();
+        view.peers.retain(|other| other.node != peer.node);
+        // An earlier release knows no families, and an ingester without the queue sends nothing.
+        if matches!(status.code(), Code::Unimplemented | Code::NotFound) {
+            view.is_complete = false;
+        } else {
+            view.has_new_silence = true;
         }
     }
 }

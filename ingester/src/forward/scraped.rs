@@ -3,8 +3,8 @@ use std::{collections::VecDeque, ops::Range};
 
 use column::DecodeBuffer;
 use model::{
-    GroupKey, GroupSlice, Labels, Millis, Outcome, RowHeader, STALE_NAN, Sample, TimeRange,
-    Timestamp, is_deleted_nan,
+    GroupKey, GroupSlice, Labels, MAX_END_DELAY, Millis, Outcome, RowHeader, STALE_NAN, Sample,
+    TimeRange, Timestamp, is_deleted_nan,
 };
 use tsdb::TsdbError;
 
@@ -14,8 +14,8 @@ use super::{
     journal::half_open,
     marks::{Mark, series_hash},
     plan::Window,
+    question::{Answer, Question},
     queue::Queue,
-    relatives::Relatives,
 };
 
 /// The rows of one target in one round.
@@ -24,24 +24,20 @@ pub(super) struct ScrapedRows {
     window: Window,
     /// The slots that are left.
     pieces: VecDeque<Range<Timestamp>>,
-    /// Where this round continues the mark.
+    /// The first slot that this round adds to the range of the mark. Rows before it are early: they leave after later ones.
     marked_from: Timestamp,
-    /// The slots in which rows have arrived after the position had passed them.
+    /// The slots for which the position has a note, since rows may arrive in them after the position has passed.
     noted: Range<Timestamp>,
-    /// A row before this slot that ends the target was sent.
+    /// If a row before this slot ends the target, its staleness markers were sent already.
     ended_until: Timestamp,
+    /// The end of the last scraped row that earlier rounds have sent.
+    scraped_until: Option<Timestamp>,
     /// The slot of the last row that was sent.
     previous: Option<Timestamp>,
     /// The first row that has to wait for a later round.
-    pub(super) waiting: Option<Waiting>,
-}
-
-/// A row that has to wait.
-#[derive(Clone, Copy)]
-pub(super) struct Waiting {
-    pub(super) row: RowHeader,
-    /// Whether it waits for another target's rows.
-    pub(super) is_behind_relative: bool,
+    pub(super) waiting: Option<RowHeader>,
+    /// Rows after this time wait.
+    pub(super) until: Timestamp,
 }
 
 impl ScrapedRows {
@@ -61,7 +57,6 @@ impl ScrapedRows {
         let noted = noted.unwrap_or(Timestamp::MAX..Timestamp::MAX);
         let marked_from =
             (noted.start.max(scraped_until.unwrap_or(Timestamp::MIN))).min(ended_until);
-        // The rows before `marked_from` are early: they leave after later ones, unless the mark has them.
         let early_end = sent
             .start
             .min(marked_from)
@@ -88,8 +83,10 @@ impl ScrapedRows {
             noted,
             marked_from,
             ended_until,
+            scraped_until: scraped_until.filter(|end| *end > Timestamp::default()),
             previous: marked.map(|sent| sent.end - Millis::new(1)),
             waiting: None,
+            until: Timestamp::MAX,
         })
     }
 
@@ -98,17 +95,102 @@ impl ScrapedRows {
         self.pieces.front().cloned()
     }
 
-    pub(super) fn read(&self, forwarding: &Forwarding) -> Result<Option<GroupSlice>, TsdbError> {
-        match self.pieces.front().and_then(closed) {
-            Some(slots) => forwarding.storage.db.tail(self.group, slots),
-            None => Ok(None),
+    pub(super) fn read(
+        &self,
+        forwarding: &Forwarding,
+        queue: &Queue,
+    ) -> Result<Option<GroupSlice>, TsdbError> {
+        let Some(slots) = self.pieces.front().and_then(closed) else {
+            return Ok(None);
+        };
+        // A noted target is in every round, mostly with nothing new.
+        if !self.noted.is_empty() && self.unmarked(forwarding, queue, slots)?.is_empty() {
+            return Ok(None);
+        }
+        forwarding.storage.db.tail(self.group, slots)
+    }
+
+    /// Returns the rows that are left to send.
+    pub(super) fn unsent(
+        &self,
+        forwarding: &Forwarding,
+        queue: &Queue,
+    ) -> Result<Vec<RowHeader>, TsdbError> {
+        let mut rows = Vec::new();
+        for slots in self.pieces.iter().filter_map(closed) {
+            rows.extend(self.unmarked(forwarding, queue, slots)?);
+        }
+        if let Some(mark) = queue.marks.lock().get(self.group) {
+            rows.retain(|row| mark.rows.can_hold(row.slot));
+        }
+        Ok(rows)
+    }
+
+    /// Returns the rows in `slots` that the mark does not have.
+    fn unmarked(
+        &self,
+        forwarding: &Forwarding,
+        queue: &Queue,
+        slots: TimeRange,
+    ) -> Result<Vec<RowHeader>, TsdbError> {
+        // The end of a target is stored under its time, which is before its slot.
+        let times = TimeRange::between(slots.start() - MAX_END_DELAY, slots.end());
+        let mut rows = forwarding.storage.db.headers(self.group, times)?;
+        rows.retain(|row| slots.contains(row.slot));
+        if let Some(mark) = queue.marks.lock().get(self.group) {
+            rows.retain(|row| !mark.rows.contains(row.slot));
+        }
+        Ok(rows)
+    }
+
+    /// Returns what has to be known before the rows of `slice`, the next piece, can leave.
+    pub(super) fn question(
+        &self,
+        forwarding: &Forwarding,
+        slice: &GroupSlice,
+        has_peers: bool,
+    ) -> Question {
+        let start = self
+            .pieces
+            .front()
+            .map_or(Timestamp::MAX, |piece| piece.start);
+        let first = slice.rows.first().filter(|_| self.previous.is_none());
+        let end = (slice.rows.iter()).find(|row| is_end(row) && row.slot >= start);
+        let skipped = has_peers.then(|| self.skipped(forwarding, &slice.rows, start));
+        Question {
+            group: self.group,
+            before_first_row: first.and_then(|row| closed(&(self.window.covered..row.slot))),
+            skipped: skipped.unwrap_or_default(),
+            end: end.map(|row| row.at),
         }
     }
 
-    /// If `slice` begins with the first row of the target here, and the coverage ends before it, returns the slots that may have earlier ones.
-    pub(super) fn before_first_row(&self, slice: &GroupSlice) -> Option<TimeRange> {
-        let first = slice.rows.first().filter(|_| self.previous.is_none())?.slot;
-        closed(&(self.window.covered..first))
+    /// Returns the times that `rows` from the slot `start` on skip although the coverage has no hole.
+    ///
+    /// The target was removed then, or not scraped at all. In the first case, a replica that has heard of it late may have rows.
+    fn skipped(
+        &self,
+        forwarding: &Forwarding,
+        rows: &[RowHeader],
+        start: Timestamp,
+    ) -> Vec<TimeRange> {
+        let target = forwarding.targets.get(self.group);
+        let interval = target.map(|state| state.target.settings.interval);
+        let wanted = start.max(self.marked_from)..self.window.covered;
+        let (mut previous, mut all) = (self.scraped_until, Vec::new());
+        for row in rows {
+            if is_end(row) {
+                previous = previous.or(Some(row.at));
+                continue;
+            }
+            let between = previous.and_then(|end| closed(&(end..row.slot)));
+            all.extend(between.filter(|between| {
+                let is_long = |interval| row.slot - between.start() >= interval;
+                wanted.contains(&row.slot) && interval.map_or(row.slot > self.noted.start, is_long)
+            }));
+            previous = previous.max(Some(row.slot + Millis::new(1)));
+        }
+        all
     }
 
     /// Ends the next piece, and returns what can be sent of its `slice`.
@@ -117,13 +199,13 @@ impl ScrapedRows {
         forwarding: &Forwarding,
         queue: &Queue,
         slice: Option<GroupSlice>,
-        relatives: &Relatives,
+        answer: &Answer,
     ) -> Result<Option<Part>, TsdbError> {
         let (Some(piece), Some(slice)) = (self.pieces.pop_front(), slice) else {
             return Ok(None);
         };
         let first = slice.rows.partition_point(|row| row.slot < piece.start);
-        let end = self.first_waiting(forwarding, &slice.rows, first, relatives);
+        let end = self.first_waiting(forwarding, &slice.rows, first, answer);
         if self.waiting.is_some() {
             self.pieces.clear();
         }
@@ -139,7 +221,7 @@ impl ScrapedRows {
         self.previous = self.previous.max(Some(last.slot));
         let is_early = piece.start < self.marked_from && !is_first;
         let mark = self.mark(&slice.rows[first..end], is_early);
-        let is_continued = |labels: &Labels, at| relatives.continue_after(labels, at);
+        let is_continued = |labels: &Labels, at| answer.is_continued(labels, at);
         let mut points = points(&slice, first as u32..end as u32, is_continued);
         if forwarding.removed_targets.has(self.group) {
             // The end is not confirmed. After markers of its own time, a receiver would refuse a row that another replica has of that slot.
@@ -204,7 +286,7 @@ impl ScrapedRows {
         forwarding: &Forwarding,
         rows: &[RowHeader],
         first: usize,
-        relatives: &Relatives,
+        answer: &Answer,
     ) -> usize {
         let (node, target) = (&forwarding.node, forwarding.targets.get(self.group));
         let settings = target.as_ref().map(|state| &state.target.settings);
@@ -213,19 +295,16 @@ impl ScrapedRows {
             let follows =
                 |previous| settings.is_some_and(|own| row.slot - previous <= own.interval);
             let may_skip_rows = row.slot >= self.window.covered
-                && !previous.map_or(!relatives.has_earlier_rows, follows);
+                && !previous.map_or(!answer.has_earlier_rows, follows);
             // Another replica may reach the target, and ship its row.
             let may_improve = row.stamp.outcome == Outcome::Failed
                 && row.stamp.node == node.id()
                 && settings.is_some_and(|own| node.now() < row.slot + own.timeout)
                 && (target.iter())
                     .any(|state| state.peers(&node.replicas(), node.id()).next().is_some());
-            let is_behind_relative = !relatives.allow(row);
-            if may_skip_rows || may_improve || is_behind_relative {
-                self.waiting = Some(Waiting {
-                    row: *row,
-                    is_behind_relative: !may_skip_rows && !may_improve,
-                });
+            let is_behind_copies = answer.copied.is_some_and(|slots| row.slot > slots.end());
+            if may_skip_rows || may_improve || is_behind_copies || time_of(row) > self.until {
+                self.waiting = Some(*row);
                 return index;
             }
         }
@@ -233,8 +312,13 @@ impl ScrapedRows {
     }
 }
 
-fn is_end(row: &RowHeader) -> bool {
+pub(super) fn is_end(row: &RowHeader) -> bool {
     row.stamp.outcome == Outcome::End
+}
+
+/// Returns the time by which `row` is ordered in its family. The end of a target comes after the first rows of its successor.
+pub(super) fn time_of(row: &RowHeader) -> Timestamp {
+    row.at.max(row.slot)
 }
 
 /// Returns the samples and staleness markers in the `wanted` rows of `slice`, by series.

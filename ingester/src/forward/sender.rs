@@ -5,9 +5,10 @@ use cluster::Cluster;
 use coverage::{Forward, ShardSet, Turn};
 use futures::future::join3;
 use hashring::Replicas;
-use model::{GroupKey, NodeId, Shard, Timestamp};
+use model::{NodeId, Shard, Timestamp};
+use remote::Version;
 use runtime::Chain;
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 use tsdb::TsdbError;
@@ -23,16 +24,17 @@ use super::{
     plan::{Plan, Planning},
     queue::Queue,
     reader::Reader,
-    relatives::Relations,
-    removed::NOTED_FOR,
+    relatives::{LastRound, Relations, View},
+    removed::Answering,
     round::{Finished, Round},
     settings::QueueSettings,
 };
+use crate::replication::Replica;
 
 /// How long the shards of a member that has a lease but does not answer stay with it.
 const TAKEOVER_DELAY: Duration = Duration::from_secs(15);
-/// How soon a shard is asked for again that another ingester still holds.
-const TAKEOVER_RETRY: Duration = Duration::from_secs(1);
+/// How soon a round follows one that has waited for another ingester: to let go of a shard, or to send the backlog of a family.
+const RETRY: Duration = Duration::from_secs(1);
 /// How long rounds wait for every shard to have a sender that has announced its series.
 const MAX_INTRODUCTION: Duration = Duration::from_secs(15);
 /// How long later rows wait for those that only an unreachable member may have.
@@ -44,6 +46,7 @@ pub(super) struct Sender {
     endpoint: Endpoint,
     relations: Arc<Relations>,
     ranks: (Arc<Replicas>, Vec<(NodeId, ShardSet)>),
+    answering: Answering,
     /// Since when any member has not answered.
     any_silent_since: Option<Instant>,
     /// Since when a member with a lease has not answered.
@@ -70,26 +73,20 @@ enum Held {
     More,
 }
 
-/// When the next round begins.
-enum Pause {
-    None,
-    Until(Instant),
-    /// Earlier if one of these targets may send its row of the given time.
-    ForRelatives(Instant, Vec<(GroupKey, Timestamp)>),
-}
-
 impl Sender {
     pub(super) fn new(
-        forwarding: &Arc<Forwarding>,
+        replica: &Arc<Replica>,
         queue: Arc<Queue>,
         settings: QueueSettings,
         stop: CancellationToken,
     ) -> Self {
+        let forwarding = &replica.forwarding;
         Self {
-            relations: Arc::new(Relations::new(forwarding, &queue)),
+            relations: Relations::new(replica, &queue, settings.remote.message == Version::V2),
             endpoint: Endpoint::new(forwarding, queue, settings, stop),
             forwarding: Arc::clone(forwarding),
             ranks: Default::default(),
+            answering: Answering::default(),
             any_silent_since: None,
             healthy_silent_since: None,
             unintroduced_since: None,
@@ -125,48 +122,40 @@ impl Sender {
     }
 
     async fn send_rounds(mut self) {
-        let (stop, mut is_turn) = (self.endpoint.stop.clone(), false);
+        let stop = self.endpoint.stop.clone();
         while !stop.is_cancelled() {
-            let began = Instant::now();
-            let pause = self.send_next(began).await;
-            if std::mem::take(&mut is_turn) {
-                self.relations.record_turn(began.elapsed());
-            }
+            let next = self.send_next().await;
             let queue = Arc::clone(&self.endpoint.queue);
             self.forwarding
                 .node
                 .offload()
                 .run(move || queue.save())
                 .await;
-            let wait = async {
-                match pause {
-                    Pause::None => {}
-                    Pause::Until(end) => sleep_until(end).await,
-                    Pause::ForRelatives(end, waiting) => {
-                        is_turn = timeout_at(end, self.relations.wait(&waiting)).await.is_ok();
-                    }
-                }
-            };
-            stop.run_until_cancelled(wait).await;
+            if next > Instant::now() {
+                stop.run_until_cancelled(sleep_until(next)).await;
+            }
         }
     }
 
-    /// Sends one round, which `began` now.
-    async fn send_next(&mut self, began: Instant) -> Pause {
+    /// Sends one round. Returns when the next one begins.
+    async fn send_next(&mut self) -> Instant {
+        let began = Instant::now();
         let (forwarding, queue) = (
             Arc::clone(&self.forwarding),
             Arc::clone(&self.endpoint.queue),
         );
         let cluster = Arc::clone(&forwarding.node.cluster.borrow());
         let period = self.endpoint.settings.period();
-        let retry = began + TAKEOVER_RETRY;
+        let retry = began + RETRY;
         let version = forwarding.coverage_version();
+        // The reader of an aborted sender may have outlasted its round.
+        queue.shared.lock().families.release_all();
         let reports = forwarding.exchange(&queue, &cluster).await;
-        self.relations
-            .set_peers(reports.peers.clone(), !reports.lacks_healthy);
+        self.follow_members(&reports);
         if cluster.member(forwarding.node.id()).is_none() {
             *queue.held.lock() = ShardSet::EMPTY;
-            return Pause::Until(retry);
+            self.relations.keep(&ShardSet::EMPTY);
+            return retry;
         }
         let mut turn = self.turn(&cluster, &reports);
         *queue.sent_until.lock() = turn.first;
@@ -177,7 +166,7 @@ impl Sender {
             Held::All => began + period.to_std(),
             Held::NotAll => retry,
             // Their last sender may have advanced the position since the exchange.
-            Held::More => return Pause::None,
+            Held::More => return began,
         };
         let planning = Planning {
             period,
@@ -186,26 +175,31 @@ impl Sender {
             is_idle: self.effort.n_requests == 0,
         };
         let plan = Arc::new(forwarding.plan(turn, &planning).await);
-        let Finished { effort, left } = match self.send_round(&plan, &reports, version).await {
+        let Finished {
+            effort,
+            left,
+            has_more,
+        } = match self.send_round(&plan, &reports, version).await {
             Ok(Some(finished)) => finished,
-            Ok(None) => return Pause::Until(retry.min(next)),
+            Ok(None) => return retry.min(next),
             Err(error) => {
                 warn!(error = %Chain(&error), "reading samples for remote write failed");
                 self.searched = ShardSet::EMPTY;
-                return Pause::Until(next);
+                return next;
             }
         };
         (self.effort, self.current_since) = (effort, plan.is_current.then_some(began));
         let (held, now) = (queue.held.lock().clone(), forwarding.node.now());
-        forwarding.note_removed(&queue, &held, now - NOTED_FOR);
-        let settled = plan.settled(left.since, now);
+        let has_new_replica = |group| self.answering.has_new_replica(&cluster.replicas, group);
+        forwarding.note_removed(&queue, &held, has_new_replica);
+        let settled = plan.settled(left, now);
         queue.position.lock().add_sent(&settled);
-        if !left.behind_relatives.is_empty() {
-            Pause::ForRelatives(next, left.behind_relatives)
-        } else if plan.is_current || settled.is_empty() {
-            Pause::Until(next)
+        if has_more || !plan.is_current && !settled.is_empty() {
+            began
+        } else if !plan.is_current && left.is_some() {
+            retry.min(next)
         } else {
-            Pause::None
+            next
         }
     }
 
@@ -216,13 +210,28 @@ impl Sender {
             .is_some_and(|began| began.elapsed() < limit)
     }
 
-    fn turn(&mut self, cluster: &Cluster, reports: &Reports) -> Turn {
+    /// Records which ingesters answer.
+    fn follow_members(&mut self, reports: &Reports) {
         for (since, lasts) in [
             (&mut self.any_silent_since, reports.lacks_any),
             (&mut self.healthy_silent_since, reports.lacks_healthy),
         ] {
             *since = lasts.then(|| since.unwrap_or_else(Instant::now));
         }
+        self.answering.set(&reports.peers);
+        self.relations.set_view(View {
+            peers: reports.peers.clone(),
+            is_complete: !reports.lacks_healthy,
+            has_new_silence: self.has_new_silence(),
+        });
+    }
+
+    /// Returns true if a member with a lease has only just fallen silent, and may still be sending.
+    fn has_new_silence(&self) -> bool {
+        (self.healthy_silent_since).is_some_and(|since| since.elapsed() < TAKEOVER_DELAY)
+    }
+
+    fn turn(&mut self, cluster: &Cluster, reports: &Reports) -> Turn {
         if !Arc::ptr_eq(&self.ranks.0, &cluster.replicas) {
             self.ranks = (Arc::clone(&cluster.replicas), ranks(&cluster.replicas));
         }
@@ -259,6 +268,7 @@ impl Sender {
             (turn.backlogs.iter()).fold(ShardSet::EMPTY, |all, one| all.union(&one.shards));
         let kept = queue.held.lock().intersection(&wanted);
         queue.held.lock().clone_from(&kept);
+        self.relations.keep(&kept);
         self.searched = self.searched.intersection(&kept);
         for backlog in &mut turn.backlogs {
             backlog.shards = backlog.shards.intersection(&kept);
@@ -268,10 +278,7 @@ impl Sender {
         if new.is_empty() {
             return Held::All;
         }
-        let must_wait = self
-            .healthy_silent_since
-            .is_some_and(|since| since.elapsed() < TAKEOVER_DELAY);
-        if must_wait {
+        if self.has_new_silence() {
             return Held::NotAll;
         }
         queue.shared.lock().forget(&new);
@@ -337,7 +344,9 @@ impl Sender {
         // Earlier releases have no journal, and note all old samples in their positions.
         let oldest_marked = starts
             .chain(late.iter().map(|(_, time)| time.start()))
-            .min();
+            .min()
+            .unwrap_or(Timestamp::MIN);
+        let windows = plan.windows.clone();
         let may_repeat = self.has_gained;
         let n_lanes = self.n_lanes(plan.is_current, may_repeat);
         let is_introduced = endpoint.queue.introduced() == held && plan.is_current;
@@ -351,20 +360,23 @@ impl Sender {
             }
             let groups = forwarding.groups(&queue, &plan.windows)?;
             forwarding.learn_targets(&queue, &groups, has_peers)?;
-            let oldest_marked = oldest_marked.unwrap_or(Timestamp::MIN);
-            Ok::<_, TsdbError>(Round {
-                reader: Reader::new(
+            Ok::<_, TsdbError>(Round::new(
+                Reader::new(
                     Arc::clone(&forwarding),
                     queue,
                     groups,
                     oldest_marked,
                     has_peers,
                 ),
-                packer: Packer::new(forwarding, endpoint, n_lanes, may_repeat),
-            })
+                Packer::new(forwarding, endpoint, n_lanes, may_repeat),
+            ))
         };
         let round = self.forwarding.compute(prepare).await?;
         self.relations.learn().await;
+        self.relations.set_last_round(LastRound {
+            windows,
+            oldest_marked,
+        });
         let held = self.endpoint.queue.held.lock().clone();
         self.endpoint.queue.shared.lock().introduced = held;
         let must_wait = self.relations.lacks_introductions().await;
@@ -372,6 +384,9 @@ impl Sender {
         *since = must_wait.then(|| since.unwrap_or_else(Instant::now));
         if since.is_some_and(|since| since.elapsed() < MAX_INTRODUCTION) {
             return Ok(None);
+        }
+        if must_wait {
+            self.relations.stop_awaiting_senders();
         }
         self.has_gained = false;
         round

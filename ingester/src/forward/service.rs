@@ -2,6 +2,7 @@
 use std::sync::Arc;
 
 use coverage::ShardSet;
+use futures::stream::{self, BoxStream, StreamExt as _};
 use model::GroupKey;
 use proto::v1::{self, Role, forwarding_server};
 use tonic::{Request, Response, Status};
@@ -29,6 +30,8 @@ impl Service {
 
 #[tonic::async_trait]
 impl forwarding_server::Forwarding for Service {
+    type LendRowsStream = BoxStream<'static, Result<v1::LoanResponse, Status>>;
+
     async fn exchange(
         &self,
         request: Request<v1::QueuePosition>,
@@ -53,7 +56,7 @@ impl forwarding_server::Forwarding for Service {
         let (message, queue) = self.open(request, |message| &message.name)?;
         let shards = ShardSet::decode(&message.shards)
             .map_err(|_| Status::invalid_argument("invalid shards"))?;
-        let (held, start) = (queue.held.lock().clone(), message.start.unwrap_or_default());
+        let (held, start) = (queue.busy_shards(), message.start.unwrap_or_default());
         // The marks of a shard are complete once it is no longer held.
         let shards = if start.has_marks {
             shards.difference(&held)
@@ -89,21 +92,47 @@ impl forwarding_server::Forwarding for Service {
         let forwarding = Arc::clone(&self.0);
         let answer = move || {
             let shared = queue.shared.lock().compare(&message.new_series);
-            let groups = message.groups.into_iter().map(GroupKey);
-            let earlier = message.before_first_row.and_then(|time| {
-                let slots = time.slots?.try_into().ok()?;
-                Some(forwarding.storage.db.headers(GroupKey(time.group), slots))
-            });
+            let time_of =
+                |time: v1::TargetTime| Some((GroupKey(time.group), time.slots?.try_into().ok()?));
+            let earlier = (message.before_first_row.and_then(time_of))
+                .map(|(group, slots)| forwarding.storage.db.headers(group, slots));
+            let continued = (message.after_end.and_then(time_of))
+                .map(|(group, slots)| forwarding.continued(&queue, group, slots));
             Ok(v1::RelativesResponse {
                 shared,
                 introduced: queue.introduced().encode(),
-                progress: forwarding.progress(&queue, groups)?,
                 has_earlier_row: earlier.transpose()?.is_some_and(|rows| !rows.is_empty()),
+                continued: continued.transpose()?.unwrap_or_default(),
             })
         };
         let answer = self.0.node.offload().run(answer).await;
         answer
             .map(Response::new)
             .map_err(|error: tsdb::TsdbError| status(&error))
+    }
+
+    async fn survey_family(
+        &self,
+        request: Request<v1::SurveyRequest>,
+    ) -> Result<Response<v1::SurveyResponse>, Status> {
+        let (message, queue) = self.open(request, |message| &message.name)?;
+        let forwarding = Arc::clone(&self.0);
+        let answer = move || forwarding.answer_survey(&queue, message);
+        let answer = self.0.node.offload().run(answer).await;
+        answer.map(Response::new).map_err(|error| status(&error))
+    }
+
+    async fn lend_rows(
+        &self,
+        request: Request<v1::LoanRequest>,
+    ) -> Result<Response<Self::LendRowsStream>, Status> {
+        let (message, queue) = self.open(request, |message| &message.name)?;
+        let relations = queue.relations();
+        let relations = relations.ok_or_else(|| Status::unavailable("the queue has no sender"))?;
+        let messages = relations
+            .lend(message)
+            .await
+            .map_err(|error| status(&error))?;
+        Ok(Response::new(stream::iter(messages).map(Ok).boxed()))
     }
 }

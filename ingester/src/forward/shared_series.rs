@@ -1,27 +1,30 @@
 //! Finds the **relatives** of targets: other targets that write one of their series, at the same time or afterwards.
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use coverage::ShardSet;
-use foldhash::{HashMap, HashSet};
-use model::{GroupKey, GroupSlice, Millis, Outcome, Timestamp};
+use foldhash::HashMap;
+use model::{GroupKey, GroupSlice, Millis, SeriesSlice, Timestamp};
 use proto::v1;
 
-use super::marks::{MARK_LIFETIME, series_hash};
+use super::{
+    families::Families,
+    marks::{MARK_LIFETIME, series_hash},
+    scraped::is_end,
+};
 
 /// How often all series of a target are looked at, which keeps them in the index.
 const REFRESH: Millis = Millis::from_seconds(1800);
-/// A target keeps its order with at most this many others.
-const MAX_RELATIVES: usize = 8;
+/// A native histogram takes about as much memory as this many floats.
+const HISTOGRAM_SIZE: usize = 16;
 
 /// The series of the targets that this ingester scrapes or sends.
 #[derive(Default)]
 pub(super) struct SharedSeries {
-    /// The target that has last brought each series, by the hash of its labels.
+    /// The target that has last brought each series, by the hash of its labels. Earlier ones are in its family.
     index: HashMap<u64, Seen>,
-    /// The targets whose series are in the index, with the slots at which all of them were seen.
-    known: BTreeMap<GroupKey, Timestamp>,
-    /// For each target, the series that it shares with each relative.
-    relatives: BTreeMap<GroupKey, BTreeMap<GroupKey, Arc<HashSet<u64>>>>,
+    /// The targets whose series are in the index.
+    known: BTreeMap<GroupKey, Known>,
+    pub(super) families: Families,
     /// The series that other ingesters have not heard of.
     news: Vec<v1::TargetSeries>,
     /// The shards of whose targets all series were announced since they were last taken.
@@ -35,20 +38,23 @@ struct Seen {
     slot: Timestamp,
 }
 
+#[derive(Clone, Copy)]
+struct Known {
+    /// The slot at which all its series were last seen.
+    slot: Timestamp,
+    n_series: usize,
+    /// Whether that row ends the target, so that its series are news if it returns.
+    has_ended: bool,
+}
+
 impl SharedSeries {
     pub(super) fn knows(&self, group: GroupKey) -> bool {
-        self.known.contains_key(&group)
+        self.known.get(&group).is_some_and(|known| !known.has_ended)
     }
 
-    pub(super) fn has_relatives(&self, group: GroupKey) -> bool {
-        self.relatives
-            .get(&group)
-            .is_some_and(|all| !all.is_empty())
-    }
-
-    /// Returns the series that `group` shares with each of its relatives.
-    pub(super) fn relatives(&self, group: GroupKey) -> BTreeMap<GroupKey, Arc<HashSet<u64>>> {
-        self.relatives.get(&group).cloned().unwrap_or_default()
+    /// Returns the size of a recent row of `group`, in floats.
+    pub(super) fn n_series(&self, group: GroupKey) -> usize {
+        self.known.get(&group).map_or(0, |known| known.n_series)
     }
 
     /// Adds the series of `slice`. Returns true if any is new in its target. These are kept for other ingesters if it `has_peers`.
@@ -56,44 +62,47 @@ impl SharedSeries {
         let (group, Some(last)) = (slice.group, slice.rows.last()) else {
             return false;
         };
-        let known = self.known.get(&group).copied();
-        // Whether the series of the first row have been seen.
-        let is_recent = known.is_some_and(|seen| {
-            slice.rows.len() > 1 && seen <= slice.rows[0].slot && last.slot < seen + REFRESH
+        let known = self.known.get(&group).filter(|known| !known.has_ended);
+        let known = known.map(|known| known.slot);
+        // Set if the series of the first row have been seen.
+        let recent = known.filter(|seen| {
+            slice.rows.len() > 1 && *seen <= slice.rows[0].slot && last.slot < *seen + REFRESH
         });
-        let mut series = Vec::new();
-        for one in slice
-            .series
-            .iter()
-            .filter(|one| !is_recent || one.rows.get(0) != Some(0))
+        let (mut series, mut shared) = (Vec::new(), BTreeMap::<GroupKey, Vec<u64>>::new());
+        let slot = last.slot;
+        for one in
+            (slice.series.iter()).filter(|one| recent.is_none() || one.rows.get(0) != Some(0))
         {
             let hash = series_hash(&one.labels);
-            let others = self.targets_with(hash, group);
-            let is_shared =
-                |others: &[GroupKey]| others.iter().all(|other| self.share(group, *other, hash));
-            if known.is_none() || !self.index.contains_key(&hash) || !is_shared(&others) {
+            let seen = self.index.get(&hash).copied();
+            let other = seen.map(|seen| seen.group).filter(|other| *other != group);
+            let is_new = |other| !self.families.share(group, other, hash);
+            if known.is_none() || seen.is_none() || other.is_some_and(is_new) {
                 series.push(hash);
-                others
-                    .into_iter()
-                    .for_each(|other| self.relate(group, other, [hash]));
+                if let Some(other) = other {
+                    shared.entry(other).or_default().push(hash);
+                }
             }
-            let seen = self.index.entry(hash).or_insert(Seen {
-                group,
-                slot: last.slot,
-            });
-            if seen.slot <= last.slot {
-                *seen = Seen {
-                    group,
-                    slot: last.slot,
-                };
+            if seen.is_none_or(|seen| seen.slot <= slot) {
+                self.index.insert(hash, Seen { group, slot });
             }
         }
-        if last.stamp.outcome == Outcome::End {
-            // Its relatives forget it, so its series are news if it returns.
-            self.known.remove(&group);
-        } else if !is_recent {
-            self.known.insert(group, last.slot);
+        for (other, series) in shared {
+            self.families.relate(group, other, &series);
         }
+        if known.is_none() && self.families.has(group) {
+            self.families.join(&[group]);
+        }
+        let size = |one: &SeriesSlice| match one.histograms.is_empty() {
+            true => 1,
+            false => HISTOGRAM_SIZE,
+        };
+        let known = Known {
+            slot: recent.unwrap_or(slot),
+            n_series: slice.series.iter().map(size).sum(),
+            has_ended: is_end(last),
+        };
+        self.known.insert(group, known);
         let has_news = !series.is_empty();
         if has_news && has_peers {
             self.news.push(v1::TargetSeries {
@@ -103,36 +112,6 @@ impl SharedSeries {
             });
         }
         has_news
-    }
-
-    fn share(&self, group: GroupKey, other: GroupKey, series: u64) -> bool {
-        let shared = self.relatives.get(&group).and_then(|all| all.get(&other));
-        shared.is_some_and(|shared| shared.contains(&series))
-    }
-
-    /// Returns the targets that are known to have `series`, but for `except`.
-    fn targets_with(&self, series: u64, except: GroupKey) -> Vec<GroupKey> {
-        let Some(&Seen { group, .. }) = self.index.get(&series) else {
-            return Vec::new();
-        };
-        let relatives = self.relatives.get(&group).into_iter().flatten();
-        let sharing = relatives.filter(|(_, shared)| shared.contains(&series));
-        let all = sharing.map(|(other, _)| *other).chain([group]);
-        all.filter(|other| *other != except).collect()
-    }
-
-    pub(super) fn relate(
-        &mut self,
-        a: GroupKey,
-        b: GroupKey,
-        series: impl IntoIterator<Item = u64> + Clone,
-    ) {
-        for (own, other) in [(a, b), (b, a)] {
-            let all = self.relatives.entry(own).or_default();
-            if all.len() < MAX_RELATIVES || all.contains_key(&other) {
-                Arc::make_mut(all.entry(other).or_default()).extend(series.clone());
-            }
-        }
     }
 
     /// Takes series that other ingesters have to hear of, about `max_series`.
@@ -148,18 +127,24 @@ impl SharedSeries {
     }
 
     /// Relates the targets of another ingester to the own ones, and returns what they share.
+    ///
+    /// Each series is named once, however many targets have it. A survey finds the others.
     pub(super) fn compare(&mut self, news: &[v1::TargetSeries]) -> Vec<v1::TargetSeries> {
         let mut shared: BTreeMap<(GroupKey, GroupKey), Vec<u64>> = BTreeMap::new();
         for theirs in news {
             let relative = GroupKey(theirs.group);
             for hash in &theirs.series {
-                for own in self.targets_with(*hash, relative) {
+                // The index may have the same target, from its rows on this replica.
+                let is_other = |own: &GroupKey| {
+                    *own != relative || self.families.share(relative, relative, *hash)
+                };
+                if let Some(own) = self.index.get(hash).map(|seen| seen.group).filter(is_other) {
                     shared.entry((own, relative)).or_default().push(*hash);
                 }
             }
         }
         let message = |((own, relative), series): ((GroupKey, GroupKey), Vec<u64>)| {
-            self.relate(own, relative, series.iter().copied());
+            self.families.relate(own, relative, &series);
             v1::TargetSeries {
                 group: own.0,
                 series,
@@ -169,10 +154,10 @@ impl SharedSeries {
         shared.into_iter().map(message).collect()
     }
 
-    /// Forgets that `relative`, which has ended and was sent, shares series with `group`.
-    pub(super) fn separate(&mut self, group: GroupKey, relative: GroupKey) {
-        if let Some(all) = self.relatives.get_mut(&group) {
-            all.remove(&relative);
+    /// Adds what another ingester has answered to [`Self::take_news`].
+    pub(super) fn add_shared(&mut self, shared: &[v1::TargetSeries]) {
+        for one in shared {
+            (self.families).relate(GroupKey(one.group), GroupKey(one.relative), &one.series);
         }
     }
 
@@ -193,17 +178,18 @@ impl SharedSeries {
         } else {
             sent_until - MARK_LIFETIME
         };
+        if sent_until > self.swept_at {
+            self.families.sweep();
+        }
         self.swept_at = sent_until;
         self.index.retain(|_, seen| seen.slot >= oldest);
-        self.known.retain(|_, slot| *slot >= oldest);
-        self.relatives
-            .retain(|group, _| self.known.contains_key(group));
+        self.known.retain(|_, known| known.slot >= oldest);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use model::{Labels, RowHeader, SeriesSlice, Stamp};
+    use model::{Labels, RowHeader, Stamp};
 
     use super::*;
 
@@ -225,11 +211,11 @@ mod tests {
         }
     }
 
-    fn relatives(shared: &SharedSeries, group: u64) -> Vec<(u64, usize)> {
-        let all = shared.relatives(GroupKey(group));
-        all.iter()
-            .map(|(other, series)| (other.0, series.len()))
-            .collect()
+    /// Returns the members of the family of `group`, each with the number of its shared series.
+    fn family(shared: &SharedSeries, group: u64) -> Vec<(u64, usize)> {
+        let members = shared.families.members(&[GroupKey(group)]).into_iter();
+        let with_size = |one: GroupKey| (one.0, shared.families.shared(one).unwrap().len());
+        members.map(with_size).collect()
     }
 
     #[test]
@@ -240,11 +226,23 @@ mod tests {
         );
         assert!(here.learn(&page(3, &["d"]), false) && !here.learn(&page(1, &["a", "b"]), false));
         there.learn(&page(4, &["a", "b", "e"]), true);
-        for one in here.compare(&there.take_news(1)) {
-            there.relate(GroupKey(one.group), GroupKey(one.relative), one.series);
+        let shared = here.compare(&there.take_news(1));
+        there.add_shared(&shared);
+        assert_eq!(family(&here, 1), [(1, 2), (2, 1), (4, 2)]);
+        assert_eq!(family(&here, 3), []);
+        assert_eq!(family(&there, 4), [(1, 1), (2, 1), (4, 2)]);
+    }
+
+    #[test]
+    fn a_replica_tells_a_new_holder_that_its_target_has_relatives() {
+        let (mut replica, mut holder) = (SharedSeries::default(), SharedSeries::default());
+        for group in 1..=1000 {
+            replica.learn(&page(group, &["a", "b"]), false);
         }
-        assert_eq!(relatives(&here, 1), [(2, 1), (4, 2)]);
-        assert_eq!(relatives(&here, 3), []);
-        assert_eq!(relatives(&there, 4), [(1, 2), (2, 1)]);
+        holder.learn(&page(1000, &["a", "c"]), true);
+        let shared = replica.compare(&holder.take_news(1));
+        holder.add_shared(&shared);
+        assert_eq!((shared.len(), family(&replica, 1).len()), (1, 1000));
+        assert!(holder.families.is_active(GroupKey(1000)));
     }
 }

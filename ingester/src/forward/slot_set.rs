@@ -2,8 +2,10 @@
 use model::{Millis, Timestamp};
 use proto::v1;
 
-/// Beyond this many runs, the oldest one is forgotten.
-const MAX_RUNS: usize = 32;
+/// This many runs are kept however old they are.
+const KEPT_RUNS: usize = 32;
+/// Beyond this many runs, the oldest one is forgotten however new it is.
+const MAX_RUNS: usize = 1024;
 
 /// A set of slots. It is as large as the number of interruptions of its target, however long that has run.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -51,7 +53,23 @@ impl Run {
 impl SlotSet {
     pub(super) fn contains(&self, slot: Timestamp) -> bool {
         let has_slot = |run: &Run| (run.first..=run.last).contains(&slot) && run.is_in_step(slot);
-        self.runs.iter().any(has_slot)
+        self.runs.iter().rev().any(has_slot)
+    }
+
+    /// Returns false if `slot` is so old that adding it has no effect.
+    pub(super) fn can_hold(&self, slot: Timestamp) -> bool {
+        self.runs.len() < MAX_RUNS || slot > self.runs[0].last
+    }
+
+    /// Returns true if [`Self::forget_before`] may have an effect.
+    pub(super) const fn is_large(&self) -> bool {
+        self.runs.len() > KEPT_RUNS
+    }
+
+    /// Forgets the runs that end before `oldest`, but for the latest ones.
+    pub(super) fn forget_before(&mut self, oldest: Timestamp) {
+        let n_old = self.runs.partition_point(|run| run.last < oldest);
+        (self.runs).drain(..n_old.min(self.runs.len().saturating_sub(KEPT_RUNS)));
     }
 
     pub(super) const fn n_runs(&self) -> usize {
@@ -136,8 +154,15 @@ mod tests {
         assert_eq!(sent.n_runs(), 2);
         sent.merge(set([70 * 15]));
         assert_eq!(sent.n_runs(), 1);
-        let flapping = set((0..10_000).filter(|n| n % 7 != 0));
+        let (mut flapping, at) = (
+            set((0..10_000).filter(|n| n % 7 != 0)),
+            Timestamp::from_millis,
+        );
         assert_eq!(flapping.n_runs(), MAX_RUNS);
-        assert!(flapping.contains(Timestamp::from_millis(9_999)));
+        assert!(flapping.can_hold(at(5_000)) && !flapping.can_hold(at(7)));
+        flapping.forget_before(at(9_000));
+        assert!(flapping.contains(at(9_001)) && !flapping.contains(at(8_000)));
+        flapping.forget_before(at(20_000));
+        assert_eq!(flapping.n_runs(), KEPT_RUNS);
     }
 }

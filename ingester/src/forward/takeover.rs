@@ -101,6 +101,11 @@ impl Forwarding {
         let held = std::mem::take(&mut *queue.held.lock());
         // Nobody may have taken the shards yet that it has let go of.
         let shards = held.union(&cluster.replicas.shards_of(self.node.id()).collect());
+        let shards = {
+            let families = &mut queue.shared.lock().families;
+            families.release_all();
+            shards.union(&families.shards())
+        };
         let mut peers = self.exchange(queue, &cluster).await.peers;
         let mut next = Some(v1::PageStart::default());
         while let Some(start) = next.filter(|_| !peers.is_empty())
@@ -133,7 +138,7 @@ impl Forwarding {
         start: v1::PageStart,
     ) -> Result<v1::QueuePage, Status> {
         if !start.has_marks && start.key.is_none() {
-            self.note_removed(queue, &shards, Timestamp::MIN);
+            self.note_removed(queue, &shards, |_| true);
         }
         let queue = Arc::clone(queue);
         let page = self.node.offload().run(move || queue.page(&shards, start));

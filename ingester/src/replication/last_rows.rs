@@ -18,8 +18,9 @@ use super::{Replica, transfer};
 /// How long another replica may take to name its last slot.
 pub(crate) const ANSWER_TIME: Duration = Duration::from_secs(1);
 const TRANSFER_TIME: Duration = Duration::from_secs(60);
-/// The pause before the replicas are asked again doubles from the first of these to the second.
-const PAUSES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(60)];
+/// The pause before the replicas are asked again. It doubles each time, up to [`MAX_PAUSE`].
+const FIRST_PAUSE: Duration = Duration::from_secs(2);
+const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 /// Returns the last of `slots` in which `group` was scraped.
 pub(crate) fn last_slot(
@@ -58,6 +59,8 @@ pub(crate) struct Search {
     /// The last slot that was copied from each replica.
     copied: BTreeMap<NodeId, Timestamp>,
     pause: Duration,
+    /// The only ingesters that are asked, unless all replicas are.
+    among: Option<Vec<NodeId>>,
 }
 
 impl Search {
@@ -66,14 +69,23 @@ impl Search {
             group,
             since,
             copied: BTreeMap::new(),
-            pause: PAUSES[0],
+            pause: FIRST_PAUSE,
+            among: None,
+        }
+    }
+
+    /// Makes it ask only the replicas among `nodes`.
+    pub(crate) fn among(self, nodes: Vec<NodeId>) -> Self {
+        Self {
+            among: Some(nodes),
+            ..self
         }
     }
 
     /// Waits for longer than the last time.
     pub(crate) async fn pause(&mut self) {
         sleep(self.pause).await;
-        self.pause = PAUSES[1].min(2 * self.pause);
+        self.pause = MAX_PAUSE.min(2 * self.pause);
     }
 
     /// Copies the `wanted` rows that it has not copied before.
@@ -131,6 +143,11 @@ impl Search {
         let is_replica = cluster.replicas.rank(self.group.shard(), me).is_some();
         let others = (cluster.replicas.of(self.group.shard()))
             .filter(|other| *other != me && is_replica)
+            .filter(|other| {
+                self.among
+                    .as_ref()
+                    .is_none_or(|nodes| nodes.contains(other))
+            })
             .filter_map(|other| cluster.member(other).cloned());
         Some(others.collect())
     }

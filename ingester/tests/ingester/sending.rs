@@ -1,4 +1,5 @@
 //! Every accepted sample leaves by remote write once, soon, and in the order of its series.
+mod family;
 mod receiver;
 mod removal;
 
@@ -206,60 +207,6 @@ async fn the_timestamps_of_a_page_leave_in_order_also_from_a_backlog() {
     seconds(20).await;
     assert!(receiver.assert_complete(&harness, "m").await > 600);
     assert_eq!(receiver.log.lock().n_refusals, 0);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_series_stays_in_order_and_alive_while_targets_share_it_and_pass_it_on() {
-    let targets = ["/0", "/1", "/2", "/3"].map(|path| target("a", path));
-    let (mut harness, receiver) = start("", vec![targets[0].clone()]).await;
-    for one in &targets {
-        harness.exporter.page(&one.settings.metrics_path, "m 1\n");
-    }
-    for (step, pair) in targets.windows(2).enumerate() {
-        receiver.log.lock().is_down = step > 0;
-        harness.discoverer.assign(vec![pair[1].clone()]);
-        seconds(60).await;
-        harness.discoverer.unassign(&pair[0], Reason::Removed);
-        seconds(60).await;
-    }
-    harness.stop_ingester().await;
-    harness.start_ingester();
-    receiver.log.lock().is_down = false;
-    seconds(30).await;
-    assert!(receiver.assert_complete(&harness, "m").await > 50);
-    assert!(receiver.of("m").iter().all(|one| !one.is_marker));
-
-    harness.discoverer.unassign(&targets[3], Reason::Removed);
-    seconds(40).await;
-    assert!(receiver.of("m").last().unwrap().is_marker);
-    assert_eq!(receiver.log.lock().n_refusals, 0);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_target_does_not_end_a_series_again_that_its_successor_has_ended() {
-    let (old, new) = (target("a", "/old"), target("a", "/metrics"));
-    let (mut harness, receiver) = start("", vec![old.clone()]).await;
-    for path in ["/old", "/metrics"] {
-        harness.exporter.page(path, "m 1\nbrief 1\n");
-    }
-    seconds(30).await;
-    receiver.log.lock().is_down = true;
-    harness.discoverer.unassign(&old, Reason::Removed);
-    harness.discoverer.assign(vec![new]);
-    seconds(11).await;
-    harness.exporter.page("/metrics", "m 1\n");
-    seconds(200).await;
-    harness.stop_ingester().await;
-    harness.start_ingester();
-    receiver.log.lock().is_down = false;
-    seconds(10).await;
-    assert!(receiver.assert_complete(&harness, "brief").await > 3);
-    let n_markers = receiver
-        .of("brief")
-        .iter()
-        .filter(|one| one.is_marker)
-        .count();
-    assert_eq!((n_markers, receiver.log.lock().n_refusals), (1, 0));
 }
 
 #[tokio::test(start_paused = true)]

@@ -27,7 +27,7 @@ async fn next_row(replica: &Harness) -> usize {
     n_before
 }
 
-/// Returns for how many seconds a replica stops. In `make long-test`, that outlasts the notes of rounds.
+/// Returns for how many seconds a replica stops. `make long-test` makes that more than the 15 minutes in which every removal is noted.
 fn downtime() -> u64 {
     std::env::var("STOP_SECONDS").map_or(40, |text| text.parse().unwrap())
 }
@@ -90,7 +90,7 @@ async fn rows_after_a_removal_leave_once_whichever_replica_restarts_meanwhile() 
 async fn rows_after_a_removal_leave_once_if_the_target_returns_before_they_are_copied() {
     for (late, is_stopped) in [(0, false), (1, false), (0, true), (1, true)] {
         let (mut pair, receiver, target) = start::<2>().await;
-        // Rows that leave while a replica is stopped overtake its own.
+        // While the late replica is stopped, newer rows leave before those that only it has.
         receiver.log.lock().takes_any_order = is_stopped;
         pair[1 - late].discoverer.unassign(&target, Reason::Removed);
         let n_before = next_row(&pair[late]).await;
@@ -135,10 +135,32 @@ async fn rows_after_a_removal_leave_once_if_a_third_replica_has_missed_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rows_after_a_removal_leave_if_the_sender_is_killed_as_their_replica_returns() {
+async fn rows_after_a_removal_keep_their_order_if_a_third_replica_returns_and_scrapes_on() {
+    for (late, away) in [(0, 1), (0, 2), (1, 0), (1, 2), (2, 0), (2, 1)] {
+        let (mut all, receiver, target) = start::<3>().await;
+        all[away].stop_ingester().await;
+        (all[3 - late - away].discoverer).unassign(&target, Reason::Removed);
+        let n_before = next_row(&all[late]).await;
+        all[late].discoverer.unassign(&target, Reason::Removed);
+        all[away].start_ingester();
+        seconds(45).await;
+        all[away].discoverer.unassign(&target, Reason::Removed);
+        seconds(90).await;
+        for harness in &all {
+            assert!(receiver.assert_complete(harness, "m").await > n_before + 2);
+        }
+        assert_eq!(
+            receiver.log.lock().n_refusals,
+            0,
+            "late {late}, away {away}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rows_after_a_removal_leave_in_order_if_the_sender_is_killed_as_their_replica_returns() {
     for late in 0..2 {
         let (mut pair, receiver, target) = start::<2>().await;
-        receiver.log.lock().takes_any_order = true;
         receiver.log.lock().ignores_repeats = true;
         pair[1 - late].discoverer.unassign(&target, Reason::Removed);
         let n_before = next_row(&pair[late]).await;
