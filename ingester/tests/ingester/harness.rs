@@ -14,7 +14,7 @@ use model::{
 use proto::v1::{self, ingester_client::IngesterClient};
 use runtime::{Components, InProcess, Offload, TokioClock, TracedChannel, serve_grpc};
 use store::Store;
-use tokio_util::sync::CancellationToken;
+use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
 use self::{discoverer::Discoverer, exporter::Exporter};
 
@@ -52,7 +52,7 @@ pub(crate) struct Harness {
     max_scrape_memory: Option<u64>,
     ingester: Option<(
         CancellationToken,
-        tokio::task::JoinHandle<Result<(), ingester::Error>>,
+        AbortOnDropHandle<Result<(), ingester::Error>>,
     )>,
     exporter_stop: CancellationToken,
     discoverer_stop: CancellationToken,
@@ -209,7 +209,7 @@ impl Harness {
             Arc::clone(&self.store),
             stop.clone(),
         );
-        self.ingester = Some((stop, tokio::spawn(run)));
+        self.ingester = Some((stop, AbortOnDropHandle::new(tokio::spawn(run))));
     }
 
     pub(crate) async fn stop_ingester(&mut self) {
