@@ -56,10 +56,25 @@ impl RemovedTargets {
     pub(super) fn first_missing_slot(&self, group: GroupKey) -> Option<Timestamp> {
         self.0.lock().get(&group).copied()
     }
+
+    /// Returns the targets of `shards` that get a note, with their slots: the recent ones, the oldest ones, and each that `is_wanted`.
+    fn to_note(
+        &self,
+        shards: &ShardSet,
+        now: Timestamp,
+        is_wanted: impl Fn(GroupKey) -> bool,
+    ) -> Vec<(Timestamp, GroupKey)> {
+        let mut all = Vec::from_iter(self.0.lock().iter().map(|(group, slot)| (*slot, *group)));
+        all.retain(|(_, group)| shards.contains(group.shard()));
+        all.sort_unstable();
+        let later = all.split_off(N_OLDEST.min(all.len())).into_iter();
+        all.extend(later.filter(|(slot, group)| now - *slot <= NOTED_FOR || is_wanted(*group)));
+        all
+    }
 }
 
 impl Forwarding {
-    /// Notes removed targets of `shards` in the position of `queue`: the recent ones, the oldest ones, and each that `is_wanted`.
+    /// Notes removed targets of `shards` in the position of `queue`. Each that `is_wanted` is among them.
     pub(super) fn note_removed(
         &self,
         queue: &Queue,
@@ -67,17 +82,10 @@ impl Forwarding {
         is_wanted: impl Fn(GroupKey) -> bool,
     ) {
         let now = self.node.now();
-        let mut removed = Vec::from_iter(
-            (self.removed_targets.0.lock().iter())
-                .filter(|(group, _)| shards.contains(group.shard()))
-                .map(|(group, slot)| (*slot, *group)),
-        );
-        removed.sort_unstable();
+        let removed = self.removed_targets.to_note(shards, now, is_wanted);
         let mut position = queue.position.lock();
-        for (index, (slot, group)) in removed.into_iter().enumerate() {
-            if index < N_OLDEST || now - slot <= NOTED_FOR || is_wanted(group) {
-                position.add_late(group, TimeRange::at(slot), now);
-            }
+        for (slot, group) in removed {
+            position.add_late(group, TimeRange::at(slot), now);
         }
     }
 
@@ -89,5 +97,24 @@ impl Forwarding {
                 self.node.offload().run(move || queue.save()).await;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_notes_of_a_long_silence_are_those_of_its_beginning_and_of_the_last_minutes() {
+        let (removed, at) = (RemovedTargets::default(), |minute| {
+            Timestamp::from_millis(minute * 60_000)
+        });
+        for minute in 0..5000 {
+            removed.set(GroupKey(9999 - minute as u64), Some(at(minute)));
+        }
+        let noted = removed.to_note(&ShardSet::ALL, at(5000), |group| group.0 == 9999 - 2000);
+        let expected = (0..1000).chain([2000]).chain(4985..5000).map(at);
+        assert!(noted.iter().map(|(slot, _)| *slot).eq(expected));
+        assert_eq!(removed.to_note(&ShardSet::EMPTY, at(5000), |_| true), []);
     }
 }
