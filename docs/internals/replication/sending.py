@@ -293,14 +293,14 @@ class Cluster:
         if not any(node.stored[other] for node in self.up()):
             self.excuse("S3", "rows away", (row for row in earlier if row in self.accepted))
 
-    def survey(self, me: Ingester) -> dict[str, Ingester] | None:
+    def survey(self, me: Ingester) -> dict[str, Ingester]:
         """Rule 8: returns the holder of each live member, unless the family has to wait."""
         for other in self.up(me) if MUTATION != "loan-marks-not-fetched" else ():
             me.marks.merge(other.marks.of(*RELATIVE))
         holders = {target: node for target in RELATIVE for node in self.up() if SHARD[target] in node.covered}
         is_claimed = any(other.claimed for other in self.up(me)) and MUTATION != "no-claims"
         if is_claimed or (len(holders) < len(RELATIVE) and MUTATION != "moving-ignored"):
-            return None
+            return {}
 
         def is_live(target: str, holder: Ingester) -> bool:
             unsent = (slot for slot in self.unsent_rows(holder, target, END)[0] if (target, slot) not in me.marks.done)
