@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn the_notes_of_a_long_silence_are_those_of_its_beginning_and_of_the_last_minutes() {
-        let (removed, at) = (RemovedTargets::default(), |minute| {
+        let (removed, at) = (RemovedTargets::default(), |minute: i64| {
             Timestamp::from_millis(minute * 60_000)
         });
         for minute in 0..5000 {
