@@ -24,6 +24,7 @@ mod loan;
 mod marks;
 mod metadata;
 mod metrics;
+mod other_replicas;
 mod packer;
 mod peers;
 mod plan;
@@ -63,8 +64,13 @@ use self::{
     arrivals::OpenPushes, queue::Queue, removed::RemovedTargets, sender::Sender,
     settings::QueueSettings,
 };
-pub(crate) use self::{arrivals::Order, metrics::ForwardMetrics, service::Service};
-use crate::{node::Node, replication::Replica, storage::Storage, targets::Targets};
+pub(crate) use self::{
+    arrivals::Order,
+    metrics::ForwardMetrics,
+    other_replicas::{LastRows, OtherReplicas},
+    service::Service,
+};
+use crate::{node::Node, storage::Storage, targets::Targets};
 
 /// How long a sender that is stopped may take to finish its requests, so that nothing is repeated.
 const GRACE: Duration = Duration::from_secs(6);
@@ -177,7 +183,7 @@ impl Forwarding {
     /// Runs a sender for each queue until `stop`, or until [`Self::stop`].
     pub(crate) async fn run(
         self: Arc<Self>,
-        replica: Arc<Replica>,
+        replicas: Arc<dyn OtherReplicas>,
         stop: CancellationToken,
     ) -> Result<(), TaskError> {
         let stopped = self.stopped.clone().drop_guard();
@@ -193,7 +199,7 @@ impl Forwarding {
                 if let Some(queue) = queue {
                     running
                         .entry(name)
-                        .or_insert_with(|| Running::start(&replica, queue, settings));
+                        .or_insert_with(|| Running::start(&self, &replicas, queue, settings));
                 }
             }
             tokio::select! {
@@ -232,12 +238,17 @@ impl Forwarding {
 }
 
 impl Running {
-    fn start(replica: &Arc<Replica>, queue: Arc<Queue>, settings: QueueSettings) -> Self {
+    fn start(
+        forwarding: &Arc<Forwarding>,
+        replicas: &Arc<dyn OtherReplicas>,
+        queue: Arc<Queue>,
+        settings: QueueSettings,
+    ) -> Self {
         let (stop, span) = (
             CancellationToken::new(),
             info_span!("remote write", remote_name = queue.name),
         );
-        let sender = Sender::new(replica, queue, settings.clone(), stop.clone()).run();
+        let sender = Sender::new(forwarding, replicas, queue, settings.clone(), stop.clone()).run();
         let task = AbortOnDropHandle::new(tokio::spawn(sender.instrument(span)));
         Self {
             settings,

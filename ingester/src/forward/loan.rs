@@ -8,6 +8,7 @@ use tonic::Status;
 use tsdb::{MAX_AHEAD, TsdbError};
 
 use super::{
+    LastRows,
     arrivals::LOOKBACK,
     chunk::{Part, closed},
     peers::Peer,
@@ -16,9 +17,8 @@ use super::{
     queue::Queue,
     reader::{Next, Reader},
     relatives::Relations,
-    scraped::time_of,
+    scraped::{is_end, time_of},
 };
-use crate::replication::last_rows::{LastRows, last_slot};
 
 /// How long another ingester may take to read and pass its rows.
 const LOAN_TIME: Duration = Duration::from_secs(30);
@@ -178,8 +178,9 @@ impl Relations {
         let Some(Ok(slots)) = removed.map(|slot| TimeRange::new(slot, until)) else {
             return Ok(None);
         };
-        let last = (self.forwarding.storage).with_db(move |db| last_slot(db, group, slots));
-        let start = (last.await?).map_or(slots.start(), |slot| slot + Millis::new(1));
+        let rows = (self.forwarding.storage).with_db(move |db| db.headers(group, slots));
+        let last = rows.await?.into_iter().rfind(|row| !is_end(row));
+        let start = last.map_or(slots.start(), |row| row.slot + Millis::new(1));
         let Ok(slots) = TimeRange::new(start, until) else {
             return Ok(None);
         };

@@ -7,13 +7,12 @@ use proto::v1;
 use tsdb::TsdbError;
 
 use super::{
-    Forwarding,
+    Forwarding, LastRows,
     marks::series_hash,
     queue::Queue,
     relatives::{NOTICE, Relations},
     scraped::is_end,
 };
-use crate::replication::last_rows::{LastRows, Search, Wanted};
 
 /// How far ahead the next row of a target is looked for.
 pub(super) const HORIZON: Millis = Millis::from_seconds(3600);
@@ -103,9 +102,7 @@ impl Relations {
         if peers.is_empty() {
             return LastRows::None;
         }
-        let mut search = Search::new(group, slots.start()).among(peers);
-        // Boxed, since few rounds get here.
-        Box::pin(search.copy(&self.replica, Wanted::Until(slots.end()))).await
+        self.replicas.copy_rows(group, slots, peers).await
     }
 }
 

@@ -14,8 +14,8 @@ use tokio::time::sleep;
 use tonic::{Code, Status};
 use tracing::debug;
 
-use super::{Forwarding, peers::Peer, plan::Window, queue::Queue};
-use crate::{replication::Replica, targets::TargetState};
+use super::{Forwarding, OtherReplicas, peers::Peer, plan::Window, queue::Queue};
+use crate::targets::TargetState;
 
 /// In a cluster, rows leave this long after their slots at the earliest. By then, all senders know the series of new targets.
 pub(super) const NOTICE: Millis = Millis::from_seconds(1);
@@ -27,7 +27,7 @@ const MAX_NEWS: usize = 1 << 19;
 /// The part of a sender that knows the relatives of its targets.
 pub(super) struct Relations {
     pub(super) forwarding: Arc<Forwarding>,
-    pub(super) replica: Arc<Replica>,
+    pub(super) replicas: Arc<dyn OtherReplicas>,
     pub(super) queue: Arc<Queue>,
     /// Whether metadata travels with the samples.
     pub(super) sends_metadata: bool,
@@ -67,13 +67,14 @@ pub(super) struct LastRound {
 impl Relations {
     /// Lasts as long as the sender, and lends the rows of `queue` meanwhile.
     pub(super) fn new(
-        replica: &Arc<Replica>,
+        forwarding: &Arc<Forwarding>,
+        replicas: &Arc<dyn OtherReplicas>,
         queue: &Arc<Queue>,
         sends_metadata: bool,
     ) -> Arc<Self> {
         let relations = Arc::new(Self {
-            forwarding: Arc::clone(&replica.forwarding),
-            replica: Arc::clone(replica),
+            forwarding: Arc::clone(forwarding),
+            replicas: Arc::clone(replicas),
             queue: Arc::clone(queue),
             sends_metadata,
             view: Mutex::default(),

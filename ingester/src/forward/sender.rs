@@ -14,7 +14,7 @@ use tracing::warn;
 use tsdb::TsdbError;
 
 use super::{
-    Forwarding,
+    Forwarding, OtherReplicas,
     endpoint::Endpoint,
     exchange::Reports,
     lanes::Effort,
@@ -29,7 +29,6 @@ use super::{
     round::{Finished, Round},
     settings::QueueSettings,
 };
-use crate::replication::Replica;
 
 /// How long the shards of a member that has a lease but does not answer stay with it.
 const TAKEOVER_DELAY: Duration = Duration::from_secs(15);
@@ -75,14 +74,19 @@ enum Held {
 
 impl Sender {
     pub(super) fn new(
-        replica: &Arc<Replica>,
+        forwarding: &Arc<Forwarding>,
+        replicas: &Arc<dyn OtherReplicas>,
         queue: Arc<Queue>,
         settings: QueueSettings,
         stop: CancellationToken,
     ) -> Self {
-        let forwarding = &replica.forwarding;
         Self {
-            relations: Relations::new(replica, &queue, settings.remote.message == Version::V2),
+            relations: Relations::new(
+                forwarding,
+                replicas,
+                &queue,
+                settings.remote.message == Version::V2,
+            ),
             endpoint: Endpoint::new(forwarding, queue, settings, stop),
             forwarding: Arc::clone(forwarding),
             ranks: Default::default(),

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use coverage::{ShardSet, Transfer};
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use model::{GroupKey, Millis, NodeId, Outcome, TimeRange, Timestamp};
 use proto::v1::{self, scrapes_client::ScrapesClient};
 use runtime::TracedChannel;
@@ -14,6 +14,7 @@ use tracing::warn;
 use tsdb::{Tsdb, TsdbError};
 
 use super::{Replica, transfer};
+use crate::forward::{LastRows, OtherReplicas};
 
 /// How long another replica may take to name its last slot.
 pub(crate) const ANSWER_TIME: Duration = Duration::from_secs(1);
@@ -31,17 +32,6 @@ pub(crate) fn last_slot(
     let mut rows = db.headers(group, slots)?.into_iter();
     let last = rows.rfind(|row| row.stamp.outcome != Outcome::End);
     Ok(last.map(|row| row.slot))
-}
-
-/// What the other replicas have of a removed target. Of several answers, the greatest counts.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum LastRows {
-    /// They have no further rows, and will scrape none.
-    None,
-    /// A replica has not answered, or may still scrape a wanted slot.
-    Unknown,
-    /// The rows up to this slot were copied.
-    Copied(Timestamp),
 }
 
 /// The slots that a [`Search`] is for.
@@ -71,14 +61,6 @@ impl Search {
             copied: BTreeMap::new(),
             pause: FIRST_PAUSE,
             among: None,
-        }
-    }
-
-    /// Makes it ask only the replicas among `nodes`.
-    pub(crate) fn among(self, nodes: Vec<NodeId>) -> Self {
-        Self {
-            among: Some(nodes),
-            ..self
         }
     }
 
@@ -187,6 +169,19 @@ impl Search {
             Ok(()) => LastRows::Copied(last),
             Err(_) => LastRows::Unknown,
         }
+    }
+}
+
+impl OtherReplicas for Replica {
+    fn copy_rows(
+        &self,
+        group: GroupKey,
+        slots: TimeRange,
+        nodes: Vec<NodeId>,
+    ) -> BoxFuture<'_, LastRows> {
+        let mut search = Search::new(group, slots.start());
+        search.among = Some(nodes);
+        Box::pin(async move { search.copy(self, Wanted::Until(slots.end())).await })
     }
 }
 

@@ -14,7 +14,8 @@ use tsdb::{RowValues, Tsdb, TsdbError};
 
 use super::gaps::Gaps;
 use crate::{
-    replication::last_rows::{self, LastRows, Search, Wanted},
+    forward::LastRows,
+    replication::last_rows::{self, Search, Wanted},
     scrape::Scraping,
     storage::state::{PendingEnd, StateStore},
     targets::TargetState,

@@ -7,7 +7,8 @@ use model::{GroupKey, TimeRange};
 use tokio::task::JoinSet;
 
 use crate::{
-    replication::last_rows::{LastRows, Search, Wanted},
+    forward::LastRows,
+    replication::last_rows::{Search, Wanted},
     scrape::Scraping,
     storage::state::StateStore,
 };
