@@ -65,9 +65,14 @@ MUTATIONS = {
     "ended-unannounced": "a target that has ended is announced only by the next round",
     "sent-rows-unlearned": "a new holder announces only the targets that have unsent rows",
     "relative-hole-ignored": "a loan does not end at a hole of a holder",
+    "pushes-unannounced": "pushed series are announced only by the round that reads them",
+    "pushes-sent-alone": "the holder of a pushed member sends its samples itself",
+    "pushed-end-ignored": "a loan has pushed samples that its holder would not send yet",
+    "no-receipt": "pushed samples count as read once they are lent",
+    "lent-pushes-passed": "the position of a holder passes pushes that the leader has not sent",
     "last-rows-uncopied": "a replica ends a removed target without asking the others for later rows",
     "last-rows-asked-once": "it does not ask again after it has copied some",
-    "last-rows-unnoted": "the rows that it copies are not noted in the position",
+    "last-rows-unnoted": "these rows are noted in the position neither when they are copied nor when they are shared",
     "silence-is-final": "it stops asking although a replica has not answered",
     "scraper-is-final": "it stops asking although a replica still has the target",
     "ends-unnoted": "a holder does not note its removed targets in the position",
@@ -75,7 +80,6 @@ MUTATIONS = {
     "return-forgets": "a replica stops asking when the target returns",
     "asks-behind-copies": "it asks only for the slots after the rows that it has copied",
     "last-rows-unshared": "it does not give the last rows to the other replicas",
-    "shared-rows-unnoted": "a replica that has these rows already does not note them",
     "noted-rows-passed": "noted rows are not sent if a later row was",
     "skipped-slots-unasked": "a holder does not ask the other replicas for the slots that a row skips",
     "oldest-ends-unnoted": "rounds do not note the removals from the beginning of a silence",
@@ -90,7 +94,6 @@ DISTURBED, WRITTEN, END = 70, 85, 120
 SHARDS = (0, 1)
 SHARD = {"fast": 0, "slow": 0, "new": 1, "a": 0, "b": 1, "p": 0, "q": 1}
 INTERVAL = {"fast": 2, "slow": 15, "new": 2, "a": 6, "b": 6}  # The targets. The other series are pushed.
-RELATIVE = {"a": "b", "b": "a"}  # These targets write one series.
 KINDS = ("stop", "edit", "crash", "outage", "rank", "stall", "miss-rows", "miss-pushes", "deaf")
 THEMES = ("miss-pushes outage", "miss-pushes stall", "miss-pushes crash stop", "miss-rows rank", "edit rank stall", "outage stop rank", "deaf stop rank")
 
@@ -108,13 +111,12 @@ AIMED: dict[str, list[Event]] = {
     "first-despite-mark": [(15, "miss-rows", 1, 20), (28, "stop", 0, 20)],
     "last-rows-uncopied": [(20, "deaf", 0, 20)],
     "last-rows-asked-once": [(20, "deaf", 0, 20)],
-    "last-rows-unnoted": [(20, "deaf", 2, 40), (30, "stop", 0, 20)],
+    "last-rows-unnoted": [(20, "deaf", 0, 30), (28, "stop", 0, 23)],
     "silence-is-final": [(20, "deaf", 0, 8), (28, "stop", 0, 30), (20, "rank", 0, 60)],
     "scraper-is-final": [(20, "deaf", 0, 40), (24, "stop", 0, 19), (20, "rank", 0, 60)],
     "ends-unnoted": [(20, "deaf", 0, 20), (30, "crash", 1, 20)],
-    "old-ends-untold": [(20, "deaf", 1, 60), (28, "stop", 1, 28)],
-    "shared-rows-unnoted": [(20, "deaf", 0, 8), (28, "stop", 0, 28), (67, "crash", 1, 20)],
-    "return-forgets": [(20, "deaf", 0, 20)],
+    "old-ends-untold": [(10, "stop", 2, 35), (20, "deaf", 0, 80), (20, "rank", 0, 60), (28, "stop", 0, 17), (42, "stall", 1, 8), (48, "stop", 1, 40)],
+    "return-forgets": [(20, "deaf", 0, 40), (34, "stop", 0, 28)],
     "noted-rows-passed": [(20, "deaf", 0, 20), (28, "stop", 0, 30)],
     "last-rows-unshared": [(20, "deaf", 1, 20), (20, "stop", 2, 12), (20, "deaf", 2, 20), (28, "stop", 1, 30)],
     "asks-behind-copies": [(20, "deaf", 1, 20), (20, "stop", 2, 12), (20, "deaf", 2, 20), (28, "stop", 1, 30)],
@@ -123,6 +125,10 @@ AIMED: dict[str, list[Event]] = {
     "skipped-slots-unasked": [(20, "deaf", 0, 8), (20, "stop", 2, 7), (20, "deaf", 2, 40), (20, "rank", 2, 0)],
     "oldest-ends-unnoted": [(20, "deaf", 1, 60), (28, "stop", 1, 20), (47, "stall", 0, 10), (54, "crash", 0, 20)],
     "return-unnoticed": [(15, "stop", 1, 32), (20, "deaf", 1, 60), (53, "crash", 0, 20), (20, "rank", 1, 60)],
+    "pushes-unannounced": [(31, "outage", 0, 8)],
+    "pushed-end-ignored": [(31, "stall", 5, 30), (34, "miss-pushes", 3, 30)],
+    "no-receipt": [(24, "edit", 5, 3), (27, "edit", 4, 8)],
+    "lent-pushes-passed": [(43, "outage", 0, 30)],
     "notes-not-copied": [(20, "miss-pushes", 0, 25), (40, "stall", 0, 22), (40, "stall", 1, 22), (61, "crash", 1, 20)],
 }
 
@@ -136,20 +142,24 @@ class Marks:
     slots: dict[str, tuple[int, int]] = field(default_factory=dict)
     newest: dict[str, int] = field(default_factory=dict)
     done: set[Sample] = field(default_factory=set)  # rows and records
+    receipts: set[Sample] = field(default_factory=set)  # the pushed group and the number of each loan that was sent
+    until: dict[str, int] = field(default_factory=dict)  # the end of the last loan of a pushed group
 
     def of(self, *groups: str) -> "Marks":
         slots = {target: mark for target, mark in self.slots.items() if target in groups}
         newest = {series: time for series, time in self.newest.items() if series in groups}
-        return Marks(slots, newest, {sample for sample in self.done if sample[0] in groups})
+        done, receipts = ({one for one in both if one[0] in groups} for both in (self.done, self.receipts))
+        return Marks(slots, newest, done, receipts, {series: time for series, time in self.until.items() if series in groups})
 
     def merge(self, other: "Marks") -> None:
         for target, theirs in other.slots.items():
             early, late = sorted((self.slots.get(target, theirs), theirs))
             # Nothing is known of the slots between two ranges, so the later one wins.
             self.slots[target] = (early[0], max(early[1], late[1])) if late[0] <= early[1] else late
-        for series, time in other.newest.items():
-            self.newest[series] = max(time, self.newest.get(series, time))
+        for own, times in ((self.newest, other.newest), (self.until, other.until)):
+            own |= {series: max(time, own.get(series, time)) for series, time in times.items()}
         self.done |= other.done
+        self.receipts |= other.receipts
 
 
 @dataclass(eq=False)
@@ -162,15 +172,17 @@ class Ingester:
     sent: list[int] = field(default_factory=lambda: [0, 0])  # the position
     marks: Marks = field(default_factory=Marks)
     held: dict[int, int] = field(default_factory=dict)  # shard: the oldest pushed timestamp that the next round reads
+    lent: tuple[int, int] = (0, END)  # the number of its last loan of the pushed series q, and the oldest timestamp that was unread then
     searched: set[int] = field(default_factory=set)  # the held shards that need no look back
-    scraped: set[str] = field(default_factory=set)  # the targets of which this process has stored a row
+    scraped: set[str] = field(default_factory=set)  # the groups of which this process has stored a row
     announced: set[str] = field(default_factory=set)  # the targets whose series it has announced since it started, or took their shards
     introduced: set[int] = field(default_factory=set)  # the held shards of which it has announced all targets
     index: set[str] = field(default_factory=set)  # the targets whose series it has ever announced
-    is_related: bool = False  # whether it knows that a and b are a family
+    is_related: bool = False  # whether it knows that a and its relative are a family
     is_quiet: bool = False  # whether its last survey has found at most one live member
     claimed: set[str] = field(default_factory=set)  # the targets whose rows its round may send
     covered: dict[int, int] = field(default_factory=dict)  # held shard: how far the last plan has found it without holes
+    pushed_end: dict[int, int] = field(default_factory=dict)  # held shard: how far the last plan sends its pushed samples
     is_old_end: bool = False  # whether the removal of the target `new` is among its oldest ones
     n_answering: int = 0  # the ingesters that have answered its last exchange
     stopped: int = 0  # when it has last gone down
@@ -193,6 +205,12 @@ class Ingester:
 
     def has_unsent_rows(self, target: str) -> bool:
         return SHARD[target] in self.held and max(self.stored[target], default=0) > self.sent[SHARD[target]]
+
+    def first_unread(self, series: str) -> int:
+        """Rule 8: lent timestamps stay unread until the marks have the receipt of their loan."""
+        number, since = self.lent
+        is_open = series == "q" and (series, number) not in self.marks.receipts and MUTATION != "no-receipt"
+        return min(self.held[SHARD[series]], since if is_open else END)
 
     def merge_position(self, sent: list[int]) -> None:
         self.sent = [max(pair) for pair in zip(self.sent, sent, strict=True)]
@@ -229,6 +247,12 @@ class Cluster:
         self.pushes: dict[Sample, dict[Ingester, int]] = {}  # with the arrivals to come
         self.flagged: set[Sample] = set()  # the pushes that every replica is told to journal
         self.newest = {"p": 0, "q": 0}
+        other = "q" if seed % 5 >= 3 else "b"
+        self.relative = {"a": other, other: "a"}  # These groups write one series.
+        # A pushed member leads, unless the holder of a has one, too.
+        self.leaders = ["q", "a", "b"] if seed % 5 == 3 else ["a", "b", "q"]
+        self.first_push = self.rng.choice((1, start)) if other == "q" else 1
+        self.n_loans = 0
         # The rest is known only to the checks.
         self.accepted: dict[Sample, int] = {}
         self.received: list[tuple[Sample, int]] = []
@@ -269,13 +293,16 @@ class Cluster:
             me.add_page(other, shard, "fetched")
 
     def is_running(self, target: str) -> bool:
+        if target not in INTERVAL:
+            return self.now < WRITTEN + SPREAD
         return self.now < self.slots[target].stop or any(other == target for other, _ in self.scrapes)
 
     def learn(self, me: Ingester, read: str = "") -> None:
-        """Rule 8: announces the series of the targets that it has scraped, and of the one that is `read`."""
-        for target, relative in RELATIVE.items():
+        """Rule 8: announces the series of the groups that it has stored, and of the one that is `read`."""
+        for target, relative in self.relative.items():
             is_mine = SHARD[target] in me.held or MUTATION != "only-holders-announce"
             is_new = is_mine and target in me.scraped and (self.is_running(target) or MUTATION != "ended-unannounced")
+            is_new &= target in INTERVAL or MUTATION != "pushes-unannounced"
             if target not in me.announced and (target == read or is_new):
                 me.announced.add(target)
                 me.index.add(target)
@@ -286,7 +313,7 @@ class Cluster:
 
     def excuse_unknown_relative(self, me: Ingester, other: str, newest: int) -> None:
         """A target is announced by its first row, which a slow scrape brings after the notice."""
-        earlier = [(other, slot) for slot in self.slots[other] if slot < newest]
+        earlier = [(other, slot) for slot in self.slots.get(other, range(END)) if slot < newest]
         holder = next((node for node in self.up() if SHARD[other] in node.held), None)
         if not holder or not holder.stored[other]:
             self.excuse("S3", "slow first scrape", (row for row in earlier if self.scrapes.get(row, 0) > row[1] + 1 + NOTICE * bool(self.up(me))))
@@ -296,13 +323,15 @@ class Cluster:
     def survey(self, me: Ingester) -> dict[str, Ingester]:
         """Rule 8: returns the holder of each live member, unless the family has to wait."""
         for other in self.up(me) if MUTATION != "loan-marks-not-fetched" else ():
-            me.marks.merge(other.marks.of(*RELATIVE))
-        holders = {target: node for target in RELATIVE for node in self.up() if SHARD[target] in node.covered}
+            me.marks.merge(other.marks.of(*self.relative))
+        holders = {target: node for target in self.relative for node in self.up() if SHARD[target] in node.covered}
         is_claimed = any(other.claimed for other in self.up(me)) and MUTATION != "no-claims"
-        if is_claimed or (len(holders) < len(RELATIVE) and MUTATION != "moving-ignored"):
+        if is_claimed or (len(holders) < len(self.relative) and MUTATION != "moving-ignored"):
             return {}
 
         def is_live(target: str, holder: Ingester) -> bool:
+            if target not in INTERVAL:
+                return self.is_running(target) or not holder.pushed_end[SHARD[target]] or any(self.read_pushes(holder, target, END)[0])
             unsent = (slot for slot in self.unsent_rows(holder, target, END)[0] if (target, slot) not in me.marks.done)
             return self.is_running(target) or self.complete_until(holder, target) < END or any(unsent)
 
@@ -314,6 +343,8 @@ class Cluster:
 
     def complete_until(self, holder: Ingester, target: str) -> int:
         """Rule 8: returns the time before which `holder` will get no further row of `target`."""
+        if target not in INTERVAL:
+            return END if MUTATION == "pushed-end-ignored" else holder.pushed_end[SHARD[target]]
         last = max(holder.marks.slots.get(target, (0, 0))[1], min(holder.sent))
         holes = [slot for slot in holder.holes[SHARD[target]] if slot > last and MUTATION != "relative-hole-ignored"]
         due = [slot for slot in self.slots[target] if slot > self.now or (target, slot) in self.scrapes]
@@ -322,9 +353,9 @@ class Cluster:
     def lead(self, me: Ingester, present: int) -> Generator[None, None, Request]:
         """Rule 8: returns the rows of the family if `me` is its leader."""
         request: Request = ([], Marks())
-        for claims in (RELATIVE, ()):
+        for claims in (self.relative, ()):
             live = self.survey(me)
-            if not live or live[min(live)] is not me:
+            if not live or live[min(live, key=self.leaders.index)] is not me:
                 me.claimed = set()
                 return request
             me.claimed |= set(claims)
@@ -333,14 +364,19 @@ class Cluster:
         for target, holder in live.items():
             if SHARD[target] not in holder.covered or (holder is not me and holder.claimed and MUTATION != "no-claims"):
                 return request
-            holder.marks.merge(me.marks.of(*RELATIVE))
+            holder.marks.merge(me.marks.of(*self.relative))
             self.learn(holder, target)
-            waiting = self.read_rows(holder, target, holder.covered[SHARD[target]], until)[2]
-            until = min(until, waiting - 1)
+            if target in INTERVAL:
+                until = min(until, self.read_rows(holder, target, holder.covered[SHARD[target]], until)[2] - 1)
+            else:
+                until = min(until, self.complete_until(holder, target))
         for target, holder in live.items():
-            slots, marks, _ = self.read_rows(holder, target, holder.covered[SHARD[target]], until)
+            if target in INTERVAL:
+                slots, marks, _ = self.read_rows(holder, target, holder.covered[SHARD[target]], until)
+            else:
+                slots, marks = self.lend_pushes(holder, target, until)
             request[0].extend((target, slot) for slot in slots)
-            request[1].merge(marks if slots else Marks())
+            request[1].merge(marks if slots or marks.receipts else Marks())
         request[0].sort(key=lambda row: row[1])
         return request
 
@@ -358,7 +394,7 @@ class Cluster:
         """Rule 3: copies the rows that the other replicas have of the removed target in the slots that its unsent rows skip."""
         for slot in self.unsent_rows(me, "new", covered)[0] if MUTATION != "skipped-slots-unasked" else ():
             previous = max((other for other in me.stored["new"] if other < slot), default=0)
-            self.copy_rows(me, self.up(me), range(previous + 1, slot), "")
+            self.copy_rows(me, self.up(me), range(previous + 1, slot))
             away = (row for row in self.surplus if row[1] < slot and not any(row[1] in node.stored["new"] for node in self.up()))
             self.excuse("S3", "rows away", away)
 
@@ -393,24 +429,34 @@ class Cluster:
 
     def read_pushes(self, me: Ingester, series: str, end: int) -> tuple[list[int], Marks]:
         """Rule 4."""
-        shard, stored, marked = SHARD[series], me.stored[series], me.marks.newest.get(series, 0)
+        stored, marked = me.stored[series], me.marks.newest.get(series, 0)
         records = {s for s in me.journal if s[0] == series and s[1] in stored and s[1] <= end} - me.marks.done
-        since = max(me.held[shard], marked + 1)
+        since = max(me.first_unread(series), marked + 1)
         times = sorted({time for time in stored if since <= time <= end} | {time for _, time in records})
-
         return times, Marks(newest={series: max(times, default=0)}, done=records)
+
+    def lend_pushes(self, me: Ingester, series: str, end: int) -> tuple[list[int], Marks]:
+        """Rule 8."""
+        (times, marks), since = self.read_pushes(me, series, end), me.first_unread(series)
+        self.n_loans += 1
+        me.lent, me.held[SHARD[series]] = (self.n_loans, since), max(since, end + 1)
+        marks.receipts, marks.until = {(series, self.n_loans)}, {series: end}
+        return times, marks
 
     def send(self, me: Ingester) -> Iterator[None]:
         """Reads the held shards, sends one request for each group, and makes progress by rule 5."""
         present = self.now - NOTICE * (MUTATION != "no-notice" and bool(self.up(me)))
         goals, left, requests = [0, 0], END, list[Request]()
         me.covered = {shard: min(present, me.first_hole(shard, me.sent[shard]) - 1) for shard in me.held}
+        for shard, whole in me.covered.items():
+            lacks_pushes = max(me.lost[shard], default=0) > me.sent[shard]  # They may have any timestamp.
+            me.pushed_end[shard] = {"pushes-jump": whole, "pushes-near-hole": whole - LOOKBACK}.get(MUTATION, 0) if lacks_pushes else whole
         is_old = me.is_old_end and MUTATION != "oldest-ends-unnoted"
         for shard in me.held if is_old or self.now < max(me.end, me.returned * (MUTATION != "return-unnoticed")) + NOTED else ():
             self.note_end(me, shard, "ends-unnoted")
         for shard in me.held.keys() - me.searched:
             self.look_back(me, shard)
-        for target in RELATIVE:
+        for target in self.relative:
             is_taken = SHARD[target] in me.held.keys() - me.introduced and MUTATION != "sent-rows-unlearned"
             if me.has_unsent_rows(target) or (is_taken and me.stored[target] and self.is_running(target)):
                 self.learn(me, target)
@@ -421,28 +467,28 @@ class Cluster:
         family = []
         for group in (group for group in self.groups if SHARD[group] in me.held):
             shard = SHARD[group]
-            end = whole = me.covered[shard]
-            if max(me.lost[shard], default=0) > me.sent[shard]:  # The pushes that it lacks may have any timestamp.
-                end = {"pushes-jump": whole, "pushes-near-hole": whole - LOOKBACK}.get(MUTATION, 0)
+            end, whole = me.pushed_end[shard], me.covered[shard]
             goals[shard] = min(present if MUTATION == "past-hole" else end, END if MUTATION == "past-watermark" else self.watermark)
-            if group in RELATIVE and me.is_related and not me.is_quiet and MUTATION != "no-family":
+            is_alone = MUTATION == "no-family" or (MUTATION == "pushes-sent-alone" and group not in INTERVAL)
+            if group in self.relative and me.is_related and not me.is_quiet and not is_alone:
                 family.append(group)
-            elif group in INTERVAL:
-                slots, marks, waiting = self.read_rows(me, group, whole, present)
-                requests.append(([(group, slot) for slot in slots], marks))
+                continue
+            if group in INTERVAL:
+                times, marks, waiting = self.read_rows(me, group, whole, present)
                 left = min(left, waiting)
-                if group in RELATIVE and slots:
-                    me.claimed |= {group} if MUTATION != "alone-unclaimed" else set()
-                    self.excuse_unknown_relative(me, RELATIVE[group], slots[-1] * (not me.is_related))
             else:
                 times, marks = self.read_pushes(me, group, end)
-                requests.append(([(group, time) for time in times], marks))
-                me.held[shard] = max(me.held[shard], end + 1)
+                me.held[shard] = max(me.first_unread(group), end + 1)
+                me.lent = (0, END) if group == "q" else me.lent
+            requests.append(([(group, time) for time in times], marks))
+            if group in self.relative and times:
+                me.claimed |= {group} if MUTATION != "alone-unclaimed" else set()
+                self.excuse_unknown_relative(me, self.relative[group], times[-1] * (not me.is_related))
         if family:
             requests.append((yield from self.lead(me, present)))
-            unsent = ((target, slot) for target in family for slot in self.unsent_rows(me, target, present)[0])
+            unsent = ((target, slot) for target in family if target in INTERVAL for slot in self.unsent_rows(me, target, present)[0])
             left = min([left, *(row[1] for row in unsent if row not in requests[-1][0] and MUTATION != "lent-rows-passed")])
-        for samples, marks in (request for request in requests if request[0]):
+        for samples, marks in (request for request in requests if request[0] or request[1].receipts):
             if MUTATION == "marks-before-answer":
                 me.marks.merge(marks)
             yield
@@ -451,6 +497,8 @@ class Cluster:
             self.received += [(sample, self.now) for sample in samples]
             me.marks.merge(marks)
         yield
+        if "q" in family and me.first_unread("q") <= goals[SHARD["q"]] and MUTATION != "lent-pushes-passed":
+            left = min(left, me.marks.until.get("q", 0) + 1)
         me.claimed = set()
         me.merge_position([min(goal, left - 1) for goal in goals])
 
@@ -505,6 +553,7 @@ class Cluster:
             else:
                 self.hand_over(me)
             me.held, me.covered, me.rounds, me.until["down"], me.stopped = {}, {}, None, self.now + length, self.now
+            me.lent = (0, END)
             me.scraped, me.announced, me.index, me.introduced, me.is_related = set(), set(), set(), set(), False
             for shard in SHARDS:
                 me.lose(shard, range(self.watermark + 1, self.now + length + SPREAD))
@@ -512,7 +561,7 @@ class Cluster:
     def scrape(self) -> None:
         for target, slots in self.slots.items():
             if self.now in slots and (target != "new" or self.now not in self.gone):
-                self.scrapes[target, self.now] = self.now + self.rng.choice((0, (1 + NOTICE) * (target in RELATIVE), slots.step - 1))
+                self.scrapes[target, self.now] = self.now + self.rng.choice((0, (1 + NOTICE) * (target in self.relative), slots.step - 1))
         for target, slot in [row for row, commit in self.scrapes.items() if commit == self.now]:
             del self.scrapes[target, slot]
             for node in self.up():
@@ -531,19 +580,19 @@ class Cluster:
         if shard == SHARD["new"] and me.end < END and self.now in self.gone and mutation != MUTATION:
             me.late["new", me.end] = self.now
 
-    def copy_rows(self, me: Ingester, sources: list[Ingester], slots: range, mutation: str) -> list[int]:
+    def copy_rows(self, me: Ingester, sources: list[Ingester], slots: range) -> list[int]:
         """Rule 10: copies the rows that `me` lacks of the removed target, and returns their slots."""
         rows = me.stored["new"]
         lacking = {slot: at for node in sources for slot, at in node.stored["new"].items() if slot in slots and slot in self.gone and slot not in rows}
-        me.late |= {("new", slot): self.now for slot in lacking if mutation != MUTATION}
+        me.late |= {("new", slot): self.now for slot in lacking if MUTATION != "last-rows-unnoted"}
         rows |= lacking
         return list(lacking)
 
     def share_rows(self, me: Ingester) -> None:
         """Rule 10: every replica copies and notes the rows that were scraped after the removal."""
         for node in self.nodes:
-            self.copy_rows(node, [me], range(me.since, END), "")
-            if MUTATION != "shared-rows-unnoted":
+            self.copy_rows(node, [me], range(me.since, END))
+            if MUTATION != "last-rows-unnoted":
                 node.late |= {("new", slot): self.now for slot in me.stored["new"] if me.since <= slot < self.gone.stop}
 
     def end_target(self, me: Ingester) -> None:
@@ -561,7 +610,7 @@ class Cluster:
             me.end = END
         elif me.end < END and self.now in (self.gone.stop, *range(me.end + END_DELAY, END, ASKING)) and MUTATION != "last-rows-uncopied":
             others = self.up(me)
-            if copied := self.copy_rows(me, others, range(me.end if MUTATION == "asks-behind-copies" else me.since, END), "last-rows-unnoted"):
+            if copied := self.copy_rows(me, others, range(me.end if MUTATION == "asks-behind-copies" else me.since, END)):
                 me.end = max(me.end, max(copied) + step) if MUTATION != "last-rows-asked-once" else END
             elif (len(others) == len(self.nodes) - 1 or MUTATION == "silence-is-final") and (
                 not is_gone or all(node.has_heard for node in others) or MUTATION == "scraper-is-final"
@@ -575,6 +624,9 @@ class Cluster:
             time = self.now - self.rng.choice((0, 1, LOOKBACK, LOOKBACK, 2 * LOOKBACK))
             time = min(time, newest + self.rng.choice((1, 2, END, END)))
             is_busy = any(other == series for other, _ in self.pushes)
+            if series in self.relative:
+                time = self.rng.choice((time, self.now, self.now))
+                is_busy |= self.now < self.first_push or time in self.slots["a"]
             if self.now < WRITTEN and time > 0 and not is_busy and (series, time) not in self.accepted:
                 self.pushes[series, time] = {node: self.now + self.rng.choice((0, 1, SPREAD)) for node in self.nodes}
                 # A replica without holes stores the push before the others, which are told to journal it if that one does.
@@ -590,6 +642,8 @@ class Cluster:
         for sample, arrivals in list(self.pushes.items()):
             for node in [node for node, arrival in arrivals.items() if arrival == self.now]:
                 del arrivals[node]
+                if sample[0] in self.relative and any(sample[1] < slot < self.now - NOTICE * (len(self.up()) > 1) for slot in self.slots["a"]):
+                    self.excuse("S3", "late push", [sample])
                 if node.rounds and node.until["miss-pushes"] <= self.now:
                     self.store_push(node, sample)
                 else:
@@ -609,6 +663,9 @@ class Cluster:
             me.late[sample] = self.now
         me.stored[series][time] = self.accepted[sample] = self.now
         self.newest[series] = max(self.newest[series], time)
+        me.scraped.add(series)
+        if MUTATION != "learn-in-rounds":
+            self.learn(me)
         if SHARD[series] in me.held:
             me.held[SHARD[series]] = min(me.held[SHARD[series]], time)
 
@@ -670,7 +727,7 @@ class Cluster:
         newest = dict.fromkeys(SHARD, 0)
         for sample, now in self.received:
             group, time = sample
-            series = min(group, RELATIVE.get(group, group))
+            series = min(group, self.relative.get(group, group))
             if not self.marks_lost:
                 judge("S2", sample not in arrived, sample, f"is received again at {now}")
             if sample not in arrived and sample not in self.out_of_order:
@@ -680,7 +737,7 @@ class Cluster:
             arrived.setdefault(sample, now)
         for sample, commit in self.accepted.items():
             judge("S1", sample in arrived, sample, "is never received")
-            earlier = [at for (target, slot), at in self.accepted.items() if sample[0] in RELATIVE and target in RELATIVE and slot <= sample[1]]
+            earlier = [at for (target, slot), at in self.accepted.items() if sample[0] in self.relative and target in self.relative and slot <= sample[1]]
             due = max([commit, *earlier]) + BOUND
             if sample in arrived and sample not in self.surplus and self.troubled.isdisjoint(range(commit - BOUND, due + 1)):
                 judge("S4", arrived[sample] <= due, sample, f"is received only at {arrived[sample]}")
