@@ -11,13 +11,14 @@ use crate::{
     error::Error,
     forward::Forwarding,
     node::Node,
+    replication::ship::Shipping,
     storage::{Storage, disk::PATIENCE, ticks},
     targets::Targets,
 };
 
 /// How long an ingester that stops waits for the discoverers.
 const MAX_RESIGNATION: Duration = Duration::from_millis(1500);
-/// How long it goes on after that, until the writers know, too.
+/// How long the ingester goes on after that, until the writers know, too, and its last rows are shipped.
 const LINGER: Duration = Duration::from_millis(300);
 /// How often a store that keeps failing is examined.
 const PROBE_PERIOD: Duration = Duration::from_secs(2);
@@ -37,7 +38,7 @@ pub(crate) async fn wait(
     node: &Node,
     storage: &Storage,
     forwarding: &Forwarding,
-    targets: &Targets,
+    shipping: &Shipping,
     membership: &Membership,
     shutdown: &CancellationToken,
 ) -> Ending {
@@ -50,13 +51,13 @@ pub(crate) async fn wait(
     // Whoever continues must know what was sent before this ingester has no lease.
     forwarding.stop().await;
     let n_ingesters = node.cluster.borrow().members_of(Role::Ingester).count();
-    if n_ingesters > 1
-        && membership.is_leased()
-        && timeout(MAX_RESIGNATION, resign(node, storage, targets, membership))
-            .await
-            .is_err()
-    {
-        debug!("stopping without an answer of the discoverers");
+    if n_ingesters > 1 && membership.is_leased() {
+        let resigned = resign(node, storage, &shipping.targets, membership);
+        if timeout(MAX_RESIGNATION, resigned).await.is_err() {
+            debug!("stopping without an answer of the discoverers");
+        }
+        shipping.outbox.close();
+        sleep(LINGER).await;
     }
     Ending::Shutdown
 }
@@ -68,7 +69,6 @@ async fn resign(node: &Node, storage: &Storage, targets: &Targets, membership: &
     let is_saved = storage.save_coverage(|now| targets.watermark(now)).await;
     if is_saved && storage.with_db(tsdb::Tsdb::sync).await.is_ok() {
         membership.resign().await;
-        sleep(LINGER).await;
     }
 }
 

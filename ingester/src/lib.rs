@@ -216,7 +216,7 @@ pub fn run(
                 &serving.node,
                 &serving.storage,
                 &serving.forwarding,
-                &targets,
+                &serving.shipping,
                 &membership,
                 &shutdown,
             );

@@ -152,6 +152,10 @@ impl Scraper {
             &scraping.cores
         };
         let permit = cores.acquire().await;
+        if scraping.shipping.outbox.is_closed() {
+            // Another replica will scrape the slot. A row that stays here would later replace the one that it has served and sent.
+            return std::future::pending().await;
+        }
         let offload = scraping.node.offload().unless(attempt.is_small());
         let work = move || {
             let mut observed = attempt.observe(&mut cycle);

@@ -1,7 +1,10 @@
 //! The rows that wait for each peer, and the task that keeps a link to each of them.
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
 
 use hashring::Replicas;
@@ -34,7 +37,10 @@ pub(crate) struct Shipment {
 
 /// A queue for each peer with a link.
 #[derive(Debug, Default)]
-pub(crate) struct Outbox(Mutex<BTreeMap<NodeId, Queue>>);
+pub(crate) struct Outbox {
+    queues: Mutex<BTreeMap<NodeId, Queue>>,
+    is_closed: AtomicBool,
+}
 
 #[derive(Debug, Default)]
 struct Queue {
@@ -43,9 +49,19 @@ struct Queue {
 }
 
 impl Outbox {
+    /// Announces that the ingester ends after the next batch.
+    pub(crate) fn close(&self) {
+        self.is_closed.store(true, Relaxed);
+    }
+
+    /// Returns true if a new row might not be shipped any more.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.is_closed.load(Relaxed)
+    }
+
     /// Queues `shipment` for `peers` without waiting. Returns the number of peers for which it was dropped.
     pub(super) fn push(&self, shipment: Shipment, peers: &[NodeId]) -> u64 {
-        let (shipment, mut queues) = (Arc::new(shipment), self.0.lock());
+        let (shipment, mut queues) = (Arc::new(shipment), self.queues.lock());
         let mut n_dropped = 0;
         for peer in peers {
             match queues.get_mut(peer) {
@@ -61,7 +77,7 @@ impl Outbox {
 
     /// Removes and returns the rows for `peer`.
     pub(super) fn take(&self, peer: NodeId) -> VecDeque<Arc<Shipment>> {
-        let queue = self.0.lock().get_mut(&peer).map(std::mem::take);
+        let queue = self.queues.lock().get_mut(&peer).map(std::mem::take);
         queue.unwrap_or_default().rows
     }
 }
@@ -81,13 +97,17 @@ pub(crate) async fn run(shipping: Arc<Shipping>) {
             let is_kept = peers.contains(peer) && !task.is_finished();
             if !is_kept {
                 task.abort();
-                shipping.outbox.0.lock().remove(peer);
+                shipping.outbox.queues.lock().remove(peer);
             }
             is_kept
         });
         for peer in peers {
             links.entry(*peer).or_insert_with(|| {
-                shipping.outbox.0.lock().insert(*peer, Queue::default());
+                shipping
+                    .outbox
+                    .queues
+                    .lock()
+                    .insert(*peer, Queue::default());
                 tasks.spawn(Link::new(Arc::clone(&shipping), *peer).run(progress.subscribe()))
             });
         }
