@@ -3,10 +3,12 @@
 //! ```text
 //! sender: whose turn -> round: groups -> reader: chunks -> packer: requests by series -> lanes -> endpoint
 //!    └ exchange, takeover  │              └ scraped, pushed, journal, question            └ marks
+//!                          ├ learning, announcing: shared series, families
 //!                          └ leader: survey, loan
 //! ```
 //!
 //! `docs/internals/replication/sending.md` has the protocol, and `docs/guides/remote-write.md` what users can rely on.
+mod announcing;
 mod arrivals;
 mod batch;
 mod chunk;
@@ -18,18 +20,21 @@ mod journal;
 mod keys;
 mod lanes;
 mod leader;
+mod learning;
 mod lent_part;
 mod listing;
 mod loan;
 mod marks;
 mod metadata;
 mod metrics;
+mod news;
 mod other_replicas;
 mod packer;
 mod peers;
 mod plan;
 mod position;
 mod pushed;
+mod pushed_member;
 mod question;
 mod queue;
 mod reader;
@@ -46,7 +51,11 @@ mod survey;
 mod takeover;
 mod unread;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::AtomicU64},
+    time::Duration,
+};
 
 use futures::future::join_all;
 use model::Millis;
@@ -93,6 +102,7 @@ pub(crate) struct Forwarding {
     removed: Mutex<BTreeMap<String, (Instant, Arc<Queue>)>>,
     open_pushes: OpenPushes,
     pub(crate) removed_targets: RemovedTargets,
+    n_loans: AtomicU64,
     /// Keeps reading and encoding to one core, however far the queues are behind.
     core: Semaphore,
     stopping: CancellationToken,
@@ -125,6 +135,7 @@ impl Forwarding {
             removed: Mutex::default(),
             open_pushes: OpenPushes::default(),
             removed_targets: RemovedTargets::default(),
+            n_loans: AtomicU64::new(0),
             core: Semaphore::new(1),
             stopping: CancellationToken::new(),
             stopped: CancellationToken::new(),

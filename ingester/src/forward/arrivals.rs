@@ -9,7 +9,7 @@ use coverage::ShardSet;
 use model::{Exemplar, GroupKey, Labels, Millis, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use proto::WriteKind;
-use tsdb::{MAX_AHEAD, PushOutcome, PushedSamples, SampleIndex};
+use tsdb::{MAX_AHEAD, PushOutcome, PushedSamples, SampleIndex, SeriesName};
 
 use super::{
     Forwarding,
@@ -44,6 +44,8 @@ pub(crate) struct OpenPush<'a> {
     series: &'a [PushedSamples<'a>],
     /// The group of each of `series`.
     groups: Vec<GroupKey>,
+    /// The hash of each of `series`.
+    hashes: Vec<u64>,
     order: &'a Order,
     _open: Arc<Vec<GroupKey>>,
 }
@@ -97,7 +99,8 @@ impl Forwarding {
         if self.queues.read().is_empty() {
             return None;
         }
-        let groups: Vec<_> = series.iter().map(|one| one.series.id().group).collect();
+        let ids = series.iter().map(|one| one.series.id());
+        let (groups, hashes): (Vec<_>, _) = ids.map(|id| (id.group, id.fingerprint.0[0])).unzip();
         let mut distinct = groups.clone();
         distinct.sort_unstable();
         distinct.dedup();
@@ -109,6 +112,7 @@ impl Forwarding {
             forwarding: self,
             series,
             groups,
+            hashes,
             order,
             _open: distinct,
         })
@@ -163,7 +167,11 @@ impl OpenPush<'_> {
                 .iter()
                 .map(|(group, all)| Record::of_exemplars(*group, now, all, now)),
         );
+        let accepted = self.accepted_series(outcome);
         for queue in self.forwarding.all_queues() {
+            for (group, series) in &accepted {
+                queue.shared.lock().learn_arrived(*group, series, now);
+            }
             let records = queue.record(&records, now).into_iter();
             let recorded = records.map(|record| (record.key.group, TimeRange::at(record.key.at)));
             let mut unread = queue.unread.lock();
@@ -183,6 +191,18 @@ impl OpenPush<'_> {
             }
         }
         journaled
+    }
+
+    /// Returns the hashes of the series without a rejected sample, by group. Overflow is left out, since the rows of its target have its series.
+    fn accepted_series(&self, outcome: &PushOutcome) -> BTreeMap<GroupKey, Vec<u64>> {
+        let rejected: HashSet<_> = outcome.rejected.iter().map(|one| one.series).collect();
+        let mut all: BTreeMap<GroupKey, Vec<u64>> = BTreeMap::new();
+        for (index, one) in self.series.iter().enumerate() {
+            if !matches!(one.series, SeriesName::InGroup(..)) && !rejected.contains(&index) {
+                (all.entry(self.groups[index]).or_default()).push(self.hashes[index]);
+            }
+        }
+        all
     }
 
     /// Returns the groups of which all samples go into the journal.
@@ -289,8 +309,7 @@ impl OpenPush<'_> {
                 if let Some(n_left @ 1..) = unstored.get_mut(&(series, at)) {
                     *n_left -= 1;
                 } else if at < now - MAX_MARKED_AGE || is_hidden(SampleIndex { series, at }) {
-                    let hash = one.series.id().fingerprint.0[0];
-                    hidden.entry((*group, at)).or_default().push(hash);
+                    (hidden.entry((*group, at)).or_default()).push(self.hashes[series]);
                 } else {
                     let time = times.entry(*group).or_insert(TimeRange::at(at));
                     *time = time.union(TimeRange::at(at));

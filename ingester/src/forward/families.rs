@@ -1,4 +1,4 @@
-//! The **families** that this ingester knows of: targets that are linked by the series which they share.
+//! The **families** that this ingester knows of: targets and pushed groups that are linked by the series which they share.
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -16,9 +16,9 @@ pub(super) struct Families {
     members: BTreeMap<GroupKey, Member>,
     /// By the version at which each was founded.
     all: BTreeMap<u64, Family>,
-    /// Grows whenever targets join a family.
+    /// Grows whenever groups join a family.
     version: u64,
-    /// The targets whose rows the current round may send, alone or for their families.
+    /// The groups whose rows the current round may send, alone or for their families.
     claimed: BTreeSet<GroupKey>,
 }
 
@@ -26,7 +26,7 @@ struct Member {
     family: u64,
     /// The sweeps since it was last announced or found live.
     age: u8,
-    /// The hashes of its series that other targets have, too.
+    /// The hashes of its series that other groups have, too.
     shared: Arc<HashSet<u64>>,
 }
 
@@ -37,7 +37,7 @@ struct Family {
     live: Vec<GroupKey>,
     /// Whether that was at most one, which its holder then sends alone.
     is_quiet: bool,
-    /// The version at which targets have last joined.
+    /// The version at which groups have last joined.
     joined: u64,
 }
 

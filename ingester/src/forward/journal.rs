@@ -136,11 +136,6 @@ impl Journal {
         self.times.lock().clone()
     }
 
-    /// Returns the earliest time of the records of `group`.
-    pub(super) fn first_time(&self, group: GroupKey) -> Option<Timestamp> {
-        self.times.lock().get(&group).map(|time| time.start())
-    }
-
     pub(super) fn read(
         &self,
         group: GroupKey,

@@ -1,8 +1,9 @@
-//! The **leader** of a family is the holder of its live member with the lowest key. It borrows the rows of all members, and sends them in the order of their times.
+//! The **leader** of a family is the holder of its first live member: a pushed one if there is any, and that with the lowest key.
+//! The leader borrows the rows of all members, and sends them in the order of their times.
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use model::{GroupKey, NodeId, Timestamp};
+use model::{GroupKey, Millis, NodeId, Timestamp};
 use proto::v1::MemberRows;
 use tsdb::TsdbError;
 
@@ -55,14 +56,18 @@ impl Relations {
             let (_, groups) = holders.entry(node).or_insert((peer.as_ref(), Vec::new()));
             groups.push(*group);
         }
-        let mut rows = survey.sendable();
+        let rows = survey.sendable();
         let n_fitting = n_fitting(&rows);
         let is_cut = |(_, rows): &(_, MemberRows)| rows.unsent_millis.len() == MAX_ROWS;
         let mut has_more = n_fitting < rows.len() || survey.live.values().any(is_cut);
-        rows.truncate(n_fitting);
+        // Rows of the same time leave together.
+        let last = rows[..n_fitting].last().map(|(at, _)| *at);
+        let mut later = rows.iter().map(|(at, _)| *at).filter(|at| Some(*at) > last);
+        let mut end = later.next().unwrap_or(survey.complete_until());
         // The markers of an end depend on the series that its relatives have continued, which their holders learn by reading these rows.
         let mut has_read = false;
-        while let Some(&(until, _)) = rows.last() {
+        while rows.first().is_some_and(|(first, _)| *first < end) {
+            let until = end - Millis::new(1);
             let mut loans = Vec::with_capacity(holders.len());
             for (peer, groups) in holders.values() {
                 loans.push(self.borrow_from(*peer, groups, &live, until));
@@ -76,8 +81,7 @@ impl Relations {
             }
             let has_end = |part: &Part| part.slice.rows.iter().any(is_end);
             if waiting < Timestamp::MAX {
-                rows.retain(|(at, _)| *at < waiting);
-                has_more = false;
+                (end, has_more) = (waiting, false);
             } else if has_read || !parts.iter().any(has_end) {
                 let has_more = has_more && !parts.is_empty();
                 return Ok(Some(Borrowed { parts, has_more }));
@@ -91,17 +95,25 @@ impl Relations {
 
 impl Survey {
     fn is_own_turn(&self) -> bool {
-        let leader = self.live.values().next().map(|(peer, _)| peer);
-        !self.must_wait && leader.is_some_and(Option::is_none)
+        // Only a round knows how far its pushed samples are complete, so their holder can send them soonest.
+        let first = (self.live.iter()).min_by_key(|(group, _)| !group.is_pushed());
+        !self.must_wait && first.is_some_and(|(_, (peer, _))| peer.is_none())
     }
 
-    /// Returns the time and size of each unsent row before which no member will get another one, ascending.
+    /// Returns the time before which no member will get another row.
+    fn complete_until(&self) -> Timestamp {
+        let ends = self
+            .live
+            .values()
+            .map(|(_, rows)| rows.complete_until_millis);
+        ends.min().map_or(Timestamp::MIN, Timestamp::from_millis)
+    }
+
+    /// Returns the time and size of each unsent row before [`Self::complete_until`], ascending.
     fn sendable(&self) -> Vec<(Timestamp, u64)> {
-        let members = || self.live.values().map(|(_, rows)| rows);
-        let end = members().map(|rows| rows.complete_until_millis).min();
-        let mut all = Vec::new();
-        for rows in members() {
-            let times = rows.unsent_millis.iter().filter(|at| Some(**at) < end);
+        let (end, mut all) = (self.complete_until().as_millis(), Vec::new());
+        for (_, rows) in self.live.values() {
+            let times = rows.unsent_millis.iter().filter(|at| **at < end);
             all.extend(times.map(|at| (Timestamp::from_millis(*at), rows.n_series)));
         }
         all.sort_unstable();

@@ -2,21 +2,12 @@
 use std::collections::BTreeMap;
 
 use coverage::ShardSet;
-use model::{GroupKey, MAX_END_DELAY, Outcome, TimeRange, Timestamp};
+use model::{GroupKey, TimeRange};
 use tsdb::{MAX_AHEAD, TsdbError};
 
 use super::{
-    Forwarding,
-    arrivals::LOOKBACK,
-    chunk::closed,
-    journal::half_open,
-    marks::MARK_LIFETIME,
-    plan::{MAX_LEAD, Window},
-    queue::Queue,
+    Forwarding, arrivals::LOOKBACK, chunk::closed, journal::half_open, plan::Window, queue::Queue,
 };
-
-/// The end of a target is written some scrapes of its successor later, which may have ended a series meanwhile.
-const N_LEARNED_ROWS: usize = 8;
 
 impl Forwarding {
     /// Notes all timestamps at which `shards` may have unsent pushed samples. `late` are those of the positions.
@@ -73,56 +64,5 @@ impl Forwarding {
             all.extend(groups.into_iter().map(|group| (group, *window)));
         }
         Ok(all)
-    }
-
-    /// Learns all targets that may have relatives in the rounds of other ingesters: also those whose rows in `windows` are still to come, or come later.
-    pub(super) fn learn_shards(
-        &self,
-        queue: &Queue,
-        windows: &[(ShardSet, Window)],
-        has_peers: bool,
-    ) -> Result<(), TsdbError> {
-        for (shards, window) in windows {
-            let end = window.end + MAX_LEAD;
-            let time = TimeRange::between(window.start - MARK_LIFETIME, end);
-            let groups = self
-                .storage
-                .db
-                .groups(|shard| shards.contains(shard), time)?
-                .into_iter();
-            let groups = groups.map(|group| (group, Window { end, ..*window }));
-            self.learn_targets(queue, &groups.collect(), has_peers)?;
-        }
-        Ok(())
-    }
-
-    /// Learns the series of the unknown targets among `groups` from their last rows, so that each finds its relatives before it is sent.
-    pub(super) fn learn_targets(
-        &self,
-        queue: &Queue,
-        groups: &BTreeMap<GroupKey, Window>,
-        has_peers: bool,
-    ) -> Result<(), TsdbError> {
-        for (&group, window) in groups {
-            if group.is_pushed() || queue.shared.lock().knows(group) {
-                continue;
-            }
-            let marked = queue.marks.lock().get(group).map(|mark| mark.until);
-            let unsent = marked.unwrap_or(Timestamp::MIN).max(window.start);
-            let slots = TimeRange::between(window.start - MARK_LIFETIME, window.end);
-            let rows = self.storage.db.headers(group, slots)?;
-            let recent = &rows[rows.len().saturating_sub(N_LEARNED_ROWS)..];
-            if let Some((first, last)) = recent.first().zip(recent.last())
-                && (last.stamp.outcome != Outcome::End || last.slot >= unsent)
-                && let start = first.slot.max(last.slot - MAX_END_DELAY)
-                && let Some(slice) = self
-                    .storage
-                    .db
-                    .tail(group, TimeRange::between(start, last.slot))?
-            {
-                queue.shared.lock().learn(&slice, has_peers);
-            }
-        }
-        Ok(())
     }
 }

@@ -1,21 +1,24 @@
 //! A holder **lends** the unsent rows of its members of a family to the leader. They count as sent when the leader's marks say so.
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use futures::TryStreamExt as _;
 use model::{GroupKey, Millis, TimeRange, Timestamp};
 use proto::v1::{self, loan_response::Content};
 use tonic::Status;
-use tsdb::{MAX_AHEAD, TsdbError};
+use tsdb::TsdbError;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
-    LastRows,
-    arrivals::LOOKBACK,
+    Forwarding, LastRows,
     chunk::{Part, closed},
     peers::Peer,
     plan::{MAX_REPAIR, Window},
+    pushed::gap_end,
     question::Question,
-    queue::Queue,
-    reader::{Next, Reader},
+    reader::{Next, Reader, Terms},
     relatives::Relations,
     scraped::{is_end, time_of},
 };
@@ -35,8 +38,6 @@ pub(super) enum Loan {
 struct Reading {
     reader: Reader,
     parts: Vec<Part>,
-    queue: Arc<Queue>,
-    windows: BTreeMap<GroupKey, Window>,
 }
 
 impl Loan {
@@ -60,7 +61,7 @@ impl Relations {
             live: live.iter().map(|group| group.0).collect(),
             groups: groups.iter().map(|group| group.0).collect(),
             until_millis: until.as_millis(),
-            marks: self.queue.marks.lock().of_targets(groups),
+            marks: self.queue.marks.lock().of_members(groups),
         };
         let call = peer.call_within(LOAN_TIME, request, async |mut client, request| {
             let messages = client.lend_rows(request).await?.into_inner();
@@ -117,37 +118,32 @@ impl Relations {
                 return Ok(Loan::Waits(slot));
             }
         }
-        let windows = self.windows(groups);
+        let mut windows = self.windows(groups);
         if windows.len() < groups.len() {
             return Ok(Loan::REFUSED);
         }
+        let pushed = windows.iter().filter(|(group, _)| group.is_pushed());
+        let pushed_end = pushed.map(|(_, window)| window.pushed_end).min();
+        if let Some(end) = pushed_end.filter(|end| *end <= until) {
+            return Ok(Loan::Waits(end));
+        }
+        // The holder sends the gap of a pushed group itself.
+        windows.retain(|group, window| {
+            !group.is_pushed() || gap_end(&self.queue, *group, *window).is_none()
+        });
         let members = || self.queue.shared.lock().families.members(groups);
         let known = members();
         let (forwarding, queue) = (Arc::clone(&self.forwarding), Arc::clone(&self.queue));
         let (oldest_marked, has_peers) = (self.oldest_marked(), self.has_peers());
         let open = move || {
-            let mut groups = windows.clone();
-            for (group, window) in &mut groups {
-                // The first row after the loan keeps the overflow of later ones back.
-                let later = closed(&(until..window.end));
-                let later = later.map(|slots| forwarding.storage.db.headers(*group, slots));
-                let later = later.transpose()?.unwrap_or_default();
-                if let Some(next) = later.iter().find(|row| time_of(row) > until) {
-                    window.end = next.slot + Millis::new(1);
-                }
+            for (group, window) in &mut windows {
+                *window = forwarding.lent_window(*group, *window, until)?;
             }
-            let reader = Reader::new(
-                forwarding,
-                Arc::clone(&queue),
-                groups,
-                oldest_marked,
-                has_peers,
-            );
+            let receipt = forwarding.new_receipt();
+            let reader = Reader::new(forwarding, queue, windows, oldest_marked, has_peers);
             Ok::<_, TsdbError>(Reading {
-                reader: reader.for_loan(until),
+                reader: reader.for_loan(Terms { until, receipt }),
                 parts: Vec::new(),
-                queue,
-                windows,
             })
         };
         let mut reading = self.forwarding.compute(open).await?;
@@ -161,7 +157,7 @@ impl Relations {
             }
         }
         Ok(match reading.reader.left.first_waiting {
-            // The rows have a series of a target that the leader has not asked for.
+            // The rows have a series of a group that the leader has not asked for.
             _ if members() != known => Loan::REFUSED,
             Some(at) if at <= until => Loan::Waits(at),
             _ => Loan::Parts(std::mem::take(&mut reading.parts)),
@@ -190,6 +186,37 @@ impl Relations {
     }
 }
 
+impl Forwarding {
+    /// Returns the part of `window` that a loan of `group` up to `until` reads. Blocks.
+    fn lent_window(
+        &self,
+        group: GroupKey,
+        mut window: Window,
+        until: Timestamp,
+    ) -> Result<Window, TsdbError> {
+        if group.is_pushed() {
+            (window.end, window.pushed_end) = (until + Millis::new(1), until + Millis::new(1));
+        } else if let Some(slots) = closed(&(until..window.end)) {
+            // The first row after the loan keeps the overflow of later ones back.
+            let later = self.storage.db.headers(group, slots)?;
+            if let Some(next) = later.iter().find(|row| time_of(row) > until) {
+                window.end = next.slot + Millis::new(1);
+            }
+        }
+        Ok(window)
+    }
+
+    /// Returns a key that no other loan of any ingester has had.
+    fn new_receipt(&self) -> u64 {
+        let (node, now) = (
+            u64::from(self.node.id().0),
+            self.node.now().as_millis() as u64,
+        );
+        let numbers = [node, now, self.n_loans.fetch_add(1, Relaxed)];
+        xxh3_64(numbers.map(u64::to_le_bytes).as_flattened())
+    }
+}
+
 impl Reading {
     /// Reads up to the end, or up to a question. Blocks.
     fn read(&mut self) -> Result<Option<Question>, TsdbError> {
@@ -199,21 +226,6 @@ impl Reading {
                 Next::Question(question) => return Ok(Some(question)),
                 Next::End => return Ok(None),
             }
-        }
-    }
-}
-
-impl Drop for Reading {
-    /// The leader may never send the overflow that was read, so it becomes unread again, as after a takeover.
-    fn drop(&mut self) {
-        let queue = &self.queue;
-        for (group, window) in &self.windows {
-            let overflow = group.overflow();
-            let late = queue.position.lock().late_since(overflow);
-            let old = late.into_iter().chain(queue.journal.first_time(overflow));
-            let start = old.fold(window.start - LOOKBACK, Timestamp::min);
-            let end = self.reader.now() + MAX_AHEAD + Millis::new(1);
-            queue.unread.lock().add(overflow, start..end);
         }
     }
 }

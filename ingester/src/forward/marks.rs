@@ -1,5 +1,5 @@
 //! What a queue has sent beyond its position.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use coverage::ShardSet;
 use foldhash::HashMap;
@@ -64,7 +64,7 @@ pub(super) struct Mark {
     pub(super) renewed: Timestamp,
     /// The newest sample of each pushed series. For a target, the last slot of each series that an unfinished round has sent beyond `until`.
     pub(super) series: HashMap<u64, Timestamp>,
-    /// The records of the journal and the keys of [`Single`]s, each with the time that the position must pass before it can be forgotten.
+    /// The records of the journal, the keys of [`Single`]s and the receipts of loans, each with the time that the position must pass before it can be forgotten.
     pub(super) records: HashMap<u64, Timestamp>,
 }
 
@@ -159,6 +159,11 @@ impl Marks {
         self.groups.get(&group)
     }
 
+    /// Returns true if the loan of `group` with `receipt` was sent.
+    pub(super) fn has_receipt(&self, group: GroupKey, receipt: u64) -> bool {
+        (self.get(group)).is_some_and(|mark| mark.records.contains_key(&receipt))
+    }
+
     /// Adds `mark`, unless it was reached by a clock that is ahead of `now`.
     pub(super) fn add(&mut self, group: GroupKey, mark: Mark, now: Timestamp) {
         if mark.until.is_ahead_of(now) {
@@ -180,10 +185,11 @@ impl Marks {
         }
     }
 
-    /// Returns the marks of the targets `groups` and of their overflow.
-    pub(super) fn of_targets(&self, groups: &[GroupKey]) -> Vec<v1::Mark> {
-        let all = groups.iter().flat_map(|group| [*group, group.overflow()]);
-        all.filter_map(|group| Some(self.get(group)?.message(group)))
+    /// Returns the marks of `members` of a family, and of their overflow.
+    pub(super) fn of_members(&self, members: &[GroupKey]) -> Vec<v1::Mark> {
+        let all = BTreeSet::from_iter(members.iter().flat_map(|one| [*one, one.overflow()]));
+        (all.into_iter())
+            .filter_map(|group| Some(self.get(group)?.message(group)))
             .collect()
     }
 

@@ -5,7 +5,7 @@ use model::{Millis, NodeId, Timestamp};
 use super::{Forwarding, exchange::Reports, idle, relatives::NOTICE};
 
 /// The longest time range of a round.
-const MAX_STEP: Millis = Millis::from_seconds(15 * 60);
+pub(super) const MAX_STEP: Millis = Millis::from_seconds(15 * 60);
 /// How far any shard may be ahead of the slowest one. Prometheus refuses samples that are an hour older than its newest.
 pub(super) const MAX_LEAD: Millis = Millis::from_seconds(30 * 60);
 /// How long samples wait while repair may still bring earlier samples of their series from a push or a relative.

@@ -173,12 +173,6 @@ impl Position {
         all.intersection(TimeRange::between(self.since, Timestamp::MAX))
     }
 
-    /// Returns the earliest time of the late samples of `group`.
-    pub(super) fn late_since(&self, group: GroupKey) -> Option<Timestamp> {
-        let records = self.late.get(&group)?.iter();
-        records.map(|late| late.sampled.start()).min()
-    }
-
     /// Returns the times of the late samples that may not have been sent.
     pub(super) fn late(&self) -> impl Iterator<Item = (GroupKey, TimeRange)> {
         self.records().map(|(group, late)| (group, late.sampled))

@@ -17,31 +17,48 @@ use super::{
 
 /// The samples of one pushed group in one round.
 pub(super) struct PushedRows {
-    group: GroupKey,
+    pub(super) group: GroupKey,
     window: Window,
     /// The timestamps that are left, ascending. They return to the queue unless they are read.
     unread: VecDeque<Range<Timestamp>>,
     /// Whether later samples have gone ahead of `window`, so that their marks do not apply.
     is_gap: bool,
+    /// If the samples are lent, the key by which the marks will show that the leader has sent them.
+    receipt: Option<u64>,
+}
+
+/// The stored samples of some unread timestamps.
+pub(super) struct Piece {
+    time: Range<Timestamp>,
+    /// What was asked for ends here.
+    end: Timestamp,
+    pub(super) slice: Option<GroupSlice>,
 }
 
 /// The group has got samples that must leave before those that were read.
 pub(super) struct Overtaken;
 
+/// Returns where the gap ends, if later samples of `group` have gone ahead of `window`.
+pub(super) fn gap_end(queue: &Queue, group: GroupKey, window: Window) -> Option<Timestamp> {
+    let since = queue.marks.lock().get(group).map(|mark| mark.since);
+    since.filter(|since| window.start < *since)
+}
+
 impl PushedRows {
-    /// Takes the unread timestamps of `group` from `queue`.
+    /// Takes the unread timestamps of `group` from `queue`. A loan names its `receipt`.
     pub(super) fn new(
         forwarding: &Forwarding,
         queue: &Queue,
         group: GroupKey,
         window: Window,
+        receipt: Option<u64>,
     ) -> Result<Self, TsdbError> {
-        let gap_end = queue.marks.lock().get(group).map(|mark| mark.since);
-        let gap_end = gap_end.filter(|since| window.start < *since);
+        let gap_end = gap_end(queue, group, window);
         let ranges = match gap_end {
             Some(end) => vec![window.start..end.min(window.settled)],
-            None => queue.unread.lock().take(group),
+            None => queue.settled_unread(group).take(group, receipt),
         };
+        let receipt = receipt.filter(|_| gap_end.is_none() && !ranges.is_empty());
         let mut unread = VecDeque::new();
         for range in ranges {
             let middle = window.end.clamp(range.start, range.end.max(range.start));
@@ -57,6 +74,7 @@ impl PushedRows {
             window,
             unread,
             is_gap: gap_end.is_some(),
+            receipt,
         })
     }
 
@@ -65,52 +83,77 @@ impl PushedRows {
         self.unread.front().cloned()
     }
 
-    /// Returns the timestamps that were not read to `queue`.
-    pub(super) fn close(self, queue: &Queue) {
-        for time in self.unread.into_iter().filter(|_| !self.is_gap) {
-            queue.unread.lock().add(self.group, time);
+    /// Returns the timestamps that were not read to `queue`. A loan ends with the returned part, which has its receipt.
+    /// The loan has all samples before `until`.
+    pub(super) fn close(self, queue: &Queue, until: Timestamp, now: Timestamp) -> Option<Part> {
+        for time in self.unread.iter().filter(|_| !self.is_gap) {
+            queue.unread.lock().add(self.group, time.clone());
+        }
+        let mark = Mark {
+            since: self.window.start,
+            until: until.max(self.window.start),
+            records: HashMap::from_iter([(self.receipt?, now)]),
+            ..Mark::default()
+        };
+        Some(Part::new(
+            self.no_rows(),
+            Vec::new(),
+            mark,
+            &Mark::default(),
+        ))
+    }
+
+    const fn no_rows(&self) -> GroupSlice {
+        GroupSlice {
+            group: self.group,
+            rows: Vec::new(),
+            series: Vec::new(),
         }
     }
 
-    /// Returns what is to be sent before `end`. Samples before `oldest_marked` are sent only by the journal.
-    ///
-    /// If the samples go with those of another group, `is_merged` makes sure that none before `end` is left behind.
-    pub(super) fn take(
-        &mut self,
-        forwarding: &Forwarding,
-        queue: &Queue,
-        end: Timestamp,
-        oldest_marked: Timestamp,
-        is_merged: bool,
-    ) -> Result<Result<Option<Part>, Overtaken>, TsdbError> {
-        let n_pieces = self.unread.partition_point(|piece| piece.start < end);
-        let time = match n_pieces.checked_sub(1) {
+    /// Reads the unread timestamps before `end`.
+    pub(super) fn read(&self, forwarding: &Forwarding, end: Timestamp) -> Result<Piece, TsdbError> {
+        let time = match self.n_pieces_before(end).checked_sub(1) {
             Some(last) => self.unread[0].start..self.unread[last].end.min(end),
             None => end..end,
         };
         let slice = closed(&time).map(|time| forwarding.storage.db.tail(self.group, time));
         let slice = slice.transpose()?.flatten();
+        Ok(Piece { time, end, slice })
+    }
+
+    fn n_pieces_before(&self, end: Timestamp) -> usize {
+        self.unread.partition_point(|piece| piece.start < end)
+    }
+
+    /// Returns what is to be sent of `piece`. Samples before `oldest_marked` are sent only by the journal.
+    ///
+    /// If the samples go with those of another group, `is_merged` makes sure that none before the end of `piece` is left behind.
+    pub(super) fn take(
+        &mut self,
+        forwarding: &Forwarding,
+        queue: &Queue,
+        piece: Piece,
+        oldest_marked: Timestamp,
+        is_merged: bool,
+    ) -> Result<Result<Option<Part>, Overtaken>, TsdbError> {
+        let Piece { time, end, slice } = piece;
         // The slice may have the later samples of a push without its earlier ones, which their mark would then hide.
         forwarding.open_pushes.wait_for(self.group);
         let must_have = if is_merged { end } else { time.start };
-        if !self.is_gap
-            && (queue.unread.lock().first(self.group)).is_some_and(|first| first < must_have)
-        {
+        let first_new = queue.unread.lock().first(self.group, self.receipt);
+        if !self.is_gap && first_new.is_some_and(|first| first < must_have) {
             return Ok(Err(Overtaken));
         }
         if time.is_empty() {
             return Ok(Ok(None));
         }
-        let rest = self.unread.drain(..n_pieces).next_back();
+        let rest = self.unread.drain(..self.n_pieces_before(end)).next_back();
         if let Some(rest) = rest.filter(|last| last.end > end) {
             self.unread.push_front(end..rest.end);
         }
         let mut records = queue.journal.read(self.group, &time)?;
-        let slice = slice.unwrap_or_else(|| GroupSlice {
-            group: self.group,
-            rows: Vec::new(),
-            series: Vec::new(),
-        });
+        let slice = slice.unwrap_or_else(|| self.no_rows());
         let (marks, none) = (queue.marks.lock(), Mark::default());
         let sent = marks.get(self.group).unwrap_or(&none);
         records.retain(|record| !sent.records.contains_key(&record.key.id));

@@ -40,6 +40,16 @@ pub(super) struct Answer {
 }
 
 impl Question {
+    /// Returns the question that only waits for the announcement of the new series of `group`.
+    pub(super) const fn of_news(group: GroupKey) -> Self {
+        Self {
+            group,
+            before_first_row: None,
+            skipped: Vec::new(),
+            end: None,
+        }
+    }
+
     pub(super) const fn is_empty(&self) -> bool {
         self.before_first_row.is_none() && self.skipped.is_empty() && self.end.is_none()
     }
@@ -55,7 +65,7 @@ impl Answer {
 impl Relations {
     /// Announces the new series, and answers `question`.
     pub(super) async fn answer(&self, question: Question) -> Result<Answer, TsdbError> {
-        self.learn().await;
+        self.announce().await;
         let (group, mut answer) = (question.group, Answer::default());
         for slots in question.skipped {
             if let LastRows::Copied(_) = self.copy_rows(group, slots).await {

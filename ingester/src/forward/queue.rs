@@ -6,7 +6,7 @@ use std::sync::{
 
 use coverage::ShardSet;
 use model::{GroupKey, Millis, Timestamp};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message as _;
 use proto::v1;
 use runtime::Chain;
@@ -16,6 +16,7 @@ use tracing::warn;
 use super::{
     journal::{Journal, Record},
     keys::{FAMILY, Keys},
+    learning::FORESIGHT,
     marks::{Marks, next_page},
     position::{HEAD_START, Position},
     relatives::Relations,
@@ -54,7 +55,7 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// Returns the held shards of whose targets all series were announced.
+    /// Returns the held shards whose series were all announced.
     pub(super) fn introduced(&self) -> ShardSet {
         let held = self.held.lock().clone();
         self.shared.lock().introduced.intersection(&held)
@@ -70,6 +71,17 @@ impl Queue {
     pub(super) fn active_families(&self) -> Vec<GroupKey> {
         let held = self.held.lock().clone();
         self.shared.lock().families.active(&held)
+    }
+
+    /// Locks the unread timestamps. Those of the last loan of `group` are removed first if its leader has sent it.
+    pub(super) fn settled_unread(&self, group: GroupKey) -> MutexGuard<'_, Unread> {
+        let receipt = self.unread.lock().receipt(group);
+        let is_sent = |receipt: &u64| self.marks.lock().has_receipt(group, *receipt);
+        let (receipt, mut unread) = (receipt.filter(is_sent), self.unread.lock());
+        if let Some(receipt) = receipt {
+            unread.settle(group, receipt);
+        }
+        unread
     }
 
     pub(super) fn relations(&self) -> Option<Arc<Relations>> {
@@ -92,12 +104,12 @@ impl Queue {
         let queue = Self {
             name: name.to_owned(),
             sent_until: Mutex::new(position.first_unsent()),
+            shared: Mutex::new(SharedSeries::new(position.first_unsent() + FORESIGHT)),
             position: Mutex::new(position),
             marks: Mutex::default(),
             held: Mutex::default(),
             unread: Mutex::default(),
             journal: Journal::new(Arc::clone(&store), keys),
-            shared: Mutex::default(),
             last_error: Mutex::default(),
             relations: Mutex::default(),
             sends_exemplars: AtomicBool::new(false),
@@ -204,6 +216,10 @@ impl Queue {
 
     /// Forgets what is no longer needed if everything before `sent_until` was sent. Blocks.
     pub(super) fn expire(&self, sent_until: Timestamp, removed: &RemovedTargets) {
+        // Before their receipts expire.
+        let lent = self.unread.lock().lent_groups();
+        lent.into_iter()
+            .for_each(|group| drop(self.settled_unread(group)));
         // Without its marks, a record that is still there would be sent again.
         if logged(self.journal.trim(sent_until)).is_some() {
             let may_get_rows =

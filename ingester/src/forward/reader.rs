@@ -8,7 +8,7 @@ use super::{
     Forwarding,
     chunk::Part,
     plan::Window,
-    pushed::{Overtaken, PushedRows},
+    pushed::{Overtaken, Piece, PushedRows, gap_end},
     question::{Answer, Question},
     queue::Queue,
     scraped::{ScrapedRows, time_of},
@@ -27,9 +27,18 @@ pub(super) struct Reader {
     oldest_marked: Timestamp,
     /// Whether other ingesters must learn of new series.
     has_peers: bool,
-    /// If the groups are members of a family, the time of the last row that its leader borrows.
-    loan_end: Option<Timestamp>,
+    /// Set if the groups are members of a family, and its leader borrows them.
+    loan: Option<Terms>,
     pub(super) left: Left,
+}
+
+/// What the leader of a family borrows.
+#[derive(Clone, Copy)]
+pub(super) struct Terms {
+    /// The time of the last row.
+    pub(super) until: Timestamp,
+    /// The key by which the marks will show that the leader has sent the pushed samples.
+    pub(super) receipt: u64,
 }
 
 /// What a round has left for the next one.
@@ -39,7 +48,7 @@ pub(super) struct Left {
     pub(super) since: Option<Timestamp>,
     /// The [`time_of`] the earliest row that has to wait.
     pub(super) first_waiting: Option<Timestamp>,
-    /// The targets whose rows the leaders of their families send.
+    /// The members whose rows the leaders of their families send.
     in_families: Vec<(GroupKey, Window)>,
 }
 
@@ -47,7 +56,7 @@ pub(super) struct Left {
 pub(super) enum Next {
     /// Parts whose series may be the same.
     Chunk(Vec<Part>),
-    /// It goes on after [`Reader::set_answer`].
+    /// The reader goes on after [`Reader::set_answer`].
     Question(Question),
     End,
 }
@@ -57,7 +66,9 @@ struct Current {
     window: Window,
     target: Option<Target>,
     pushed: PushedRows,
-    /// Whether any of it is on the way to the receiver.
+    /// The next piece of a pushed group, if it was read.
+    piece: Option<Piece>,
+    /// Whether any sample of the group is on the way to the receiver.
     has_chunks: bool,
 }
 
@@ -92,21 +103,17 @@ impl Reader {
             current: None,
             oldest_marked,
             has_peers,
-            loan_end: None,
+            loan: None,
             left: Left::default(),
         }
     }
 
-    /// Makes it read members of a family, up to the time `until`.
-    pub(super) fn for_loan(self, until: Timestamp) -> Self {
+    /// Returns a reader that lends the groups, which are members of a family.
+    pub(super) fn for_loan(self, terms: Terms) -> Self {
         Self {
-            loan_end: Some(until),
+            loan: Some(terms),
             ..self
         }
-    }
-
-    pub(super) fn now(&self) -> Timestamp {
-        self.forwarding.node.now()
     }
 
     pub(super) fn set_answer(&mut self, answer: Answer) {
@@ -119,6 +126,16 @@ impl Reader {
     pub(super) fn finish(mut self) -> Result<Left, TsdbError> {
         let (forwarding, queue) = (&*self.forwarding, &*self.queue);
         for (group, window) in std::mem::take(&mut self.left.in_families) {
+            if group.is_pushed() {
+                let first = queue.settled_unread(group).first(group, None);
+                if first.is_some_and(|first| first < window.settled) {
+                    // All pushes that have arrived before the end of the mark were sent.
+                    let marked = queue.marks.lock().get(group).map(|mark| mark.until);
+                    let since = marked.map_or(window.start, |until| until.max(window.start));
+                    self.left.leave(since, since);
+                }
+                continue;
+            }
             for row in
                 ScrapedRows::new(forwarding, queue, group, window)?.unsent(forwarding, queue)?
             {
@@ -128,13 +145,25 @@ impl Reader {
         Ok(self.left)
     }
 
-    /// Returns true if this reader may read `group`, or the overflow of a target. Otherwise, that is left to the leader of its family.
+    /// Returns true if this reader may read `group`. Otherwise, the group is left to the leader of its family.
     fn claim(&mut self, group: GroupKey, window: Window) -> bool {
-        let target = GroupKey::for_target(group.0);
-        let is_own =
-            self.loan_end.is_some() || self.queue.shared.lock().families.claim_alone(target);
-        if !is_own {
-            self.left.in_families.push((target, window));
+        if self.loan.is_some() {
+            return true;
+        }
+        // A pushed key is that of a member, or that of the overflow of a target.
+        let candidates = [GroupKey::for_target(group.0), group];
+        let is_member = |one: &GroupKey| !self.queue.shared.lock().families.claim_alone(*one);
+        let member = (candidates.into_iter().find(is_member))
+            .filter(|one| !one.is_pushed() || gap_end(&self.queue, group, window).is_none());
+        (self.left.in_families).extend(member.map(|member| (member, window)));
+        member.is_none()
+    }
+
+    /// Like [`Self::claim`] for the group that is being read, whose new series may have given it a family.
+    fn keep_claim(&mut self, group: GroupKey, window: Window, has_chunks: bool) -> bool {
+        let is_own = self.claim(group, window);
+        if !is_own && !has_chunks {
+            self.queue.shared.lock().families.release(&[group]);
         }
         is_own
     }
@@ -151,7 +180,11 @@ impl Reader {
                 },
             };
             match self.step(&mut current)? {
-                Next::End => self.close(current),
+                Next::End => {
+                    if let Some(receipt) = self.close(current) {
+                        return Ok(Next::Chunk(vec![receipt]));
+                    }
+                }
                 next => {
                     self.current = Some(current);
                     return Ok(next);
@@ -166,78 +199,114 @@ impl Reader {
             None
         } else {
             let mut rows = ScrapedRows::new(forwarding, queue, group, window)?;
-            rows.until = self.loan_end.unwrap_or(Timestamp::MAX);
+            rows.until = self.loan.map_or(Timestamp::MAX, |loan| loan.until);
             Some(Target {
                 rows,
                 slice: None,
                 answer: Answer::default(),
             })
         };
+        let receipt = self.loan.map(|loan| loan.receipt);
         Ok(Current {
             window,
             target,
-            pushed: PushedRows::new(forwarding, queue, group.overflow(), window)?,
+            pushed: PushedRows::new(forwarding, queue, group.overflow(), window, receipt)?,
+            piece: None,
             has_chunks: false,
         })
     }
 
-    fn close(&mut self, current: Current) {
-        current.pushed.close(&self.queue);
-        if let Some(Target { rows, .. }) = current.target
-            && let Some(waiting) = rows.waiting
-        {
-            self.left.leave(waiting.slot, time_of(&waiting));
-        }
+    /// Returns the last part of a loan of pushed samples.
+    fn close(&mut self, current: Current) -> Option<Part> {
+        let until = match current.target {
+            Some(Target { rows, .. }) => {
+                if let Some(waiting) = rows.waiting {
+                    self.left.leave(waiting.slot, time_of(&waiting));
+                }
+                Timestamp::MIN
+            }
+            None => current.window.pushed_end,
+        };
+        (current.pushed).close(&self.queue, until, self.forwarding.node.now())
     }
 
     /// Reads the next chunk of `current`. [`Next::End`] means the end of that group.
     fn step(&mut self, current: &mut Current) -> Result<Next, TsdbError> {
         let (forwarding, queue) = (&*Arc::clone(&self.forwarding), &*Arc::clone(&self.queue));
         let (window, first_pushed) = (current.window, current.pushed.next_piece());
+        let Some(target) = &mut current.target else {
+            return self.step_pushed(current);
+        };
+        let Some(piece) = target.rows.next_piece() else {
+            return Ok(Next::End);
+        };
         let mut parts = Vec::new();
-        let end = if let Some(target) = &mut current.target {
-            let Some(piece) = target.rows.next_piece() else {
-                return Ok(Next::End);
-            };
-            match first_pushed.filter(|old| old.end + MAX_ROW_AGE < piece.start) {
-                Some(old) => old.end,
-                None => {
-                    if let Some(question) = target.read(forwarding, queue, self.has_peers)? {
-                        return Ok(Next::Question(question));
-                    }
-                    // Its new series may have given it a family.
-                    if !self.claim(target.rows.group, window) {
-                        if !current.has_chunks {
-                            queue.shared.lock().families.release(&[target.rows.group]);
-                        }
-                        return Ok(Next::End);
-                    }
-                    let (slice, answer) = (target.slice.take(), std::mem::take(&mut target.answer));
-                    parts.extend(target.rows.take(forwarding, queue, slice, &answer)?);
-                    let waiting = target.rows.waiting;
-                    // The overflow of a row is older than its samples, and newer than those of the row before.
-                    let newest = parts.first().and_then(newest_explicit);
-                    newest.map_or(waiting.map_or(piece.end, |_| Timestamp::MIN), |at| {
-                        at + Millis::new(1)
-                    })
+        let end = match first_pushed.filter(|old| old.end + MAX_ROW_AGE < piece.start) {
+            Some(old) => old.end,
+            None => {
+                if let Some(question) = target.read(forwarding, queue, self.has_peers)? {
+                    return Ok(Next::Question(question));
                 }
-            }
-        } else {
-            let end = window.pushed_end;
-            match first_pushed.filter(|piece| piece.start < end) {
-                Some(piece) => piece.end.min(end),
-                None => return Ok(Next::End),
+                if !self.keep_claim(target.rows.group, window, current.has_chunks) {
+                    return Ok(Next::End);
+                }
+                let (slice, answer) = (target.slice.take(), std::mem::take(&mut target.answer));
+                parts.extend(target.rows.take(forwarding, queue, slice, &answer)?);
+                let waiting = target.rows.waiting;
+                // The overflow of a row is older than its samples, and newer than those of the row before.
+                let newest = parts.first().and_then(newest_explicit);
+                newest.map_or(waiting.map_or(piece.end, |_| Timestamp::MIN), |at| {
+                    at + Millis::new(1)
+                })
             }
         };
         let is_merged = parts.first().and_then(newest_explicit).is_some();
-        if is_merged || current.pushed.next_piece().is_some() {
-            match current
-                .pushed
-                .take(forwarding, queue, end, self.oldest_marked, is_merged)?
-            {
+        let has_overflow = is_merged || current.pushed.next_piece().is_some();
+        let overflow = has_overflow.then(|| current.pushed.read(forwarding, end));
+        self.chunk(current, parts, overflow.transpose()?, is_merged)
+    }
+
+    /// Like [`Self::step`] for a group without a target.
+    fn step_pushed(&mut self, current: &mut Current) -> Result<Next, TsdbError> {
+        let (group, window) = (current.pushed.group, current.window);
+        if current.piece.is_none() {
+            let next = current.pushed.next_piece();
+            let Some(next) = next.filter(|next| next.start < window.pushed_end) else {
+                return Ok(Next::End);
+            };
+            let end = next.end.min(window.pushed_end);
+            let piece = current
+                .piece
+                .insert(current.pushed.read(&self.forwarding, end)?);
+            let mut shared = self.queue.shared.lock();
+            if let Some(slice) = &piece.slice {
+                shared.learn_pushed(slice, self.forwarding.node.now());
+            }
+            if self.has_peers && shared.news.has(group) {
+                return Ok(Next::Question(Question::of_news(group)));
+            }
+        }
+        if !self.keep_claim(group, window, current.has_chunks) {
+            return Ok(Next::End);
+        }
+        let piece = current.piece.take();
+        self.chunk(current, Vec::new(), piece, false)
+    }
+
+    /// Returns the chunk of `parts` and of the unsent samples in `piece`.
+    fn chunk(
+        &mut self,
+        current: &mut Current,
+        mut parts: Vec<Part>,
+        piece: Option<Piece>,
+        is_merged: bool,
+    ) -> Result<Next, TsdbError> {
+        if let Some(piece) = piece {
+            let (forwarding, queue) = (&*self.forwarding, &*self.queue);
+            match (current.pushed).take(forwarding, queue, piece, self.oldest_marked, is_merged)? {
                 Ok(part) => parts.extend(part),
                 Err(Overtaken) => {
-                    self.left.leave(window.start, Timestamp::MIN);
+                    self.left.leave(current.window.start, Timestamp::MIN);
                     return Ok(Next::End);
                 }
             }
@@ -262,7 +331,11 @@ impl Target {
         let Some(slice) = &self.slice else {
             return Ok(None);
         };
-        let has_news = queue.shared.lock().learn(slice, has_peers) && has_peers;
+        let has_news = {
+            let mut shared = queue.shared.lock();
+            shared.learn_target(slice);
+            has_peers && shared.news.has(slice.group)
+        };
         let question = self.rows.question(forwarding, slice, has_peers);
         Ok(Some(question).filter(|question| has_news || !question.is_empty()))
     }

@@ -1,30 +1,22 @@
-//! What a sender knows of the other ingesters, and how it tells them the series of new targets so that all find their **relatives**.
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Weak},
-    time::Duration,
-};
+//! What a sender knows of the other ingesters, which may hold **relatives** of its groups.
+use std::{collections::BTreeMap, sync::Arc};
 
 use coverage::ShardSet;
 use futures::future::join_all;
-use model::{GroupKey, Millis, NodeId, TimeRange, Timestamp};
+use model::{GroupKey, Millis, NodeId, Timestamp};
 use parking_lot::Mutex;
 use proto::v1;
-use tokio::time::sleep;
 use tonic::{Code, Status};
 use tracing::debug;
 
-use super::{Forwarding, OtherReplicas, peers::Peer, plan::Window, queue::Queue};
-use crate::targets::TargetState;
+use super::{
+    Forwarding, OtherReplicas, announcing::NewTargets, peers::Peer, plan::Window, queue::Queue,
+};
 
-/// In a cluster, rows leave this long after their slots at the earliest. By then, all senders know the series of new targets.
+/// In a cluster, rows leave this long after their slots at the earliest. By then, all senders know the new series.
 pub(super) const NOTICE: Millis = Millis::from_seconds(1);
-/// How often new targets are looked for.
-const LEARNING_PERIOD: Duration = Duration::from_millis(250);
-/// The new series of one call.
-const MAX_NEWS: usize = 1 << 19;
 
-/// The part of a sender that knows the relatives of its targets.
+/// The part of a sender that knows the relatives of its groups.
 pub(super) struct Relations {
     pub(super) forwarding: Arc<Forwarding>,
     pub(super) replicas: Arc<dyn OtherReplicas>,
@@ -33,26 +25,18 @@ pub(super) struct Relations {
     pub(super) sends_metadata: bool,
     view: Mutex<View>,
     /// Locked while new series are announced.
-    new_targets: tokio::sync::Mutex<NewTargets>,
+    pub(super) new_targets: tokio::sync::Mutex<NewTargets>,
     last_round: Mutex<LastRound>,
-}
-
-/// The targets that have no row yet. One that is removed may still get its first one.
-#[derive(Default)]
-struct NewTargets {
-    states: BTreeMap<GroupKey, Weak<TargetState>>,
-    /// The version of the set of targets in which they were looked for.
-    version: Option<u64>,
 }
 
 /// What the current round knows of the other ingesters.
 #[derive(Default)]
 pub(super) struct View {
-    /// Those that answer.
+    /// The ingesters that answer.
     pub(super) peers: Vec<Peer>,
     /// Whether each shard is about to have a sender, since every ingester with a lease answers.
     pub(super) is_complete: bool,
-    /// Whether one has only just fallen silent, and may still be sending.
+    /// Whether an ingester has only just fallen silent, and may still be sending.
     pub(super) has_new_silence: bool,
 }
 
@@ -65,7 +49,7 @@ pub(super) struct LastRound {
 }
 
 impl Relations {
-    /// Lasts as long as the sender, and lends the rows of `queue` meanwhile.
+    /// The result lasts as long as the sender, and lends the rows of `queue` meanwhile.
     pub(super) fn new(
         forwarding: &Arc<Forwarding>,
         replicas: &Arc<dyn OtherReplicas>,
@@ -92,6 +76,11 @@ impl Relations {
     /// Lets the current round go on without the shards that have no sender.
     pub(super) fn stop_awaiting_senders(&self) {
         self.view.lock().is_complete = false;
+    }
+
+    /// Returns true if each shard is about to have a sender.
+    pub(super) fn expects_senders(&self) -> bool {
+        self.view.lock().is_complete
     }
 
     pub(super) fn has_peers(&self) -> bool {
@@ -139,72 +128,6 @@ impl Relations {
         };
         let groups = groups.iter().filter(|group| held.contains(group.shard()));
         groups.filter_map(window).collect()
-    }
-
-    /// Learns the series of new targets as they are scraped, also while a round waits for the receiver.
-    pub(super) async fn learn_continuously(&self) {
-        loop {
-            sleep(LEARNING_PERIOD).await;
-            self.learn().await;
-        }
-    }
-
-    /// Learns the series of the targets that have their first rows, and announces all new series.
-    ///
-    /// Every replica does, since the sender of a target may have missed these rows.
-    pub(super) async fn learn(&self) {
-        let (mut new, targets) = (self.new_targets.lock().await, &self.forwarding.targets);
-        let version = Some(targets.version());
-        if std::mem::replace(&mut new.version, version) != version {
-            let all = targets.all().into_iter();
-            (new.states).extend(all.map(|state| (state.key, Arc::downgrade(&state))));
-        }
-        let mut scraped = Vec::new();
-        {
-            let shared = self.queue.shared.lock();
-            new.states.retain(|key, state| {
-                let state = state.upgrade().filter(|_| !shared.knows(*key));
-                let slot = state.as_ref().and_then(|state| state.slots().last_row());
-                scraped.extend(slot.map(|slot| (*key, slot)));
-                state.is_some() && slot.is_none()
-            });
-        }
-        let has_peers = self.has_peers();
-        for (group, slot) in scraped {
-            let (forwarding, queue) = (Arc::clone(&self.forwarding), Arc::clone(&self.queue));
-            // The round reports a store that fails.
-            let learn = move || {
-                if let Ok(Some(slice)) = forwarding.storage.db.tail(group, TimeRange::at(slot)) {
-                    queue.shared.lock().learn(&slice, has_peers);
-                }
-            };
-            self.forwarding.compute(learn).await;
-        }
-        loop {
-            let news = self.queue.shared.lock().take_news(MAX_NEWS);
-            if news.is_empty() {
-                return;
-            }
-            let request = v1::RelativesRequest {
-                new_series: news,
-                ..Default::default()
-            };
-            for answer in self.ask(request).await {
-                self.queue.shared.lock().add_shared(&answer.shared);
-            }
-        }
-    }
-
-    /// Returns true if a shard is about to get a sender that has not announced its series yet, so that any target may have unknown relatives.
-    pub(super) async fn lacks_introductions(&self) -> bool {
-        if !self.has_peers() {
-            return false;
-        }
-        let answers = self.ask(v1::RelativesRequest::default()).await;
-        let introduced = (answers.iter())
-            .filter_map(|answer| ShardSet::decode(&answer.introduced).ok())
-            .fold(self.queue.introduced(), |all, some| all.union(&some));
-        introduced != ShardSet::ALL && self.view.lock().is_complete
     }
 
     pub(super) async fn ask(

@@ -121,7 +121,7 @@ impl Sender {
         let metadata = metadata::send_periodically(&forwarding, &endpoint);
         tokio::select! {
             () = self.send_rounds() => {}
-            _ = join3(follow_clock, metadata, relations.learn_continuously()) => {}
+            _ = join3(follow_clock, metadata, relations.announce_continuously()) => {}
         }
     }
 
@@ -189,6 +189,7 @@ impl Sender {
             Err(error) => {
                 warn!(error = %Chain(&error), "reading samples for remote write failed");
                 self.searched = ShardSet::EMPTY;
+                self.relations.keep(&ShardSet::EMPTY);
                 return next;
             }
         };
@@ -353,17 +354,13 @@ impl Sender {
         let windows = plan.windows.clone();
         let may_repeat = self.has_gained;
         let n_lanes = self.n_lanes(plan.is_current, may_repeat);
-        let is_introduced = endpoint.queue.introduced() == held && plan.is_current;
         let (plan, has_peers) = (Arc::clone(plan), !reports.peers.is_empty());
         let prepare = move || {
             let queue = Arc::clone(&endpoint.queue);
             queue.unread.lock().keep(&held);
             forwarding.find_unread(&queue, &plan.windows, &unsearched, late)?;
-            if !is_introduced {
-                forwarding.learn_shards(&queue, &plan.windows, has_peers)?;
-            }
             let groups = forwarding.groups(&queue, &plan.windows)?;
-            forwarding.learn_targets(&queue, &groups, has_peers)?;
+            forwarding.learn_round(&queue, &plan, &groups)?;
             Ok::<_, TsdbError>(Round::new(
                 Reader::new(
                     Arc::clone(&forwarding),
@@ -376,7 +373,7 @@ impl Sender {
             ))
         };
         let round = self.forwarding.compute(prepare).await?;
-        self.relations.learn().await;
+        self.relations.announce().await;
         self.relations.set_last_round(LastRound {
             windows,
             oldest_marked,

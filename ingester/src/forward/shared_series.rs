@@ -1,5 +1,5 @@
-//! Finds the **relatives** of targets: other targets that write one of their series, at the same time or afterwards.
-use std::collections::BTreeMap;
+//! Finds the **relatives** of a group: other groups that write one of its series, at the same time or afterwards.
+use std::collections::{BTreeMap, hash_map::Entry};
 
 use coverage::ShardSet;
 use foldhash::HashMap;
@@ -9,132 +9,198 @@ use proto::v1;
 use super::{
     families::Families,
     marks::{MARK_LIFETIME, series_hash},
+    news::News,
     scraped::is_end,
 };
 
 /// How often all series of a target are looked at, which keeps them in the index.
 const REFRESH: Millis = Millis::from_seconds(1800);
+/// A pushed series is announced again after a pause of this length.
+const PAUSE: Millis = Millis::from_seconds(300);
+/// A pushed group is running for this long after a round has last read samples of it. All its series have paused by then.
+const RUNNING_TIME: Millis = Millis::from_seconds(600);
 /// A native histogram takes about as much memory as this many floats.
 const HISTOGRAM_SIZE: usize = 16;
 
-/// The series of the targets that this ingester scrapes or sends.
+/// The series of the groups that this ingester stores or sends.
 #[derive(Default)]
 pub(super) struct SharedSeries {
-    /// The target that has last brought each series, by the hash of its labels. Earlier ones are in its family.
+    /// The group that has last brought each series, by the hash of its labels. Earlier groups are in its family.
     index: HashMap<u64, Seen>,
-    /// The targets whose series are in the index.
+    /// The groups of which whole rows are in the index.
     known: BTreeMap<GroupKey, Known>,
     pub(super) families: Families,
-    /// The series that other ingesters have not heard of.
-    news: Vec<v1::TargetSeries>,
-    /// The shards of whose targets all series were announced since they were last taken.
+    pub(super) news: News,
+    /// The shards whose series were all announced since the shards were last taken.
     pub(super) introduced: ShardSet,
+    /// Series that arrive after this time are left out of the index, which would otherwise grow for as long as a receiver is down.
+    pub(super) horizon: Timestamp,
+    /// From this time on, the held shards may have series that the index lacks.
+    pub(super) unlearned_since: Option<Timestamp>,
     swept_at: Timestamp,
 }
 
 #[derive(Clone, Copy)]
 struct Seen {
     group: GroupKey,
-    slot: Timestamp,
+    at: Timestamp,
 }
 
 #[derive(Clone, Copy)]
 struct Known {
-    /// The slot at which all its series were last seen.
-    slot: Timestamp,
-    n_series: usize,
-    /// Whether that row ends the target, so that its series are news if it returns.
+    /// For a target, the slot at which all its series were last seen. For a pushed group, when a round has last read samples.
+    at: Timestamp,
+    /// The size of a recent row, in floats.
+    row_size: usize,
+    /// Whether the last row ends the target, so that its series are news if the target returns.
     has_ended: bool,
 }
 
 impl SharedSeries {
+    pub(super) fn new(horizon: Timestamp) -> Self {
+        Self {
+            horizon,
+            ..Self::default()
+        }
+    }
+
     pub(super) fn knows(&self, group: GroupKey) -> bool {
         self.known.get(&group).is_some_and(|known| !known.has_ended)
     }
 
     /// Returns the size of a recent row of `group`, in floats.
-    pub(super) fn n_series(&self, group: GroupKey) -> usize {
-        self.known.get(&group).map_or(0, |known| known.n_series)
+    pub(super) fn row_size(&self, group: GroupKey) -> usize {
+        self.known.get(&group).map_or(0, |known| known.row_size)
     }
 
-    /// Adds the series of `slice`. Returns true if any is new in its target. These are kept for other ingesters if it `has_peers`.
-    pub(super) fn learn(&mut self, slice: &GroupSlice, has_peers: bool) -> bool {
+    /// Returns true if the pushed `group` may get samples that nobody announces.
+    pub(super) fn is_running(&self, group: GroupKey, now: Timestamp) -> bool {
+        (self.known.get(&group)).is_some_and(|known| now - known.at < RUNNING_TIME)
+    }
+
+    /// Returns true if series that arrive `now` are to be learned at once. Otherwise, a later round reads them from the storage.
+    pub(super) fn admit(&mut self, now: Timestamp) -> bool {
+        if now >= self.horizon {
+            self.unlearned_since.get_or_insert(now);
+        }
+        now < self.horizon
+    }
+
+    /// Adds the series of `slice`, which has rows of a target.
+    pub(super) fn learn_target(&mut self, slice: &GroupSlice) {
         let (group, Some(last)) = (slice.group, slice.rows.last()) else {
-            return false;
+            return;
         };
         let known = self.known.get(&group).filter(|known| !known.has_ended);
-        let known = known.map(|known| known.slot);
+        let known = known.map(|known| known.at);
         // Set if the series of the first row have been seen.
         let recent = known.filter(|seen| {
             slice.rows.len() > 1 && *seen <= slice.rows[0].slot && last.slot < *seen + REFRESH
         });
-        let (mut series, mut shared) = (Vec::new(), BTreeMap::<GroupKey, Vec<u64>>::new());
-        let slot = last.slot;
-        for one in
-            (slice.series.iter()).filter(|one| recent.is_none() || one.rows.get(0) != Some(0))
-        {
-            let hash = series_hash(&one.labels);
-            let seen = self.index.get(&hash).copied();
-            let other = seen.map(|seen| seen.group).filter(|other| *other != group);
-            let is_new = |other| !self.families.share(group, other, hash);
-            if known.is_none() || seen.is_none() || other.is_some_and(is_new) {
-                series.push(hash);
-                if let Some(other) = other {
-                    shared.entry(other).or_default().push(hash);
+        let series = (slice.series.iter())
+            .filter(|one| recent.is_none() || one.rows.get(0) != Some(0))
+            .map(|one| series_hash(&one.labels));
+        self.add(group, series, last.slot, known.is_none());
+        let known = Known {
+            at: recent.unwrap_or(last.slot),
+            row_size: slice.series.iter().map(sample_size).sum(),
+            has_ended: is_end(last),
+        };
+        self.known.insert(group, known);
+    }
+
+    /// Adds the series of `slice`, which a round has read `now` from a pushed group.
+    pub(super) fn learn_pushed(&mut self, slice: &GroupSlice, now: Timestamp) {
+        if self.learn_stored(slice) {
+            let size = |one: &SeriesSlice| one.rows.len() * sample_size(one);
+            let size: usize = slice.series.iter().map(size).sum();
+            let known = Known {
+                at: now,
+                row_size: size.div_ceil(slice.rows.len()),
+                has_ended: false,
+            };
+            self.known.insert(slice.group, known);
+        }
+    }
+
+    /// Adds the series of `slice`. Returns false if it has none, or is the overflow of a target, whose rows have the same series.
+    pub(super) fn learn_stored(&mut self, slice: &GroupSlice) -> bool {
+        let (group, Some((first, last))) =
+            (slice.group, slice.series.first().zip(slice.rows.last()))
+        else {
+            return false;
+        };
+        if group.is_pushed() && GroupKey::for_pushed(&first.labels) != group {
+            return false;
+        }
+        let series = slice.series.iter().map(|one| series_hash(&one.labels));
+        self.add(group, series, last.slot, false);
+        true
+    }
+
+    /// Adds `series`, which `group` has brought just `now`.
+    pub(super) fn learn_arrived(&mut self, group: GroupKey, series: &[u64], now: Timestamp) {
+        if self.admit(now) {
+            self.add(group, series.iter().copied(), now, false);
+        }
+    }
+
+    /// Records that `group` had `series` at the time `at`. All of them are news if the group `is_new`.
+    fn add(
+        &mut self,
+        group: GroupKey,
+        series: impl Iterator<Item = u64>,
+        at: Timestamp,
+        is_new: bool,
+    ) {
+        let (mut news, mut shared) = (Vec::new(), BTreeMap::<GroupKey, Vec<u64>>::new());
+        for hash in series {
+            let seen = match self.index.entry(hash) {
+                Entry::Occupied(entry) if entry.get().at > at => Some(*entry.get()),
+                Entry::Occupied(mut entry) => Some(entry.insert(Seen { group, at })),
+                Entry::Vacant(entry) => {
+                    entry.insert(Seen { group, at });
+                    None
                 }
-            }
-            if seen.is_none_or(|seen| seen.slot <= slot) {
-                self.index.insert(hash, Seen { group, slot });
+            };
+            let is_announced = |seen: Seen| match group.is_pushed() {
+                true => seen.group == group && at - seen.at < PAUSE,
+                false => seen.group == group || self.families.share(group, seen.group, hash),
+            };
+            if is_new || !seen.is_some_and(is_announced) {
+                news.push(hash);
+                if let Some(other) = seen.filter(|seen| seen.group != group) {
+                    shared.entry(other.group).or_default().push(hash);
+                }
             }
         }
         for (other, series) in shared {
             self.families.relate(group, other, &series);
         }
-        if known.is_none() && self.families.has(group) {
+        if (is_new || !news.is_empty()) && self.families.has(group) {
             self.families.join(&[group]);
         }
-        let size = |one: &SeriesSlice| match one.histograms.is_empty() {
-            true => 1,
-            false => HISTOGRAM_SIZE,
-        };
-        let known = Known {
-            slot: recent.unwrap_or(slot),
-            n_series: slice.series.iter().map(size).sum(),
-            has_ended: is_end(last),
-        };
-        self.known.insert(group, known);
-        let has_news = !series.is_empty();
-        if has_news && has_peers {
-            self.news.push(v1::TargetSeries {
-                group: group.0,
-                series,
-                relative: 0,
-            });
-        }
-        has_news
+        self.news.add(group, &news);
     }
 
-    /// Takes series that other ingesters have to hear of, about `max_series`.
-    pub(super) fn take_news(&mut self, max_series: usize) -> Vec<v1::TargetSeries> {
-        let (mut taken, mut n_series) = (Vec::new(), 0);
-        while n_series < max_series
-            && let Some(next) = self.news.pop()
-        {
-            n_series += next.series.len();
-            taken.push(next);
+    /// Announces the pushed series of `shards` again, so that their new holder learns their relatives.
+    pub(super) fn repeat_pushed(&mut self, shards: &ShardSet) {
+        for (hash, Seen { group, .. }) in &self.index {
+            if group.is_pushed() && shards.contains(group.shard()) {
+                self.news.add(*group, &[*hash]);
+            }
         }
-        taken
     }
 
-    /// Relates the targets of another ingester to the own ones, and returns what they share.
+    /// Relates the groups of another ingester to the own ones, and returns what they share.
     ///
-    /// Each series is named once, however many targets have it. A survey finds the others.
+    /// Each series is named once, however many groups have it. A survey finds the others.
     pub(super) fn compare(&mut self, news: &[v1::TargetSeries]) -> Vec<v1::TargetSeries> {
         let mut shared: BTreeMap<(GroupKey, GroupKey), Vec<u64>> = BTreeMap::new();
         for theirs in news {
             let relative = GroupKey(theirs.group);
             for hash in &theirs.series {
-                // The index may have the same target, from its rows on this replica.
+                // The index may have the same group, from its rows on this replica.
                 let is_other = |own: &GroupKey| {
                     *own != relative || self.families.share(relative, relative, *hash)
                 };
@@ -154,7 +220,7 @@ impl SharedSeries {
         shared.into_iter().map(message).collect()
     }
 
-    /// Adds what another ingester has answered to [`Self::take_news`].
+    /// Adds what another ingester has answered to an announcement.
     pub(super) fn add_shared(&mut self, shared: &[v1::TargetSeries]) {
         for one in shared {
             (self.families).relate(GroupKey(one.group), GroupKey(one.relative), &one.series);
@@ -182,8 +248,15 @@ impl SharedSeries {
             self.families.sweep();
         }
         self.swept_at = sent_until;
-        self.index.retain(|_, seen| seen.slot >= oldest);
-        self.known.retain(|_, known| known.slot >= oldest);
+        self.index.retain(|_, seen| seen.at >= oldest);
+        self.known.retain(|_, known| known.at >= oldest);
+    }
+}
+
+fn sample_size(series: &SeriesSlice) -> usize {
+    match series.histograms.is_empty() {
+        true => 1,
+        false => HISTOGRAM_SIZE,
     }
 }
 
@@ -218,16 +291,25 @@ mod tests {
         members.map(with_size).collect()
     }
 
+    /// Announces the news of `caller` to `other`. Returns the number of pairs of relatives in the answer.
+    fn announce(caller: &mut SharedSeries, other: &mut SharedSeries) -> usize {
+        let shared = other.compare(&caller.news.begin(usize::MAX).concat());
+        caller.add_shared(&shared);
+        caller.news.end();
+        shared.len()
+    }
+
     #[test]
     fn all_targets_with_a_series_are_relatives_wherever_they_are_sent() {
         let (mut here, mut there) = (SharedSeries::default(), SharedSeries::default());
-        assert!(
-            here.learn(&page(1, &["a", "b"]), false) && here.learn(&page(2, &["b", "c"]), false)
-        );
-        assert!(here.learn(&page(3, &["d"]), false) && !here.learn(&page(1, &["a", "b"]), false));
-        there.learn(&page(4, &["a", "b", "e"]), true);
-        let shared = here.compare(&there.take_news(1));
-        there.add_shared(&shared);
+        for (group, names) in [(1, &["a", "b"][..]), (2, &["b", "c"]), (3, &["d"])] {
+            here.learn_target(&page(group, names));
+        }
+        announce(&mut here, &mut there);
+        here.learn_target(&page(1, &["a", "b"]));
+        assert!(!here.news.has(GroupKey(1)));
+        there.learn_target(&page(4, &["a", "b", "e"]));
+        announce(&mut there, &mut here);
         assert_eq!(family(&here, 1), [(1, 2), (2, 1), (4, 2)]);
         assert_eq!(family(&here, 3), []);
         assert_eq!(family(&there, 4), [(1, 1), (2, 1), (4, 2)]);
@@ -237,12 +319,25 @@ mod tests {
     fn a_replica_tells_a_new_holder_that_its_target_has_relatives() {
         let (mut replica, mut holder) = (SharedSeries::default(), SharedSeries::default());
         for group in 1..=1000 {
-            replica.learn(&page(group, &["a", "b"]), false);
+            replica.learn_target(&page(group, &["a", "b"]));
         }
-        holder.learn(&page(1000, &["a", "c"]), true);
-        let shared = replica.compare(&holder.take_news(1));
-        holder.add_shared(&shared);
-        assert_eq!((shared.len(), family(&replica, 1).len()), (1, 1000));
+        holder.learn_target(&page(1000, &["a", "c"]));
+        let n_pairs = announce(&mut holder, &mut replica);
+        assert_eq!((n_pairs, family(&replica, 1).len()), (1, 1000));
         assert!(holder.families.is_active(GroupKey(1000)));
+    }
+
+    #[test]
+    fn a_pushed_series_is_news_after_each_pause_and_up_to_the_horizon() {
+        let at = |minutes: i64| Timestamp::from_millis(minutes * 60_000);
+        let (mut shared, group) = (SharedSeries::new(at(60)), GroupKey(1).overflow());
+        let is_news = [1, 5, 9, 14, 15, 61, 70].map(|minutes| {
+            shared.learn_arrived(group, &[7], at(minutes));
+            let is_news = !shared.news.begin(1).is_empty();
+            shared.news.end();
+            is_news
+        });
+        assert_eq!(is_news, [true, false, false, true, false, false, false]);
+        assert_eq!(shared.unlearned_since, Some(at(61)));
     }
 }

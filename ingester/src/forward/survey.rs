@@ -105,7 +105,7 @@ impl Forwarding {
             (families.members(&members), families.has_claimed(&members))
         };
         // Last, so that they include all that a round has sent before it has released its claims.
-        let marks = queue.marks.lock().of_targets(&members);
+        let marks = queue.marks.lock().of_members(&members);
         let members = BTreeSet::from_iter(members);
         Ok(v1::SurveyResponse {
             members: known.difference(&members).map(|group| group.0).collect(),
@@ -115,7 +115,7 @@ impl Forwarding {
         })
     }
 
-    /// Returns what is unsent of held targets in their `windows`. Blocks.
+    /// Returns what is unsent of held members in their `windows`. Blocks.
     fn member_rows(
         &self,
         queue: &Queue,
@@ -124,6 +124,9 @@ impl Forwarding {
         let (sent, now) = (queue.position.lock().sent.clone(), self.node.now());
         let holes = LazyCell::new(|| self.holes(queue).difference(&sent));
         let rows = |(&group, &window): (&GroupKey, &Window)| {
+            if group.is_pushed() {
+                return self.pushed_member_rows(queue, group, window);
+            }
             // Before the rows, so that none is stored in between.
             let target = (self.targets.get(group)).or_else(|| self.targets.moved(group));
             let next_slot = target.and_then(|state| state.slots().next);
@@ -144,7 +147,7 @@ impl Forwarding {
                 is_finished: is_finished && self.has_ended(group, window)?,
                 unsent_millis: first_unsent.map(|at| at.as_millis()).collect(),
                 complete_until_millis: complete_until.as_millis(),
-                n_series: queue.shared.lock().n_series(group) as u64,
+                n_series: queue.shared.lock().row_size(group) as u64,
             })
         };
         windows.iter().map(rows).collect()

@@ -1,6 +1,6 @@
 //! Applies the limits for new series to one scrape.
 use model::{Labels, Timestamp};
-use tsdb::{RelayGroup, SeriesOrdinals};
+use tsdb::{Ordinal, RelayGroup, SeriesOrdinals};
 
 use super::synthetic::is_synthetic;
 use crate::{limits::LimitError, scrape::Scraping, targets::TargetState};
@@ -34,13 +34,18 @@ impl<'a> Admission<'a> {
     ) -> SeriesOrdinals {
         let (db, key) = (&self.scraping.storage.db, self.state.key);
         let has_limits = self.scraping.limiter.is_enabled();
-        if let Some(relay) = relay {
+        let defined = if let Some(relay) = relay {
             relay.define_admitted(series, |labels| !has_limits || self.admit(labels))
         } else if has_limits {
             db.define_admitted(key, series, |labels| self.admit(labels))
         } else {
             db.define(key, series)
-        }
+        };
+        let admitted = (series.iter().zip(&defined.ordinals))
+            .filter(|(_, ordinal)| **ordinal != Ordinal::REJECTED)
+            .map(|(labels, _)| labels);
+        self.scraping.forwarding.learn_scraped(key, admitted);
+        defined
     }
 
     fn admit(&mut self, labels: &Labels) -> bool {
