@@ -1,5 +1,5 @@
 //! What a survey says of a pushed member of a family.
-use model::{GroupKey, TimeRange, Timestamp};
+use model::GroupKey;
 use proto::v1;
 use tsdb::TsdbError;
 
@@ -12,7 +12,7 @@ use super::{
     survey::MAX_ROWS,
 };
 
-/// Small rows are named together, so that each time in a survey stands for about this many samples.
+/// A survey names only one of the small rows that have this many samples together.
 const MIN_SAMPLES: usize = 4096;
 
 impl Forwarding {
@@ -29,7 +29,7 @@ impl Forwarding {
             let is_running = shared.is_running(group, self.node.now());
             (shared.row_size(group).max(1), is_running)
         };
-        let (n_together, mut times) = (MIN_SAMPLES.div_ceil(row_size), Vec::new());
+        let (mut times, mut n_rows) = (Vec::new(), 0);
         // The holder sends a gap itself.
         let is_gap = gap_end(queue, group, window).is_some();
         for range in unread.iter().filter(|_| !is_gap) {
@@ -37,7 +37,13 @@ impl Forwarding {
             while times.len() <= MAX_ROWS
                 && let Some(slots) = closed(&(start..end.min(start + MAX_STEP)))
             {
-                times.extend(self.first_times(group, slots, n_together)?);
+                let mut rows = self.storage.db.headers(group, slots)?;
+                rows.dedup_by_key(|row| row.slot);
+                let named = rows.iter().step_by(MIN_SAMPLES.div_ceil(row_size));
+                times.extend(named.map(|row| row.slot));
+                // The journal may have exemplars of a time without rows.
+                times.extend(rows.is_empty().then_some(start));
+                n_rows += rows.len();
                 start = start + MAX_STEP;
             }
         }
@@ -48,21 +54,7 @@ impl Forwarding {
             is_finished: unread.is_empty() && !is_running && !awaits_repair,
             unsent_millis: Vec::from_iter(times.iter().take(MAX_ROWS).map(|at| at.as_millis())),
             complete_until_millis: complete_until.as_millis(),
-            n_series: (n_together * row_size) as u64,
+            n_series: (n_rows * row_size / times.len().max(1)) as u64,
         })
-    }
-
-    /// Divides `slots` into runs of `n_rows` rows of `group`, and returns where each run begins. There is a run even without rows, since
-    /// the journal may have exemplars.
-    fn first_times(
-        &self,
-        group: GroupKey,
-        slots: TimeRange,
-        n_rows: usize,
-    ) -> Result<Vec<Timestamp>, TsdbError> {
-        let mut rows = self.storage.db.headers(group, slots)?;
-        rows.dedup_by_key(|row| row.slot);
-        let later = rows.iter().step_by(n_rows).skip(1).map(|row| row.slot);
-        Ok(std::iter::once(slots.start()).chain(later).collect())
     }
 }
