@@ -39,6 +39,9 @@ impl Relations {
     pub(super) async fn announce(&self) {
         let mut new = self.new_targets.lock().await;
         self.learn_first_rows(&mut new).await;
+        if !self.has_new_silence() {
+            self.queue.shared.lock().news.repeat_missed();
+        }
         let calls = self.queue.shared.lock().news.begin(MAX_NEWS);
         for new_series in calls {
             let request = v1::RelativesRequest {
@@ -49,7 +52,9 @@ impl Relations {
                 self.queue.shared.lock().add_shared(&answer.shared);
             }
         }
-        self.queue.shared.lock().news.end();
+        // If an ingester stays silent, others take its shards and announce their series.
+        let has_missed = self.has_new_silence();
+        self.queue.shared.lock().news.end(has_missed);
     }
 
     /// Learns the series of the targets that have got their first rows. Every replica does, since the holder of a target may have missed these rows.

@@ -10,6 +10,8 @@ pub(super) struct News {
     waiting: BTreeMap<GroupKey, Vec<u64>>,
     /// The series of the current announcement. The next one repeats them if the current one is aborted.
     under_way: BTreeMap<GroupKey, Vec<u64>>,
+    /// The series of announcements that a silent ingester has missed.
+    missed: BTreeMap<GroupKey, Vec<u64>>,
 }
 
 impl News {
@@ -26,9 +28,7 @@ impl News {
 
     /// Begins an announcement. Returns the series of its calls, at most `max_series` in each.
     pub(super) fn begin(&mut self, max_series: usize) -> Vec<Vec<v1::TargetSeries>> {
-        for (group, series) in std::mem::take(&mut self.waiting) {
-            self.under_way.entry(group).or_default().extend(series);
-        }
+        move_all(&mut self.waiting, &mut self.under_way);
         let (mut calls, mut room) = (Vec::<Vec<v1::TargetSeries>>::new(), 0);
         for (group, all) in &self.under_way {
             for series in all.chunks(max_series) {
@@ -50,9 +50,23 @@ impl News {
         calls
     }
 
-    /// Ends the announcement when all its calls have been answered.
-    pub(super) fn end(&mut self) {
+    /// Ends the announcement. Its series are kept if an ingester `has_missed` it.
+    pub(super) fn end(&mut self, has_missed: bool) {
+        if has_missed {
+            move_all(&mut self.under_way, &mut self.missed);
+        }
         self.under_way.clear();
+    }
+
+    /// Makes the series news again that an ingester has missed.
+    pub(super) fn repeat_missed(&mut self) {
+        move_all(&mut self.missed, &mut self.waiting);
+    }
+}
+
+fn move_all(from: &mut BTreeMap<GroupKey, Vec<u64>>, to: &mut BTreeMap<GroupKey, Vec<u64>>) {
+    for (group, series) in std::mem::take(from) {
+        to.entry(group).or_default().extend(series);
     }
 }
 
@@ -72,7 +86,13 @@ mod tests {
         news.add(b, &[5]);
         assert_eq!(begin(&mut news), [vec![1, 2, 3], vec![4, 5]]);
         news.add(b, &[6]);
-        news.end();
+        news.end(false);
         assert_eq!([news.has(a), news.has(b)], [false, true]);
+
+        begin(&mut news);
+        news.end(true);
+        assert!(!news.has(b));
+        news.repeat_missed();
+        assert_eq!(begin(&mut news), [[6]]);
     }
 }

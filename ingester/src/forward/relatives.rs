@@ -83,6 +83,11 @@ impl Relations {
         self.view.lock().is_complete
     }
 
+    /// Returns true if an ingester has only just fallen silent.
+    pub(super) fn has_new_silence(&self) -> bool {
+        self.view.lock().has_new_silence
+    }
+
     pub(super) fn has_peers(&self) -> bool {
         !self.view.lock().peers.is_empty()
     }

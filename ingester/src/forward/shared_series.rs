@@ -112,6 +112,10 @@ impl SharedSeries {
     /// Adds the series of `slice`, which a round has read `now` from a pushed group.
     pub(super) fn learn_pushed(&mut self, slice: &GroupSlice, now: Timestamp) {
         if self.learn_stored(slice) {
+            // A survey may have found the group finished.
+            if !self.is_running(slice.group, now) && self.families.has(slice.group) {
+                self.families.join(&[slice.group]);
+            }
             let size = |one: &SeriesSlice| one.rows.len() * sample_size(one);
             let size: usize = slice.series.iter().map(size).sum();
             let known = Known {
@@ -295,7 +299,7 @@ mod tests {
     fn announce(caller: &mut SharedSeries, other: &mut SharedSeries) -> usize {
         let shared = other.compare(&caller.news.begin(usize::MAX).concat());
         caller.add_shared(&shared);
-        caller.news.end();
+        caller.news.end(false);
         shared.len()
     }
 
@@ -334,7 +338,7 @@ mod tests {
         let is_news = [1, 5, 9, 14, 15, 61, 70].map(|minutes| {
             shared.learn_arrived(group, &[7], at(minutes));
             let is_news = !shared.news.begin(1).is_empty();
-            shared.news.end();
+            shared.news.end(false);
             is_news
         });
         assert_eq!(is_news, [true, false, false, true, false, false, false]);
