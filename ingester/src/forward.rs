@@ -28,6 +28,7 @@ mod marks;
 mod metadata;
 mod metrics;
 mod news;
+mod open_overflow;
 mod other_replicas;
 mod packer;
 mod peers;
@@ -70,12 +71,13 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use tracing::{Instrument as _, info_span, warn};
 
 use self::{
-    arrivals::OpenPushes, queue::Queue, removed::RemovedTargets, sender::Sender,
-    settings::QueueSettings,
+    arrivals::OpenPushes, open_overflow::OpenOverflow, queue::Queue, removed::RemovedTargets,
+    sender::Sender, settings::QueueSettings,
 };
 pub(crate) use self::{
     arrivals::Order,
     metrics::ForwardMetrics,
+    open_overflow::HeldRow,
     other_replicas::{LastRows, OtherReplicas},
     service::Service,
 };
@@ -101,6 +103,7 @@ pub(crate) struct Forwarding {
     /// The queues that reloads have removed, with the times of those.
     removed: Mutex<BTreeMap<String, (Instant, Arc<Queue>)>>,
     open_pushes: OpenPushes,
+    pub(crate) open_overflow: OpenOverflow,
     pub(crate) removed_targets: RemovedTargets,
     n_loans: AtomicU64,
     /// Keeps reading and encoding to one core, however far the queues are behind.
@@ -134,6 +137,7 @@ impl Forwarding {
             queues: RwLock::default(),
             removed: Mutex::default(),
             open_pushes: OpenPushes::default(),
+            open_overflow: OpenOverflow::default(),
             removed_targets: RemovedTargets::default(),
             n_loans: AtomicU64::new(0),
             core: Semaphore::new(1),

@@ -303,7 +303,9 @@ impl ScrapedRows {
                 && (target.iter())
                     .any(|state| state.peers(&node.replicas(), node.id()).next().is_some());
             let is_behind_copies = answer.copied.is_some_and(|slots| row.slot > slots.end());
-            if may_skip_rows || may_improve || is_behind_copies || time_of(row) > self.until {
+            let lacks_samples =
+                is_behind_copies || forwarding.open_overflow.has(self.group, row.slot);
+            if may_skip_rows || may_improve || lacks_samples || time_of(row) > self.until {
                 self.waiting = Some(*row);
                 return index;
             }

@@ -142,7 +142,7 @@ impl Attempt {
         if let Ok(page) = &mut self.page {
             let series = std::mem::take(&mut observed.observation.overflow);
             let memory = std::mem::replace(&mut page.memory, self.scraping.memory.new_request());
-            overflow::write(&self.scraping, &self.state, series, memory).await;
+            overflow::write(&self.scraping, &self.state, self.slot, series, memory).await;
         }
     }
 

@@ -3,7 +3,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use cluster::{Push, PushedSeries, WriteError};
 use futures::future::join_all;
-use model::GroupKey;
+use model::{GroupKey, Timestamp};
 use runtime::RequestMemory;
 use tokio::{
     sync::{Mutex, mpsc, oneshot},
@@ -12,7 +12,7 @@ use tokio::{
 use tonic::Code;
 use tracing::warn;
 
-use crate::{scrape::Scraping, targets::TargetState};
+use crate::{forward::HeldRow, scrape::Scraping, targets::TargetState};
 
 /// The number of pages that may wait.
 const MAX_PAGES: usize = 4096;
@@ -26,6 +26,8 @@ const MAX_ROW_DELAY: Duration = Duration::from_secs(1);
 struct Overflow {
     target: GroupKey,
     series: Vec<PushedSeries>,
+    /// Keeps remote write from sending the row first.
+    _row: HeldRow,
     /// Dropped when the write has ended.
     _done: oneshot::Sender<()>,
     /// Keeps the samples counted towards the memory of scrapes.
@@ -46,10 +48,11 @@ impl Default for OverflowQueue {
     }
 }
 
-/// Queues the overflow of a page that has reserved `memory`. Returns when it is written, or after a short delay, and the writing then goes on.
+/// Queues the overflow of the page for `slot`, which has reserved `memory`. Returns when it is written, or after a short delay, and the writing then goes on.
 pub(super) async fn write(
     scraping: &Scraping,
     state: &TargetState,
+    slot: Timestamp,
     series: Vec<PushedSeries>,
     memory: RequestMemory,
 ) {
@@ -58,6 +61,7 @@ pub(super) async fn write(
     let overflow = Overflow {
         target: state.key,
         series,
+        _row: scraping.forwarding.open_overflow.hold(state.key, slot),
         _done: done_to,
         _memory: memory,
     };

@@ -211,6 +211,29 @@ async fn the_timestamps_of_a_page_leave_in_order_also_from_a_backlog() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_row_waits_for_the_earlier_timestamps_of_its_page_however_late_they_are_stored() {
+    let mut pair = Harness::replicas::<2>(&config("a", ""), vec![target("a", "/metrics")]).await;
+    let receiver = start_receiver(&pair[0]).await;
+    receiver.log.lock().ignores_repeats = true;
+    serve(&pair[0], "text/plain; version=0.0.4", |now| {
+        let lines = [6, 3, 0].map(|age| format!("m 1 {}\n", now - age * 1000));
+        lines.concat()
+    });
+    // While a replica is dead, the further samples of one page are written again and again, and those of later pages wait.
+    for harness in &mut pair {
+        seconds(30).await;
+        harness.kill_ingester().await;
+        seconds(39).await;
+        harness.start_ingester();
+    }
+    seconds(30).await;
+    pair[0].exporter.page("/metrics", "");
+    seconds(20).await;
+    assert!(receiver.assert_complete(&pair[0], "m").await >= 48);
+    assert_eq!(receiver.log.lock().n_refusals, 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_backlog_of_one_target_uses_all_shards() {
     let (harness, receiver) = start(
         "max_shards: 8, max_samples_per_send: 50",
