@@ -1,8 +1,8 @@
 //! Writes the samples of pages that do not fit into their rows. They are stored like pushed samples, on all replicas of their target.
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use cluster::{Push, PushedSeries, WriteError};
-use futures::future::join_all;
+use futures::{StreamExt as _, stream};
 use model::{GroupKey, Timestamp};
 use runtime::RequestMemory;
 use tokio::{
@@ -14,7 +14,7 @@ use tracing::warn;
 
 use crate::{forward::HeldRow, scrape::Scraping, targets::TargetState};
 
-/// The number of pages that may wait.
+/// The number of pages that are written at once. As many more may wait.
 const MAX_PAGES: usize = 4096;
 /// How long a write is repeated. Writers skip a failed replica when its lease has expired.
 const MAX_WAIT: Duration = Duration::from_secs(300);
@@ -72,21 +72,15 @@ pub(super) async fn write(
     let _ = timeout(delay, done).await;
 }
 
-/// Writes what is queued, in the order of each target.
+/// Writes what is queued. Pages do not wait for each other. Behind a write to a dead replica, they would reach the live ones after their rows.
 pub(crate) async fn write_overflow(scraping: Arc<Scraping>) {
-    let (mut receiver, mut pages) = (scraping.overflow.receiver.lock().await, Vec::new());
-    while receiver.recv_many(&mut pages, MAX_PAGES).await > 0 {
-        let mut by_target: BTreeMap<GroupKey, Vec<PushedSeries>> = BTreeMap::new();
-        for page in &mut pages {
-            by_target
-                .entry(page.target)
-                .or_default()
-                .append(&mut page.series);
-        }
-        let writes = by_target.into_iter();
-        join_all(writes.map(|(target, series)| push(&scraping, target, series))).await;
-        pages.clear();
-    }
+    let (scraping, mut receiver) = (&*scraping, scraping.overflow.receiver.lock().await);
+    let write = |mut page: Overflow| async move {
+        push(scraping, page.target, std::mem::take(&mut page.series)).await;
+        drop(page);
+    };
+    let pages = stream::poll_fn(|context| receiver.poll_recv(context));
+    pages.for_each_concurrent(MAX_PAGES, write).await;
 }
 
 async fn push(scraping: &Scraping, target: GroupKey, series: Vec<PushedSeries>) {

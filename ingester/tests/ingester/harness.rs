@@ -170,8 +170,8 @@ impl Harness {
         tokio::spawn(serve_grpc(listener, routes, self.discoverer_stop.clone()));
     }
 
-    pub(crate) fn stop_discoverer(&self) {
-        self.discoverer_stop.cancel();
+    pub(crate) fn stop_discoverer(&mut self) {
+        std::mem::take(&mut self.discoverer_stop).cancel();
     }
 
     pub(crate) fn start_ingester(&mut self) {

@@ -211,7 +211,7 @@ async fn the_timestamps_of_a_page_leave_in_order_also_from_a_backlog() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_row_waits_for_the_earlier_timestamps_of_its_page_however_late_they_are_stored() {
+async fn the_timestamps_of_a_page_leave_in_order_beside_a_dead_replica() {
     let mut pair = Harness::replicas::<2>(&config("a", ""), vec![target("a", "/metrics")]).await;
     let receiver = start_receiver(&pair[0]).await;
     receiver.log.lock().ignores_repeats = true;
@@ -219,7 +219,7 @@ async fn a_row_waits_for_the_earlier_timestamps_of_its_page_however_late_they_ar
         let lines = [6, 3, 0].map(|age| format!("m 1 {}\n", now - age * 1000));
         lines.concat()
     });
-    // While a replica is dead, the further samples of one page are written again and again, and those of later pages wait.
+    // While a replica is dead, the further samples of each page are written again and again.
     for harness in &mut pair {
         seconds(30).await;
         harness.kill_ingester().await;
@@ -230,6 +230,29 @@ async fn a_row_waits_for_the_earlier_timestamps_of_its_page_however_late_they_ar
     pair[0].exporter.page("/metrics", "");
     seconds(20).await;
     assert!(receiver.assert_complete(&pair[0], "m").await >= 48);
+    assert_eq!(receiver.log.lock().n_refusals, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_row_waits_for_the_earlier_timestamps_of_its_page_however_late_they_are_stored() {
+    let (mut harness, receiver) = start("", vec![target("a", "/metrics")]).await;
+    serve(&harness, "text/plain; version=0.0.4", |now| {
+        let lines = [6, 3, 0].map(|age| format!("m 1 {}\n", now - age * 1000));
+        lines.concat()
+    });
+    seconds(15).await;
+    // Without a discoverer, a new process stores rows, but cannot write the further samples.
+    harness.stop_ingester().await;
+    harness.stop_discoverer();
+    harness.start_ingester();
+    seconds(25).await;
+    // The edit begins a round before the next attempt to write.
+    harness.discoverer.set_config(&config("a", "max_shards: 7"));
+    harness.start_discoverer().await;
+    seconds(20).await;
+    harness.exporter.page("/metrics", "");
+    seconds(20).await;
+    assert!(receiver.assert_complete(&harness, "m").await >= 18);
     assert_eq!(receiver.log.lock().n_refusals, 0);
 }
 
