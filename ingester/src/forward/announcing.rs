@@ -35,7 +35,7 @@ impl Relations {
         }
     }
 
-    /// Returns when the other ingesters have answered to all series that are new now.
+    /// Sends the new series to the other ingesters, and records the relatives that their answers name.
     pub(super) async fn announce(&self) {
         let mut new = self.new_targets.lock().await;
         self.learn_first_rows(&mut new).await;
@@ -57,7 +57,7 @@ impl Relations {
         self.queue.shared.lock().news.end(has_missed);
     }
 
-    /// Learns the series of the targets that have got their first rows. Every replica does, since the holder of a target may have missed these rows.
+    /// Adds the series of newly scraped targets to the index. Every replica does this, since the sender of a target may have missed its first rows.
     async fn learn_first_rows(&self, new: &mut NewTargets) {
         let targets = &self.forwarding.targets;
         let version = Some(targets.version());

@@ -18,7 +18,7 @@ pub(super) struct Families {
     all: BTreeMap<u64, Family>,
     /// Grows whenever groups join a family.
     version: u64,
-    /// The groups whose rows the current round may send, alone or for their families.
+    /// The groups that the current round has reserved, so that no other ingester sends their rows meanwhile.
     claimed: BTreeSet<GroupKey>,
 }
 

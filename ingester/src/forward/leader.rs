@@ -60,7 +60,7 @@ impl Relations {
         let n_fitting = n_fitting(&rows);
         let is_cut = |(_, rows): &(_, MemberRows)| rows.unsent_millis.len() == MAX_ROWS;
         let mut has_more = n_fitting < rows.len() || survey.live.values().any(is_cut);
-        // Rows of the same time leave together.
+        // A loan ends at a time, so it includes every row that has the same time as the last row that fits.
         let last = rows[..n_fitting].last().map(|(at, _)| *at);
         let mut later = rows.iter().map(|(at, _)| *at).filter(|at| Some(*at) > last);
         let mut end = later.next().unwrap_or(survey.complete_until());
@@ -95,7 +95,7 @@ impl Relations {
 
 impl Survey {
     fn is_own_turn(&self) -> bool {
-        // Only a round knows how far its pushed samples are complete, so their holder can send them soonest.
+        // The holder of a pushed group leads: other ingesters could borrow its samples only up to the previous round of that holder.
         let first = (self.live.iter()).min_by_key(|(group, _)| !group.is_pushed());
         !self.must_wait && first.is_some_and(|(_, (peer, _))| peer.is_none())
     }

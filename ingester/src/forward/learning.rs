@@ -20,7 +20,7 @@ const N_LEARNED_ROWS: usize = 8;
 pub(super) const FORESIGHT: Millis = Millis::new(MAX_LEAD.as_millis() + MAX_STEP.as_millis());
 
 impl Forwarding {
-    /// Learns the `series` that a scrape of `group` has found, and its last scrape here has not.
+    /// Adds `series` to the index of each queue. They are new to the scraper of the target `group`.
     pub(crate) fn learn_scraped<'a>(
         &self,
         group: GroupKey,

@@ -30,7 +30,7 @@ pub(super) struct PushedRows {
 /// The stored samples of some unread timestamps.
 pub(super) struct Piece {
     time: Range<Timestamp>,
-    /// What was asked for ends here.
+    /// The exclusive end that the caller has asked for.
     end: Timestamp,
     pub(super) slice: Option<GroupSlice>,
 }
@@ -45,7 +45,7 @@ pub(super) fn gap_end(queue: &Queue, group: GroupKey, window: Window) -> Option<
 }
 
 impl PushedRows {
-    /// Takes the unread timestamps of `group` from `queue`. A loan names its `receipt`.
+    /// Takes the unread timestamps of `group` from `queue`. With a `receipt`, the queue keeps a copy until the leader has sent the samples.
     pub(super) fn new(
         forwarding: &Forwarding,
         queue: &Queue,
@@ -126,7 +126,7 @@ impl PushedRows {
         self.unread.partition_point(|piece| piece.start < end)
     }
 
-    /// Returns what is to be sent of `piece`. Samples before `oldest_marked` are sent only by the journal.
+    /// Returns the unsent samples of `piece`. A sample older than `oldest_marked` is included only if the journal has a record of it.
     ///
     /// If the samples go with those of another group, `is_merged` makes sure that none before the end of `piece` is left behind.
     pub(super) fn take(

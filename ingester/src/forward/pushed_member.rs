@@ -12,7 +12,7 @@ use super::{
     survey::MAX_ROWS,
 };
 
-/// A survey names only one of the small rows that have this many samples together.
+/// A survey reports one time for about this many samples, however small the rows are.
 const MIN_SAMPLES: usize = 4096;
 
 impl Forwarding {
@@ -30,7 +30,7 @@ impl Forwarding {
             (shared.row_size(group).max(1), is_running)
         };
         let (mut times, mut n_rows) = (Vec::new(), 0);
-        // The holder sends a gap itself.
+        // Samples in a gap are not lent. They are out of order anyway, so the holder sends them itself.
         let is_gap = gap_end(queue, group, window).is_some();
         for range in unread.iter().filter(|_| !is_gap) {
             let (mut start, end) = (range.start, range.end.min(window.pushed_end));

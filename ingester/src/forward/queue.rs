@@ -216,7 +216,7 @@ impl Queue {
 
     /// Forgets what is no longer needed if everything before `sent_until` was sent. Blocks.
     pub(super) fn expire(&self, sent_until: Timestamp, removed: &RemovedTargets) {
-        // Before their receipts expire.
+        // Settles the loans first, since the marks that expire below contain their receipts.
         let lent = self.unread.lock().lent_groups();
         lent.into_iter()
             .for_each(|group| drop(self.settled_unread(group)));

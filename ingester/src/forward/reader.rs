@@ -129,7 +129,7 @@ impl Reader {
             if group.is_pushed() {
                 let first = queue.settled_unread(group).first(group, None);
                 if first.is_some_and(|first| first < window.settled) {
-                    // All pushes that have arrived before the end of the mark were sent.
+                    // The position may advance to the end of the mark, since all pushes that arrived earlier were sent.
                     let marked = queue.marks.lock().get(group).map(|mark| mark.until);
                     let since = marked.map_or(window.start, |until| until.max(window.start));
                     self.left.leave(since, since);
@@ -150,7 +150,7 @@ impl Reader {
         if self.loan.is_some() {
             return true;
         }
-        // A pushed key is that of a member, or that of the overflow of a target.
+        // The key of a pushed group does not show whether the group is the overflow of a target, so both keys are claimed.
         let candidates = [GroupKey::for_target(group.0), group];
         let is_member = |one: &GroupKey| !self.queue.shared.lock().families.claim_alone(*one);
         let member = (candidates.into_iter().find(is_member))

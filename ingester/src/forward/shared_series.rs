@@ -73,7 +73,7 @@ impl SharedSeries {
         self.known.get(&group).map_or(0, |known| known.row_size)
     }
 
-    /// Returns true if the pushed `group` may get samples that nobody announces.
+    /// Returns true if the pushed `group` had samples so recently that its next push may not be announced.
     pub(super) fn is_running(&self, group: GroupKey, now: Timestamp) -> bool {
         (self.known.get(&group)).is_some_and(|known| now - known.at < RUNNING_TIME)
     }

@@ -32,7 +32,7 @@ impl Unread {
         all
     }
 
-    /// Gives all unread timestamps of `group` to a reader. The reader of a loan names its `receipt`.
+    /// Gives all unread timestamps of `group` to a reader. With a `receipt`, they also stay unread until that loan is settled.
     pub(super) fn take(&mut self, group: GroupKey, receipt: Option<u64>) -> Ranges {
         let all = self.of(group);
         self.waiting.remove(&group);
@@ -52,7 +52,7 @@ impl Unread {
         starts.min()
     }
 
-    /// Returns the receipt of the open loan of `group`.
+    /// Returns the receipt of the last loan of `group`, unless that loan is known to be sent.
     pub(super) fn receipt(&self, group: GroupKey) -> Option<u64> {
         self.lent.get(&group).map(|(receipt, _)| *receipt)
     }

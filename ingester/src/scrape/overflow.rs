@@ -14,7 +14,7 @@ use tracing::warn;
 
 use crate::{forward::HeldRow, scrape::Scraping, targets::TargetState};
 
-/// The number of pages that are written at once. As many more may wait.
+/// The limit for the pages that are being written, and also for those that wait in the queue.
 const MAX_PAGES: usize = 4096;
 /// How long a write is repeated. Writers skip a failed replica when its lease has expired.
 const MAX_WAIT: Duration = Duration::from_secs(300);
@@ -72,7 +72,7 @@ pub(super) async fn write(
     let _ = timeout(delay, done).await;
 }
 
-/// Writes what is queued. Pages do not wait for each other. Behind a write to a dead replica, they would reach the live ones after their rows.
+/// Writes what is queued. The writes are concurrent, so that retries against a dead replica do not delay later pages on the live replicas.
 pub(crate) async fn write_overflow(scraping: Arc<Scraping>) {
     let (scraping, mut receiver) = (&*scraping, scraping.overflow.receiver.lock().await);
     let write = |mut page: Overflow| async move {

@@ -153,7 +153,7 @@ impl Scraper {
         };
         let permit = cores.acquire().await;
         if scraping.shipping.outbox.is_closed() {
-            // Another replica will scrape the slot. A row that stays here would later replace the one that it has served and sent.
+            // Another replica will scrape the slot. If this row were stored, repair would later replace the row that the other replica has sent.
             return std::future::pending().await;
         }
         let offload = scraping.node.offload().unless(attempt.is_small());

@@ -152,7 +152,7 @@ async fn the_first_push_of_a_scraped_series_keeps_its_order() {
     let page = String::from_iter(names.iter().map(|name| format!("{name} 1\n")));
     replicas[0].exporter.page("/metrics", page);
     seconds(20).await;
-    // Each push comes just before a scrape, whose row may leave before the next round of the pushed group.
+    // Each push comes 100 ms before a scrape. Unless the push is announced at once, the scraped sample is sent first.
     let scraped = receiver.of("up")[0].at;
     for name in &names {
         let since = (replicas[0].now() - scraped).as_millis() + 100;
