@@ -42,12 +42,12 @@ pub(crate) fn of(series: &Series) -> impl Iterator<Item = Vec<u8>> {
     })
 }
 
-fn message([first, last]: [Timestamp; 2], encoding: u64, data: &Bits) -> Vec<u8> {
-    let mut message = Vec::with_capacity(data.bytes.len() + 24);
+fn message([first, last]: [Timestamp; 2], encoding: u64, data: &[u8]) -> Vec<u8> {
+    let mut message = Vec::with_capacity(data.len() + 24);
     message.time(1, first);
     message.time(2, last);
     message.varint(3, encoding);
-    message.bytes(4, &data.bytes);
+    message.bytes(4, data);
     message
 }
 
@@ -70,8 +70,9 @@ fn continues(last: &Histogram, next: &Histogram) -> bool {
         && (is_gauge(next) || !next.is_reset_after(last))
 }
 
-fn xor(samples: &[Sample]) -> Bits {
+fn xor(samples: &[Sample]) -> Vec<u8> {
     let (mut bits, mut values, mut last_delta) = (Bits::new(samples.len()), Xor::default(), None);
+    // The first value is a whole word, so that no bits are pending before either varint.
     column::put_varint(&mut bits.bytes, samples[0].at.as_millis());
     values.put(&mut bits, samples[0].value);
     for pair in samples.windows(2) {
@@ -82,10 +83,10 @@ fn xor(samples: &[Sample]) -> Bits {
         }
         values.put(&mut bits, pair[1].value);
     }
-    bits
+    bits.finish()
 }
 
-fn float_histograms(samples: &[HistogramSample]) -> Bits {
+fn float_histograms(samples: &[HistogramSample]) -> Vec<u8> {
     let (mut bits, first) = (Bits::new(samples.len()), &samples[0].histogram);
     bits.put(
         if first.reset_hint == ResetHint::Gauge {
@@ -137,50 +138,69 @@ fn float_histograms(samples: &[HistogramSample]) -> Bits {
             .zip(values)
             .for_each(|(column, value)| column.put(&mut bits, *value));
     }
-    bits
+    bits.finish()
 }
 
 /// A stream of bits, the most significant first.
 struct Bits {
     bytes: Vec<u8>,
-    /// The unused bits of the last byte.
-    n_free: u32,
+    /// Its lowest `n_pending` bits follow `bytes`.
+    word: u64,
+    /// Less than 64.
+    n_pending: u32,
 }
 
 impl Bits {
     fn new(n_samples: usize) -> Self {
+        let mut bytes = Vec::with_capacity(8 * n_samples + 32);
+        bytes.extend((n_samples as u16).to_be_bytes());
         Self {
-            bytes: (n_samples as u16).to_be_bytes().into(),
-            n_free: 0,
+            bytes,
+            word: 0,
+            n_pending: 0,
         }
     }
 
-    /// Appends the lowest `n` bits of `value`.
-    fn put(&mut self, value: u64, mut n: u32) {
-        while n > 0 {
-            if self.n_free == 0 {
-                self.bytes.push(0);
-                self.n_free = 8;
-            }
-            let (n_taken, last) = (n.min(self.n_free), self.bytes.len() - 1);
-            (n, self.n_free) = (n - n_taken, self.n_free - n_taken);
-            self.bytes[last] |= ((value >> n & ((1 << n_taken) - 1)) << self.n_free) as u8;
+    /// Appends `value` in `n` bits, which must be enough for it.
+    #[inline(always)]
+    fn put(&mut self, value: u64, n: u32) {
+        let n_free = 64 - self.n_pending;
+        if n < n_free {
+            (self.word, self.n_pending) = (self.word << n | value, self.n_pending + n);
+            return;
         }
+        let full = self.word.unbounded_shl(n_free) | value >> (n - n_free);
+        self.bytes.extend_from_slice(&full.to_be_bytes());
+        (self.word, self.n_pending) = (value, n - n_free);
+    }
+
+    /// Returns the bytes, of which the last is filled with zeros.
+    fn finish(mut self) -> Vec<u8> {
+        let last = self.word.unbounded_shl(64 - self.n_pending).to_be_bytes();
+        let n_bytes = self.n_pending.div_ceil(8) as usize;
+        self.bytes.extend_from_slice(&last[..n_bytes]);
+        self.bytes
     }
 
     /// Appends `value` in the first of `widths` that it `fits` into, or in the last one.
+    #[inline(always)]
     fn prefixed(&mut self, value: u64, widths: &[u32], fits: impl Fn(u32) -> bool) {
-        let last = widths.len() - 1;
-        let class = if value == 0 {
-            0
-        } else {
-            (1..last).find(|class| fits(widths[*class])).unwrap_or(last)
+        if value == 0 {
+            return self.put(0, 1);
+        }
+        let last = widths.len() as u32 - 1;
+        let Some(class) = (1..last).find(|class| fits(widths[*class as usize])) else {
+            self.put((1 << last) - 1, last);
+            return self.put(value, 64);
         };
-        self.put(u64::MAX, class as u32);
-        self.put(0, u32::from(class < last));
-        self.put(value, widths[class]);
+        let (width, prefix) = (widths[class as usize], (2 << class) - 2);
+        self.put(
+            prefix << width | value & ((1 << width) - 1),
+            class + 1 + width,
+        );
     }
 
+    #[inline(always)]
     fn signed(&mut self, value: i64, widths: &[u32]) {
         self.prefixed(value as u64, widths, |width| {
             (1 - (1 << (width - 1))..=1 << (width - 1)).contains(&value)
@@ -201,6 +221,7 @@ struct Xor {
 }
 
 impl Xor {
+    #[inline(always)]
     fn put(&mut self, bits: &mut Bits, value: f64) {
         let change = match self.last.replace(value.to_bits()) {
             None => return bits.put(value.to_bits(), 64),
@@ -218,5 +239,51 @@ impl Xor {
             None => bits.put((0b11 << 11 | leading << 6 | (width % 64)).into(), 13),
         }
         bits.put(change >> trailing, width);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{collection, prelude::*};
+
+    use super::*;
+
+    /// Returns the digits of the bits that follow the number of samples.
+    fn digits(write: impl FnOnce(&mut Bits)) -> String {
+        let mut bits = Bits::new(0);
+        write(&mut bits);
+        let bytes = bits.finish();
+        Vec::from_iter(bytes[2..].iter().map(|byte| format!("{byte:08b}"))).concat()
+    }
+
+    fn filled(digits: &str) -> String {
+        format!("{digits:0<0$}", digits.len().next_multiple_of(8))
+    }
+
+    proptest! {
+        #[test]
+        fn bits_follow_each_other(all in collection::vec((any::<u64>(), 1..=64_usize), 0..20)) {
+            let all = all.iter().map(|(value, n)| (value >> (64 - n), *n));
+            let expected = Vec::from_iter(all.clone().map(|(value, n)| format!("{value:0n$b}"))).concat();
+            prop_assert_eq!(digits(|bits| all.for_each(|(value, n)| bits.put(value, n as u32))), filled(&expected));
+        }
+    }
+
+    #[test]
+    fn a_number_gets_the_first_width_that_holds_it() {
+        for (value, widths, prefix, width) in [
+            (0, &TIME_WIDTHS[..], "0", 0),
+            (8192, &TIME_WIDTHS, "10", 14),
+            (-8191, &TIME_WIDTHS, "10", 14),
+            (-8192, &TIME_WIDTHS, "110", 17),
+            (524_288, &TIME_WIDTHS, "1110", 20),
+            (524_289, &TIME_WIDTHS, "1111", 64),
+            (-3, &WIDTHS, "10", 3),
+            (-1 << 54, &WIDTHS, "11111110", 56),
+            (i64::MIN, &WIDTHS, "11111111", 64),
+        ] {
+            let expected = format!("{prefix}{}", &format!("{value:064b}")[64 - width..]);
+            assert_eq!(digits(|bits| bits.signed(value, widths)), filled(&expected));
+        }
     }
 }

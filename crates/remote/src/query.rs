@@ -210,13 +210,19 @@ pub struct Chunk {
 
 impl Chunk {
     fn decode(message: &[u8]) -> Result<Self, DecodeError> {
-        let [start, end] = [varint(message, 1)?, varint(message, 2)?]
-            .map(|millis| Timestamp::from_millis(millis as i64));
-        let encoding = u8::try_from(varint(message, 3)?).map_err(invalid)?;
-        let data = last(message, 4)?.map_or(Ok(&[][..]), |value| value.bytes("Data"))?;
+        let (mut numbers, mut data) = ([0; 3], &[][..]);
+        for field in Fields::new(message) {
+            match field? {
+                (number @ 1..=3, value) => numbers[number as usize - 1] = value.varint("Number")?,
+                (4, value) => data = value.bytes("Data")?,
+                _ => {}
+            }
+        }
+        let [start, end, encoding] = numbers;
+        let [start, end] = [start, end].map(|millis| Timestamp::from_millis(millis as i64));
         Ok(Self {
             range: TimeRange::new(start, end).map_err(invalid)?,
-            bytes: [&[encoding], data].concat(),
+            bytes: [&[u8::try_from(encoding).map_err(invalid)?], data].concat(),
         })
     }
 }
