@@ -1,7 +1,7 @@
 //! Converts group slices to and from messages. Columns remain encoded.
 use std::borrow::Cow;
 
-use column::{EncodedRun, Values};
+use column::{EncodedRun, Reader, Values, put_uvarint};
 use model::{
     GroupKey, GroupSlice, Labels, NodeId, Outcome, Presence, RowHeader, SeriesSlice, SparseColumn,
     Stamp, Timestamp, TimestampRules,
@@ -153,20 +153,24 @@ fn series_message(series: &SeriesSlice, n_rows: usize) -> v1::SeriesSlice {
     }
 }
 
-/// Returns the lengths of runs of absent, present, absent, … rows, without trailing absent rows. Empty if the series is
-/// present in all rows.
-fn presence_runs(rows: &Presence, n_rows: usize) -> Vec<u32> {
+/// Returns the lengths of runs of absent, present, absent, … rows as varints, without trailing absent rows. Empty if the
+/// series is present in all rows.
+fn presence_runs(rows: &Presence, n_rows: usize) -> Vec<u8> {
     let (mut runs, mut next) = (Vec::new(), 0);
     if rows.len() == n_rows {
         return runs;
     }
-    for run in rows.runs() {
-        runs.push(run.start - next);
-        runs.push(run.end - run.start);
-        next = run.end;
+    if rows.as_range().is_none() {
+        // An imported series with times of its own has a run for each sample.
+        runs.reserve(3 * rows.len());
     }
+    rows.runs().for_each(|run| {
+        put_uvarint(&mut runs, (run.start - next).into());
+        put_uvarint(&mut runs, (run.end - run.start).into());
+        next = run.end;
+    });
     if runs.is_empty() {
-        runs.push(n_rows as u32);
+        put_uvarint(&mut runs, n_rows as u64);
     }
     runs
 }
@@ -175,20 +179,34 @@ fn presence_runs(rows: &Presence, n_rows: usize) -> Vec<u32> {
 const MAX_RUN_VALUES: usize = 1 << 16;
 
 /// Decodes [`presence_runs`]. Returns `None` if the runs exceed `n_rows`.
-fn present_rows(runs: &[u32], n_rows: usize) -> Option<Presence> {
+fn present_rows(runs: &[u8], n_rows: usize) -> Option<Presence> {
     let n_rows = u32::try_from(n_rows).ok()?;
     if runs.is_empty() {
         return Some(Presence::from_range(0..n_rows));
     }
-    let (mut rows, mut next) = (Presence::new(), 0_u32);
-    for (i, run) in runs.iter().enumerate() {
-        let end = next.checked_add(*run).filter(|end| *end <= n_rows)?;
-        if i % 2 == 1 {
-            rows.push_run(next..end);
+    let (mut reader, mut rows, mut end) = (Reader::new(runs), Vec::new(), 0);
+    let end_of_run = |reader: &mut Reader<'_>, start: u32| {
+        let length = u32::try_from(reader.uvarint().ok()?).ok()?;
+        start.checked_add(length).filter(|end| *end <= n_rows)
+    };
+    while !reader.rest().is_empty() {
+        let start = end_of_run(&mut reader, end)?;
+        if reader.rest().is_empty() {
+            break;
         }
-        next = end;
+        end = end_of_run(&mut reader, start)?;
+        if rows.is_empty() {
+            if reader.rest().is_empty() {
+                return Some(Presence::from_range(start..end));
+            }
+            rows.reserve(runs.len() / 2);
+        }
+        match end - start {
+            1 => rows.push(start),
+            _ => rows.extend(start..end),
+        }
     }
-    Some(rows)
+    Some(rows.into())
 }
 
 pub(crate) fn stamp_run(stamp: Stamp, n_rows: u32) -> v1::StampRun {
@@ -226,7 +244,7 @@ pub(crate) fn stamp(run: &v1::StampRun) -> Stamp {
 }
 
 fn encode_times(times: impl Iterator<Item = Timestamp>) -> Vec<u8> {
-    times.flat_map(|at| at.as_millis().to_le_bytes()).collect()
+    Vec::from_iter(times.map(|at| at.as_millis().to_le_bytes())).into_flattened()
 }
 
 fn decode_times(bytes: &[u8]) -> Option<Vec<Timestamp>> {
@@ -358,6 +376,33 @@ mod tests {
     }
 
     #[test]
+    fn presence_has_the_encoding_of_older_releases() {
+        use prost::Message as _;
+
+        #[derive(Clone, PartialEq, prost::Message)]
+        struct Older {
+            #[prost(uint32, repeated, tag = "2")]
+            presence: Vec<u32>,
+        }
+        let cases: [(&[u32], &[u32]); 4] = [
+            (&[], &[70_000]),
+            (&[200, 201], &[200, 2]),
+            (&[0, 300, 301, 69_999], &[0, 1, 299, 2, 69_697, 1]),
+            (&Vec::from_iter(0..70_000), &[]),
+        ];
+        for (rows, runs) in cases {
+            let rows = Presence::from(rows.to_vec());
+            let own = v1::SeriesSlice {
+                presence: presence_runs(&rows, 70_000),
+                ..Default::default()
+            };
+            let presence = runs.to_vec();
+            assert_eq!(own.encode_to_vec(), Older { presence }.encode_to_vec());
+            assert_eq!(present_rows(&own.presence, 70_000), Some(rows));
+        }
+    }
+
+    #[test]
     fn presence_beyond_the_rows_is_rejected() {
         let slice = GroupSlice {
             group: GroupKey(1),
@@ -392,7 +437,7 @@ mod tests {
         let numbers: Vec<f64> = (0..100).map(f64::from).collect();
         let mut encoded = Vec::new();
         column::floats::encode(&mut encoded, &numbers);
-        let mut values = Values::read(&mut column::Reader::new(&encoded), 100, 20..90)
+        let mut values = Values::read(&mut Reader::new(&encoded), 100, 20..90)
             .expect("the column was encoded above");
         assert_eq!(values.runs().len(), 1);
         values.push(f64::NAN);

@@ -149,8 +149,10 @@ fn drop_unused_rows(
     mut series: Vec<SeriesSlice>,
 ) -> (Vec<RowHeader>, Vec<SeriesSlice>) {
     let mut is_used = vec![false; rows.len()];
-    for row in series.iter().flat_map(|series| &series.rows) {
-        is_used[row as usize] = true;
+    for series in &series {
+        for row in &*series.rows.to_list() {
+            is_used[*row as usize] = true;
+        }
     }
     // The new index of each row; meaningless for unused ones.
     let mut new_indexes = Vec::with_capacity(rows.len());
@@ -162,8 +164,8 @@ fn drop_unused_rows(
         }
     }
     for series in &mut series {
-        let rows = series.rows.iter();
-        series.rows = rows.map(|row| new_indexes[row as usize]).collect();
+        let rows = series.rows.to_list();
+        series.rows = Vec::from_iter(rows.iter().map(|row| new_indexes[*row as usize])).into();
     }
     (used_rows, series)
 }
