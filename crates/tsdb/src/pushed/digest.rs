@@ -5,7 +5,7 @@ use std::hash::{BuildHasher as _, Hash as _, Hasher};
 
 use column::DecodeBuffer;
 use foldhash::quality::FixedState;
-use model::{Fingerprint, GroupSlice, Histogram, Labels, RowHeader};
+use model::{Fingerprint, GroupSlice, Histogram, Labels, RowHeader, Timestamp};
 
 use super::Point;
 use crate::table::Column;
@@ -47,26 +47,35 @@ pub(crate) fn of_samples(
     let (series, values) = (labels.fingerprint(), column.values.to_numbers());
     let is_plain = column.is_plain();
     column.rows.iter().enumerate().filter_map(move |(i, row)| {
-        let mut point = Point {
-            at: rows[row as usize].at,
-            ordinal: 0,
-            value: values[i],
-            histogram: None,
-            start: None,
+        let (at, value) = (rows[row as usize].at, values[i]);
+        let hash = if is_plain {
+            begin_point(series, at, value).finish()
+        } else {
+            let point = Point {
+                at,
+                ordinal: 0,
+                value,
+                histogram: column.histograms.get(i).cloned(),
+                start: column.starts.get(i).copied(),
+            };
+            of_point(series, &point)
         };
-        if !is_plain {
-            point.histogram = column.histograms.get(i).cloned();
-            point.start = column.starts.get(i).copied();
-        }
-        (!model::is_deleted_nan(point.value)).then(|| (row as usize, of_point(series, &point)))
+        (!model::is_deleted_nan(value)).then_some((row as usize, hash))
     })
+}
+
+/// Returns the hasher of a sample without its histogram and start timestamp.
+#[inline(always)]
+fn begin_point(series: Fingerprint, at: Timestamp, value: f64) -> impl Hasher {
+    let mut hasher = FixedState::default().build_hasher();
+    (series.0[0], series.0[1], at, value.to_bits()).hash(&mut hasher);
+    hasher
 }
 
 /// Returns the hash of one sample of a series.
 #[inline]
 pub(super) fn of_point(series: Fingerprint, point: &Point) -> u64 {
-    let mut hasher = FixedState::default().build_hasher();
-    (series.0[0], series.0[1], point.at, point.value.to_bits()).hash(&mut hasher);
+    let mut hasher = begin_point(series, point.at, point.value);
     if let Some(start) = point.start {
         start.hash(&mut hasher);
     }
