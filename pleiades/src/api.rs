@@ -1,5 +1,5 @@
 //! A client of Prometheus' HTTP API.
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context as _, bail};
 use fetch::{Client, Request};
@@ -13,14 +13,16 @@ use crate::client::ClientArgs;
 const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// The API of one server.
+#[derive(Clone)]
 pub(crate) struct Api {
-    pub(crate) client: Client,
+    pub(crate) client: Arc<Client>,
     root: Request,
 }
 
 impl Api {
     pub(crate) fn new(args: &ClientArgs, server: &str) -> anyhow::Result<Self> {
         let (client, root) = args.open(server, "/api/v1/", TIMEOUT)?;
+        let client = Arc::new(client);
         Ok(Self { client, root })
     }
 

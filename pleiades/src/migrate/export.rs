@@ -5,7 +5,7 @@
 //! ```
 mod destination;
 
-use std::{path::PathBuf, time::Instant};
+use std::{path::PathBuf, sync::Arc, time::Instant};
 
 use anyhow::{Context as _, ensure};
 use indicatif::HumanCount;
@@ -77,7 +77,7 @@ impl Export {
             date(end)
         );
         let api = Api::new(&self.client, &self.url)?.only_looking();
-        let server = Server::new(&api);
+        let server = Arc::new(Server::new(&api));
         wait(server.check())?;
         let scope = Scope {
             selectors: self.selectors.iter().map(|one| selector_of(one)).collect(),

@@ -2,11 +2,15 @@
 //!
 //! A piece has the series of some instances, since both servers store those together. An instance that is too large for one is divided by
 //! metric, and a metric by time.
-use std::collections::HashSet;
+use std::{
+    collections::{HashSet, VecDeque},
+    sync::Arc,
+};
 
 use anyhow::bail;
 use model::{INSTANCE_LABEL, Labels, METRIC_NAME, MatchOp, Matcher, Millis, TimeRange};
 use remote::query::ChunkedSeries;
+use tokio::task::JoinSet;
 
 use super::{
     job::wait,
@@ -20,6 +24,8 @@ const DIVIDERS: [&str; 2] = [INSTANCE_LABEL, METRIC_NAME];
 const TARGET_BYTES: usize = 4 << 20;
 /// The most values in the matcher of one request.
 const MAX_VALUES: usize = 500;
+/// How many pieces are read at once, so that the server works while the sink does.
+const N_READS: usize = 4;
 /// A shorter time is not divided.
 const MIN_SPAN: Millis = Millis::from_seconds(60);
 /// By how much [`Pieces::read`] advances the progress.
@@ -30,7 +36,7 @@ pub(super) type Sink<'s> = dyn FnMut(Vec<ChunkedSeries>, TimeRange) -> anyhow::R
 
 /// The reader of a server. It learns from each response how much to ask for.
 pub(super) struct Pieces<'a> {
-    server: &'a Server<'a>,
+    server: &'a Arc<Server>,
     /// A series is selected if it matches any. There is one at least.
     selectors: Vec<Vec<Matcher>>,
     progress: &'a Progress,
@@ -60,7 +66,7 @@ impl Part {
 
 impl<'a> Pieces<'a> {
     pub(super) fn new(
-        server: &'a Server<'a>,
+        server: &'a Arc<Server>,
         selectors: &[Vec<Matcher>],
         progress: &'a Progress,
     ) -> Self {
@@ -136,39 +142,59 @@ impl<'a> Pieces<'a> {
         };
         let listed = wait(self.server.values(name, &part.matchers, range))?;
         // Every series has a name, but not an instance.
-        let absent = (*name != METRIC_NAME).then_some("");
-        let values: Vec<&str> = listed.iter().map(String::as_str).chain(absent).collect();
-        let work_until = |position: usize| work * position as u64 / values.len() as u64;
-        let mut position = 0;
-        while let rest @ [first, ..] = &values[position..] {
-            let is_large = |value: &str| self.large.contains(&(depth, value.to_owned()));
-            let joined = rest
-                .iter()
-                .take_while(|value| !value.is_empty() && !is_large(value));
-            let n_values = joined.take(self.n_values[depth]).count().max(1);
-            let piece = part.with(match *first {
-                "" => Matcher::equal(name, ""),
-                _ => Matcher::any_of(name, rest[..n_values].iter().copied())?,
-            });
-            if is_large(first) {
+        let absent = (*name != METRIC_NAME).then(String::new);
+        let mut left = VecDeque::from_iter(listed.into_iter().chain(absent));
+        let (n_all, mut n_done, mut reads) = (left.len() as u64, 0, JoinSet::new());
+        loop {
+            let n_read = if reads.len() < N_READS && !left.is_empty() {
+                let values = self.next_values(depth, &mut left);
+                let piece = part.with(match &*values[0] {
+                    "" => Matcher::equal(name, ""),
+                    _ => Matcher::any_of(name, values.iter().map(String::as_str))?,
+                });
+                if !self.is_large(depth, &values[0]) {
+                    let server = Arc::clone(self.server);
+                    reads.spawn(async move { (server.read(&piece.matchers, range).await, values) });
+                    continue;
+                }
                 self.read_by(depth + 1, &piece, range, 0, sink)?;
+                1
             } else {
-                let answer = wait(self.server.read(&piece.matchers, range))?;
-                self.learn(depth, &rest[..n_values], &answer);
+                let Some(read) = wait(reads.join_next()) else {
+                    return Ok(());
+                };
+                let (answer, values) = read?;
+                let answer = answer?;
+                self.learn(depth, &values, &answer);
                 let Answer::Series(all, _) = answer else {
+                    values
+                        .into_iter()
+                        .rev()
+                        .for_each(|one| left.push_front(one));
                     continue;
                 };
                 self.deliver(all, part, range, sink)?;
-            }
-            self.progress
-                .advance(work_until(position + n_values) - work_until(position));
-            position += n_values;
+                values.len() as u64
+            };
+            (self.progress).advance(work * (n_done + n_read) / n_all - work * n_done / n_all);
+            n_done += n_read;
         }
-        Ok(())
+    }
+
+    fn is_large(&self, depth: usize, value: &str) -> bool {
+        self.large.contains(&(depth, value.to_owned()))
+    }
+
+    /// Takes the values of the next piece from `left`, which is not empty. A large value and the empty one stay alone.
+    fn next_values(&self, depth: usize, left: &mut VecDeque<String>) -> Vec<String> {
+        let joined = (left.iter().take(self.n_values[depth]))
+            .take_while(|value| !value.is_empty() && !self.is_large(depth, value));
+        let n_values = joined.count().max(1);
+        left.drain(..n_values).collect()
     }
 
     /// Adapts the next requests to the `answer` for `values`.
-    fn learn(&mut self, depth: usize, values: &[&str], answer: &Answer) {
+    fn learn(&mut self, depth: usize, values: &[String], answer: &Answer) {
         let n_bytes = match answer {
             Answer::Series(_, n_bytes) => *n_bytes,
             Answer::TooLarge(_) => 8 * TARGET_BYTES,
@@ -176,7 +202,7 @@ impl<'a> Pieces<'a> {
         if let [value] = values
             && n_bytes >= 8 * TARGET_BYTES
         {
-            self.large.insert((depth, (*value).to_owned()));
+            self.large.insert((depth, value.clone()));
         } else if n_bytes > TARGET_BYTES || values.len() == self.n_values[depth] {
             let fitting = values.len() * TARGET_BYTES / n_bytes.max(1);
             self.n_values[depth] = fitting.clamp(1, MAX_VALUES.min(2 * values.len()));
@@ -226,8 +252,6 @@ impl<'a> Pieces<'a> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use axum::{Router, body::Bytes, extract::Path, routing};
     use http::{StatusCode, header::CONTENT_TYPE};
     use model::{Sample, Series, Timestamp};
@@ -298,7 +322,10 @@ mod tests {
                 Api::new(&ClientArgs::default(), &url).unwrap(),
                 Progress::default(),
             );
-            let (server, mut found) = (Server::new(&api), std::collections::BTreeMap::new());
+            let (server, mut found) = (
+                Arc::new(Server::new(&api)),
+                std::collections::BTreeMap::new(),
+            );
             let mut sink = |piece: Vec<ChunkedSeries>, _| {
                 for ChunkedSeries { labels, chunks } in piece {
                     let empty = Series::from_samples(labels.clone(), Vec::new());

@@ -19,8 +19,8 @@ const PATIENCE: Duration = Duration::from_secs(180);
 const MAX_RESPONSE_BYTES: u64 = 64 << 20;
 
 /// A server with Prometheus' API and remote read.
-pub(super) struct Server<'a> {
-    api: &'a Api,
+pub(super) struct Server {
+    api: Api,
     /// What it has said about samples that it has lost.
     pub(super) warnings: Mutex<BTreeSet<String>>,
 }
@@ -42,10 +42,10 @@ fn selective(matchers: &[Matcher]) -> anyhow::Result<Vec<Matcher>> {
     Ok(all)
 }
 
-impl<'a> Server<'a> {
-    pub(super) fn new(api: &'a Api) -> Self {
+impl Server {
+    pub(super) fn new(api: &Api) -> Self {
         Self {
-            api,
+            api: api.clone(),
             warnings: Mutex::default(),
         }
     }

@@ -53,9 +53,20 @@ pub(super) async fn receive(
 
 /// Returns a body of `parts`, which count in `memory` until the client has read them.
 pub(super) fn send(parts: Vec<Vec<u8>>, memory: Arc<RequestMemory>) -> Body {
-    let pieces = parts.into_iter().map(Bytes::from).flat_map(|mut part| {
+    const PIECE_BYTES: usize = 64 << 10;
+    let mut parts = parts.into_iter().peekable();
+    // Small parts are joined, since each piece wakes the client.
+    let joined = std::iter::from_fn(move || {
+        let mut piece = parts.next()?;
+        while let Some(next) = parts.next_if(|next| piece.len() + next.len() <= PIECE_BYTES) {
+            piece.reserve_exact(PIECE_BYTES - piece.len());
+            piece.extend(next);
+        }
+        Some(Bytes::from(piece))
+    });
+    let pieces = joined.flat_map(|mut part| {
         std::iter::from_fn(move || {
-            (!part.is_empty()).then(|| part.split_to(part.len().min(64 << 10)))
+            (!part.is_empty()).then(|| part.split_to(part.len().min(PIECE_BYTES)))
         })
     });
     Body::from_stream(futures::stream::iter(pieces.map(move |piece| {

@@ -1,4 +1,6 @@
 //! Reads a running Prometheus or Pleiades by remote read, day by day, newest first.
+use std::sync::Arc;
+
 use anyhow::Context as _;
 use model::{GroupKey, Series, TimeRange};
 use remote::query::ChunkedSeries;
@@ -49,7 +51,7 @@ impl Running {
         mut each: impl FnMut(Event) -> anyhow::Result<bool>,
     ) -> anyhow::Result<()> {
         let (server, all) = (
-            Server::new(&self.api),
+            Arc::new(Server::new(&self.api)),
             self.range.map(days).unwrap_or_default(),
         );
         let mut pieces = Pieces::new(&server, &selection.selectors, progress);
