@@ -1,12 +1,10 @@
 //! Writes a block. Chunks go to their files at once, and the labels of the series stay in memory until the index is written.
 mod index;
 
-use std::{
-    collections::BTreeMap,
-    io::{self, BufWriter, Write},
-};
+use std::io::{self, BufWriter, Write};
 
 use column::put_uvarint;
+use foldhash::HashMap;
 use model::{Labels, TimeRange};
 
 use self::index::IndexWriter;
@@ -35,7 +33,7 @@ pub struct BlockWriter {
     file: Option<BufWriter<Box<dyn Write>>>,
     n_files: i64,
     offset: usize,
-    series: BTreeMap<Labels, Vec<ChunkMeta>>,
+    series: HashMap<Labels, Vec<ChunkMeta>>,
     n_samples: u64,
 }
 
@@ -47,7 +45,7 @@ impl BlockWriter {
             file: None,
             n_files: 0,
             offset: 0,
-            series: BTreeMap::new(),
+            series: HashMap::default(),
             n_samples: 0,
         }
     }
@@ -118,8 +116,10 @@ impl BlockWriter {
     /// If a file cannot be written.
     pub fn finish(mut self, ulid: &str, range: TimeRange) -> io::Result<u64> {
         self.file.as_mut().map_or(Ok(()), Write::flush)?;
-        let mut index = IndexWriter::new(self.series.keys());
-        for (labels, chunks) in &self.series {
+        let mut sorted = Vec::from_iter(&self.series);
+        sorted.sort_unstable_by_key(|(labels, _)| *labels);
+        let mut index = IndexWriter::new(sorted.iter().map(|(labels, _)| *labels));
+        for (labels, chunks) in sorted {
             index.add(labels, chunks);
         }
         let meta = format!(

@@ -1,7 +1,8 @@
 //! Builds the file `index` of a block.
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use column::{put_bytes, put_uvarint, put_varint};
+use foldhash::{HashMap, HashSet};
 use model::Labels;
 
 use super::{ChunkMeta, put_checked};
@@ -37,7 +38,7 @@ impl<'l> IndexWriter<'l> {
             series_offset: bytes.len(),
             bytes,
             symbols: sorted.into_iter().zip(0..).collect(),
-            postings: HashMap::new(),
+            postings: HashMap::default(),
         }
     }
 
