@@ -87,16 +87,15 @@ impl Dictionary {
     ) -> Vec<(u32, Labels)> {
         let (mut buffer, mut found) = (String::new(), Vec::with_capacity(ordinals.len() as usize));
         let mut reducer = names.map(|names| self.label_sets.reducer(names));
-        let labels = |ordinal: u32| {
-            Some((
-                ordinal,
-                match &mut reducer {
-                    Some(reduced) => reduced(ordinal as usize)?,
-                    None => self.label_sets.get(ordinal as usize, &mut buffer)?,
-                },
-            ))
-        };
-        found.extend(ordinals.iter().filter_map(labels));
+        for ordinal in ordinals {
+            let labels = match &mut reducer {
+                Some(reduced) => reduced(ordinal as usize),
+                None => self.label_sets.get(ordinal as usize, &mut buffer),
+            };
+            if let Some(labels) = labels {
+                found.push((ordinal, labels));
+            }
+        }
         found
     }
 

@@ -338,38 +338,71 @@ pub(crate) fn slice<'a>(
     group: GroupKey,
     mut tables: Vec<Table>,
     range: RowRange,
-    labels: impl FnMut(DictionaryId, Ordinal) -> Option<&'a Labels>,
+    mut labels: impl FnMut(DictionaryId, Ordinal) -> Option<&'a Labels>,
 ) -> GroupSlice {
     // In this order most columns are merged by appending.
     tables.sort_by_key(|table| table.rows.first().map(|row| row.slot));
     let mut merged = merge_rows(&tables);
     merged.keep(&range.select(&merged.rows, &tables, &merged.mappings));
     let MergedRows { rows, mappings } = merged;
-    let series = |(labels, column): (&Labels, Column)| {
-        let column = sort_rows(column);
-        let sample_time = |(time, row): (i64, u32)| match time {
-            OWN_TIME => rows[row as usize].at,
-            time => Timestamp::from_millis(time),
-        };
-        let times = column.times.into_iter().zip(&column.rows);
-        let times = times.map(sample_time).collect();
-        (!column.rows.is_empty()).then(|| SeriesSlice {
-            labels: labels.clone(),
-            rows: column.rows,
-            values: column.values,
-            times,
-            histograms: column.histograms,
-            starts: column.starts,
-            omitted: column.omitted,
-        })
-    };
-    let columns = gather(tables, &mappings, labels);
-    let series = columns.into_iter().filter_map(series).collect();
+    let mut series = Vec::new();
+    match &mut tables[..] {
+        // The columns of a table that has all the rows need no merging.
+        [table] if table.rows == rows => {
+            series.reserve_exact(table.columns.len());
+            for column in std::mem::take(&mut table.columns) {
+                if let Some(labels) = labels(table.dictionary, column.ordinal) {
+                    push_series(&mut series, labels, column, &rows);
+                }
+            }
+        }
+        _ => {
+            let columns = gather(tables, &mappings, labels);
+            series.reserve_exact(columns.len());
+            for (labels, column) in columns {
+                push_series(&mut series, labels, column, &rows);
+            }
+        }
+    }
     GroupSlice {
         group,
         rows,
         series,
     }
+}
+
+/// Appends `column` of `rows` to `all`, unless it has no sample.
+#[inline(always)]
+fn push_series(
+    all: &mut Vec<SeriesSlice>,
+    labels: &Labels,
+    mut column: Column,
+    rows: &[RowHeader],
+) {
+    if column.rows.as_range().is_none() {
+        column = sort_rows(column);
+    }
+    if column.rows.is_empty() {
+        return;
+    }
+    let sample_time = |(time, row): (i64, u32)| match time {
+        OWN_TIME => rows[row as usize].at,
+        time => Timestamp::from_millis(time),
+    };
+    let times = if column.times.is_empty() {
+        Vec::new()
+    } else {
+        (column.times.into_iter().zip(&column.rows).map(sample_time)).collect()
+    };
+    all.push(SeriesSlice {
+        labels: labels.clone(),
+        rows: column.rows,
+        values: column.values,
+        times,
+        histograms: column.histograms,
+        starts: column.starts,
+        omitted: column.omitted,
+    });
 }
 
 /// Sorts the samples of `column` by row; the order of samples of the same row stays. Most columns are sorted already.

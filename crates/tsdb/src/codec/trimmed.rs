@@ -89,24 +89,27 @@ impl<'b> Cursor<'b> {
     }
 
     /// Returns the value at `index`, if there is one.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get(&mut self, index: usize) -> Option<f64> {
         if index >= self.n {
             return None;
         }
         if index != self.next {
-            let stride = index / STRIDE;
-            let first = stride
-                .checked_sub(1)
-                .map_or(0, |before| self.offsets[before]);
-            self.start =
-                first as usize + sum_before(&self.lengths[stride * STRIDE / 2..], index % STRIDE);
+            self.start = self.start_of(index);
         }
         let length = length_in(self.lengths, index);
         let value = value_at(self.values, self.start, length);
         self.start += usize::from(N_BYTES[usize::from(length)]);
         self.next = index + 1;
         value
+    }
+
+    fn start_of(&self, index: usize) -> usize {
+        let stride = index / STRIDE;
+        let first = stride
+            .checked_sub(1)
+            .map_or(0, |before| self.offsets[before]);
+        first as usize + sum_before(&self.lengths[stride * STRIDE / 2..], index % STRIDE)
     }
 }
 

@@ -49,8 +49,10 @@ impl Table {
         self.columns.reserve(ordinals.size_hint().0);
         for ordinal in ordinals {
             let (index, mut values) = (ordinal as usize, Values::with_capacity(rows.len()));
-            for value in cursors.iter_mut().filter_map(|cursor| cursor.get(index)) {
-                values.push(value);
+            for cursor in &mut cursors {
+                if let Some(value) = cursor.get(index) {
+                    values.push(value);
+                }
             }
             if values.is_empty() {
                 continue;

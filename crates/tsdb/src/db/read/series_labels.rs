@@ -73,6 +73,13 @@ impl SeriesLabels {
         self.by_dictionary.contains_key(&dictionary)
     }
 
+    /// Returns true if no label set is missing of the `selection` that they were read for.
+    pub(crate) fn has_all(&self, selection: &GroupSelection) -> bool {
+        let n_read = |id| self.by_dictionary.get(id).map_or(0, Vec::len);
+        (selection.iter()).all(|(id, ordinals)| n_read(id) as u64 == ordinals.len())
+    }
+
+    #[inline]
     pub(crate) fn get(&self, dictionary: DictionaryId, ordinal: Ordinal) -> Option<&Labels> {
         let series = self.by_dictionary.get(&dictionary)?;
         // The series of a metric mostly have consecutive ordinals.
@@ -111,10 +118,7 @@ impl StoreReader<'_> {
         range: TimeRange,
     ) -> Result<bool, TsdbError> {
         let labels = self.series_labels(group, selection, range)?;
-        Ok(selection.iter().all(|(id, ordinals)| {
-            let has_labels = |ordinal| labels.get(*id, Ordinal(ordinal)).is_some();
-            ordinals.iter().all(has_labels)
-        }))
+        Ok(labels.has_all(selection))
     }
 
     /// Loads the labels of those selected series whose dictionary `labels` does not contain.

@@ -14,7 +14,7 @@ use crate::{
     },
     error::TsdbError,
     keys::FamilyKind,
-    table::{RowRange, slice, union},
+    table::{Column, RowRange, slice, union},
 };
 
 impl Tsdb {
@@ -61,24 +61,23 @@ impl StoreReader<'_> {
         }
         let mut selection = GroupSelection::new();
         for table in &tables {
-            selection
-                .entry(table.dictionary)
-                .or_default()
-                .extend(table.columns.iter().map(|column| column.ordinal.0));
+            let ordinals = selection.entry(table.dictionary).or_default();
+            for run in (table.columns).chunk_by(|a, b| a.ordinal.0 + 1 == b.ordinal.0) {
+                ordinals.insert_range(run[0].ordinal.0..=run[run.len() - 1].ordinal.0);
+            }
         }
         let labels = self.series_labels(group, &selection, slots)?;
         for table in &mut tables {
             labels.hide_deleted(tombstones, group, table);
         }
+        let has_all_labels = labels.has_all(&selection);
         let labels = |dictionary, ordinal| labels.get(dictionary, ordinal);
         if group.is_pushed() {
             return Ok(union::slice(group, tables, slots, labels));
         }
         tables.retain(|table| {
-            table
-                .columns
-                .iter()
-                .all(|column| labels(table.dictionary, column.ordinal).is_some())
+            let has_labels = |column: &Column| labels(table.dictionary, column.ordinal).is_some();
+            has_all_labels || table.columns.iter().all(has_labels)
         });
         let slice = slice(group, tables, RowRange::Slots(slots), labels);
         Ok((!slice.rows.is_empty()).then_some(slice))
