@@ -1,8 +1,11 @@
 //! Builds the requests of remote write, sample by sample.
+mod short_entry;
+
 use column::put_uvarint;
 use foldhash::HashMap;
 use model::{Exemplar, Histogram, Labels, Metadata, MetricType, Sample, Series, Timestamp};
 
+use self::short_entry::ShortEntry;
 use crate::{Version, columns, histogram, wire::Put as _};
 
 /// A sample with all that travels beside it.
@@ -44,6 +47,7 @@ pub struct Encoder {
     symbols: Symbols,
     /// Sorted by name.
     defaults: Vec<(String, String)>,
+    short: ShortEntry,
     /// Room for compressing, which would be cleared for each request if it were new.
     scratch: Vec<u8>,
 }
@@ -115,6 +119,7 @@ impl Encoder {
             symbols,
             scratch: Vec::new(),
             defaults: Vec::new(),
+            short: ShortEntry::new(&Labels::empty()),
         }
     }
 
@@ -125,6 +130,7 @@ impl Encoder {
             .iter()
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .collect();
+        self.short = ShortEntry::new(labels);
         self
     }
 
@@ -135,6 +141,13 @@ impl Encoder {
 
     /// Appends a series with one sample.
     pub fn add(&mut self, entry: &Entry<'_>) {
+        let is_plain = entry.histogram.is_none() && entry.exemplars.is_empty();
+        if self.version == Version::V1
+            && is_plain
+            && let Some(fields) = self.short.encode(entry.labels, entry.sample)
+        {
+            return self.series.bytes(1, fields);
+        }
         self.put_entry(entry, true);
     }
 
@@ -143,7 +156,6 @@ impl Encoder {
         self.put_entry(entry, false);
     }
 
-    #[inline]
     fn put_entry(&mut self, entry: &Entry<'_>, has_sample: bool) {
         let (symbols, is_v1) = (&mut self.symbols, self.version == Version::V1);
         let [series, histograms, exemplars] = if is_v1 { [1, 4, 3] } else { [5, 3, 4] };
