@@ -105,8 +105,12 @@ impl Labels {
     }
 
     /// Returns the name of the metric, or the empty string.
+    #[inline]
     pub fn metric_name(&self) -> &str {
-        self.value(METRIC_NAME)
+        match self.iter().next() {
+            Some((METRIC_NAME, name)) => name,
+            _ => self.value(METRIC_NAME),
+        }
     }
 
     /// Returns a builder initialized with this set.

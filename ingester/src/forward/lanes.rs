@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use model::{GroupKey, Labels, Timestamp, protocol::PUSH_SPREAD};
+use model::{GroupKey, Timestamp, protocol::PUSH_SPREAD};
 use parking_lot::Mutex;
 use tokio::{sync::mpsc, task::JoinSet, time::Instant};
 use tracing::Instrument as _;
@@ -13,7 +13,7 @@ use tracing::Instrument as _;
 use super::{
     batch::Batch,
     endpoint::Endpoint,
-    marks::{Mark, Single, series_hash},
+    marks::{Mark, Single},
 };
 
 /// The next request of a lane.
@@ -30,7 +30,8 @@ pub(super) struct Parcel {
 pub(super) struct SentSample {
     /// The number of the part in the round.
     pub(super) part: usize,
-    pub(super) series: Labels,
+    /// The [hash](super::marks::series_hash) of its series.
+    pub(super) series: u64,
     pub(super) extent: Extent,
 }
 
@@ -145,7 +146,7 @@ impl Lanes {
                 let Some(index) = sent.part.checked_sub(self.n_marked) else {
                     continue;
                 };
-                let (mark, series) = (partial.entry(index).or_default(), series_hash(&sent.series));
+                let (mark, series) = (partial.entry(index).or_default(), sent.series);
                 match sent.extent {
                     Extent::UpTo(slot) => mark.series.insert(series, slot),
                     // No record of the part is due later.

@@ -1,5 +1,5 @@
 //! Turns chunks into requests. Each series stays in one lane, which keeps its samples in order.
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use foldhash::HashMap;
 use model::{Exemplar, GroupKey, GroupSlice, Labels, Sample, Timestamp, is_stale_nan};
@@ -47,7 +47,10 @@ struct Source {
 
 /// How a series is sent.
 struct Route {
-    labels: Labels,
+    /// The labels that relabeling has made of its own.
+    relabeled: Option<Labels>,
+    /// The hash of its own labels.
+    series: u64,
     lane: u16,
     /// Whether it describes the scrape, like `up`. Another target often shares either only these series or only the others.
     is_report: bool,
@@ -126,17 +129,23 @@ impl Packer {
     }
 
     fn route(&self, own: &Labels) -> Option<Route> {
-        let (labels, name) = (self.endpoint.settings.labels(own)?, own.metric_name());
+        let relabeled = match self.endpoint.settings.labels(own)? {
+            Cow::Borrowed(_) => None,
+            Cow::Owned(labels) => Some(labels),
+        };
+        let (series, name) = (series_hash(own), own.metric_name());
         Some(Route {
             lane: match self.lanes.len() as u64 {
                 1 => 0,
                 // Series that share a lane when all are in use share one with any number of lanes. A sender that repeats rows relies on that.
                 n_lanes => {
-                    (series_hash(&labels) % self.endpoint.settings.max_lanes() % n_lanes) as u16
+                    let hash = relabeled.as_ref().map_or(series, series_hash);
+                    (hash % self.endpoint.settings.max_lanes() % n_lanes) as u16
                 }
             },
             is_report: name == "up" || name.starts_with("scrape_"),
-            labels,
+            relabeled,
+            series,
         })
     }
 
@@ -197,16 +206,16 @@ impl Packer {
                 all.drain(..n_earlier).collect()
             })
         };
-        let exemplars = exemplars.unwrap_or_default();
+        let exemplars: &[Exemplar] = exemplars.as_deref().unwrap_or_default();
         let metadata = source.metadata.as_ref();
         let entry = Entry {
-            labels: &route.labels,
+            labels: route.relabeled.as_ref().unwrap_or(&series.labels),
             sample: point.sample,
             histogram: histogram
                 .filter(|_| !is_stale_nan(point.sample.value))
                 .map(|native| &**native),
             start: series.starts.get(point.index as usize).copied(),
-            exemplars: &exemplars,
+            exemplars,
             metadata: metadata.and_then(|index| index.of(series.labels.metric_name())),
         };
         let row = (point.part, point.row, route.is_report);
@@ -221,7 +230,15 @@ impl Packer {
             Extent::UpTo(source.slice.rows[point.row as usize].slot)
         };
         let part = self.n_packed + point.part as usize;
-        self.samples[lane].extend(sent(part, &series.labels, Some(extent), &exemplars));
+        let (sent, series) = (&mut self.samples[lane], route.series);
+        sent.push(SentSample {
+            part,
+            series,
+            extent,
+        });
+        if !exemplars.is_empty() {
+            sent.extend(sent_exemplars(part, series, exemplars));
+        }
         Some(lane)
     }
 
@@ -236,13 +253,14 @@ impl Packer {
             exemplars.split_at(exemplars.partition_point(|one| one.at < oldest));
         metrics.too_old[2].inc_by(too_old.len() as u64);
         if let Some(&Exemplar { at, value, .. }) = exemplars.last() {
+            let labels = route.relabeled.as_ref().unwrap_or(series);
             let entry = Entry {
                 exemplars,
-                ..Entry::new(&route.labels, Sample { at, value })
+                ..Entry::new(labels, Sample { at, value })
             };
             let lane = usize::from(route.lane);
             self.lanes[lane].add(&entry, false, self.row);
-            self.samples[lane].extend(sent(self.n_packed, series, None, exemplars));
+            self.samples[lane].extend(sent_exemplars(self.n_packed, route.series, exemplars));
             self.close_if_full(lane);
         }
     }
@@ -275,20 +293,15 @@ impl Packer {
     }
 }
 
-/// Returns what an entry with a `sample` and `exemplars` of `series` adds to the marks if its `part` stays unfinished.
-fn sent(
+/// Returns what `exemplars` of `series` add to the marks if their `part` stays unfinished.
+fn sent_exemplars(
     part: usize,
-    series: &Labels,
-    sample: Option<Extent>,
+    series: u64,
     exemplars: &[Exemplar],
 ) -> impl Iterator<Item = SentSample> {
-    let exemplars = exemplars.iter().map(Single::exemplar).map(Extent::Only);
-    sample
-        .into_iter()
-        .chain(exemplars)
-        .map(move |extent| SentSample {
-            part,
-            series: series.clone(),
-            extent,
-        })
+    exemplars.iter().map(move |one| SentSample {
+        part,
+        series,
+        extent: Extent::Only(Single::exemplar(one)),
+    })
 }

@@ -1,5 +1,5 @@
 //! The settings of the queues in a configuration.
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use config::{Config, RemoteWrite};
 use model::{Labels, Millis, Timestamp, relabel};
@@ -50,12 +50,12 @@ impl QueueSettings {
     }
 
     /// Returns the labels under which a series goes to the [encoder](Self::encoder), or `None` if it is dropped.
-    pub(super) fn labels(&self, own: &Labels) -> Option<Labels> {
+    pub(super) fn labels<'l>(&self, own: &'l Labels) -> Option<Cow<'l, Labels>> {
         let labels = match &self.remote.relabel[..] {
             _ if cluster::is_usage_metric(own.metric_name()) => None,
-            [] => Some(own.clone()),
-            rules if self.external_labels.is_empty() => relabel(own, rules),
-            rules => relabel(&own.with_defaults(&self.external_labels), rules),
+            [] => Some(Cow::Borrowed(own)),
+            rules if self.external_labels.is_empty() => relabel(own, rules).map(Cow::Owned),
+            rules => relabel(&own.with_defaults(&self.external_labels), rules).map(Cow::Owned),
         };
         labels.filter(|labels| !labels.is_empty())
     }
