@@ -15,8 +15,9 @@ const MAX_HOURS: i64 = 10_000;
 /// The two servers may begin to scrape a series this much apart, besides a scrape at each end of an hour.
 const MAX_DELAY: Millis = Millis::from_seconds(10);
 
-/// A number for each job, by the end of the hour.
-type Counts = BTreeMap<(String, Timestamp), f64>;
+/// A job and the end of an hour.
+type Key = (String, Timestamp);
+type Counts = BTreeMap<Key, f64>;
 
 /// Samples of one metric that Pleiades lacks.
 pub(super) struct Lack {
@@ -75,7 +76,12 @@ pub(super) async fn lacks(
         n_series: Counts::new(),
     };
     metric.count(range).await?;
-    Ok(metric.lacks(range))
+    Ok(find_lacks(
+        &metric.n_samples,
+        &metric.n_series,
+        servers.step,
+        range,
+    ))
 }
 
 impl Metric<'_> {
@@ -159,27 +165,58 @@ impl Metric<'_> {
         }
         Ok(counts)
     }
+}
 
-    fn lacks(&self, range: TimeRange) -> Vec<Lack> {
-        let own = &self.n_samples.pleiades;
-        let per_series = 2.0 + MAX_DELAY.as_seconds() / self.servers.step.as_seconds();
-        let mut all = Vec::new();
-        for (key, n_theirs) in &self.n_samples.prometheus {
-            let (job, end) = (&key.0, key.1);
-            let n_lacking = n_theirs - own.get(key).unwrap_or(&0.0);
-            let noise = per_series * self.n_series.get(key).unwrap_or(&0.0);
-            // Rare samples stay within the noise. A scrape at another moment would be in this hour or the next to it.
-            let mut near = own.range((job.clone(), end - HOUR)..=(job.clone(), end + HOUR));
-            if n_lacking > noise || (near.next().is_none() && end < range.end()) {
-                let n_hours = (end - range.start() - Millis::new(1)).as_millis() / HOUR.as_millis();
-                let start = range.start() + Millis::new(n_hours * HOUR.as_millis());
-                all.push(Lack {
-                    job: job.clone(),
-                    range: TimeRange::between(start, end),
-                    n_samples: n_lacking as u64,
-                });
-            }
+/// Returns the hours of `range` in which Pleiades has too few samples. `step` is the scrape interval.
+fn find_lacks(
+    n_samples: &Both<Counts>,
+    n_series: &Counts,
+    step: Millis,
+    range: TimeRange,
+) -> Vec<Lack> {
+    let (own, mut all) = (&n_samples.pleiades, Vec::new());
+    let per_series = 2.0 + MAX_DELAY.as_seconds() / step.as_seconds();
+    let near = |(job, end): &Key| (job.clone(), *end - HOUR)..=(job.clone(), *end + HOUR);
+    let n_lacking = |key: &Key| n_samples.prometheus[key] - own.get(key).unwrap_or(&0.0);
+    let is_gap = |key: &Key| {
+        let noise = per_series * n_series.get(key).unwrap_or(&0.0);
+        // Rare samples stay within the noise. A scrape at another moment would be in this hour or the next to it.
+        n_lacking(key) > noise || (own.range(near(key)).next().is_none() && key.1 < range.end())
+    };
+    for key @ (job, end) in n_samples.prometheus.keys() {
+        // A gap may reach into the hours beside it by less than the noise.
+        let mut hours = n_samples.prometheus.range(near(key));
+        if n_lacking(key) > 0.0 && hours.any(|(hour, _)| is_gap(hour)) {
+            let n_hours = (*end - range.start() - Millis::new(1)).as_millis() / HOUR.as_millis();
+            let start = range.start() + Millis::new(n_hours * HOUR.as_millis());
+            all.push(Lack {
+                job: job.clone(),
+                range: TimeRange::between(start, *end),
+                n_samples: n_lacking(key) as u64,
+            });
         }
-        all
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_gap_includes_its_few_samples_in_the_hours_beside_it() {
+        let at = |hour: i64| Timestamp::from_millis(hour * HOUR.as_millis());
+        let counts = |all: [f64; 7]| -> Counts {
+            let keys = (1..).map(|hour| ("job".to_owned(), at(hour)));
+            keys.zip(all).collect()
+        };
+        let n_samples = Both {
+            prometheus: counts([60.0; 7]),
+            pleiades: counts([59.0, 59.0, 42.0, 58.0, 60.0, 58.0, 60.0]),
+        };
+        let (step, range) = (Millis::from_seconds(60), TimeRange::between(at(0), at(7)));
+        let all = find_lacks(&n_samples, &counts([1.0; 7]), step, range);
+        let found = Vec::from_iter(all.iter().map(|one| (one.range.end(), one.n_samples)));
+        assert_eq!(found, [(at(2), 1), (at(3), 18), (at(4), 2)]);
     }
 }
