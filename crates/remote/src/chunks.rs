@@ -248,7 +248,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns the digits of the bits that follow the number of samples.
+    /// Returns what `write` appends, as a string of zeros and ones.
     fn digits(write: impl FnOnce(&mut Bits)) -> String {
         let mut bits = Bits::new(0);
         write(&mut bits);

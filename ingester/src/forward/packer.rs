@@ -47,9 +47,9 @@ struct Source {
 
 /// How a series is sent.
 struct Route {
-    /// The labels that relabeling has made of its own.
+    /// The labels after `write_relabel_configs`, or `None` if there are no such rules.
     relabeled: Option<Labels>,
-    /// The hash of its own labels.
+    /// The hash of the labels before relabeling.
     series: u64,
     lane: u16,
     /// Whether it describes the scrape, like `up`. Another target often shares either only these series or only the others.
@@ -293,7 +293,7 @@ impl Packer {
     }
 }
 
-/// Returns what `exemplars` of `series` add to the marks if their `part` stays unfinished.
+/// Returns a record for each of `exemplars`, which prevents a repeat if the round ends before all of `part` is sent.
 fn sent_exemplars(
     part: usize,
     series: u64,

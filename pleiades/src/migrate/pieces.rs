@@ -185,7 +185,7 @@ impl<'a> Pieces<'a> {
         self.large.contains(&(depth, value.to_owned()))
     }
 
-    /// Takes the values of the next piece from `left`, which is not empty. A large value and the empty one stay alone.
+    /// Takes the values of the next piece from `left`, which is not empty. A value with too much data, and the empty value, each get a piece to themselves.
     fn next_values(&self, depth: usize, left: &mut VecDeque<String>) -> Vec<String> {
         let joined = (left.iter().take(self.n_values[depth]))
             .take_while(|value| !value.is_empty() && !self.is_large(depth, value));

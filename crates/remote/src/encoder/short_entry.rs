@@ -1,4 +1,4 @@
-//! Encodes a float with usual labels in version 1, which is nearly all that is sent.
+//! The fast path of remote write 1.0: one float sample with fewer than 64 labels of at most 1 KiB together.
 //!
 //! Names and values are copied with their lengths from the [encoding](Labels::as_encoded) that they have in memory. Each copy has a fixed
 //! size and is partly overwritten by the next one, which takes half the time of exact copies.
@@ -10,10 +10,10 @@ use model::{Labels, Sample};
 const MAX_BYTES: usize = 1024;
 /// Exceeds any position in a buffer, since a label grows by six bytes at most. A power of two, which spares checks of bounds.
 const N_POSITIONS: usize = 4 * MAX_BYTES;
-/// A smaller number has one byte in memory. Other numbers below [`MAX_BYTES`] have two.
+/// [`Labels`] stores a length or count below this in one byte, and any other up to [`MAX_BYTES`] in two.
 const ONE_BYTE: usize = 64;
 
-/// The buffers for one entry.
+/// Encodes one `TimeSeries` at a time, in buffers that it reuses.
 #[derive(Debug)]
 pub(super) struct ShortEntry {
     /// The name and the encoding of each default label, sorted by name.
@@ -42,7 +42,7 @@ impl Buffer {
         self.0[at % N_POSITIONS..][..N].copy_from_slice(&bytes);
     }
 
-    /// Returns where the name or value is whose length is at `at`.
+    /// Reads the length of a name or value at `at`, and returns the range of that text.
     #[inline(always)]
     fn text(&self, at: usize) -> Range<usize> {
         match self.get(at).map(usize::from) {
@@ -60,13 +60,13 @@ impl Buffer {
         }
     }
 
-    /// Returns the end of `bytes`.
+    /// Writes `bytes` at `at`, and returns the position after them.
     fn set_all(&mut self, at: usize, bytes: &[u8]) -> usize {
         self.0[at..at + bytes.len()].copy_from_slice(bytes);
         at + bytes.len()
     }
 
-    /// Sets the field of `sample`, and returns its end.
+    /// Writes `sample` as a protobuf field at `start`, and returns the position after it.
     #[inline(always)]
     fn set_sample(&mut self, start: usize, sample: Sample) -> usize {
         self.set(start + 3, sample.value.to_le_bytes());
@@ -152,7 +152,7 @@ mod tests {
     use super::*;
     use crate::wire::Put as _;
 
-    /// Has lengths around each limit.
+    /// Generates names and values of about 32, 64 and 128 bytes, where the encoding changes.
     fn labels(max: usize) -> impl Strategy<Value = Labels> {
         let text = "[a-cé]{1,2}|[a-c](x{29,33}|x{58,64}|x{125,129})?";
         collection::vec((text, text), 0..max).prop_map(Labels::from_pairs)
